@@ -8,6 +8,8 @@ const GIB = 1024 ** 3;
 /** Measured: caches and products of a whole build, and what is left to others on the disk. */
 const BYTES_PER_SECOND_OF_BUILD = (15 * GIB) / 1460;
 const RESERVED_BYTES = 2 * GIB;
+/** For sources that are downloaded before their turn. */
+const SOURCES_BYTES = 2 * GIB;
 
 interface BuildLocation {
   /** Folder of the store, which the caches lie in unless the user says otherwise. */
@@ -51,6 +53,11 @@ export async function assertBuildSpace(parts: readonly Part[], location: BuildLo
     hint: "free some disk, choose another cache with XDG_CACHE_HOME, or castle parts import FILE",
     details: { free: wanted - missingBytes, wanted },
   });
+}
+
+/** Whether sources can be downloaded ahead without making space short for these parts. */
+export async function hasRoomForSources(parts: readonly Part[], location: BuildLocation): Promise<boolean> {
+  return (await missingBytesFor(parts, location)) + SOURCES_BYTES <= 0;
 }
 
 async function missingBytesFor(

@@ -4,7 +4,8 @@ import { CastleError } from "../../errors/castle-error.ts";
 import type { Report } from "../../journal/step.ts";
 import { isDiskFull } from "../../support/disk-full.ts";
 import { BuildProgress } from "./build-progress.ts";
-import { isFull, freeBuildSpace, assertBuildSpace } from "./build-space.ts";
+import { isFull, freeBuildSpace, assertBuildSpace, hasRoomForSources } from "./build-space.ts";
+import { DownloadAhead } from "./download-ahead.ts";
 import { GoCaches } from "./go-caches.ts";
 import { GoToolchain } from "./go-toolchain.ts";
 import type { Part } from "./part.ts";
@@ -75,19 +76,25 @@ async function build(store: PartsStore, parts: readonly Part[], options: BuildOp
   await assertBuildSpace(parts, location);
   const go = new GoToolchain({ modules, caches, signal });
   const context = { store, go, downloads: join(root, "downloads"), signal };
+  const ahead = new DownloadAhead(go);
   const progress = new BuildProgress(parts, options.report);
   const underway = store.announce(parts);
   options.onAdvance?.();
   try {
     for (const [index, part] of parts.entries()) {
       signal?.throwIfAborted();
+      const left = parts.slice(index + 1);
+      if (await hasRoomForSources([part, ...left], location)) ahead.advance(left);
       await progress.track(part, () => buildPart(part, context));
       underway.built(part.name);
       options.onAdvance?.();
-      await freeBuildSpace(parts.slice(index + 1), location);
+      // Nothing may write to the caches while space is made in them.
+      if (left.length === 0 || !(await hasRoomForSources(left, location))) await ahead.stop();
+      await freeBuildSpace(left, location);
     }
   } catch (error) {
     underway.end(error);
+    await ahead.stop();
     // Most of a full disk is castle's own data; a build that goes on later needs room.
     if (isDiskFull(error) && !keepCaches) await caches.drop();
     throw error;

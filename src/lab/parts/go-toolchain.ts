@@ -15,6 +15,11 @@ export interface GoToolchainOptions {
 /** Milliseconds that one program may take to download and build on a slow machine. */
 const BUILD_TIMEOUT_MS = 45 * 60_000;
 
+/** Go downloads as many modules at once as it believes to have processors. */
+const PARALLEL_DOWNLOADS = 8;
+
+type GoSource = Extract<PartSource, { kind: "go" }>;
+
 /** Builds from the pinned modules with caches of its own and nothing of the user's Go settings but the proxy. */
 export class GoToolchain {
   readonly #options: GoToolchainOptions;
@@ -29,17 +34,15 @@ export class GoToolchain {
    * @param system GOOS; by default this machine's own
    * @throws CastleError command/failed with what the compiler said
    */
-  async build(source: Extract<PartSource, { kind: "go" }>, folder: string, system?: "linux"): Promise<void> {
-    const modfile = await this.#modfile(source);
+  async build(source: GoSource, folder: string, system?: "linux"): Promise<void> {
     const flags = [
-      ...(modfile === undefined ? [] : [`-modfile=${modfile}`]),
+      ...(await this.#selectSources(source)),
       "-trimpath",
       // The linker drops debug information anyway; writing it takes a sixth of the compiler's time.
       "-gcflags=all=-dwarf=false",
       "-ldflags",
       `-s -w${source.ldflags === undefined ? "" : ` ${source.ldflags}`}`,
     ];
-    if (source.tags !== undefined) flags.push("-tags", source.tags);
     for (const [name, path] of Object.entries(source.programs)) {
       const args = ["build", ...flags, "-o", join(folder, name), path];
       await this.#go(source, args, {
@@ -47,6 +50,12 @@ export class GoToolchain {
         ...(system === undefined ? {} : { GOOS: system }),
       });
     }
+  }
+
+  /** Downloads the modules that these programs import, which are far fewer than the pins name. */
+  async download(source: GoSource, signal: AbortSignal): Promise<void> {
+    const args = ["list", "-deps", ...(await this.#selectSources(source)), ...Object.values(source.programs)];
+    await this.#go(source, args, { GOMAXPROCS: String(PARALLEL_DOWNLOADS) }, signal);
   }
 
   async copyFiles(source: Extract<PartSource, { kind: "module-files" }>, folder: string): Promise<void> {
@@ -58,6 +67,15 @@ export class GoToolchain {
       await copyFile(join(homes.get(module) ?? "", path), join(folder, target));
       await chmod(join(folder, target), 0o644);
     }
+  }
+
+  /** The flags that decide which files a program is made of. */
+  async #selectSources(source: GoSource): Promise<readonly string[]> {
+    const modfile = await this.#modfile(source);
+    return [
+      ...(modfile === undefined ? [] : [`-modfile=${modfile}`]),
+      ...(source.tags === undefined ? [] : ["-tags", source.tags]),
+    ];
   }
 
   /** Folder of a module's sources; downloads them if need be. */
@@ -84,8 +102,9 @@ export class GoToolchain {
     pinned: PinnedModule,
     args: readonly string[],
     settings: Readonly<Record<string, string>> = {},
+    signal = this.#options.signal,
   ): Promise<string> {
-    const { modules, caches, signal } = this.#options;
+    const { modules, caches } = this.#options;
     await mkdir(caches.temporary, { recursive: true });
     // The nodes of a castle may boot on the same processors while its platform is still being built.
     const { stdout } = await run("nice", ["-n", "10", "go", ...args], {
