@@ -33,3 +33,12 @@ test("pieces of a step get a line below it if they took long, or failed", () => 
   );
   expect(text).toBe("… Machines\n  · machine b 1.5s\n✗ machine c 0.0s\n");
 });
+
+test("a long step says once a minute how far it is", () => {
+  const written: string[] = [];
+  let seconds = 0;
+  const report = createPlainProgress({ write: (text) => written.push(text) }, () => seconds * 1000);
+  report({ type: "started", id: "parts", title: "Parts" });
+  for (; seconds < 150; seconds += 2) report({ type: "progress", id: "parts", message: `${seconds} s` });
+  expect(written).toEqual(["… Parts\n", "  … 60 s\n", "  … 120 s\n"]);
+});

@@ -4,39 +4,47 @@ import type { Output } from "../context.ts";
 
 /** Milliseconds: shorter substeps are not logged. */
 const MIN_LOGGED_MS = 1_000;
+/** Milliseconds without a line after which a step's progress gets one. */
+const MAX_SILENCE_MS = 60_000;
 
 interface StartedStep {
   readonly title: string;
   readonly piece: boolean;
 }
 
-/** Progress without a terminal: a line for each start and end, without colors. */
-export function createPlainProgress(output: Output): Report {
+/** Progress without a terminal: a line for each start and end, and one a minute in between, without colors. */
+export function createPlainProgress(output: Output, now = () => performance.now()): Report {
+  let writtenAt = now();
+  const write = (text: string) => {
+    writtenAt = now();
+    output.write(text);
+  };
   const begun = new Map<string, StartedStep>();
   const of = (id: string): StartedStep => begun.get(id) ?? { title: id, piece: false };
   return (event) => {
     switch (event.type) {
       case "started":
         begun.set(event.id, { title: event.title, piece: event.parent !== undefined });
-        if (event.parent === undefined) output.write(`… ${event.title}\n`);
+        if (event.parent === undefined) write(`… ${event.title}\n`);
         return;
       case "progress":
+        if (event.message !== "" && now() - writtenAt >= MAX_SILENCE_MS) write(`  … ${event.message}\n`);
         return;
       case "finished": {
         const { title, piece } = of(event.id);
         if (piece && event.milliseconds < MIN_LOGGED_MS) return;
         const detail = event.detail === undefined ? "" : ` (${event.detail})`;
-        output.write(`${piece ? "  · " : "✓ "}${title} ${formatElapsed(event.milliseconds)}${detail}\n`);
+        write(`${piece ? "  · " : "✓ "}${title} ${formatElapsed(event.milliseconds)}${detail}\n`);
         return;
       }
       case "skipped":
-        output.write(`- ${event.title}: ${event.reason}\n`);
+        write(`- ${event.title}: ${event.reason}\n`);
         return;
       case "failed":
-        output.write(`✗ ${of(event.id).title} ${formatElapsed(event.milliseconds)}\n`);
+        write(`✗ ${of(event.id).title} ${formatElapsed(event.milliseconds)}\n`);
         return;
       case "warning":
-        output.write(`! ${event.message}${event.hint === undefined ? "" : `\n  ${event.hint}`}\n`);
+        write(`! ${event.message}${event.hint === undefined ? "" : `\n  ${event.hint}`}\n`);
         return;
       default:
         event satisfies never;
