@@ -3,6 +3,7 @@ import { CastleError } from "../errors/castle-error.ts";
 import { runStep } from "../journal/step.ts";
 import { closeLab } from "../lab/daemon/close.ts";
 import { ensureLab, findLab, type RunningLab } from "../lab/daemon/launch.ts";
+import { readOwner } from "../lab/daemon/owner.ts";
 import { type LabSettings, newToken } from "../lab/daemon/settings.ts";
 import type { LabFolders } from "../lab/folders.ts";
 import { findLabLeftovers } from "../lab/machine/lab-leftovers.ts";
@@ -159,12 +160,19 @@ export async function closeEmptyLab(context: HostContext, lab: string): Promise<
 
 /**
  * Why a castle's lab does not answer, with the command that brings it back: its daemon hangs or has crashed, it was taken
- * down with its disks kept, or it never existed.
+ * down with its disks kept, it is looked for in another folder than its own, or it never existed.
  */
 export async function labNotRunningError(context: CastleContext): Promise<CastleError> {
   const { name, hypervisor } = context.castle;
   const lab = hypervisor.kind === "lab" ? hypervisor.lab : name;
   const folders = labFoldersFor(context, lab);
+  const owner = await readOwner(folders);
+  if (owner !== undefined && owner !== folders.states) {
+    return new CastleError("lab/not-running", {
+      message: `Castle ${name} does not answer: the lab ${lab} on this host has its state in ${owner}, not in ${folders.states}`,
+      hint: `if that is this castle's lab, run the same command with CASTLE_LABS=${owner}`,
+    });
+  }
   const [leftovers, machines, daemon] = await Promise.all([
     findLabLeftovers({ labs: { name: lab }, states: folders.states }),
     listMachinesOnDisk(folders),

@@ -203,6 +203,10 @@ describe.skipIf(!canRunLab)("a lab", () => {
     };
     expect(await runFailing(["lab", "up", LAB], elsewhere)).toMatchObject(refusal);
     expect(await runFailing(["lab", "down", LAB, "--yes"], elsewhere)).toMatchObject(refusal);
+    expect(await runFailing(["upgrade", "--dry-run"], elsewhere)).toMatchObject({
+      code: "lab/not-running",
+      hint: expect.stringContaining(`CASTLE_LABS=${states}`),
+    });
     expect(await runFailing(["lab", "status", LAB])).toMatchObject({ exit: 0 });
   });
 
