@@ -17,6 +17,8 @@ export interface ClusterNode {
 }
 
 export interface Cluster {
+  /** Ends its connections. */
+  close(): void;
   /** @throws CastleError kubernetes/unreachable, kubernetes/refused */
   nodes(signal?: AbortSignal): Promise<readonly ClusterNode[]>;
   /** When each node's kubelet last reported, by the node's clock: the Node object says Ready long after a power cut. */
@@ -98,6 +100,7 @@ export function connectCluster(kubeconfig: Secret): Cluster {
     version: async (signal) =>
       (await readResource(api, { path: "/version", shape: versionShape, signal, timeout: CALL_TIMEOUT_MS }))
         .gitVersion,
+    close: () => api.close(),
   };
 }
 

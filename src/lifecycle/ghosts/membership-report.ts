@@ -102,7 +102,8 @@ async function queryKubernetes(
   budget: TimeBudget,
 ): Promise<readonly RegisteredNode[] | undefined> {
   if (kubeconfig === undefined) return undefined;
-  const nodes = await connectCluster(kubeconfig).nodes(budget.signalFor());
+  const cluster = connectCluster(kubeconfig);
+  const nodes = await cluster.nodes(budget.signalFor()).finally(() => cluster.close());
   return nodes.map(({ name, address, ready }) => ({ name, address, ready }));
 }
 

@@ -196,7 +196,8 @@ async function readCluster({
   if (kubeconfig === undefined) return undefined;
   try {
     const cluster = connectCluster(kubeconfig);
-    const [current, nodes] = await Promise.all([cluster.version(signal), cluster.nodes(signal)]);
+    const answers = Promise.all([cluster.version(signal), cluster.nodes(signal)]);
+    const [current, nodes] = await answers.finally(() => cluster.close());
     return { version: current, nodes };
   } catch (error) {
     return ignoreFailure(error);

@@ -44,6 +44,7 @@ export async function restartLateKubelets(
     signal,
     onTimeout: () => new CastleError("lifecycle/timed-out", { message: "the cluster let no node in" }),
   }).catch(() => []);
+  cluster.close();
   await Promise.allSettled(late.map((node) => restartKubelet(clients, node, signal)));
 }
 

@@ -110,6 +110,7 @@ async function findAllStaleReferences(
     return new Map(await Promise.all(queries));
   } finally {
     clients.close();
+    cluster?.close();
   }
 }
 
