@@ -75,6 +75,7 @@ async function open() {
       prove: () => Promise.reject(new Error("there is nothing to prove it on")),
     },
     registerExtensions: async () => undefined,
+    updateImage: async () => undefined,
     replaceNode: () => Promise.reject(new Error("no machine is replaced")),
     scale: () => Promise.reject(new Error("no machine is added")),
     findFailingChecks: async () => [],

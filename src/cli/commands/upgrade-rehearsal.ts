@@ -16,6 +16,7 @@ import { createTwinSpec } from "../../lifecycle/rehearsal/twin-spec.ts";
 import type { UpgradePlan } from "../../lifecycle/upgrade/plan.ts";
 import { requireApi } from "../../lifecycle/upgrade/running-versions.ts";
 import { runWithVersions } from "../../lifecycle/upgrade/versions-edit.ts";
+import type { CastleNode } from "../../spec/castle.ts";
 import type { Context } from "../context.ts";
 import { withThrowawayCastle } from "../throwaway-castle.ts";
 import { takeBackup } from "./upgrade-backup.ts";
@@ -24,6 +25,8 @@ import { createUpgradeTools } from "./upgrade-tools.ts";
 interface RehearsalOptions {
   readonly plan: UpgradePlan;
   readonly until: string | undefined;
+  /** The worker that the upgrade adds: the twin has it from the beginning. */
+  readonly spare: CastleNode | undefined;
   /** Milliseconds. */
   readonly timeout: number;
 }
@@ -34,7 +37,7 @@ interface RehearsalOptions {
  */
 export async function rehearseOnTwin(
   context: Context & CastleContext,
-  { plan, until, timeout }: RehearsalOptions,
+  { plan, until, spare, timeout }: RehearsalOptions,
 ): Promise<Rehearsal> {
   assertRoot(context);
   const { castle, signal } = context;
@@ -52,8 +55,9 @@ export async function rehearseOnTwin(
     });
     const { name } = location;
     const backup = await openBackup(await readBackup(location), await loadUserIdentity(own, name), name);
+    const nodes = spare === undefined ? castle.nodes : [...castle.nodes, spare];
     const options = {
-      castle: createTwinSpec(castle, findReleases(plan.running)),
+      castle: createTwinSpec({ ...castle, nodes }, findReleases(plan.running)),
       folder: "twin",
       command: "upgrade --rehearse",
       verb: "rehearse",

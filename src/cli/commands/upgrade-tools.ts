@@ -3,6 +3,7 @@ import { loadPlatformInputs } from "../../context/platform-inputs.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { registerSchematic } from "../../infra/image-factory.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { updateImage } from "../../lifecycle/infrastructure/machines.ts";
 import { replaceNode } from "../../lifecycle/nodes/replace.ts";
 import { scaleCastle } from "../../lifecycle/nodes/scale.ts";
 import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
@@ -24,6 +25,7 @@ export function createUpgradeTools(
     registerExtensions: async ({ castle, infrastructure, signal }) => {
       if (infrastructure.kind === "rack") await registerSchematic(castle.talos.extensions, { signal });
     },
+    updateImage,
     replaceNode: async (run, node) => replaceNode(await withPlatform(context, run), node),
     scale: async (run, edit) => {
       const scaling = await withPlatform(context, run);

@@ -6,6 +6,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import { homeOf } from "../../lifecycle/home.ts";
 import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { updateImage } from "../../lifecycle/infrastructure/machines.ts";
 import type { Rehearsal } from "../../lifecycle/rehearsal/rehearse.ts";
 import { findFailingChecks } from "../../lifecycle/upgrade/health.ts";
 import { requestPause } from "../../lifecycle/upgrade/pause.ts";
@@ -17,6 +18,7 @@ import { planSpare } from "../../lifecycle/upgrade/spare-worker.ts";
 import { planUndo, undoUpgrade } from "../../lifecycle/upgrade/undo-upgrade.ts";
 import { upgradeCastle as upgrade, type UpgradeOptions } from "../../lifecycle/upgrade/upgrade.ts";
 import { withVersions } from "../../lifecycle/upgrade/versions-edit.ts";
+import type { CastleNode } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
@@ -76,7 +78,7 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
         text: plan.steps.length === 0 ? lines : `${lines}\nNo twin was raised: mend this first.`,
       };
     }
-    rehearsal = await rehearseOnTwin(castleContext, { plan, until, timeout });
+    rehearsal = await rehearseOnTwin(castleContext, { plan, until, timeout, spare: found.spare });
     if (!flags.yes || rehearsal.findings.length > 0) {
       return formatRehearsal(castle.name, { ...(await state(found)), plan, rehearsal, warnings });
     }
@@ -110,8 +112,8 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
 
 interface Inspection {
   readonly plan: UpgradePlan;
-  /** The name of the worker that is added for the time of the upgrade; undefined: none. */
-  readonly spare: string | undefined;
+  /** The worker that is added for the time of the upgrade; undefined: none. */
+  readonly spare: CastleNode | undefined;
   readonly obstacles: readonly Finding[];
 }
 
@@ -127,8 +129,8 @@ async function inspectUpgrade(
       const steps = plan.steps.map(({ step }) => step);
       const failing = steps.length === 0 ? [] : await findFailingChecks(run, access.clients, context.env);
       const isDraining = steps.some(({ product }) => product === "talos");
-      const spare = surge && isDraining ? (await planSpare(run, source)).node.name : undefined;
-      return { plan, spare, obstacles: await findObstacles(run, access, { steps, failing }) };
+      const spare = surge && isDraining ? (await planSpare(run, source)).node : undefined;
+      return { plan, spare, obstacles: await findObstacles(run, access, { steps, surge, failing }) };
     });
   });
 }
@@ -177,6 +179,7 @@ async function undoLastStep(
       tools: {
         findFailingChecks: (now, clients) => findFailingChecks(now, clients, env),
         renderInstallers,
+        updateImage,
       },
     }),
   );
@@ -224,7 +227,7 @@ function formatPlan(
         ...estimate,
       })),
       obstacles,
-      ...(spare === undefined ? {} : { spare }),
+      ...(spare === undefined ? {} : { spare: spare.name }),
       ...(steps.length === 0 ? {} : { backup: describeProof(unproved) }),
       warnings: [],
     },
@@ -234,7 +237,7 @@ function formatPlan(
         : [
             `castle upgrade would take castle ${castle} to ${formatVersions(plan)}, in about ${minutes} minutes:`,
             ...steps.flatMap(stepLines),
-            ...(spare === undefined ? [] : [`${spare}, a spare worker, is there meanwhile.`]),
+            ...(spare === undefined ? [] : [`${spare.name}, a spare worker, is there meanwhile.`]),
             unproved === undefined
               ? "The backup before it is proved in a throwaway castle on this machine."
               : `The backup before it is not proved: ${unproved}.`,

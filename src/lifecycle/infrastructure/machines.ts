@@ -1,5 +1,6 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { IMAGE_TYPE, machineAddress } from "../../infra/address.ts";
+import { isFailure } from "../../errors/failure.ts";
+import { IMAGE_TYPE, imageAddress, machineAddress } from "../../infra/address.ts";
 import { ownershipTag } from "../../infra/ownership.ts";
 import { assertNoFaults, preflight } from "../../infra/preflight.ts";
 import { type Machine, ProxmoxClient } from "../../infra/proxmox-client.ts";
@@ -67,6 +68,27 @@ export async function ensureMachines(
   }
   startup?.markRunning();
   return { detail: describe(plan), plan };
+}
+
+/**
+ * Gives the hosts the Talos image of the castle's version, from which new machines are made. No machine is touched, and
+ * those that run do not need it: a failure is a warning.
+ */
+export async function updateImage(run: CastleRun): Promise<void> {
+  const { castle, report, signal } = run;
+  const targets = [...new Set(castle.nodes.map(({ host }) => imageAddress(host)))];
+  try {
+    await runStep(report, { id: "machines", title: "Talos image for new machines" }, async () => {
+      const terraform = createTerraform(run);
+      await prepareImage(run, await terraform.plan({ targets, signal }));
+      await terraform.apply(signal);
+      return { detail: castle.talos.version };
+    });
+  } catch (error) {
+    if (!isFailure(error) || signal.aborted) throw error;
+    const message = `The hosts did not get the image of Talos ${castle.talos.version}: ${error.message}`;
+    report({ type: "warning", message, hint: "castle up tries it again" });
+  }
 }
 
 /**

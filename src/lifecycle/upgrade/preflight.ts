@@ -1,7 +1,5 @@
 import type { Finding } from "../../doctor/finding.ts";
 import type { CheckResult } from "../../doctor/health.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { readResource } from "../../kubernetes/read-resource.ts";
 import { assessStep } from "../../quorum/plan.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
@@ -18,7 +16,7 @@ import { findMember, readEtcdMembership } from "../infrastructure/etcd/membershi
 import { findBarePods } from "./bare-pods.ts";
 import { CONTROL_PLANE_COMPONENTS } from "./components.ts";
 import { findRemovedApis } from "./deprecated-apis.ts";
-import { budgetsShape, findImpossibleBudgets } from "./disruption-budgets.ts";
+import { findBlockingBudgets } from "./disruption-budgets.ts";
 import { findRequiredProblems } from "./health.ts";
 import type { UpgradeStep } from "./path.ts";
 import { findRemovedArguments } from "./removals.ts";
@@ -33,6 +31,8 @@ type Access = Pick<ClusterAccess, "clients" | "api">;
 
 export interface Preflight {
   readonly steps: readonly UpgradeStep[];
+  /** Whether a spare worker is added before the first step. */
+  readonly surge: boolean;
   /** The checks of `castle health` that fail now. */
   readonly failing: readonly CheckResult[];
 }
@@ -44,7 +44,7 @@ export interface Preflight {
 export async function findObstacles(
   run: CastleRun,
   access: Access,
-  { steps, failing }: Preflight,
+  { steps, surge, failing }: Preflight,
 ): Promise<readonly Finding[]> {
   if (steps.length === 0) return [];
   const kubernetes = steps.flatMap(({ product, to }) => (product === "kubernetes" ? [to] : []));
@@ -54,7 +54,7 @@ export async function findObstacles(
     findRemovedSettings(run, access, kubernetes),
     kubernetes.length === 0 ? [] : findRemovedApis(run, Math.max(...kubernetes.map(minorOf))),
     findIgnoredKernelArgs(run, access, steps),
-    steps.some(({ product }) => product === "talos") ? findDrainProblems(run, access) : [],
+    findDrainProblems(run, access, { steps, surge }),
   ]);
   return [...findRequiredProblems(failing), ...findings.flat()];
 }
@@ -157,21 +157,16 @@ async function findIgnoredKernelArgs(
   return found.flat();
 }
 
-async function findDrainProblems({ castle, signal }: CastleRun, access: Access): Promise<readonly Finding[]> {
+async function findDrainProblems(
+  { castle, signal }: CastleRun,
+  access: Access,
+  { steps, surge }: Omit<Preflight, "failing">,
+): Promise<readonly Finding[]> {
+  const drained = new Set(steps.flatMap(({ product, nodes }) => (product === "talos" ? nodes : [])));
+  if (drained.size === 0) return [];
   const api = requireApi(castle.name, access.api);
-  return [...(await findBlockingBudgets(api, signal)), ...(await findBarePods(api, signal))];
-}
-
-async function findBlockingBudgets(api: KubernetesApi, signal: AbortSignal): Promise<readonly Finding[]> {
-  const budgets = await readResource(api, {
-    path: "/apis/policy/v1/poddisruptionbudgets",
-    shape: budgetsShape,
-    signal,
-  });
-  return findImpossibleBudgets(budgets).map((name) => ({
-    severity: "critical",
-    object: `PodDisruptionBudget ${name}`,
-    message: "it never allows one of its pods to be evicted, so no node with such a pod can be drained",
-    fix: "allow one unavailable pod, or run one more replica",
-  }));
+  return [
+    ...(await findBlockingBudgets(api, { drained, surge, signal })),
+    ...(await findBarePods(api, signal)),
+  ];
 }

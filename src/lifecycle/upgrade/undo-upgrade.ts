@@ -17,7 +17,7 @@ import { readRunningNodes, requireApi } from "./running-versions.ts";
 import { withSilencedAlerts } from "./silence-alerts.ts";
 import type { UpgradeTools } from "./upgrade.ts";
 import { recordInstallers, releaseNodes, type TalosContext } from "./upgrade-talos.ts";
-import { writeVersions } from "./versions-edit.ts";
+import { runWithVersions, writeVersions } from "./versions-edit.ts";
 
 /** A node that goes back to the Talos in its other slot. */
 export interface UndoneNode {
@@ -64,7 +64,7 @@ type UndoContext = Omit<TalosContext, "replaceNode">;
 
 export interface UndoOptions {
   readonly source: SpecSource;
-  readonly tools: Pick<UpgradeTools, "findFailingChecks" | "renderInstallers">;
+  readonly tools: Pick<UpgradeTools, "findFailingChecks" | "renderInstallers" | "updateImage">;
 }
 
 /**
@@ -113,6 +113,7 @@ export async function undoUpgrade(
     await recordInstallers(context, talos);
     await writeVersions(source, { talos });
     for (const { name } of nodes) await forgetPreviousSystem(api, name, signal);
+    await tools.updateImage(runWithVersions(run, { talos }));
     return nodes;
   });
 }

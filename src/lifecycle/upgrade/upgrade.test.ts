@@ -76,7 +76,7 @@ test("a backup that does not come back whole stops the upgrade before its first 
 });
 
 test("the last step of Talos is undone, once, and not below the Kubernetes that runs", async () => {
-  const { nodes, run, source, tools, spec, start } = await open();
+  const { nodes, run, source, tools, images, spec, start } = await open();
   await expect(undoUpgrade(run, { source, tools })).rejects.toMatchObject({
     code: "lifecycle/upgrade-order",
     message: expect.stringContaining("No node of castle fortress has an earlier Talos"),
@@ -91,6 +91,7 @@ test("the last step of Talos is undone, once, and not below the Kubernetes that 
   expect(nodes.calls).toEqual(["fortress-cp-1 Upgrade v1.13.9", "fortress-cp-1 Rollback"]);
   expect(nodes.talos.get("fortress-cp-1")).toBe("v1.12.6");
   expect(nodes.cordoned.size).toBe(0);
+  expect(images).toEqual(["v1.13.9", "v1.12.6"]);
   expect(await spec()).toBe(SPEC);
   await expect(undoUpgrade(run, { source, tools })).rejects.toMatchObject({
     code: "lifecycle/upgrade-order",

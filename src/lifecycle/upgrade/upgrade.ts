@@ -16,7 +16,7 @@ import { addSystems, type BuildSystem, createInstaller, listVersions } from "./l
 import type { UpgradeStep } from "./path.ts";
 import { forgetPause } from "./pause.ts";
 import { findOldest, planUpgrade, type UpgradePlan } from "./plan.ts";
-import { findObstacles } from "./preflight.ts";
+import { findObstacles, type Preflight } from "./preflight.ts";
 import type { NodeImages } from "./rendered-images.ts";
 import { powerCycle } from "./restart-node.ts";
 import { readRunningNodes, requireApi } from "./running-versions.ts";
@@ -62,6 +62,8 @@ export interface UpgradeTools {
   readonly renderInstallers: (run: CastleRun, talos: string) => Promise<ReadonlyMap<string, string>>;
   /** Has the Image Factory know the extensions of castle.yaml: it builds no image of others. */
   readonly registerExtensions: (run: CastleRun) => Promise<void>;
+  /** Gives the hypervisor the Talos image of the run's castle, for new machines. */
+  readonly updateImage: (run: CastleRun) => Promise<unknown>;
   /** Makes a node's machine anew, as `castle replace` does, in the versions of the run's castle. */
   readonly replaceNode: (run: CastleRun, node: CastleNode) => Promise<unknown>;
   /** Adds or removes nodes, as `castle scale` does. */
@@ -93,7 +95,8 @@ export async function upgradeCastle(run: CastleRun, options: UpgradeOptions): Pr
     const plan = await planFor(start.run);
     let steps = selectSteps(plan, until);
     const { running } = plan;
-    const failing = steps.length === 0 ? [] : await prepare({ ...start, access, api, tools }, plan, steps);
+    const failing =
+      steps.length === 0 ? [] : await prepare({ ...start, access, api, tools }, plan, { steps, surge });
     if (surge && steps.length > 0) {
       start = await addSpare({ ...start, running, scale }, steps);
       steps = selectSteps(await planFor(start.run), until);
@@ -107,7 +110,8 @@ export async function upgradeCastle(run: CastleRun, options: UpgradeOptions): Pr
       await warnOfSpare(start.run);
       throw error;
     }
-    await removeSpare({ ...current, scale });
+    const end = await removeSpare({ ...current, scale });
+    await tools.updateImage(runWithVersions(end.run, current.running));
     return plan;
   });
 }
@@ -180,7 +184,7 @@ function isDone(id: string, targets: Versions): boolean {
 async function prepare(
   { run, ...work }: Omit<UpgradeWork, "before"> & { readonly run: CastleRun },
   plan: UpgradePlan,
-  steps: readonly UpgradeStep[],
+  { steps, surge }: Omit<Preflight, "failing">,
 ): Promise<readonly CheckResult[]> {
   const { tools } = work;
   const context = createContext(work, run);
@@ -192,7 +196,7 @@ async function prepare(
   const preflight = { id: "preflight", title: "Nothing stands in the way" };
   const { failing } = await runStep(report, preflight, async () => {
     const failing = await settle(run, () => tools.findFailingChecks(run, clients));
-    const obstacles = await findObstacles(run, context, { steps, failing });
+    const obstacles = await findObstacles(run, context, { steps, surge, failing });
     if (obstacles.length > 0) throw blockedError(obstacles);
     return { failing, detail: "healthy, with room for the new images" };
   });
