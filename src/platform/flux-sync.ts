@@ -27,6 +27,8 @@ export function overridesFolder({ path }: Gitops): string {
 const GIT_INTERVAL = "20s";
 /** A change by hand in the cluster is reverted within this time. */
 const DRIFT_INTERVAL = "1m";
+/** The same for components of definitions alone: at each look an API server validates all their schemas and rules anew. */
+const DEFINITIONS_INTERVAL = "1h";
 const RETRY_INTERVAL = "5s";
 const TIMEOUT = "3m";
 
@@ -58,10 +60,15 @@ export function renderFluxSync(
             ? {}
             : { dependsOn: dependsOn.map((name) => ({ name, readyExpr: HAS_BEEN_APPLIED })) }),
           ...healthChecks(Object.values(files).flat()),
+          ...(hasOnlyDefinitions(Object.values(files).flat()) ? { interval: DEFINITIONS_INTERVAL } : {}),
         }),
       ),
     ],
   };
+}
+
+function hasOnlyDefinitions(objects: readonly Manifest[]): boolean {
+  return objects.length > 0 && objects.every(({ kind }) => kind === "CustomResourceDefinition");
 }
 
 /** Flux' own, which are made together with the objects that are made here. */

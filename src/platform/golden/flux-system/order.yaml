@@ -85,7 +85,7 @@ spec:
   dependsOn:
     - name: metallb
       readyExpr: has(dep.status) && has(dep.status.lastAppliedRevision)
-  interval: 1m
+  interval: 1h
   path: ./clusters/fortress/castle/traefik-crds
   prune: true
   retryInterval: 5s
@@ -143,7 +143,7 @@ spec:
   dependsOn:
     - name: traefik-crds
       readyExpr: has(dep.status) && has(dep.status.lastAppliedRevision)
-  interval: 1m
+  interval: 1h
   path: ./clusters/fortress/castle/cert-manager-crds
   prune: true
   retryInterval: 5s
