@@ -18,6 +18,12 @@ const BUILD_TIMEOUT_MS = 45 * 60_000;
 /** Go downloads as many modules at once as it believes to have processors. */
 const PARALLEL_DOWNLOADS = 8;
 
+/**
+ * The nodes of a castle may boot on the same processors while its platform is still being built. `run` gives each program
+ * a session of its own, and where Linux shares the processors out by sessions, nice alone counts only inside of it.
+ */
+const GIVE_WAY = 'echo 10 2>/dev/null >/proc/self/autogroup; exec nice -n 10 go "$@"';
+
 type GoSource = Extract<PartSource, { kind: "go" }>;
 
 /** Builds from the pinned modules with caches of its own and nothing of the user's Go settings but the proxy. */
@@ -106,8 +112,7 @@ export class GoToolchain {
   ): Promise<string> {
     const { modules, caches } = this.#options;
     await mkdir(caches.temporary, { recursive: true });
-    // The nodes of a castle may boot on the same processors while its platform is still being built.
-    const { stdout } = await run("nice", ["-n", "10", "go", ...args], {
+    const { stdout } = await run("sh", ["-c", GIVE_WAY, "go", ...args], {
       title: ["go", ...args].join(" "),
       cwd: join(modules, pinned.group),
       timeout: BUILD_TIMEOUT_MS,
