@@ -13,6 +13,7 @@ export const podsShape = z.object({
       metadata: z.object({
         name: z.string(),
         namespace: z.string(),
+        deletionTimestamp: z.string().optional(),
         annotations: z.record(z.string(), z.string()).optional(),
         ownerReferences: z.array(z.object({ kind: z.string() })).optional(),
       }),
@@ -52,7 +53,8 @@ export async function drain(
     async () => {
       left = await listMovablePods(api, node, signal);
       if (left.length === 0) return true;
-      await Promise.all(left.map((pod) => evict(api, pod, signal)));
+      const staying = left.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
+      await Promise.all(staying.map((pod) => evict(api, pod, signal)));
       return undefined;
     },
     { interval: POLL_INTERVAL_MS, timeout, signal },

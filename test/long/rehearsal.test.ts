@@ -3,8 +3,10 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { talosReleases } from "../../src/lab/parts/releases.ts";
-import { kubernetesReleases } from "../../src/versions.ts";
+import { kubernetesReleases, versions } from "../../src/versions.ts";
+import { BlogCastle } from "../e2e/blog-castle.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";
+import { systemsOf } from "../e2e/cluster.ts";
 import { stopAfterFailure } from "../e2e/one-castle.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 
@@ -15,24 +17,31 @@ kubernetes: { version: ${kubernetes} }
 nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }
 `;
 /** What the versions of SPEC still start with, and the next ones do not. */
-const REMOVED = `${SPEC.replace(
-  " }\n",
-  `
+const REMOVED = `talos:
+  version: ${talos}
   patches:
-    - cluster: { apiServer: { extraArgs: { feature-gates: AnyVolumeDataSource=true } } }
-    - machine: { kubelet: { extraArgs: { event-storage-age-limit: default=0 } } }
-`,
-).replace("talos: { version:", "talos:\n  version:")}upgrade: { checks: [{ command: exit 1 }] }
+    - cluster:
+        apiServer:
+          extraArgs: { feature-gates: AnyVolumeDataSource=true, runtime-config: networking.k8s.io/v1beta1=true }
+    - machine:
+        kubelet: { extraArgs: { event-storage-age-limit: default=0 } }
+        install: { extraKernelArgs: [net.ifnames=0], grubUseUKICmdline: false }
+${SPEC.replace(/.*\n/, "")}upgrade: { checks: [{ command: exit 1 }] }
 `;
 
 const PAUSE = "registry.k8s.io/pause:3.10";
 const shape = z.object({
-  done: z.literal(false),
+  done: z.boolean(),
   obstacles: z.array(z.object({ object: z.string() })),
   rehearsal: z
-    .object({ findings: z.array(z.object({ object: z.string(), message: z.string() })) })
+    .object({
+      findings: z.array(z.object({ object: z.string(), message: z.string() })),
+      untried: z.array(z.string()),
+    })
     .optional(),
 });
+
+const CLEAN = { obstacles: [], rehearsal: { findings: [], untried: [] } };
 
 /** Two of a kind, in the namespace store. */
 function deployment(name: string, container: object, pod: object = {}) {
@@ -84,7 +93,13 @@ const bound = deployment(
   { volumes: [{ name: "release", hostPath: { path: "/etc/os-release" } }] },
 );
 
-describe.skipIf(!canRunLab)("castle upgrade --rehearse", () => {
+async function rehearse(castle: CastleCommand, exitCode: number, ...flags: readonly string[]) {
+  const result = await castle.try("upgrade", "--rehearse", ...flags, "-o", "json");
+  expect(result, `${result.stderr}\n${result.stdout}`).toMatchObject({ exitCode });
+  return shape.parse(JSON.parse(result.stdout));
+}
+
+describe.skipIf(!canRunLab)("the rehearsal of a bare castle", () => {
   let castle: CastleCommand;
 
   beforeAll(async () => {
@@ -102,24 +117,29 @@ describe.skipIf(!canRunLab)("castle upgrade --rehearse", () => {
     await castle.kubectl("-n", "store", "wait", "--for=condition=Ready", "pods", "--all", "--timeout=120s");
   }
 
-  async function rehearse(exitCode: number) {
-    const result = await castle.try("upgrade", "--rehearse", "-o", "json");
-    expect(result).toMatchObject({ exitCode });
-    return shape.parse(JSON.parse(result.stdout));
-  }
-
-  it("finds nothing where nothing is wrong", { timeout: HOUR_MS }, async () => {
-    expect(await rehearse(0)).toMatchObject({ obstacles: [], rehearsal: { findings: [] } });
+  it.each([1, 2, 3])("finds nothing where nothing is wrong, run %i", { timeout: HOUR_MS }, async () => {
+    expect(await rehearse(castle, 0)).toEqual({ ...CLEAN, done: false });
   });
 
   it("names at once what the castle itself shows", { timeout: HOUR_MS }, async () => {
     await castle.spec(REMOVED);
     await castle.run("up", "--yes");
     await apply(budget, barePod);
-    const { obstacles, rehearsal } = await rehearse(3);
+    await castle.kubectl("get", "--raw", "/apis/networking.k8s.io/v1beta1/servicecidrs");
+    const { obstacles, rehearsal } = await rehearse(castle, 3);
     expect(rehearsal).toBeUndefined();
     expect(new Set(obstacles.map(({ object }) => object.replace(/ on .*/, "")))).toEqual(
-      new Set(["exit 1", "kubelet", "kube-apiserver", "PodDisruptionBudget store/cart", "Pod store/shell"]),
+      new Set([
+        "exit 1",
+        "kubelet",
+        "kube-apiserver",
+        "PodDisruptionBudget store/cart",
+        "Pod store/shell",
+        "servicecidrs of networking.k8s.io/v1beta1",
+        // Their kernel arguments.
+        "t-rehearsed-cp-1",
+        "t-rehearsed-worker-1",
+      ]),
     );
     await castle.kubectl("-n", "store", "delete", "pdb/cart", "pod/shell");
     await castle.spec(SPEC);
@@ -134,10 +154,43 @@ describe.skipIf(!canRunLab)("castle upgrade --rehearse", () => {
     const map = await castle.kubectl("-n", "kube-system", "get", "configmap", "coredns", "-o", "json");
     const edited = await castle.file("coredns.json", JSON.parse(map.replace("cache 30", "cache 31")));
     await castle.kubectl("replace", "-f", edited);
-    const { rehearsal } = await rehearse(3);
+    const { rehearsal } = await rehearse(castle, 3);
     const objects = rehearsal?.findings.map(({ object }) => object);
     expect(new Set(objects)).toEqual(
       new Set(["registry.k8s.io/tea:3.10", "Deployment store/bound", "ConfigMap kube-system/coredns"]),
     );
+  });
+});
+
+describe.skipIf(!canRunLab)("the rehearsal of a castle with a blog", () => {
+  let castle: CastleCommand;
+
+  beforeAll(async () => {
+    castle = await CastleCommand.prepare("t-staged");
+    const blog = await BlogCastle.raise(castle, SPEC);
+    await blog.publish();
+  }, HOUR_MS);
+  afterAll(() => castle.remove());
+  stopAfterFailure();
+
+  it("names the budgets of ingress and blog, whose pods have no other worker to go to", async () => {
+    const { obstacles } = await rehearse(castle, 3);
+    expect(obstacles).toEqual([
+      { object: "PodDisruptionBudget site-blog/web" },
+      { object: "PodDisruptionBudget traefik/traefik" },
+    ]);
+  });
+
+  it("finds nothing with a spare worker, and leaves the castle as it is", { timeout: HOUR_MS }, async () => {
+    expect(await rehearse(castle, 0, "--surge")).toEqual({ ...CLEAN, done: false });
+    expect(await systemsOf(castle)).toEqual(Array(2).fill(`Talos (${talos}), ${kubernetes}`));
+  });
+
+  it("has the castle follow its twin with --yes", { timeout: HOUR_MS }, async () => {
+    expect(await rehearse(castle, 0, "--surge", "--yes", "--no-prove")).toEqual({ ...CLEAN, done: true });
+    expect(await systemsOf(castle)).toEqual(
+      Array(2).fill(`Talos (${versions.talos}), ${versions.kubernetes}`),
+    );
+    expect(await castle.try("plan")).toMatchObject({ exitCode: 0 });
   });
 });

@@ -8,7 +8,7 @@ import { homeOf } from "../../lifecycle/home.ts";
 import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { updateImage } from "../../lifecycle/infrastructure/machines.ts";
 import type { Rehearsal } from "../../lifecycle/rehearsal/rehearse.ts";
-import { findFailingChecks } from "../../lifecycle/upgrade/health.ts";
+import { findFailingChecks, settle } from "../../lifecycle/upgrade/health.ts";
 import { requestPause } from "../../lifecycle/upgrade/pause.ts";
 import { formatProduct } from "../../lifecycle/upgrade/path.ts";
 import { type PlannedStep, planUpgrade, type UpgradePlan } from "../../lifecycle/upgrade/plan.ts";
@@ -58,7 +58,7 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
   const explainUnproved = ({ running }: UpgradePlan) =>
     backupTools.explainUnproved({ castle: withVersions(castle, running) });
   const source = { path, text, file };
-  const inspect = () => inspectUpgrade(castleContext, { wanted, surge, source });
+  const inspect = () => inspectUpgrade(castleContext, { wanted, surge, source, dryRun });
   const state = async (found: Inspection): Promise<Preparation> => ({
     ...found,
     unproved: await explainUnproved(found.plan),
@@ -120,14 +120,22 @@ interface Inspection {
 /** The way, and what stands in it. Changes nothing. */
 async function inspectUpgrade(
   context: Context & CastleContext,
-  { wanted, surge, source }: Pick<UpgradeOptions, "wanted" | "source"> & { readonly surge: boolean },
+  {
+    wanted,
+    surge,
+    source,
+    dryRun,
+  }: Pick<UpgradeOptions, "wanted" | "source"> & Pick<UpgradeFlags, "surge" | "dryRun">,
 ): Promise<Inspection> {
   return inspectCastle(context, {}, async (run) => {
     if (run === undefined) throw new Error("the lab was running a moment ago");
     return withClusterAccess(run, async (access) => {
       const plan = await planUpgrade(run, access, wanted, (version) => renderInstallers(run, version));
       const steps = plan.steps.map(({ step }) => step);
-      const failing = steps.length === 0 ? [] : await findFailingChecks(run, access.clients, context.env);
+      const readFailing = async () =>
+        steps.length === 0 ? [] : findFailingChecks(run, access.clients, context.env);
+      // A rehearsal waits for a castle that is still getting well, as the upgrade itself does.
+      const failing = await (dryRun ? readFailing() : settle(run, readFailing));
       const isDraining = steps.some(({ product }) => product === "talos");
       const spare = surge && isDraining ? (await planSpare(run, source)).node : undefined;
       return { plan, spare, obstacles: await findObstacles(run, access, { steps, surge, failing }) };

@@ -4,6 +4,7 @@ import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import { findChangedObjects, readContent } from "./cluster-objects.ts";
 import { findRefused, findUnservedVersions } from "./refused-objects.ts";
 import { createTwinSpec } from "./twin-spec.ts";
+import { dropUnmetBudgets } from "./unmet-budgets.ts";
 import { findBrokenWorkloads, lacksImage, settleWorkloads } from "./workloads.ts";
 
 const { signal } = new AbortController();
@@ -165,4 +166,27 @@ test("a rack's twin has its nodes and addresses, in a lab, and of its patches wh
     talos: { version: "v1.13.9" },
     kubernetes: { version: "v1.36.8" },
   });
+});
+
+test("only the budgets of what does not run on the twin are taken out of the drains' way", async () => {
+  const items = Object.entries({ "shop/db": 0, "shop/cart": 2, "blog/late": 1 }).map(
+    ([id, currentHealthy]) => {
+      const [namespace, name] = id.split("/");
+      return { metadata: { namespace, name }, status: { currentHealthy, expectedPods: 2 } };
+    },
+  );
+  const deleted: string[] = [];
+  const stub = await StubApi.open((method, path) => {
+    if (method === "DELETE") deleted.push(path);
+    return { body: { items } };
+  });
+  stubs.push(stub);
+  const workloads = new Map([
+    ["db", { name: "StatefulSet shop/db", namespace: "shop", trouble: "its pod finds no volume" }],
+    ["late", { name: "Deployment blog/late", namespace: "blog", trouble: undefined }],
+  ]);
+  expect(await dropUnmetBudgets(stub.api, workloads, signal)).toEqual([
+    "PodDisruptionBudget shop/db: not all of its pods run",
+  ]);
+  expect(deleted).toEqual(["/apis/policy/v1/namespaces/shop/poddisruptionbudgets/db"]);
 });

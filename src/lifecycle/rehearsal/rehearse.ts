@@ -4,6 +4,7 @@ import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { localKubeconfig } from "../infrastructure/client-config.ts";
+import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { toSecretValues } from "../backup/prove-backup.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { up } from "../up/up.ts";
@@ -12,6 +13,7 @@ import { upgradeCastle, type UpgradeTools } from "../upgrade/upgrade.ts";
 import { runWithVersions } from "../upgrade/versions-edit.ts";
 import { type ClusterContent, findChangedObjects, readContent } from "./cluster-objects.ts";
 import { findRefused, findUnservedVersions } from "./refused-objects.ts";
+import { dropUnmetBudgets } from "./unmet-budgets.ts";
 import { findBrokenWorkloads, lacksImage, restartPods, settleWorkloads, type Workload } from "./workloads.ts";
 
 export interface RehearsalOptions {
@@ -51,9 +53,14 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
   const access = await localKubeconfig(run, kubeconfig);
   const api = new KubernetesApi(access);
   const waiting = { signal, timeout };
+  // The twin shares this machine's processors with whatever else runs here.
+  const look = <T extends { detail: string }>(step: { id: string; title: string }, work: () => Promise<T>) =>
+    runStep(report, step, () => withApiRetry(run, work));
+  const budgets: string[] = [];
   try {
-    const before = await runStep(report, { id: "before", title: "The twin as it is" }, async () => {
+    const before = await look({ id: "before", title: "The twin as it is" }, async () => {
       const workloads = await settleWorkloads(api, waiting);
+      budgets.push(...(await dropUnmetBudgets(api, workloads, signal)));
       const content = await readContent(api, signal);
       const refused = await findRefused(api, content, signal);
       return {
@@ -64,7 +71,7 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
       };
     });
     const failures = await takeWay(run, { targets, until, tools });
-    const found = await runStep(report, { id: "after", title: "The twin afterwards" }, async () => {
+    const found = await look({ id: "after", title: "The twin afterwards" }, async () => {
       const content = await readContent(api, signal);
       const [refused, unserved] = [
         await findRefused(api, content, signal),
@@ -79,7 +86,7 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
     });
     return {
       findings: [...failures, ...found.findings],
-      untried: listUntried(before.workloads),
+      untried: [...listUntried(before.workloads), ...budgets],
       objects: before.content.objects.size,
     };
   } finally {

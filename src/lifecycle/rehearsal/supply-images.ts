@@ -85,7 +85,10 @@ async function supplyImage(
   // Nodes that ask by the digest of an index of several platforms need the index itself, too.
   if (digest !== undefined && digest !== pulled.digest)
     await addIndex(layout, await registry.manifest(repository, digest));
-  await infrastructure.lab?.call("images", { images: [{ repository, tag, layout }] });
+  // The lab takes the first part of a name for its host.
+  await infrastructure.lab?.call("images", {
+    images: [{ repository: `${name.registry}/${repository}`, tag, layout }],
+  });
 }
 
 async function addIndex(layout: string, { descriptor, bytes }: RegistryManifest): Promise<void> {

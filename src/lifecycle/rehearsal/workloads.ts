@@ -36,6 +36,7 @@ type Pod = z.infer<typeof podShape>;
 export interface Workload {
   /** Deployment shop/cart */
   readonly name: string;
+  readonly namespace: string;
   /** Why it is not ready; undefined: it is. */
   readonly trouble: string | undefined;
 }
@@ -94,7 +95,7 @@ async function readWorkloads(
     const name = ownerName(pod);
     if (name === undefined || pod.metadata.deletionTimestamp !== undefined) continue;
     const trouble = workloads.get(name)?.trouble ?? describeTrouble(pod);
-    workloads.set(name, { name, trouble });
+    workloads.set(name, { name, namespace: pod.metadata.namespace, trouble });
   }
   return workloads;
 }

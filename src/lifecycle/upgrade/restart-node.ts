@@ -46,7 +46,8 @@ export async function restartNode(
   const api = await openDirectApi(run, listOtherPlanes(run.castle, node));
   const uncordon = () => uncordonUpgraded(api, node.name, signal);
   try {
-    await drainNode(run, api, node);
+    // All of its pods start elsewhere at once, and a busy API server may leave a call unanswered.
+    await withApiRetry(run, () => drainNode(run, api, node));
     await assertAllowed();
     await begin(api);
     await waitForRestart(context, node, { before, to });
