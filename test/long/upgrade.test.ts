@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { talosReleases } from "../../src/lab/parts/releases.ts";
 import { kubernetesReleases, versions } from "../../src/versions.ts";
 import { BlogCastle, type Released } from "../e2e/blog-castle.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";
 import { systemsOf, waitForStatus } from "../e2e/cluster.ts";
-import { stopAfterFailure } from "../e2e/one-castle.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 
 const HOUR_MS = 3_600_000;
@@ -12,10 +12,47 @@ const CUT = new Set(["ECONNRESET", "broken"]);
 /** Ten visitors a second: fifty leave two cores nothing for the nodes, even where none restarts. */
 const PACE = { interval: 100, duration: 3 * HOUR_MS };
 
+/** Adds its pod's name to a file on a worker's disk, and prints the file. */
+const keeper = {
+  apiVersion: "apps/v1",
+  kind: "Deployment",
+  metadata: { name: "keeper" },
+  spec: {
+    selector: { matchLabels: { app: "keeper" } },
+    template: {
+      metadata: { labels: { app: "keeper" } },
+      spec: {
+        nodeSelector: { "kubernetes.io/hostname": "t-upgraded-worker-1" },
+        terminationGracePeriodSeconds: 1,
+        containers: [
+          {
+            name: "keeper",
+            image: `registry.k8s.io/kube-proxy:${kubernetesReleases[0]}`,
+            command: ["sh", "-c", "echo $HOSTNAME >> /kept/pods; cat /kept/pods; exec sleep 100000"],
+            volumeMounts: [{ name: "kept", mountPath: "/kept" }],
+          },
+        ],
+        volumes: [{ name: "kept", persistentVolumeClaim: { claimName: "kept" } }],
+      },
+    },
+  },
+};
+const [accessModes, size] = [["ReadWriteOnce"], { storage: "1Mi" }];
+const volume = Object.entries({
+  PersistentVolume: { accessModes, capacity: size, hostPath: { path: "/var/kept" } },
+  PersistentVolumeClaim: { accessModes, resources: { requests: size } },
+}).map(([kind, spec]) => ({ apiVersion: "v1", kind, metadata: { name: "kept" }, spec }));
+
 describe.skipIf(!canRunLab)("a castle with the oldest Talos and Kubernetes", () => {
   let castle: CastleCommand;
   let blog: BlogCastle;
   let release: Released;
+  let kept: readonly string[];
+
+  async function readVolume(): Promise<readonly string[]> {
+    await castle.kubectl("rollout", "status", "deployment/keeper", "--timeout=120s");
+    return (await castle.kubectl("logs", "deployment/keeper")).split("\n");
+  }
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-upgraded");
@@ -23,16 +60,19 @@ describe.skipIf(!canRunLab)("a castle with the oldest Talos and Kubernetes", () 
     blog = await BlogCastle.raise(castle, old);
     release = await blog.publish();
     await castle.kubectl("create", "configmap", "witness", "--from-literal=said=before");
-  });
+    const list = { apiVersion: "v1", kind: "List", items: [...volume, keeper] };
+    await castle.kubectl("apply", "-f", await castle.file("keeper.json", list));
+    kept = await readVolume();
+  }, HOUR_MS);
   afterAll(() => castle.remove());
-  stopAfterFailure();
 
   it("reaches the newest ones, and cuts off only visitors of its blog whose answer is on its way when the address moves", {
     timeout: 3 * HOUR_MS,
   }, async () => {
     const leave = await blog.visitors(PACE);
     await castle.run("upgrade", "--no-prove");
-    const { answers } = await leave();
+    const { answers, failures, gap } = await leave();
+    console.info(`${answers.length} visitors, at most ${gap} ms between two pages; lost:`, failures);
     const failed = answers.filter(({ outcome }) => outcome !== "200");
     const others = failed.filter(({ outcome }) => !CUT.has(outcome));
     expect(others.map(({ at, outcome }) => `${outcome} at ${new Date(at).toISOString()}`)).toEqual([]);
@@ -46,8 +86,10 @@ describe.skipIf(!canRunLab)("a castle with the oldest Talos and Kubernetes", () 
       Array(5).fill(`Talos (${versions.talos}), ${versions.kubernetes}`),
     );
     expect(await castle.kubectl("get", "configmap", "witness", "-o", "jsonpath={.data.said}")).toBe("before");
-    // The hypervisor gets the image for new machines, and no node restarts for that.
-    await castle.run("up", "--yes");
+    const pods = await readVolume();
+    expect(pods.slice(0, 1)).toEqual(kept);
+    // One more for each drain of its worker.
+    expect(new Set(pods).size).toBe(talosReleases.length);
     expect(await castle.try("plan")).toMatchObject({ exitCode: 0 });
     expect((await blog.publish()).digest).toBe(release.digest);
   });
