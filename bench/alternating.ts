@@ -26,8 +26,12 @@ export async function raiseAlternately(bench: Bench, spec: string): Promise<Rais
 }
 
 /** Raises one castle of this spec, and takes it away. */
-export async function raiseOnce(bench: Bench, spec: string): Promise<CastleRaise> {
-  const castle = castlePlace(bench);
+export async function raiseOnce(
+  bench: Bench,
+  spec: string,
+  other: Partial<CastlePlace> = {},
+): Promise<CastleRaise> {
+  const castle = { ...castlePlace(bench), ...other };
   return withCleanup(
     () => raiseCastle(castle, spec),
     async () => {

@@ -38,6 +38,8 @@ const answer = z.object({
 export interface CastlePlace {
   /** bin/castle.js */
   readonly program: string;
+  /** More of its environment. */
+  readonly env?: Readonly<Record<string, string>>;
   /** A folder of the bench's own. */
   readonly folder: string;
   readonly signal: AbortSignal;
@@ -88,13 +90,13 @@ export async function removeCastle(place: CastlePlace): Promise<number> {
  * @param timeout milliseconds
  */
 export async function castle(
-  { program, folder, signal }: CastlePlace,
+  { program, env, folder, signal }: CastlePlace,
   args: readonly string[],
   timeout = 300_000,
 ) {
   return run(process.execPath, [program, ...args], {
     cwd: folder,
-    env: { CASTLE_LABS: join(folder, "labs"), XDG_CONFIG_HOME: join(folder, "config") },
+    env: { ...env, CASTLE_LABS: join(folder, "labs"), XDG_CONFIG_HOME: join(folder, "config") },
     timeout,
     signal,
   });

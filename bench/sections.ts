@@ -4,6 +4,7 @@ import { ghostsSection } from "./ghosts.ts";
 import { helpSection } from "./help.ts";
 import { movesSection } from "./moves.ts";
 import { reconcileSection } from "./reconcile.ts";
+import { releaseSection } from "./release.ts";
 import { riseSection } from "./rise.ts";
 import { platformSection } from "./platform.ts";
 import { publishSection } from "./publish.ts";
@@ -18,6 +19,7 @@ export const sections: readonly Section[] = [
   siteSection,
   riseSection,
   platformSection,
+  releaseSection,
   reconcileSection,
   failoverSection,
   movesSection,

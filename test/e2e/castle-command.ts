@@ -9,6 +9,7 @@ import { type RunningLab, findLab } from "../../src/lab/daemon/launch.ts";
 import { readOwner } from "../../src/lab/daemon/owner.ts";
 import { labFolders } from "../../src/lab/folders.ts";
 import { findLabLeftovers } from "../../src/lab/machine/lab-leftovers.ts";
+import type { Installation } from "../fixtures/released-castle.ts";
 
 const EXECUTABLE = fileURLToPath(new URL("../../bin/castle.js", import.meta.url));
 
@@ -29,6 +30,8 @@ export class CastleCommand {
   readonly name: string;
   /** More of the environment, for example the credentials of a secret store. */
   readonly env: Record<string, string> = {};
+  /** Undefined: the castle of this checkout is called. */
+  installation: Installation | undefined;
   readonly #states: string;
   readonly #outputs: string[] = [];
   /** Called before a command that had to succeed throws. */
@@ -101,9 +104,9 @@ export class CastleCommand {
 
   /** Starts castle and leaves it running. */
   start(...args: readonly string[]) {
-    return execa(process.execPath, [EXECUTABLE, ...args], {
+    return execa(process.execPath, [this.installation?.program ?? EXECUTABLE, ...args], {
       cwd: this.folder,
-      env: this.environment,
+      env: { ...this.environment, ...this.installation?.env },
       stdin: "ignore",
       reject: false,
     });

@@ -1,7 +1,4 @@
-import { X509Certificate } from "node:crypto";
-import { readFile, rm, writeFile } from "node:fs/promises";
-import { request } from "node:https";
-import { TLSSocket } from "node:tls";
+import { rm, writeFile } from "node:fs/promises";
 import { z } from "zod";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { queryName } from "../../src/doctor/examine/name-query.ts";
@@ -13,6 +10,7 @@ import { canRunLab } from "../fixtures/parts.ts";
 import { sopsFile } from "../fixtures/sops-file.ts";
 import { CastleCommand } from "./castle-command.ts";
 import { INGRESS_HOST, ownWorkload, ROUTE_HOST } from "./own-workload.ts";
+import { countOrders, type PageVisit, visit } from "./page-visit.ts";
 import { manifestsUrl, personGit } from "./person-git.ts";
 import { containsSecret, secretsOf } from "./secrets.ts";
 
@@ -61,7 +59,7 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
     );
     before = await visit(castle, INGRESS);
     expect(before.status).toBe(200);
-    ordered = await orders(castle);
+    ordered = await countOrders(castle);
     expect(ordered).toBeGreaterThan(0);
   });
 
@@ -78,7 +76,7 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
     expect(await visit(castle, INGRESS, INGRESS_HOST)).toMatchObject({ status: 200 });
     expect(await visit(castle, INGRESS, ROUTE_HOST)).toMatchObject({ status: 200 });
     await castle.kubectl("delete", "namespace", "shop");
-    ordered = await orders(castle);
+    ordered = await countOrders(castle);
   });
 
   it("has no secret in its repository", async () => {
@@ -135,7 +133,7 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
     expect(await queryName(nameServer, HOST)).toEqual([SHIFTED.ingress]);
     expect(await visit(castle, SHIFTED.ingress)).toEqual(before);
     // The lab stayed, and with it the authority's log.
-    expect(await orders(castle)).toBe(ordered);
+    expect(await countOrders(castle)).toBe(ordered);
     await castle.run("reconcile");
     expect(await castle.kubectl("-n", "site-blog", "get", "secret", "own", "-o", "name")).toBe("secret/own");
   });
@@ -145,7 +143,7 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
     await castle.run("up");
     const after = await visit(castle, SHIFTED.ingress);
     expect(after).toEqual(before);
-    expect(await orders(castle)).toBe(0);
+    expect(await countOrders(castle)).toBe(0);
     // What its owner pushed came back with it, though the repository went with the lab.
     expect(await castle.kubectl("-n", "site-blog", "get", "secret", "own", "-o", "name")).toBe("secret/own");
     expect((await castle.ask(certsShape, "certs")).certificates).toMatchObject([{ host: HOST }]);
@@ -153,36 +151,3 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
     expect(await findLabLeftovers({ labs: { name: NAME }, states: castle.labs.states })).toEqual([]);
   });
 });
-
-async function orders(castle: CastleCommand): Promise<number> {
-  const lab = await castle.lab();
-  const log = await readFile(lab.descriptor.lan.acme?.log ?? "", "utf8");
-  expect(log).toContain("Pebble");
-  return log.match(/Added order/g)?.length ?? 0;
-}
-
-interface PageVisit {
-  readonly status: number | undefined;
-  readonly certificate: string;
-}
-
-/** Trusts only the roots that the lab knows. */
-async function visit(castle: CastleCommand, ingress: string, host = HOST): Promise<PageVisit> {
-  const lab = await castle.lab();
-  const targets = [{ address: ingress, port: 443 }];
-  const door = await lab.control.call("forward", { name: `visit-${ingress}`, targets });
-  const { roots = "" } = lab.descriptor.lan.acme ?? {};
-  return new Promise((resolve, reject) => {
-    const pageRequest = request(
-      { ...door, path: "/", servername: host, headers: { host }, ca: roots, agent: false },
-      (response) => {
-        const { socket, statusCode } = response;
-        const raw = socket instanceof TLSSocket ? socket.getPeerCertificate().raw : Buffer.alloc(0);
-        response.resume();
-        resolve({ status: statusCode, certificate: new X509Certificate(raw).fingerprint256 });
-      },
-    );
-    pageRequest.on("error", reject);
-    pageRequest.end();
-  });
-}
