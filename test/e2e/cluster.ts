@@ -142,3 +142,17 @@ export async function labelsOf(
   const { items } = labels.parse(JSON.parse(await castle.kubectl("get", "nodes", "-o", "json")));
   return items.map(({ metadata }) => metadata.labels[label]);
 }
+
+/**
+ * Suspends a Kustomization of Flux, and waits until its controller has seen that: a reconciliation that is under way
+ * goes on to its end, and reverts what is changed meanwhile.
+ */
+export async function suspendKustomization(castle: CastleCommand, name: string): Promise<void> {
+  const request = `suspend-${Date.now()}`;
+  const metadata = { annotations: { "reconcile.fluxcd.io/requestedAt": request } };
+  const object = ["-n", "flux-system", `kustomization/${name}`];
+  const patch = JSON.stringify({ metadata, spec: { suspend: true } });
+  await castle.kubectl("patch", ...object, "--type=merge", "-p", patch);
+  const handled = `--for=jsonpath={.status.lastHandledReconcileAt}=${request}`;
+  await castle.kubectl("wait", ...object, handled, "--timeout=180s");
+}

@@ -6,7 +6,7 @@ import { machineNames } from "../../src/lab/machine/names.ts";
 import { poll } from "../../src/support/poll.ts";
 import { run } from "../../src/support/run.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";
-import { nodesOf } from "../e2e/cluster.ts";
+import { nodesOf, suspendKustomization } from "../e2e/cluster.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 
 const NAME = "t-ward-long";
@@ -165,12 +165,12 @@ describe.skipIf(!canRunLab)("diseases that a castle has one at a time", () => {
     {
       expected: "load-balancer-silent: Service traefik/traefik",
       inject: async () => {
-        await suspended(true);
+        await suspendKustomization(castle, "metallb");
         await speakers('{"spec":{"template":{"spec":{"nodeSelector":{"nowhere":"at-all"}}}}}');
       },
       heal: async () => {
         await speakers('[{"op":"remove","path":"/spec/template/spec/nodeSelector/nowhere"}]', "--type=json");
-        await suspended(false);
+        await resume();
       },
     },
     {
@@ -188,8 +188,8 @@ describe.skipIf(!canRunLab)("diseases that a castle has one at a time", () => {
     await run("ip", ["netns", "exec", namespace, "nft", ...flush]);
   }
 
-  const suspended = (suspend: boolean) => {
-    const patch = JSON.stringify({ spec: { suspend } });
+  const resume = () => {
+    const patch = JSON.stringify({ spec: { suspend: false } });
     return castle.kubectl(
       "-n",
       "flux-system",

@@ -5,7 +5,7 @@ import { machineNames } from "../../../src/lab/machine/names.ts";
 import { platformImages } from "../../../src/platform/platform-context.ts";
 import { run } from "../../../src/support/run.ts";
 import type { CastleCommand } from "../castle-command.ts";
-import { nodesOf } from "../cluster.ts";
+import { nodesOf, suspendKustomization } from "../cluster.ts";
 import { type FaultInputs, faultyObjectsYaml } from "./objects.ts";
 
 /** Makes a castle sick in every way that lasts: objects, Flux, the wire. Nothing of it reaches the doctor but through the castle. */
@@ -23,6 +23,8 @@ export async function breakCluster(castle: CastleCommand, folder: string): Promi
     ending,
   });
   await writeFile(file, yaml, { mode: 0o600 });
+  // Flux would put its own repository right again within a minute.
+  await suspendKustomization(castle, "flux-system");
   await castle.kubectl("apply", "--server-side", "--force-conflicts", "-f", file);
   await runInMachineNetwork(castle, "cp-1", ["address", "add", "192.168.1.238/32", "dev", "eth0"]);
   await runInMachineNetwork(castle, "cp-2", ["address", "add", "192.168.1.236/32", "dev", "eth0"]);

@@ -82,7 +82,16 @@ export function testDoctor(getCastle: () => CastleCommand, folder: string): void
         {
           interval: COMMAND_INTERVAL_MS,
           timeout: SETTLE_TIMEOUT_MS,
-          onTimeout: () => new Error(`the doctor's last words: ${JSON.stringify(last, undefined, 1)}`),
+          onTimeout: () => {
+            const found = last === undefined ? [] : names(last);
+            const missing = expected.filter((name) => !found.includes(name));
+            const others = last?.diagnoses.filter(
+              ({ disease, object }) => !expected.includes(`${disease}: ${object}`),
+            );
+            return new Error(
+              `the doctor's last look: ${JSON.stringify({ missing, others, unknown: last?.unknown })}`,
+            );
+          },
         },
       );
     }

@@ -191,15 +191,6 @@ export function faultyObjectsYaml(inputs: FaultInputs): string {
     .join("---\n");
 }
 
-function flux(apiVersion: string, kind: string, spec: object): object {
-  return {
-    apiVersion,
-    kind,
-    metadata: { name: "flux-system", namespace: "flux-system" },
-    spec,
-  };
-}
-
 /** What is changed of the castle itself. */
 function alterations({ excluded }: FaultInputs): readonly object[] {
   return [
@@ -226,9 +217,12 @@ function alterations({ excluded }: FaultInputs): readonly object[] {
       metadata: { name: "sops-age", namespace: "flux-system" },
       data: { "castle.agekey": Buffer.from("AGE-SECRET-KEY-OF-SOMEBODY-ELSE").toString("base64") },
     },
-    // Flux would put its own repository right again within a minute.
-    flux("kustomize.toolkit.fluxcd.io/v1", "Kustomization", { suspend: true }),
-    flux("source.toolkit.fluxcd.io/v1", "GitRepository", { ref: { branch: "elsewhere" } }),
+    {
+      apiVersion: "source.toolkit.fluxcd.io/v1",
+      kind: "GitRepository",
+      metadata: { name: "flux-system", namespace: "flux-system" },
+      spec: { ref: { branch: "elsewhere" } },
+    },
   ];
 }
 
