@@ -32,6 +32,9 @@ const ONE_WORKER = "nodes: { workers: { count: 1 } }\n";
 const seed = new SeededRandom(process.env["CASTLE_TEST_SEED"]);
 
 /** One castle of five real nodes, as a user raises it, in the order of a castle's life. */
+const withVersions = ({ talos, kubernetes }: typeof nextPatch) =>
+  `${ONE_WORKER}talos: { version: ${talos} }\nkubernetes: { version: ${kubernetes} }\n`;
+
 describe.skipIf(!canRunLab)("a castle in the lab", () => {
   let castle: CastleCommand;
   let monitor: HostMonitor;
@@ -235,11 +238,9 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
     const { talos, kubernetes } = nextPatch;
     await waitForStatus(castle, ({ healthy }) => healthy, "healthy");
     expect(await systemsOf(castle)).toEqual(Array(4).fill(`Talos (${talos}), ${kubernetes}`));
-    expect(await readFile(join(castle.folder, "castle.yaml"), "utf8")).toContain(
-      `${ONE_WORKER}talos: { version: ${talos} }\nkubernetes: { version: ${kubernetes} }\n`,
-    );
-    // No lab can be built from these.
-    await castle.spec(ONE_WORKER);
+    expect(await readFile(join(castle.folder, "castle.yaml"), "utf8")).toContain(withVersions(nextPatch));
+    // No lab can be built from these, and a file without versions means those that the castle has.
+    await castle.spec(withVersions(versions));
   });
 
   it("leaves nothing once more, and the root namespace never had a lab's address", async () => {
