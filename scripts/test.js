@@ -3,15 +3,19 @@
 import { spawn } from "node:child_process";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const PROJECTS = ["unit", "contract", "e2e"];
+/** Characters from each end of a failure's message that the summary repeats. */
+const EXCERPT = 700;
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const everything = process.platform === "linux" && process.getuid?.() === 0;
 const results = await mkdtemp(join(tmpdir(), "castle-test-"));
 const count = { passed: 0, failed: 0, skipped: 0, suites: 0 };
+/** The first failure of each file, repeated at the end: others often follow from it, and logs are cut. */
+const failures = [];
 let broken = false;
 
 try {
@@ -20,6 +24,7 @@ try {
 } finally {
   await rm(results, { recursive: true });
 }
+for (const failure of failures) console.log(failure);
 if (everything && count.skipped > 0) {
   broken = true;
   console.log(`${count.skipped} tests were skipped, and as root on Linux none may be`);
@@ -62,10 +67,18 @@ async function suites(project) {
     count.failed++;
     return;
   }
+  failures.push(...report.testResults.filter(({ status }) => status === "failed").map(describeFailure));
   const found = tally(report);
   // A hook or a file that fails has no test of its own to count.
   if (code !== 0 && found.failed === 0) found.failed = 1;
   for (const key of Object.keys(count)) count[key] += found[key];
+}
+
+function describeFailure({ name, message, assertionResults }) {
+  const test = assertionResults.find(({ status }) => status === "failed");
+  const text = (test?.failureMessages[0] ?? message).replaceAll(/\n\s+at .*(node_modules|node:).*/g, "");
+  const excerpt = text.length > 2 * EXCERPT ? `${text.slice(0, EXCERPT)} … ${text.slice(-EXCERPT)}` : text;
+  return `FAILED ${relative(root, name)}: ${test?.fullName ?? "outside its tests"}\n${excerpt}\n`;
 }
 
 function tally({ testResults }) {
