@@ -31,10 +31,10 @@ const API_DONE = /^✓ Kubernetes API/;
 const ONE_WORKER = "nodes: { workers: { count: 1 } }\n";
 const seed = new SeededRandom(process.env["CASTLE_TEST_SEED"]);
 
-/** One castle of five real nodes, as a user raises it, in the order of a castle's life. */
 const withVersions = ({ talos, kubernetes }: typeof nextPatch) =>
   `${ONE_WORKER}talos: { version: ${talos} }\nkubernetes: { version: ${kubernetes} }\n`;
 
+/** One castle of five real nodes, as a user raises it, in the order of a castle's life. */
 describe.skipIf(!canRunLab)("a castle in the lab", () => {
   let castle: CastleCommand;
   let monitor: HostMonitor;
