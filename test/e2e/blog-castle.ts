@@ -33,6 +33,8 @@ interface VisitorPace {
   /** Milliseconds between two visitors. */
   readonly interval: number;
   readonly assetsEvery?: number;
+  /** Of each visitor. */
+  readonly requests?: number;
   /** Milliseconds that they come at most. */
   readonly duration?: number;
 }
@@ -151,7 +153,7 @@ export class BlogCastle {
   }
 
   /** Visitors on the castle's network that come at a fixed pace, each over a connection of its own. */
-  async visitors({ interval, assetsEvery, duration }: VisitorPace) {
+  async visitors({ duration, ...pace }: VisitorPace) {
     const folder = await mkdtemp(join(tmpdir(), "castle-visitors-"));
     const ca = join(folder, "roots.pem");
     const { acme } = await this.lab.control.call("services", {});
@@ -162,10 +164,9 @@ export class BlogCastle {
         url: `https://${this.host}/`,
         address: this.ingress,
         ca,
-        interval,
         // Not what is measured here: on a machine at work an answer may be late, but it has to come.
         timeout: 15_000,
-        ...(assetsEvery === undefined ? {} : { assetsEvery }),
+        ...pace,
       },
       duration,
     );

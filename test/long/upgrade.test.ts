@@ -9,8 +9,8 @@ import { canRunLab } from "../fixtures/parts.ts";
 const HOUR_MS = 3_600_000;
 /** What a request that is being answered sees of the ingress' address moving to another node. */
 const CUT = new Set(["ECONNRESET", "broken"]);
-/** Ten visitors a second: fifty leave two cores nothing for the nodes, even where none restarts. */
-const PACE = { interval: 100, duration: 3 * HOUR_MS };
+/** Fifty requests a second, of ten visitors: fifty handshakes leave two cores nothing for the nodes. */
+const PACE = { interval: 100, requests: 5, duration: 3 * HOUR_MS };
 
 /** Adds its pod's name to a file on a worker's disk, and prints the file. */
 const keeper = {
@@ -72,8 +72,9 @@ describe.skipIf(!canRunLab)("a castle with the oldest Talos and Kubernetes", () 
     const leave = await blog.visitors(PACE);
     await castle.run("upgrade", "--no-prove");
     const { answers, failures, gap } = await leave();
-    console.info(`${answers.length} visitors, at most ${gap} ms between two pages; lost:`, failures);
+    console.info(`${answers.length} requests, at most ${gap} ms between two pages; lost:`, failures);
     const failed = answers.filter(({ outcome }) => outcome !== "200");
+    console.info(failed.map(({ end }) => new Date(end).toISOString()).join(" "));
     const others = failed.filter(({ outcome }) => !CUT.has(outcome));
     expect(others.map(({ at, outcome }) => `${outcome} at ${new Date(at).toISOString()}`)).toEqual([]);
     expect(failed.length / answers.length).toBeLessThan(0.002);
