@@ -1,3 +1,4 @@
+import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
 
 // Suites that raise machines. A castle keeps two cores at work while it rises, and a third of them while it stands: of two
@@ -21,6 +22,8 @@ export default defineConfig({
           hookTimeout: 120_000,
           // No test replaces a module: what is imported once serves all files of a process.
           isolate: false,
+          // Vitest would leave one processor free, and so run one file at a time on two.
+          maxWorkers: availableParallelism(),
         },
       },
       {
