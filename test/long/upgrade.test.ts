@@ -77,8 +77,9 @@ describe.skipIf(!canRunLab)("a castle with the oldest Talos and Kubernetes", () 
     console.info(failed.map(({ end }) => new Date(end).toISOString()).join(" "));
     const others = failed.filter(({ outcome }) => !CUT.has(outcome));
     expect(others.map(({ at, outcome }) => `${outcome} at ${new Date(at).toISOString()}`)).toEqual([]);
-    expect(failed.length / answers.length).toBeLessThan(0.002);
-    expect(answers.length).toBeGreaterThan(10_000);
+    const visitors = answers.length / PACE.requests;
+    expect(failed.length / visitors).toBeLessThan(0.002);
+    expect(visitors).toBeGreaterThan(10_000);
   });
 
   it("is healthy and whole afterwards, and castle.yaml says what runs", async () => {
