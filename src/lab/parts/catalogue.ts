@@ -23,6 +23,11 @@ function pinned(group: string, release: string, newest: string): PinnedModule {
 
 const newest = talosComponents[versions.talos];
 
+/** After 2.1, containerd measures every container once a second, and all nodes of a lab share the same processors. */
+const STATS_CONFIG = `[plugins."io.containerd.cri.v1.runtime"]
+stats_collect_period = "15s"
+`;
+
 function kubernetesPrograms(release: KubernetesRelease): readonly PartRecipe[] {
   const version = "k8s.io/component-base/version";
   const ldflags = [
@@ -255,7 +260,11 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
       set: "machines",
       needs: ["machined", "talos-files", "containerd", "runc", "cni-plugins", "flannel-cni"],
       wanted: true,
-      source: { kind: "node-rootfs", baseRuntimeSpec: renderBaseRuntimeSpec(talos) },
+      source: {
+        kind: "node-rootfs",
+        baseRuntimeSpec: renderBaseRuntimeSpec(talos),
+        ...(talosComponents[talos].containerd === "v2.1.5" ? {} : { criConfig: STATS_CONFIG }),
+      },
     },
     {
       name: "image-base",

@@ -86,6 +86,7 @@ export async function makePart(part: Part, folder: string, context: BuildContext
           flannel: await store.resolve("flannel-cni"),
           files: await store.resolve("talos-files"),
           baseRuntimeSpec: source.baseRuntimeSpec,
+          criConfig: source.criConfig,
         },
         { folder, downloads, signal },
       );

@@ -17,6 +17,8 @@ export interface NodePieces {
   /** A tree of configuration files, as they lie on the node. */
   readonly files: string;
   readonly baseRuntimeSpec: string;
+  /** TOML that Talos merges into containerd's configuration, before that of the user's patches. */
+  readonly criConfig: string | undefined;
 }
 
 /**
@@ -36,6 +38,8 @@ export async function assembleNodeRootfs(pieces: NodePieces, tree: DebianTreeOpt
     await mkdir(at(`${folder}/cri/conf.d`), { recursive: true });
     await writeFile(at(`${folder}/cri/conf.d/base-spec.json`), pieces.baseRuntimeSpec, { mode: 0o600 });
   }
+  if (pieces.criConfig !== undefined)
+    await writeFile(at("etc/cri/conf.d/10-lab.part"), pieces.criConfig, { mode: 0o644 });
   await writeFile(at("usr/etc/in-container"), "true\n", { mode: 0o644 });
   for (const [path, target] of links) await symlink(target, at(path));
 }

@@ -43,7 +43,7 @@ export type PartSource =
   /** An OCI layout with Debian's nginx, made to serve a folder without root. */
   | { readonly kind: "nginx-base" }
   | { readonly kind: "image"; readonly recipe: ImageRecipe }
-  | { readonly kind: "node-rootfs"; readonly baseRuntimeSpec: string }
+  | { readonly kind: "node-rootfs"; readonly baseRuntimeSpec: string; readonly criConfig?: string }
   /** Images as containerd unpacks them, below /var/lib/containerd. */
   | { readonly kind: "node-images"; readonly images: readonly NodeImage[] }
   /** A mirror folder for Terraform's CLI configuration. */
