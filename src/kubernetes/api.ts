@@ -18,6 +18,8 @@ export interface ApiCall {
   readonly signal?: AbortSignal | undefined;
   /** Milliseconds; 10 000 by default. */
   readonly timeout?: number;
+  /** The server may work on it for seconds: it is not sent again for being silent, which would double that work. */
+  readonly isCostly?: boolean;
 }
 
 /** A server behind the API, such as a pod's own, answered: the body need not be JSON. */
@@ -126,12 +128,13 @@ export class KubernetesApi {
     accept,
     signal,
     timeout = CALL_TIMEOUT_MS,
+    isCostly = false,
   }: ApiCall): Promise<RawResponse> {
     const deadline = AbortSignal.timeout(timeout);
     const ended = signal === undefined ? deadline : AbortSignal.any([signal, deadline]);
     const text = body === undefined ? undefined : JSON.stringify(body);
     try {
-      return await this.#exchangeHedged({ method, path, ended, text, contentType, accept });
+      return await this.#exchangeHedged({ method, path, ended, text, contentType, accept }, isCostly);
     } catch (cause) {
       if (signal?.aborted === true) {
         throw new CastleError("command/interrupted", { message: "the call was interrupted", cause });
@@ -202,13 +205,14 @@ export class KubernetesApi {
    * silent from its start leads to a server that has just accepted it: another call would only add to its load. Calls
    * that must not run twice are sent once.
    */
-  async #exchangeHedged(exchange: Exchange): Promise<RawResponse> {
+  async #exchangeHedged(exchange: Exchange, isCostly: boolean): Promise<RawResponse> {
     if (exchange.method === "POST") return this.#exchange(exchange);
     const settled = new AbortController();
     const ended = AbortSignal.any([exchange.ended, settled.signal]);
     let silence: NodeJS.Timeout | undefined;
     let onKeptOrByte: (() => void) | undefined;
     const silent = new Promise<void>((resolve) => {
+      if (isCostly) return;
       // A long response takes its time on a slow line; requested twice, it would take twice as long.
       onKeptOrByte = () => {
         silence = silence?.refresh() ?? setTimeout(resolve, HEDGE_DELAY_MS);

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
+import { mapLimit } from "../support/map-limit.ts";
 import type { KubernetesApi } from "./api.ts";
 import { waitForCondition } from "./conditions.ts";
 import { type KubernetesObject, objectName } from "./object.ts";
@@ -32,6 +33,10 @@ export interface Applied {
 }
 
 const DEFINITION_TIMEOUT_MS = 20_000;
+/** Each call beside the others needs a connection of its own, whose handshake costs more than most calls. */
+export const PARALLEL_CALLS = 4;
+/** Each keeps a processor of the API server busy with its schemas and rules. */
+const PARALLEL_DEFINITIONS = 2;
 
 const statusShape = z.object({ message: z.string(), reason: z.string().optional() });
 
@@ -46,25 +51,24 @@ export async function applyObjects(
   options: ApplyOptions = {},
 ): Promise<readonly Applied[]> {
   const resources = new Resources(api);
+  const { timeout = DEFINITION_TIMEOUT_MS, signal } = options;
   const applied: Applied[] = [];
   for (const wave of waves(objects)) {
+    const definitions = wave.filter(isDefinition);
+    const limit = definitions.length > 0 ? PARALLEL_DEFINITIONS : PARALLEL_CALLS;
     applied.push(
-      ...(await Promise.all(wave.map((object) => applyObject(api, resources, { object, options })))),
+      ...(await mapLimit(wave, limit, (object) => applyObject(api, resources, { object, options }))),
     );
     if (options.dryRun === true) continue;
-    await Promise.all(
-      wave
-        .filter(({ kind }) => kind === "CustomResourceDefinition")
-        .map((object) =>
-          waitForCondition(api, object, {
-            condition: "Established",
-            timeout: options.timeout ?? DEFINITION_TIMEOUT_MS,
-            signal: options.signal,
-          }),
-        ),
-    );
+    // An API server establishes one after the other.
+    for (const definition of definitions)
+      await waitForCondition(api, definition, { condition: "Established", timeout, signal }, resources);
   }
   return applied;
+}
+
+function isDefinition({ kind }: KubernetesObject): boolean {
+  return kind === "CustomResourceDefinition";
 }
 
 /** Each wave needs the ones before it: definitions, namespaces, accounts and roles, and the rest. */
@@ -107,6 +111,7 @@ export async function applyObject(
     path: `${await resources.path(object, signal)}?${query.toString()}`,
     body: object,
     contentType: "application/apply-patch+yaml",
+    ...(isDefinition(object) ? { isCostly: true, timeout: DEFINITION_TIMEOUT_MS } : {}),
     signal,
   });
   if (answer.status < 300) return { object, warnings: answer.warnings };

@@ -72,8 +72,8 @@ export async function waitForCondition(
   api: KubernetesApi,
   object: KubernetesObject,
   wait: ConditionWait,
+  resources = new Resources(api),
 ): Promise<void> {
-  const resources = new Resources(api);
   const { condition: type, timeout, signal, gracePeriod = FAILURE_GRACE_MS, also = () => true } = wait;
   const name = objectName(object);
   let last = "it is not there";

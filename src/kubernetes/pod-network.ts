@@ -63,6 +63,7 @@ export async function waitForPodNetwork(
   };
   await tryPoll(() => check().catch(ignoreSilentApi), {
     interval: POLL_INTERVAL_MS,
+    maxInterval: 4 * POLL_INTERVAL_MS,
     timeout: Infinity,
     signal,
   });

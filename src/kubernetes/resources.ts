@@ -13,6 +13,8 @@ type Resource = z.infer<typeof listShape>["resources"][number];
 export class Resources {
   readonly #api: KubernetesApi;
   readonly #known = new Map<string, readonly Resource[]>();
+  /** Calls on their way, which all objects of a group share. */
+  readonly #asked = new Map<string, Promise<readonly Resource[]>>();
 
   constructor(api: KubernetesApi) {
     this.#api = api;
@@ -36,7 +38,15 @@ export class Resources {
     });
   }
 
-  async #ask(apiVersion: string, signal: AbortSignal | undefined): Promise<readonly Resource[]> {
+  #ask(apiVersion: string, signal: AbortSignal | undefined): Promise<readonly Resource[]> {
+    const asked =
+      this.#asked.get(apiVersion) ??
+      this.#discover(apiVersion, signal).finally(() => this.#asked.delete(apiVersion));
+    this.#asked.set(apiVersion, asked);
+    return asked;
+  }
+
+  async #discover(apiVersion: string, signal: AbortSignal | undefined): Promise<readonly Resource[]> {
     const answer = await this.#api.call({ path: root(apiVersion), signal });
     const resources = listShape.safeParse(answer.body).data?.resources ?? [];
     this.#known.set(apiVersion, resources);

@@ -67,6 +67,15 @@ export function renderFluxSync(
   };
 }
 
+/** The object as the Kustomization of its component applies it. */
+export function labelAsApplied(object: Manifest, component: string): Manifest {
+  const owner = {
+    "kustomize.toolkit.fluxcd.io/name": component,
+    "kustomize.toolkit.fluxcd.io/namespace": FLUX_NAMESPACE,
+  };
+  return { ...object, metadata: { ...object.metadata, labels: { ...object.metadata.labels, ...owner } } };
+}
+
 function hasOnlyDefinitions(objects: readonly Manifest[]): boolean {
   return objects.length > 0 && objects.every(({ kind }) => kind === "CustomResourceDefinition");
 }

@@ -4,6 +4,11 @@ import { CastleError } from "../errors/castle-error.ts";
 export interface PollOptions {
   /** Milliseconds between the end of one check and the start of the next. */
   readonly interval: number;
+  /**
+   * With it a slow check is followed by a longer pause, of at most these milliseconds: a server that answers slowly is
+   * busy with what the poll waits for.
+   */
+  readonly maxInterval?: number;
   /** Milliseconds after which the poll ends. */
   readonly timeout: number;
   /** The timeout begins when this resolves; by default at once. */
@@ -28,7 +33,7 @@ export async function poll<T>(check: () => Promise<T | undefined>, options: Poll
  */
 export async function tryPoll<T>(
   check: () => Promise<T | undefined>,
-  { interval, timeout, startAfter, signal }: Omit<PollOptions, "onTimeout">,
+  { interval, maxInterval = interval, timeout, startAfter, signal }: Omit<PollOptions, "onTimeout">,
 ): Promise<T | undefined> {
   let end = startAfter === undefined ? performance.now() + timeout : Number.POSITIVE_INFINITY;
   // If it never resolves, its other waiters report that, and end this poll by the signal.
@@ -38,12 +43,22 @@ export async function tryPoll<T>(
   );
   for (;;) {
     if (signal?.aborted === true) throw interruptedError();
+    const begin = performance.now();
     const answer = await check();
     if (answer !== undefined || performance.now() >= end) return answer;
-    await delay(interval, undefined, signal === undefined ? {} : { signal }).catch(() => {
+    const pause = stretchInterval(interval, maxInterval, performance.now() - begin);
+    await delay(pause, undefined, signal === undefined ? {} : { signal }).catch(() => {
       throw interruptedError();
     });
   }
+}
+
+/** A pause is so many times as long as the check before it. */
+const PAUSE_FACTOR = 10;
+
+/** The pause after a check that took `duration`; all in milliseconds. */
+export function stretchInterval(interval: number, maxInterval: number, duration: number): number {
+  return Math.min(Math.max(interval, PAUSE_FACTOR * duration), maxInterval);
 }
 
 function interruptedError(): CastleError {

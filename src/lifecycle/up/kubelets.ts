@@ -29,14 +29,24 @@ const RESTART_TIMEOUT_MS = 120_000;
  * Restarts kubelets that started before the API. Their request for a certificate fails and is repeated only after 2, 4,
  * 8, 16 and 32 s, and their list of services after up to 30 s. So once the cluster accepts nodes, the kubelets that
  * have not registered yet are restarted, once. Best effort: errors are ignored; `allNodesReady` reports the outcome.
- * @param signal ends the wait for the cluster to accept nodes
  */
 export async function restartLateKubelets(
-  run: Pick<CastleRun, "castle">,
   clients: NodeClients,
-  access: Secret,
+  late: readonly CastleNode[],
   signal: AbortSignal,
 ): Promise<void> {
+  await Promise.allSettled(late.map((node) => restartKubelet(clients, node, signal)));
+}
+
+/**
+ * Waits until the cluster accepts nodes, or the signal fires. Never throws.
+ * @returns the nodes that have not registered by then
+ */
+export async function waitForAdmission(
+  run: Pick<CastleRun, "castle">,
+  access: Secret,
+  signal: AbortSignal,
+): Promise<readonly CastleNode[]> {
   const cluster = connectCluster(access);
   const late = await poll(() => findUnregisteredNodes(run, cluster, signal), {
     interval: 250,
@@ -45,7 +55,7 @@ export async function restartLateKubelets(
     onTimeout: () => new CastleError("lifecycle/timed-out", { message: "the cluster let no node in" }),
   }).catch(() => []);
   cluster.close();
-  await Promise.allSettled(late.map((node) => restartKubelet(clients, node, signal)));
+  return late;
 }
 
 /** The nodes that have not registered; undefined while the cluster does not accept nodes yet. */

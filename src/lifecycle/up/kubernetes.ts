@@ -103,7 +103,8 @@ export async function allNodesReady(
     report({ type: "progress", id: "nodes", message, done, total: castle.nodes.length });
     return notReady.length === 0 ? true : undefined;
   };
-  if ((await tryPoll(check, { interval: 250, timeout, signal }).finally(() => cluster.close())) === true) {
+  const pace = { interval: 250, maxInterval: 1_000, timeout, signal };
+  if ((await tryPoll(check, pace).finally(() => cluster.close())) === true) {
     const { length } = castle.nodes;
     return { detail: `${length} ${length === 1 ? "node" : "nodes"}` };
   }

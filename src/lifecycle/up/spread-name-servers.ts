@@ -77,7 +77,12 @@ export async function spreadNameServers(
       throw error;
     });
   try {
-    await tryPoll(checkSafely, { interval: POLL_INTERVAL_MS, timeout: TIMEOUT_MS, signal });
+    await tryPoll(checkSafely, {
+      interval: POLL_INTERVAL_MS,
+      maxInterval: 2 * POLL_INTERVAL_MS,
+      timeout: TIMEOUT_MS,
+      signal,
+    });
   } finally {
     api.close();
   }

@@ -14,7 +14,7 @@ import { PowerControl } from "../infrastructure/power-control.ts";
 import { MachineStartup } from "../infrastructure/machine-startup.ts";
 import { ensureMachines } from "../infrastructure/machines.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
-import { restartLateKubelets, startStoppedKubelets } from "./kubelets.ts";
+import { restartLateKubelets, startStoppedKubelets, waitForAdmission } from "./kubelets.ts";
 import { FoundControlPlanes, bootstrapOnce } from "./bootstrap.ts";
 import { type ConfigureContext, configureNode } from "./configure-node.ts";
 import { type CastleIdentity, getNodeConfig, ensureIdentity } from "./identity.ts";
@@ -100,13 +100,18 @@ export async function up(original: CastleRun): Promise<UpResult> {
     await writeTalosconfig(run, await identity);
     let [apiAt, readyAt] = [0, 0];
     const access = saveKubeconfig(run, nodeClients);
+    const arrival = access.then((kubeconfig) => watchNodes(run, nodeClients, kubeconfig));
     const nodes = runStep(report, { id: "nodes", title: "All nodes Ready" }, async () => {
-      const ready = await waitForNodes(run, nodeClients, await access);
+      const ready = await (await arrival).ready;
       readyAt = elapsed();
       return ready;
     });
+    // Until then, more work for a new API server delays its controllers, which give up after ten seconds.
+    const whenAdmitting = () => arrival.then(({ admission }) => admission).then(() => access);
     const platformInstall =
-      preparation === undefined ? undefined : installPlatform(run, preparation, { access, nodes }, elapsed);
+      preparation === undefined
+        ? undefined
+        : installPlatform(run, preparation, { access: whenAdmitting(), nodes }, elapsed);
     await all(
       runStep(report, { id: "etcd", title: "etcd: every control plane a voter" }, () =>
         waitForVoters(run, nodeClients),
@@ -154,25 +159,32 @@ async function withRoots({ infrastructure, platform }: CastleRun): Promise<Castl
   return roots === undefined ? infrastructure : { ...infrastructure, roots };
 }
 
-async function waitForNodes(
-  run: CastleRun,
-  clients: NodeClients,
-  access: Secret,
-): Promise<{ detail: string }> {
-  const ready = new AbortController();
-  const until = AbortSignal.any([run.signal, ready.signal]);
+interface Arrival {
+  /** The cluster accepts nodes, or the wait for them is over. */
+  readonly admission: Promise<unknown>;
+  readonly ready: Promise<{ detail: string }>;
+}
+
+function watchNodes(run: CastleRun, clients: NodeClients, access: Secret): Arrival {
+  const over = new AbortController();
+  const until = AbortSignal.any([run.signal, over.signal]);
+  const admission = waitForAdmission(run, access, until);
   const kubeletFixes = [
-    restartLateKubelets(run, clients, access, until),
+    admission.then((late) => restartLateKubelets(clients, late, until)),
     startStoppedKubelets(run, clients, until),
   ];
-  const nodes = allNodesReady(run, clients, access);
-  try {
-    const [found] = await Promise.all([nodes, spreadNameServers(run, access, nodes)]);
-    return found;
-  } finally {
-    ready.abort();
-    await Promise.allSettled(kubeletFixes);
-  }
+  const waitUntilReady = async () => {
+    const nodes = allNodesReady(run, clients, access);
+    try {
+      await Promise.race([admission, nodes]);
+      const [found] = await Promise.all([nodes, spreadNameServers(run, access, nodes)]);
+      return found;
+    } finally {
+      over.abort();
+      await Promise.allSettled(kubeletFixes);
+    }
+  };
+  return { admission, ready: waitUntilReady() };
 }
 
 async function configureAll(

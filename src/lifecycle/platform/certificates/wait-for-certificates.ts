@@ -75,6 +75,7 @@ export async function waitForCertificates(
     },
     {
       interval: POLL_INTERVAL_MS,
+      maxInterval: 5 * POLL_INTERVAL_MS,
       timeout,
       signal,
       onTimeout: () =>

@@ -4,7 +4,7 @@ import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import type { Verdict } from "../../../kubernetes/conditions.ts";
 import { runStep } from "../../../journal/step.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
-import { poll, tryPoll } from "../../../support/poll.ts";
+import { poll, stretchInterval, tryPoll } from "../../../support/poll.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { type FluxState, readFluxState, isHandled, requestReconcile } from "./flux-state.ts";
 import { StalledWorkloads } from "./stalled-workloads.ts";
@@ -12,6 +12,8 @@ import { StalledWorkloads } from "./stalled-workloads.ts";
 /** Milliseconds between two queries, and for how long a failure that Flux reports may be temporary. */
 const POLL_INTERVAL_MS = 300;
 const GRACE_PERIOD_MS = { source: 6_000, sourceAway: 20_000, component: 20_000 } as const;
+/** A busy API server is queried after at most so many intervals. */
+const MAX_INTERVALS = 5;
 
 /** Queries Flux for all waits together. */
 export class FluxWatcher {
@@ -20,7 +22,7 @@ export class FluxWatcher {
   readonly interval: number;
   readonly #signal: AbortSignal;
   readonly #stalls: StalledWorkloads;
-  #queriedAt = -Infinity;
+  #nextQueryAt = -Infinity;
   #state: Promise<FluxState> | undefined;
 
   /** @param nodes resolves once every node is Ready; without it they are */
@@ -40,10 +42,13 @@ export class FluxWatcher {
 
   /** @throws CastleError platform/stalled if a workload is stuck */
   latest(): Promise<FluxState> {
-    const now = performance.now();
-    if (this.#state === undefined || now - this.#queriedAt >= this.interval) {
-      this.#queriedAt = now;
-      this.#state = this.#query();
+    const begin = performance.now();
+    if (this.#state === undefined || begin >= this.#nextQueryAt) {
+      this.#nextQueryAt = Infinity;
+      this.#state = this.#query().finally(() => {
+        const duration = performance.now() - begin;
+        this.#nextQueryAt = begin + stretchInterval(this.interval, MAX_INTERVALS * this.interval, duration);
+      });
     }
     return this.#state;
   }

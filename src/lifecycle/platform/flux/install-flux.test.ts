@@ -56,7 +56,7 @@ it("Flux gets its new folder again where it wrote the former one back", async ()
   expect(looks).toBe(2);
 });
 
-it("Flux' programs come after the pod network, on which they would fail", async () => {
+it("Flux comes under its own name, and its programs after the pod network, without which they would fail", async () => {
   const applied: string[] = [];
   const worker = { type: "NetworkUnavailable", status: "True" };
   const isReady = { type: "Ready", status: "True" };
@@ -74,7 +74,8 @@ it("Flux' programs come after the pod network, on which they would fail", async 
       return { body: { items: [controlPlane, { status: { conditions: [isReady, worker] } }] } };
     }
     if (path.endsWith("/deployments/coredns")) return { body: { status: { readyReplicas: 1 } } };
-    if (method === "PATCH") applied.push(path.replace(/.*\/([\w-]+)\?.*/, "$1"));
+    if (method === "PATCH")
+      applied.push(path.replace(/.*\/([\w-]+)\?fieldManager=kustomize-controller&.*/, "$1"));
     return method === "PATCH" ? { body: {} } : undefined;
   });
   onTestFinished(() => stub.close());

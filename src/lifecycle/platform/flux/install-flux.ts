@@ -2,13 +2,14 @@ import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import { applyObjects } from "../../../kubernetes/apply.ts";
+import { applyObjects, PARALLEL_CALLS } from "../../../kubernetes/apply.ts";
 import { type KubernetesObject, objectName } from "../../../kubernetes/object.ts";
 import { waitForPodNetwork } from "../../../kubernetes/pod-network.ts";
 import { Resources } from "../../../kubernetes/resources.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { SYNC_NAME } from "../../../platform/flux-sync.ts";
 import { ignoreFailure } from "../../../errors/failure.ts";
+import { mapLimit } from "../../../support/map-limit.ts";
 import { tryPoll } from "../../../support/poll.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
 
@@ -43,8 +44,11 @@ interface InstallContext extends Pick<CastleRun, "signal" | "timeout"> {
   readonly installed: Set<string>;
 }
 
-/** Flux does not start without its own definitions. */
-const FLUX_GROUPS = ".toolkit.fluxcd.io";
+/**
+ * Flux leaves alone what was applied under its name and with its labels. It would write anything else twice to take it
+ * over, and every API server compiles a definition anew each time.
+ */
+const FLUX_MANAGER = "kustomize-controller";
 
 async function applyMissing(
   api: KubernetesApi,
@@ -52,23 +56,25 @@ async function applyMissing(
   { nodes, installed, signal, timeout }: InstallContext,
 ): Promise<void> {
   const resources = new Resources(api);
-  const current = await Promise.all(flux.map((object) => readObject(api, resources, object, signal)));
+  const current = await mapLimit(flux, PARALLEL_CALLS, (object) =>
+    readObject(api, resources, object, signal),
+  );
   const missing = flux.filter((_, index) => current[index] === undefined);
   const moved = flux.filter((object, index) => isMoved(object, current[index]));
   for (const object of missing) installed.add(objectName(object));
   const programs = missing.filter(({ kind }) => kind === "Deployment");
-  // On a new cluster these would only take processor time from the nodes.
-  const definitions = missing.filter(
-    ({ kind, metadata }) =>
-      programs.length > 0 && kind === "CustomResourceDefinition" && !metadata.name.endsWith(FLUX_GROUPS),
-  );
-  const later = new Set([...programs, ...definitions]);
-  const first = missing.filter((object) => !later.has(object));
+  const namespaces = missing.filter(({ kind }) => kind === "Namespace");
+  const others = missing.filter((object) => !programs.includes(object) && !namespaces.includes(object));
   const options = { force: true, timeout, signal };
-  await applyObjects(api, [...first, ...moved, ...secrets], options);
+  const asFlux = { ...options, fieldManager: FLUX_MANAGER };
+  await applyObjects(api, namespaces, asFlux);
+  // Before the sources and Kustomizations that read them.
+  await applyObjects(api, secrets, options);
+  await applyObjects(api, others, asFlux);
+  await applyObjects(api, moved, options);
   if (programs.length === 0) return;
   await waitForPodNetwork(api, nodes, signal);
-  await Promise.all([applyObjects(api, programs, options), applyObjects(api, definitions, options)]);
+  await applyObjects(api, programs, asFlux);
 }
 
 /** Milliseconds between two looks at the folder that Flux reads. */
@@ -94,6 +100,7 @@ export async function holdFluxFolder(
   // The wait for the components reports the outcome.
   await tryPoll<true>(() => restore().catch(ignoreFailure), {
     interval: FOLDER_INTERVAL_MS,
+    maxInterval: 3 * FOLDER_INTERVAL_MS,
     timeout: Infinity,
     signal,
   }).catch(() => undefined);

@@ -8,7 +8,7 @@ import { renderOverrides } from "../../../platform/overrides.ts";
 import { renderComponents } from "../../../platform/render.ts";
 import { SourceObjects } from "../../../platform/sources.ts";
 import { type PlatformContext, platformImages } from "../../../platform/platform-context.ts";
-import { generatedFolder } from "../../../platform/flux-sync.ts";
+import { generatedFolder, labelAsApplied } from "../../../platform/flux-sync.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { findImage, writeImage, type YamlFile } from "../../../gitops/edit/image-edit.ts";
 import { CastleError } from "../../../errors/castle-error.ts";
@@ -48,7 +48,8 @@ export async function renderManifests(
   const bootstrapObjects = components.flatMap(({ name, files }) =>
     Object.values(files)
       .flat()
-      .filter(({ kind }) => name === "flux-system" || kind === "CustomResourceDefinition"),
+      .filter(({ kind }) => name === "flux-system" || kind === "CustomResourceDefinition")
+      .map((object) => labelAsApplied(object, name)),
   );
   return {
     folder: {
