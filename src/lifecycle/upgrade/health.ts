@@ -64,6 +64,8 @@ function toFindings(checks: readonly CheckResult[]): readonly Finding[] {
 
 /** Milliseconds for what an interrupted upgrade has restarted last. */
 const START_TIMEOUT_MS = 60_000;
+/** Each examination reads the whole cluster, which has pods to start. */
+const PACE = { interval: 1_000, maxInterval: 3_000 };
 
 /** Reads the checks that fail now. */
 type ReadFailing = () => Promise<readonly CheckResult[]>;
@@ -79,7 +81,7 @@ export async function settle(
       failing = await readFailing();
       return findRequiredProblems(failing).length === 0 ? true : undefined;
     },
-    { interval: 1_000, timeout: START_TIMEOUT_MS, signal },
+    { ...PACE, timeout: START_TIMEOUT_MS, signal },
   );
   return failing;
 }
@@ -100,7 +102,7 @@ export async function assertStillHealthy(
       failing = (await readFailing()).filter(({ id }) => !before.has(id));
       return failing.length === 0 ? true : undefined;
     },
-    { interval: 1_000, timeout: run.timeout, signal: run.signal },
+    { ...PACE, timeout: run.timeout, signal: run.signal },
   );
   if (healthy === true) return { detail: "as before" };
   const problems = toFindings(failing);
