@@ -1,8 +1,13 @@
 import { join } from "node:path";
-import { installRelease, RELEASE } from "../test/fixtures/released-castle.ts";
+import { installRelease, RELEASE, releasedVersions } from "../test/fixtures/released-castle.ts";
 import { raiseOnce } from "./alternating.ts";
 import { PLATFORM_SPEC } from "./castle-raise.ts";
 import type { Section } from "./section.ts";
+
+/** Tells what the platform costs from what the newer Talos and Kubernetes cost. */
+const RELEASED_SPEC = `${PLATFORM_SPEC}talos: { version: ${releasedVersions.talos} }
+kubernetes: { version: ${releasedVersions.kubernetes} }
+`;
 
 /** Whether a site comes later than with the released castle, which orders certificates without cert-manager. */
 export const releaseSection: Section = {
@@ -11,12 +16,13 @@ export const releaseSection: Section = {
   measure: async (bench) => {
     const release = await installRelease(join(bench.folder, RELEASE));
     const ways = [
-      { what: RELEASE, installation: release, values: new Array<number>() },
-      { what: "this checkout", installation: {}, values: new Array<number>() },
-    ];
+      { what: RELEASE, installation: release, spec: PLATFORM_SPEC },
+      { what: "this checkout, same Talos", installation: {}, spec: RELEASED_SPEC },
+      { what: "this checkout", installation: {}, spec: PLATFORM_SPEC },
+    ].map((way) => ({ ...way, values: new Array<number>() }));
     for (let run = 1; run <= bench.runs; run += 1) {
-      for (const { what, installation, values } of ways) {
-        const { ready, pages = Number.NaN } = await raiseOnce(bench, PLATFORM_SPEC, installation);
+      for (const { what, installation, spec, values } of ways) {
+        const { ready, pages = Number.NaN } = await raiseOnce(bench, spec, installation);
         values.push(pages);
         bench.tell(
           `${run} of ${bench.runs}: ${what}: Ready ${ready.toFixed(1)} s, page ${pages.toFixed(1)} s`,
