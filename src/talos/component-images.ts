@@ -21,7 +21,7 @@ export function readComponentImages(config: string): ComponentImages {
   return readImages(config, IMAGE_PATHS);
 }
 
-/** Undefined: Talos was not installed by this configuration, as in a lab. */
+/** Undefined: the configuration names none. */
 export function readInstallerImage(config: string): string | undefined {
   return readImages(config, { installer: INSTALLER_PATH })["installer"];
 }

@@ -57,6 +57,11 @@ export function labEnvironment({
   };
 }
 
+/** A lab has no installers: the image only names the version, alike in raised and in upgraded nodes. */
+export function labInstaller(talos: string): string {
+  return `installer:${talos}`;
+}
+
 /** A rack of Proxmox hosts: scsi0 is /dev/sda, and the Image Factory's installer carries the schematic's extensions. */
 export function rackEnvironment({
   schematic,

@@ -80,6 +80,9 @@ describe("patches", () => {
               "127.0.0.1",
               "192.168.1.210",
             ],
+            "install": {
+              "image": "installer:v1.11.5",
+            },
             "kubelet": {
               "extraConfig": {
                 "evictionHard": {

@@ -1,7 +1,7 @@
 import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
 import { API_PORT } from "../spec/control-planes.ts";
 import type { Secret } from "../support/secret.ts";
-import type { NodeEnvironment } from "./node-environment.ts";
+import { labInstaller, type NodeEnvironment } from "./node-environment.ts";
 import { monitoringAccess, monitoringArgs } from "./monitoring.ts";
 import { buildVolumePatches } from "./volumes.ts";
 import { vipWarden } from "./vip-warden.ts";
@@ -45,7 +45,10 @@ function machine(castle: Castle, node: CastleNode, environment: NodeEnvironment)
     kubelet: { extraConfig: kubelet(environment), nodeIP: { validSubnets: [ownSubnet(node)] } },
     ...monitoringAccess(castle, node),
     ...(pods.length === 0 ? {} : { pods }),
-    ...(environment.mode === "metal" ? { install: { ...environment.install, wipe: false } } : {}),
+    install:
+      environment.mode === "metal"
+        ? { ...environment.install, wipe: false }
+        : { image: labInstaller(castle.talos.version) },
   };
 }
 

@@ -191,6 +191,6 @@ describe.skipIf(!canRunLab)("the rehearsal of a castle with a blog", () => {
     expect(await systemsOf(castle)).toEqual(
       Array(2).fill(`Talos (${versions.talos}), ${versions.kubernetes}`),
     );
-    expect(await castle.try("plan")).toMatchObject({ exitCode: 0 });
+    expect(await castle.run("plan")).toContain("matches its spec");
   });
 });

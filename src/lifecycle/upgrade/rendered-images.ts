@@ -7,6 +7,7 @@ import {
 } from "../../talos/component-images.ts";
 import { Secret } from "../../support/secret.ts";
 import { type CastleConfigs, renderConfigs } from "../../talos/config.ts";
+import { labInstaller } from "../../talos/node-environment.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { getNodeConfig } from "../up/identity.ts";
 import type { Versions } from "../../spec/versions.ts";
@@ -37,12 +38,11 @@ export async function renderImages(run: CastleRun, kubernetes: string): Promise<
 
 /**
  * The image that each node installs this Talos from, by node: with the castle's extensions, and with the user's patches.
- * A lab has no installers, so there the image only names the version.
  * @throws CastleError lifecycle/upgrade-blocked if a patch pins another version
  */
 export async function renderInstallers(run: CastleRun, talos: string): Promise<ReadonlyMap<string, string>> {
   if (run.infrastructure.lab !== undefined)
-    return new Map(run.castle.nodes.map(({ name }) => [name, `installer:${talos}`]));
+    return new Map(run.castle.nodes.map(({ name }) => [name, labInstaller(talos)]));
   const configs = await renderVersions(run, { talos });
   return new Map(
     run.castle.nodes.map(({ name }) => {
