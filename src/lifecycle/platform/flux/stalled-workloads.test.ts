@@ -5,7 +5,7 @@ import { StalledWorkloads } from "./stalled-workloads.ts";
 const IMAGE = "registry.lan/tazlab/acme:v1";
 
 /** A cluster with one pod that waits for this reason, and whose image could not be pulled so often. */
-function waiting(reason: string) {
+function waiting(reason: string, message = "") {
   const cluster = { failures: 0, asked: new Set<string>() };
   const listItems = (path: string) => {
     cluster.asked.add(decodeURIComponent(path));
@@ -18,7 +18,7 @@ function waiting(reason: string) {
       return [pull, { reason: "Failed", message: "Error: ErrImagePull", count: cluster.failures }];
     }
     if (!path.includes("/pods")) return [];
-    const container = { name: "acme", image: IMAGE, state: { waiting: { reason } } };
+    const container = { name: "acme", image: IMAGE, state: { waiting: { reason, message } } };
     return [
       { metadata: { name: "acme-1", namespace: "certificates" }, status: { containerStatuses: [container] } },
     ];
@@ -46,6 +46,13 @@ it("a problem that no retry can fix is reported after some seconds", async () =>
   await stalls.assertProgress(2_000);
   await stalls.assertProgress(9_000);
   await expect(stalls.assertProgress(11_000)).rejects.toEqual(stalled);
+});
+
+it("a kubelet that has not read the Services yet is waited for", async () => {
+  const message = "services have not yet been read at least once, cannot construct envvars";
+  const { stalls } = waiting("CreateContainerConfigError", message);
+  await stalls.assertProgress(2_000);
+  await expect(stalls.assertProgress(30_000)).resolves.toBeUndefined();
 });
 
 it("Grafana's pod is not among those that are looked at", async () => {

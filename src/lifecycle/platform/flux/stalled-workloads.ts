@@ -20,6 +20,8 @@ const PERMANENT_ERRORS = new Set([
   "ErrImageNeverPull",
   "InvalidImageName",
 ]);
+/** A kubelet that has not caught up with the API gives one of those reasons, too, as after a restore or a power cut. */
+const LATE_KUBELET = /services have not yet been read|failed to sync \w+ cache/;
 /** Reasons for a missing image. The kubelet retries after ten seconds, so a first failure may be temporary. */
 const PULL_ERRORS = new Set(["ErrImagePull", "ImagePullBackOff"]);
 const FAILED_PULL = /^Failed to pull image/;
@@ -150,6 +152,7 @@ export class StalledWorkloads {
         async ({ name, namespace, container, reason, message }): Promise<readonly StalledWorkload[]> => {
           const isPulling = PULL_ERRORS.has(reason);
           if (!isPulling && !PERMANENT_ERRORS.has(reason)) return [];
+          if (LATE_KUBELET.test(message)) return [];
           return [
             {
               key: `Pod ${namespace}/${name} ${container.name}`,
