@@ -7,6 +7,7 @@ import {
   type ClientReadableStream,
   type ClientWritableStream,
   Metadata,
+  type requestCallback,
   type ServiceError,
   credentials as channelCredentials,
   status,
@@ -88,27 +89,17 @@ export class TalosClient {
     request: Request,
     settings: CallSettings = {},
   ): Promise<Response> {
-    const attempt = this.#attempt(method, settings);
-    this.#assertNotAborted(attempt);
-    const channel = (this.#channel ??= new Client(this.#target, this.#channelCredentials, CHANNEL_OPTIONS));
-    return await new Promise<Response>((resolve, reject) => {
-      const call = channel.makeUnaryRequest(
+    return this.#awaitResponse<Response>(method, settings, (channel, options, respond) =>
+      channel.makeUnaryRequest(
         method.path,
         method.requestSerialize,
         method.responseDeserialize,
         request,
         nodeMetadata(settings.node),
-        callOptions(attempt.deadline),
-        (error, response) => {
-          settings.signal?.removeEventListener("abort", abort);
-          if (error !== null) reject(this.#failure(error, attempt, channel));
-          else if (response === undefined) reject(emptyResponseError(attempt));
-          else resolve(response);
-        },
-      );
-      const abort = () => call.cancel();
-      settings.signal?.addEventListener("abort", abort, { once: true });
-    });
+        options,
+        respond,
+      ),
+    );
   }
 
   /**
@@ -122,8 +113,7 @@ export class TalosClient {
     settings: CallSettings = {},
   ): AsyncGenerator<Response, void, undefined> {
     const attempt = this.#attempt(method, { ...settings, deadline: settings.deadline ?? Infinity });
-    this.#assertNotAborted(attempt);
-    const channel = (this.#channel ??= new Client(this.#target, this.#channelCredentials, CHANNEL_OPTIONS));
+    const channel = this.#open(attempt);
     const call: ClientReadableStream<Response> = channel.makeServerStreamRequest(
       method.path,
       method.requestSerialize,
@@ -157,29 +147,22 @@ export class TalosClient {
     parts: Iterable<Request>,
     settings: CallSettings = {},
   ): Promise<Response> {
-    const attempt = this.#attempt(method, settings);
-    this.#assertNotAborted(attempt);
-    const channel = (this.#channel ??= new Client(this.#target, this.#channelCredentials, CHANNEL_OPTIONS));
     const settled = new AbortController();
-    return await new Promise<Response>((resolve, reject) => {
+    return this.#awaitResponse<Response>(method, settings, (channel, options, respond) => {
       const call = channel.makeClientStreamRequest(
         method.path,
         method.requestSerialize,
         method.responseDeserialize,
         nodeMetadata(settings.node),
-        callOptions(attempt.deadline),
+        options,
         (error, response) => {
           settled.abort();
-          settings.signal?.removeEventListener("abort", abort);
-          if (error !== null) reject(this.#failure(error, attempt, channel));
-          else if (response === undefined) reject(emptyResponseError(attempt));
-          else resolve(response);
+          respond(error, response);
         },
       );
-      const abort = () => call.cancel();
-      settings.signal?.addEventListener("abort", abort, { once: true });
       // The callback above receives any error.
       writeAll(parts, call, settled.signal).catch(() => call.cancel());
+      return call;
     });
   }
 
@@ -187,6 +170,33 @@ export class TalosClient {
   close(): void {
     this.#channel?.close();
     this.#channel = undefined;
+  }
+
+  /** Begins a call that has one response, and cancels it when the signal fires. */
+  async #awaitResponse<Response>(
+    method: { path: string },
+    settings: CallSettings,
+    begin: (channel: Client, options: CallOptions, respond: requestCallback<Response>) => { cancel(): void },
+  ): Promise<Response> {
+    const attempt = this.#attempt(method, settings);
+    const channel = this.#open(attempt);
+    return await new Promise<Response>((resolve, reject) => {
+      const call = begin(channel, callOptions(attempt.deadline), (error, response) => {
+        settings.signal?.removeEventListener("abort", abort);
+        if (error !== null) reject(this.#failure(error, attempt, channel));
+        else if (response === undefined) reject(emptyResponseError(attempt));
+        else resolve(response);
+      });
+      const abort = () => call.cancel();
+      settings.signal?.addEventListener("abort", abort, { once: true });
+    });
+  }
+
+  #open({ call, node, signal }: CallAttempt): Client {
+    if (signal?.aborted === true) {
+      throw new CastleError("command/interrupted", { message: `${call} to ${node} was interrupted` });
+    }
+    return (this.#channel ??= new Client(this.#target, this.#channelCredentials, CHANNEL_OPTIONS));
   }
 
   #attempt(method: { path: string }, settings: CallSettings): CallAttempt {
@@ -199,11 +209,6 @@ export class TalosClient {
       trusted: this.#trusted,
       signal: settings.signal,
     };
-  }
-
-  #assertNotAborted({ call, node, signal }: CallAttempt): void {
-    if (signal?.aborted !== true) return;
-    throw new CastleError("command/interrupted", { message: `${call} to ${node} was interrupted` });
   }
 
   /** After a timeout the connection may lead to a machine that is gone: the next call opens a new one. */

@@ -9,8 +9,8 @@ import { canRunLab, partsStore } from "../fixtures/parts.ts";
 import {
   assertNothingLeft,
   assertRootIsClean,
+  lanOptions,
   node,
-  programs,
   resolveName,
   until,
 } from "./lan/plugged-lan.ts";
@@ -29,17 +29,7 @@ describe.skipIf(!canRunLab)("the ACME server on the lab's LAN", () => {
 
   beforeEach(async () => {
     folder = await mkdtemp(join(tmpdir(), "castle-acme-"));
-    options = {
-      lab: "acme-test",
-      cidr: "192.168.1.0/24",
-      gateway: "192.168.1.1",
-      bridges: ["vmbr0"],
-      state: join(folder, "state"),
-      run: join(folder, "run"),
-      shared: "/run/castle",
-      programs,
-      agent: node("lan-agent"),
-    };
+    options = lanOptions("acme-test", folder);
     lan = await Lan.open(options);
   });
 

@@ -11,9 +11,8 @@ import { canRunLab } from "../fixtures/parts.ts";
 import {
   assertNothingLeft,
   assertRootIsClean,
-  node,
+  lanOptions,
   processesOf,
-  programs,
   resolveName,
   until,
 } from "./lan/plugged-lan.ts";
@@ -51,17 +50,7 @@ async function commit(work: string, name: string, content: string | Buffer): Pro
 describe.skipIf(!canRunLab)("services of the lab's LAN on demand", () => {
   beforeEach(async () => {
     folder = await mkdtemp(join(tmpdir(), "castle-services-"));
-    options = {
-      lab: "services-test",
-      cidr: "192.168.1.0/24",
-      gateway: "192.168.1.1",
-      bridges: ["vmbr0"],
-      state: join(folder, "state"),
-      run: join(folder, "run"),
-      shared: "/run/castle",
-      programs,
-      agent: node("lan-agent"),
-    };
+    options = lanOptions("services-test", folder);
     lan = await Lan.open(options);
   });
 

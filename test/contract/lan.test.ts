@@ -13,6 +13,7 @@ import {
   assertNothingLeft,
   assertRootIsClean,
   sayHello,
+  lanOptions,
   node,
   plugIn,
   processesOf,
@@ -27,18 +28,7 @@ const labs: LanOptions[] = [];
 const lans: Lan[] = [];
 
 function optionsOf(lab: string): LanOptions {
-  const options: LanOptions = {
-    lab,
-    cidr: "192.168.1.0/24",
-    gateway: "192.168.1.1",
-    bridges: ["vmbr0", "vmbr1"],
-    state: join(folder, lab, "state"),
-    run: join(folder, lab, "run"),
-    // The real one: what the kernel's settings were is known to all labs of the machine, or to none.
-    shared: "/run/castle",
-    programs,
-    agent: node("lan-agent"),
-  };
+  const options = { ...lanOptions(lab, join(folder, lab)), bridges: ["vmbr0", "vmbr1"] };
   labs.push(options);
   return options;
 }

@@ -1,11 +1,12 @@
 import { spawn } from "node:child_process";
 import { readFile, readdir } from "node:fs/promises";
 import { connect } from "node:net";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { text } from "node:stream/consumers";
 import { type Client, credentials } from "@grpc/grpc-js";
 import { clusterClient } from "../../../src/lab/lan/discovery/service.ts";
-import type { Lan } from "../../../src/lab/lan/lan.ts";
+import type { Lan, LanOptions } from "../../../src/lab/lan/lan.ts";
 import { poll } from "../../../src/support/poll.ts";
 import { run } from "../../../src/support/run.ts";
 import { part } from "../../fixtures/parts.ts";
@@ -22,6 +23,20 @@ export const node = (name: string): [string, ...string[]] => [
   fileURLToPath(import.meta.resolve("tsx")),
   fixture(name),
 ];
+
+/** A LAN with one bridge, whose files lie in the folder. */
+export const lanOptions = (lab: string, folder: string): LanOptions => ({
+  lab,
+  cidr: "192.168.1.0/24",
+  gateway: "192.168.1.1",
+  bridges: ["vmbr0"],
+  state: join(folder, "state"),
+  run: join(folder, "run"),
+  // The real one: what the kernel's settings were is known to all labs of the machine, or to none.
+  shared: "/run/castle",
+  programs,
+  agent: node("lan-agent"),
+});
 
 /** Polls up to 15 s. */
 export const until = (what: string, condition: () => Promise<boolean>) =>
