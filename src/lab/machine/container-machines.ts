@@ -22,6 +22,7 @@ import type { Exit, MachineConfig, MachineDriver, PowerState } from "./machine.t
 import { type LabLocation, type MachineNames, machineNames, machinesFolder } from "./names.ts";
 import { connect, disconnect, setCables, unplug } from "./network.ts";
 import { bootFiles, ociSpec } from "./oci-spec.ts";
+import { buildGoEnvironment } from "./go-environment.ts";
 import { prepareInit } from "./init-change.ts";
 import { imageMounts } from "./unpacked-images.ts";
 import { type MachineUsage, readUsage } from "./usage.ts";
@@ -207,7 +208,8 @@ export class ContainerMachines implements MachineDriver {
     for (const folder of ["upper/etc", "work", "root"]) {
       await mkdir(join(names.boot, folder), { recursive: true, mode: 0o755 });
     }
-    const change = await prepareInit(names.boot, system.rootfs, this.#host.capabilities);
+    const environment = buildGoEnvironment(config, this.#host);
+    const change = await prepareInit(names.boot, system.rootfs, this.#host.capabilities, environment);
     const mounts = [...change.mounts, ...(await imageMounts(names.disk))];
     const etc = bootFiles(config);
     const files = {

@@ -35,6 +35,12 @@ export interface MachineParts extends MachineSystem {
 const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /**
+ * Nanoseconds by which Linux may delay a timer of a machine's processes, which inherit it; 50 000 otherwise. Each busy Go
+ * program naps for 20 µs at a time, and a lab has a hundred of them on the same processors.
+ */
+const TIMER_SLACK_NS = 2_000_000;
+
+/**
  * Supervises one boot of a machine, in a mount namespace of its own, so that the overlay goes away with the machine
  * whatever ends it. It outlives the daemon: when init ends without a daemon, the cables are pulled all the same (a
  * namespace that keeps its address goes on answering ARP), and the exit code is kept. Arguments: boot folder, root file
@@ -43,6 +49,7 @@ const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const SUPERVISOR = `
 boot=$1 rootfs=$2 runc=$3 records=$4 container=$5 lan=$6 vmid=$7
 echo $$ >"$boot/supervisor.pid"
+echo ${TIMER_SLACK_NS} >/proc/self/timerslack_ns
 cd "$boot" || exit
 mount -t overlay castle-machine -o "lowerdir=$rootfs,upperdir=$boot/upper,workdir=$boot/work" "$boot/root" || exit
 "$runc" --root "$records" run --bundle "$boot" "$container" 3>&-

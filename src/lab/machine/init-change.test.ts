@@ -29,16 +29,35 @@ test("the wrapper takes the place of the root file system's runc, whose own fold
   expect(await readFile(join(rootfs, "usr/bin/runc"), "utf8")).toBe("real");
 });
 
-test("a negative score in a bundle becomes 0, and runc gets its arguments as they were", async () => {
+/** The bundle's configuration as runc gets it from this wrapper. */
+async function passThrough(text: string, config: object): Promise<unknown> {
   const wrapper = join(folder, "runc");
-  await writeFile(wrapper, runcWrapper([]).replace("/.castle-runc/runc", "/bin/echo"), { mode: 0o755 });
-  const config = { process: { args: ["a b"], oomScoreAdj: -998 }, annotations: { note: '"oomScoreAdj":-5' } };
+  await writeFile(wrapper, text.replace("/.castle-runc/runc", "/bin/echo"), { mode: 0o755 });
   await writeFile(join(folder, "config.json"), JSON.stringify(config));
   const { stdout } = await run(wrapper, ["--root", "/run/x", "create", "--bundle", folder, "name"]);
   expect(stdout).toBe(`--root /run/x create --bundle ${folder} name`);
-  expect(JSON.parse(await readFile(join(folder, "config.json"), "utf8"))).toEqual({
+  return JSON.parse(await readFile(join(folder, "config.json"), "utf8"));
+}
+
+test("a negative score in a bundle becomes 0, and runc gets its arguments as they were", async () => {
+  const config = { process: { args: ["a b"], oomScoreAdj: -998 }, annotations: { note: '"oomScoreAdj":-5' } };
+  expect(await passThrough(runcWrapper([]), config)).toEqual({
     ...config,
     process: { ...config.process, oomScoreAdj: 0 },
+  });
+});
+
+test.each([
+  ["a container of Talos", undefined, ["GOGC=300", "GOMAXPROCS=1", "GOGC=50"]],
+  ["a pod of Kubernetes", "kube-system", ["GOGC=300", "GOMAXPROCS=1", "GOGC=50"]],
+  ["no pod of a user", "kube-system-of-mine", ["GOGC=50"]],
+])("%s gets the machine's settings of Go before its own", async (_, namespace, env) => {
+  const annotations = { "io.kubernetes.cri.sandbox-namespace": namespace };
+  const args = ['"env":["in a text"]'];
+  const wrapper = runcWrapper([], ["GOGC=300", "GOMAXPROCS=1"]);
+  expect(await passThrough(wrapper, { process: { args, env: ["GOGC=50"] }, annotations })).toEqual({
+    process: { args, env },
+    annotations,
   });
 });
 
@@ -63,12 +82,7 @@ test.each([
   ["Talos 1.11", ["bind", "ro"], ["rbind", "rshared", "rw"]],
   ["Talos 1.14", ["bind", "ro"], ["bind", "rw"]],
 ])("the kubelet of %s sees all mounts below /sys, and gives none back", async (_, system, cgroups) => {
-  const wrapper = join(folder, "runc");
-  const text = runcWrapper(["CAP_SYS_RESOURCE"]).replace("/.castle-runc/runc", "/bin/echo");
-  await writeFile(wrapper, text, { mode: 0o755 });
-  await writeFile(join(folder, "config.json"), JSON.stringify(bundle(system, cgroups)));
-  await run(wrapper, ["create", "--bundle", folder, "name"]);
-  expect(JSON.parse(await readFile(join(folder, "config.json"), "utf8"))).toEqual(
+  expect(await passThrough(runcWrapper(["CAP_SYS_RESOURCE"]), bundle(system, cgroups))).toEqual(
     bundle(["rbind", "rslave", "ro"], ["rbind", "rslave", "rw"]),
   );
 });

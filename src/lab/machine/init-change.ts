@@ -7,13 +7,14 @@ import { bind, type InitChange, PLAIN_INIT } from "./oci-spec.ts";
  * What a machine needs besides Talos' own root file system, because it is a container. It lives in files of the machine's
  * boot folder that are bound into place; the shared root file system is not touched.
  *
- * A wrapper of runc changes the bundles of two kinds of containers:
+ * A wrapper of runc changes the bundles of some containers:
  * - The kubelet gets all mounts below /sys, and no way back. Talos binds only the top one there, which on a host with
  *   cgroup v1 has no controllers in it; and where its mounts reach the node again, they double with every restart.
  * - Without CAP_SYS_RESOURCE the kernel refuses to lower an oom_score_adj, and runc gives up over that: a negative score
  *   becomes 0.
+ * - Talos' own containers and the pods of kube-system get the machine's settings of Go's runtime. Other pods do not.
  *
- * machined gives up over the same, unless it believes itself in a user namespace, which it reads from
+ * machined gives up over a negative score, too, unless it believes itself in a user namespace, which it reads from
  * /proc/self/uid_map: so the map of a user namespace is mounted over init's own.
  */
 
@@ -32,8 +33,23 @@ const INIT = `mount --bind ${UID_MAP} /proc/1/uid_map && exec /usr/sbin/init`;
 const KUBELET_MOUNTS = String.raw`s#("source":"/sys(/fs/cgroup)?","options":\[)"r?bind"(,"r(shared|slave)")?#\1"rbind","rslave"#g`;
 const NO_NEGATIVE_SCORE = String.raw`s/"oomScoreAdj": *-[0-9]+/"oomScoreAdj":0/`;
 
-export function runcWrapper(capabilities: readonly string[]): string {
-  const changes = [KUBELET_MOUNTS, ...(capabilities.includes(CAPABILITY) ? [] : [NO_NEGATIVE_SCORE])];
+/** The annotation that containerd gives the containers of pods, up to its value. */
+const POD_NAMESPACE = '"io.kubernetes.cri.sandbox-namespace":';
+
+/** Before a container's own variables, so that those win. */
+function prependEnvironment(environment: readonly string[]): readonly string[] {
+  if (environment.length === 0) return [];
+  const prepend = String.raw`s/"env":\["/"env":[${environment.map((entry) => `"${entry}",`).join("")}"/`;
+  return [`/${POD_NAMESPACE}/! ${prepend}`, `/${POD_NAMESPACE}"kube-system"/ ${prepend}`];
+}
+
+/** @param environment NAME=VALUE of letters and digits, for the containers of Talos and Kubernetes */
+export function runcWrapper(capabilities: readonly string[], environment: readonly string[] = []): string {
+  const changes = [
+    KUBELET_MOUNTS,
+    ...(capabilities.includes(CAPABILITY) ? [] : [NO_NEGATIVE_SCORE]),
+    ...prependEnvironment(environment),
+  ];
   return `#!/bin/sh
 previous=
 for argument; do
@@ -56,13 +72,14 @@ export async function prepareInit(
   boot: string,
   rootfs: string,
   capabilities: readonly string[],
+  environment: readonly string[] = [],
 ): Promise<InitChange> {
   const wrapper = join(boot, "runc");
   const runc = await firstFile(
     RUNC_FOLDERS.map((folder) => join(folder, "runc")),
     rootfs,
   );
-  if (runc !== undefined) await writeFileAtomic(wrapper, runcWrapper(capabilities), 0o755);
+  if (runc !== undefined) await writeFileAtomic(wrapper, runcWrapper(capabilities, environment), 0o755);
   const mounts =
     runc === undefined
       ? []

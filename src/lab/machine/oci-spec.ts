@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { buildGoEnvironment } from "./go-environment.ts";
 import type { MachineHost } from "./host.ts";
 import type { MachineConfig } from "./machine.ts";
 import { NETNS_FOLDER } from "../namespaces.ts";
@@ -55,7 +56,11 @@ export function ociSpec(
       user: { uid: 0, gid: 0 },
       cwd: "/",
       args: change.args,
-      env: ["PATH=/usr/bin:/usr/sbin:/usr/local/bin:/opt/cni/bin", "PLATFORM=container"],
+      env: [
+        "PATH=/usr/bin:/usr/sbin:/usr/local/bin:/opt/cni/bin",
+        "PLATFORM=container",
+        ...buildGoEnvironment(config, host),
+      ],
       capabilities: { bounding: capabilities, effective: capabilities, permitted: capabilities },
       rlimits: [{ type: "RLIMIT_NOFILE", soft: host.openFiles, hard: host.openFiles }],
     },

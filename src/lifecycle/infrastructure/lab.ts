@@ -159,6 +159,7 @@ export const LAB_DIFFERENCES = [
   "machines start with the images of Talos and Kubernetes unpacked, read-only from one copy on this machine: they pull only what else they run",
   "Talos, Kubernetes, flannel, Flux and Traefik are built without what a lab never calls, such as the clients of clouds",
   "containerd measures its containers every 15 s at most, because all nodes share the same processors",
+  "the programs of Talos and Kubernetes use few threads and trade memory for processor time, and timers may be 2 ms late, for the same reason",
   "the kubelet's eviction thresholds are absolute sizes, because all nodes share one disk",
   "the GitOps repository is on the lab's own Git server unless the spec names another",
   "certificates come from the lab's own ACME server and its own root, whatever the spec names of Let's Encrypt",
