@@ -48,6 +48,8 @@ describe("patches", () => {
             "controllerManager": {
               "extraArgs": {
                 "authentication-skip-lookup": "true",
+                "kube-api-burst": "200",
+                "kube-api-qps": "100",
                 "master": "https://127.0.0.1:6443",
               },
             },

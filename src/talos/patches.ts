@@ -113,7 +113,7 @@ function cluster(castle: Castle, node: CastleNode, environment: NodeEnvironment)
       ? {
           // Its own alone, besides the VIP's: another number of control planes must not restart those that stand.
           apiServer: { certSANs: [LOOPBACK, node.address], extraArgs: stopArgs },
-          controllerManager: { extraArgs: { ...startArgs, ...components } },
+          controllerManager: { extraArgs: { ...startArgs, ...paceArgs, ...components } },
           etcd: { advertisedSubnets: [ownSubnet(node)], ...(etcd === undefined ? {} : { extraArgs: etcd }) },
           scheduler: { extraArgs: { ...startArgs, ...components } },
         }
@@ -128,6 +128,12 @@ function cluster(castle: Castle, node: CastleNode, environment: NodeEnvironment)
  * beside them, as kubeadm's do: KubePrism takes up to 20 s to notice that there is one.
  */
 const startArgs = { "authentication-skip-lookup": "true", master: OWN_API_SERVER };
+
+/**
+ * A controller manager makes an account and a token for each of its controllers before any of them works: some two
+ * hundred calls, of which it allows itself twenty a second by default.
+ */
+const paceArgs = { "kube-api-burst": "200", "kube-api-qps": "100" };
 
 /**
  * An API server that stops waits for its clients to end their watches, which they never do, until the kubelet kills it
