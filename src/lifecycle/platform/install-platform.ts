@@ -17,7 +17,7 @@ import {
 import { waitForCertificates } from "./certificates/wait-for-certificates.ts";
 import { restorePullSecrets, buildFluxSecrets } from "./cluster-secrets.ts";
 import { requestFetch } from "./flux/flux-state.ts";
-import { reconcileDependents, waitForKustomizations, waitForSources, FluxWatcher } from "./flux/flux-wait.ts";
+import { waitForKustomizations, waitForSources, FluxWatcher } from "./flux/flux-wait.ts";
 import { holdFluxFolder, installFlux } from "./flux/install-flux.ts";
 import type { PreparedPlatform } from "./prepare-platform.ts";
 import { waitForPages } from "./wait-for-pages.ts";
@@ -49,12 +49,12 @@ export async function installPlatform(
   try {
     const watcher = new FluxWatcher(api, signal, { nodes });
     const certificates = await restoreCertificatesStep(run, api, endpoints);
-    const { installed } = await runStep(report, { id: "flux", title: "Flux" }, async () => {
+    const { installed, startComponents } = await runStep(report, { id: "flux", title: "Flux" }, async () => {
       const secrets = [...(await buildFluxSecrets(run, prepared.access)), ...prepared.secrets];
       const sites = (castle.sites ?? []).map(({ name }) => name);
       await withApiRetry(run, () => restorePullSecrets({ sites, store, signal }, api));
-      const installed = await installFlux(run, api, { flux: manifests.flux, secrets }, nodes);
-      return { installed, detail: installed === 0 ? "stands" : `${installed} objects installed` };
+      const flux = await installFlux(run, api, { flux: manifests.flux, secrets }, nodes);
+      return { ...flux, detail: flux.installed === 0 ? "stands" : `${flux.installed} objects installed` };
     });
     const source = { id: "source", title: "Repository fetched by Flux" };
     const { detail: revision } = await runStep(report, source, async () => {
@@ -67,14 +67,17 @@ export async function installPlatform(
         ? await requestFetch(api, manifests.components, new Date(), signal)
         : undefined;
       return { detail: await waitForSources(run, watcher, manifests.components, request) };
+    }).catch(async (error: unknown) => {
+      // So that Flux goes on by itself once the cause is mended.
+      await startComponents().catch(() => undefined);
+      throw error;
     });
+    await startComponents();
     const done = new AbortController();
-    const untilDone = AbortSignal.any([signal, done.signal]);
-    const dependents = reconcileDependents(watcher, untilDone);
-    const folder = holdFluxFolder(api, manifests.flux, untilDone);
+    const folder = holdFluxFolder(api, manifests.flux, AbortSignal.any([signal, done.signal]));
     const components = waitForKustomizations(run, watcher, manifests.components).finally(() => done.abort());
     const pages = waitForSites(run, watcher, certificates, nodes).then(elapsed);
-    await Promise.all([components, pages, dependents, folder]);
+    await Promise.all([components, pages, folder]);
     await withApiRetry(run, () => reportOptionalWorkload(run, api));
     const urls = await run.infrastructure.siteUrls(castle.sites ?? [], ingressAddress(castle));
     return { revision, pages: await pages, urls };

@@ -84,6 +84,28 @@ it("Flux comes under its own name, and its programs after the pod network, witho
   const flux = [namespace, { apiVersion: "apps/v1", kind: "Deployment", metadata }];
   const run = { signal: new AbortController().signal, timeout: 10_000 };
   const nodes = new Promise<never>(() => undefined);
-  expect(await installFlux(run, stub.api, { flux, secrets: [] }, nodes)).toBe(2);
+  expect(await installFlux(run, stub.api, { flux, secrets: [] }, nodes)).toMatchObject({ installed: 2 });
   expect(applied).toEqual(["flux-system", "wait", "wait", "wait", "source-controller"]);
+});
+
+it("missing Kustomizations are held back until they are asked for, and present ones stay as they are", async () => {
+  const group = "/apis/kustomize.toolkit.fluxcd.io/v1";
+  const present = sync("./a/castle/flux-system");
+  const applied: string[] = [];
+  const stub = await StubApi.open((method, path, body) => {
+    const resources = [{ name: "kustomizations", kind: "Kustomization", namespaced: true }];
+    if (path === group) return { body: { resources } };
+    if (method !== "PATCH")
+      return path.endsWith("/kustomizations/flux-system") ? { body: present } : undefined;
+    applied.push(JSON.parse(body).metadata.name);
+    return { body: {} };
+  });
+  onTestFinished(() => stub.close());
+  const missing = { ...order("./a/castle/sites"), metadata: { name: "sites", namespace: "flux-system" } };
+  const run = { signal: new AbortController().signal, timeout: 10_000 };
+  const bootstrap = { flux: [present, missing], secrets: [] };
+  const { installed, startComponents } = await installFlux(run, stub.api, bootstrap, Promise.resolve());
+  expect({ installed, applied }).toEqual({ installed: 1, applied: [] });
+  await startComponents();
+  expect(applied).toEqual(["sites"]);
 });

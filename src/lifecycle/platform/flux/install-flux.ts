@@ -20,11 +20,20 @@ interface Bootstrap {
   readonly secrets: readonly KubernetesObject[];
 }
 
+interface InstalledFlux {
+  /** How many objects were missing. */
+  readonly installed: number;
+  /**
+   * Creates the missing Kustomizations. One that Flux sees before its source is fetched is applied twice: when the source
+   * comes, and again for the attempt that failed.
+   */
+  readonly startComponents: () => Promise<unknown>;
+}
+
 /**
  * Installs Flux if it is missing, and points it to the repository. Existing objects stay as they are, because Flux
  * updates itself from its own folder. Only a new address or path of the repository has to be changed from outside.
  * @param nodes resolves once every node is Ready
- * @returns how many objects were missing
  * @throws CastleError kubernetes/…
  */
 export async function installFlux(
@@ -32,10 +41,21 @@ export async function installFlux(
   api: KubernetesApi,
   bootstrap: Bootstrap,
   nodes: Promise<unknown>,
-): Promise<number> {
+): Promise<InstalledFlux> {
   const installed = new Set<string>();
   await withApiRetry(run, () => applyMissing(api, bootstrap, { ...run, nodes, installed }));
-  return installed.size;
+  const held = bootstrap.flux.filter(
+    (object) => isKustomization(object) && installed.has(objectName(object)),
+  );
+  const options = { force: true, fieldManager: FLUX_MANAGER, signal: run.signal };
+  return {
+    installed: installed.size,
+    startComponents: () => withApiRetry(run, () => applyObjects(api, held, options)),
+  };
+}
+
+function isKustomization({ kind }: KubernetesObject): boolean {
+  return kind === "Kustomization";
 }
 
 interface InstallContext extends Pick<CastleRun, "signal" | "timeout"> {
@@ -64,7 +84,9 @@ async function applyMissing(
   for (const object of missing) installed.add(objectName(object));
   const programs = missing.filter(({ kind }) => kind === "Deployment");
   const namespaces = missing.filter(({ kind }) => kind === "Namespace");
-  const others = missing.filter((object) => !programs.includes(object) && !namespaces.includes(object));
+  const others = missing.filter(
+    (object) => !programs.includes(object) && !namespaces.includes(object) && !isKustomization(object),
+  );
   const options = { force: true, timeout, signal };
   const asFlux = { ...options, fieldManager: FLUX_MANAGER };
   await applyObjects(api, namespaces, asFlux);
@@ -89,7 +111,7 @@ export async function holdFluxFolder(
   flux: readonly KubernetesObject[],
   signal: AbortSignal,
 ): Promise<void> {
-  const sync = flux.find(({ kind, metadata }) => kind === "Kustomization" && metadata.name === SYNC_NAME);
+  const sync = flux.find((object) => isKustomization(object) && object.metadata.name === SYNC_NAME);
   if (sync === undefined) return;
   const resources = new Resources(api);
   const restore = async () => {
