@@ -35,32 +35,36 @@ export function isConnected({ status: { conditions } }: Node): boolean {
   return conditions.some(({ type, status }) => type === "NetworkUnavailable" && status === "False");
 }
 
-/**
- * Waits until pods find an address and a name server wherever they may land. One that comes earlier fails: kubelets try
- * again after a quarter of a minute, and Flux, without names, after as long.
- * @param nodes resolves once every node is Ready; soon after that the wait ends for other networks, too
- */
-export async function waitForPodNetwork(
-  api: Pick<KubernetesApi, "call">,
-  nodes: Promise<unknown>,
-  signal: AbortSignal,
-): Promise<void> {
+interface NetworkWait {
+  /** Resolves once every node is Ready; soon after that the wait ends for other networks and name servers, too. */
+  readonly nodes: Promise<unknown>;
+  readonly signal: AbortSignal;
+}
+
+/** Waits until pods get an address wherever they may land. One that comes earlier is tried again after a quarter of a minute. */
+export function waitForPodNetwork(api: Pick<KubernetesApi, "call">, wait: NetworkWait): Promise<void> {
+  return waitUntil(wait, async () => {
+    const open = (await listReadyNodes(api, wait.signal)).filter(({ spec }) => spec.taints.length === 0);
+    return open.length > 0 && open.every(isConnected);
+  });
+}
+
+/** Waits until pods have a name server. */
+export function waitForNames(api: Pick<KubernetesApi, "call">, wait: NetworkWait): Promise<void> {
+  return waitUntil(wait, async () => {
+    const found = await readIfExists(api, { path: COREDNS, shape: deploymentShape, signal: wait.signal });
+    return (found?.status.readyReplicas ?? 0) > 0;
+  });
+}
+
+async function waitUntil({ nodes, signal }: NetworkWait, isReady: () => Promise<boolean>): Promise<void> {
   let end = Infinity;
   const limit = () => {
     end = performance.now() + OTHER_NETWORK_MS;
   };
   // Whoever raises the nodes reports why they are not ready.
   nodes.then(limit, limit);
-  const check = async () => {
-    if (performance.now() >= end) return true;
-    const [ready, names] = await Promise.all([
-      listReadyNodes(api, signal),
-      readIfExists(api, { path: COREDNS, shape: deploymentShape, signal }),
-    ]);
-    const open = ready.filter(({ spec }) => spec.taints.length === 0);
-    const isReady = open.length > 0 && open.every(isConnected) && (names?.status.readyReplicas ?? 0) > 0;
-    return isReady ? true : undefined;
-  };
+  const check = async () => (performance.now() >= end || (await isReady()) ? true : undefined);
   await tryPoll(() => check().catch(ignoreSilentApi), {
     interval: POLL_INTERVAL_MS,
     maxInterval: 4 * POLL_INTERVAL_MS,

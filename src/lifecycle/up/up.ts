@@ -5,7 +5,7 @@ import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { buildDnsRecords } from "../platform/dns-records.ts";
 import { type PlatformResult, installPlatform } from "../platform/install-platform.ts";
-import { preparePlatform } from "../platform/prepare-platform.ts";
+import { type PreparedPlatform, preparePlatform } from "../platform/prepare-platform.ts";
 import { saveCredential } from "../infrastructure/saved-credentials.ts";
 import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
 import { assertNothingUnfinished, markCompleted } from "../infrastructure/ledger/unfinished.ts";
@@ -75,24 +75,21 @@ export async function up(original: CastleRun): Promise<UpResult> {
       return made;
     },
   );
-  const preparation = run.platform === undefined ? undefined : preparePlatform(run, run.platform);
-  // An error ends the run only when the platform is awaited: meanwhile the machines boot, and the user can fix it.
-  if (preparation !== undefined) warnOnFailure(report, preparation);
   const clients = identity.then(({ credentials }) => new NodeClients(run, credentials));
   const power = new PowerControl(run);
   // A machine that stops after Terraform has finished was reset by an interrupted run.
   const powerOn = async (node: CastleNode) => {
     if (machinesAt > 0 && (await power.state(node)) === "stopped") await power.on(node);
   };
+  const found = new FoundControlPlanes(castle);
+  let configuredAt = 0;
+  const configure = async () => {
+    await configureAll(run, identity, clients, { powerOn, startup, onFound: found.add });
+    configuredAt = elapsed();
+  };
+  const configured = configure();
+  const preparation = startPreparation(run, configured);
   try {
-    const found = new FoundControlPlanes(castle);
-    const hooks = { powerOn, startup, onFound: found.add };
-    let configuredAt = 0;
-    const configure = async () => {
-      await configureAll(run, identity, clients, hooks);
-      configuredAt = elapsed();
-    };
-    const configured = configure();
     const bootstrapped = bootstrapEarly(run, { found, configured, clients });
     await all(machines, configured, bootstrapped, pushImages(run));
     const isEmpty = (await bootstrapped) === "bootstrapped" && run.snapshot === undefined;
@@ -151,6 +148,25 @@ export async function up(original: CastleRun): Promise<UpResult> {
     );
     await power.close();
   }
+}
+
+/**
+ * Undefined: the castle has no platform. An error ends the run only when the platform is awaited: meanwhile the machines
+ * boot, and the user can fix it.
+ * @param configured in a lab the nodes get the processors first, and then wait for etcd
+ */
+function startPreparation(run: CastleRun, configured: Promise<void>): Promise<PreparedPlatform> | undefined {
+  const { platform, infrastructure, report } = run;
+  if (platform === undefined) return undefined;
+  const prepare = () => {
+    const preparation = preparePlatform(run, platform);
+    warnOnFailure(report, preparation);
+    return preparation;
+  };
+  const prepared = infrastructure.lab === undefined ? prepare() : configured.then(prepare);
+  // The run reports a node that cannot be configured.
+  prepared.catch(() => undefined);
+  return prepared;
 }
 
 /** A lab creates its certificate authority with the platform, after this run has read the lab's state. */

@@ -56,16 +56,20 @@ it("Flux gets its new folder again where it wrote the former one back", async ()
   expect(looks).toBe(2);
 });
 
-it("Flux comes under its own name, and its programs after the pod network, without which they would fail", async () => {
+it("Flux comes under its own name, its programs after the pod network, and its sources after the name server", async () => {
   const applied: string[] = [];
+  const kinds = new Map([
+    ["/api/v1", "Namespace"],
+    ["/apis/apps/v1", "Deployment"],
+    ["/apis/source.toolkit.fluxcd.io/v1", "GitRepository"],
+  ]);
   const worker = { type: "NetworkUnavailable", status: "True" };
   const isReady = { type: "Ready", status: "True" };
   const controlPlane = { spec: { taints: [{ effect: "NoSchedule" }] }, status: { conditions: [isReady] } };
   const stub = await StubApi.open((method, path) => {
-    const kinds = { v1: "Namespace", "apps/v1": "Deployment" };
-    const kind = path === "/api/v1" ? kinds.v1 : path === "/apis/apps/v1" ? kinds["apps/v1"] : undefined;
+    const kind = kinds.get(path);
     if (kind !== undefined) {
-      const namespaced = kind === "Deployment";
+      const namespaced = kind !== "Namespace";
       return { body: { resources: [{ name: `${kind.toLowerCase()}s`, kind, namespaced }] } };
     }
     if (path === "/api/v1/nodes") {
@@ -73,7 +77,11 @@ it("Flux comes under its own name, and its programs after the pod network, witho
       if (applied.length > 0 && applied.push("wait") > 3) worker.status = "False";
       return { body: { items: [controlPlane, { status: { conditions: [isReady, worker] } }] } };
     }
-    if (path.endsWith("/deployments/coredns")) return { body: { status: { readyReplicas: 1 } } };
+    if (path.endsWith("/deployments/coredns")) {
+      const readyReplicas = applied.includes("names") ? 1 : 0;
+      applied.push("names");
+      return { body: { status: { readyReplicas } } };
+    }
     if (method === "PATCH")
       applied.push(path.replace(/.*\/([\w-]+)\?fieldManager=kustomize-controller&.*/, "$1"));
     return method === "PATCH" ? { body: {} } : undefined;
@@ -81,11 +89,21 @@ it("Flux comes under its own name, and its programs after the pod network, witho
   onTestFinished(() => stub.close());
   const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name: "flux-system" } };
   const metadata = { name: "source-controller", namespace: "flux-system" };
-  const flux = [namespace, { apiVersion: "apps/v1", kind: "Deployment", metadata }];
+  const sites = { ...source("https://git.lan/a.git"), metadata: { ...metadata, name: "sites" } };
+  const flux = [namespace, sites, { apiVersion: "apps/v1", kind: "Deployment", metadata }];
   const run = { signal: new AbortController().signal, timeout: 10_000 };
   const nodes = new Promise<never>(() => undefined);
-  expect(await installFlux(run, stub.api, { flux, secrets: [] }, nodes)).toMatchObject({ installed: 2 });
-  expect(applied).toEqual(["flux-system", "wait", "wait", "wait", "source-controller"]);
+  expect(await installFlux(run, stub.api, { flux, secrets: [] }, nodes)).toMatchObject({ installed: 3 });
+  expect(applied).toEqual([
+    "flux-system",
+    "wait",
+    "wait",
+    "wait",
+    "source-controller",
+    "names",
+    "names",
+    "sites",
+  ]);
 });
 
 it("missing Kustomizations are held back until they are asked for, and present ones stay as they are", async () => {

@@ -4,7 +4,7 @@ import { CastleError } from "../../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { applyObjects, PARALLEL_CALLS } from "../../../kubernetes/apply.ts";
 import { type KubernetesObject, objectName } from "../../../kubernetes/object.ts";
-import { waitForPodNetwork } from "../../../kubernetes/pod-network.ts";
+import { waitForNames, waitForPodNetwork } from "../../../kubernetes/pod-network.ts";
 import { Resources } from "../../../kubernetes/resources.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { SYNC_NAME } from "../../../platform/flux-sync.ts";
@@ -70,6 +70,14 @@ interface InstallContext extends Pick<CastleRun, "signal" | "timeout"> {
  */
 const FLUX_MANAGER = "kustomize-controller";
 
+/** Each of these has its own moment in the installation. */
+const TIMED_KINDS: ReadonlySet<string> = new Set([
+  "Namespace",
+  "Deployment",
+  "GitRepository",
+  "Kustomization",
+]);
+
 async function applyMissing(
   api: KubernetesApi,
   { flux, secrets }: Bootstrap,
@@ -82,21 +90,22 @@ async function applyMissing(
   const missing = flux.filter((_, index) => current[index] === undefined);
   const moved = flux.filter((object, index) => isMoved(object, current[index]));
   for (const object of missing) installed.add(objectName(object));
-  const programs = missing.filter(({ kind }) => kind === "Deployment");
-  const namespaces = missing.filter(({ kind }) => kind === "Namespace");
-  const others = missing.filter(
-    (object) => !programs.includes(object) && !namespaces.includes(object) && !isKustomization(object),
-  );
+  const ofKind = (wanted: string) => missing.filter(({ kind }) => kind === wanted);
+  const others = missing.filter(({ kind }) => !TIMED_KINDS.has(kind));
   const options = { force: true, timeout, signal };
   const asFlux = { ...options, fieldManager: FLUX_MANAGER };
-  await applyObjects(api, namespaces, asFlux);
+  await applyObjects(api, ofKind("Namespace"), asFlux);
   // Before the sources and Kustomizations that read them.
   await applyObjects(api, secrets, options);
   await applyObjects(api, others, asFlux);
   await applyObjects(api, moved, options);
-  if (programs.length === 0) return;
-  await waitForPodNetwork(api, nodes, signal);
-  await applyObjects(api, programs, asFlux);
+  if (ofKind("Deployment").length > 0) {
+    await waitForPodNetwork(api, { nodes, signal });
+    await applyObjects(api, ofKind("Deployment"), asFlux);
+    // A fetch that finds no name is repeated only after a quarter of a minute.
+    await waitForNames(api, { nodes, signal });
+  }
+  await applyObjects(api, ofKind("GitRepository"), asFlux);
 }
 
 /** Milliseconds between two looks at the folder that Flux reads. */
