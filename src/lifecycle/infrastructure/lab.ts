@@ -157,7 +157,7 @@ export const LAB_DIFFERENCES = [
   "Talos does not upgrade itself in a container: the hypervisor starts the machine with the root file system of the new version, and with the old one again if the first start fails",
   "container images come from a registry on the lab's network, built from the projects' own modules rather than pulled",
   "machines start with the images of Talos and Kubernetes unpacked, read-only from one copy on this machine: they pull only what else they run",
-  "Talos, Kubernetes, flannel, Flux and Traefik are built without what a lab never calls, such as the clients of clouds",
+  "Talos, Kubernetes, flannel, Flux, Traefik and Prometheus are built without what a lab never calls, such as the clients of clouds",
   "containerd measures its containers every 15 s at most, because all nodes share the same processors",
   "the programs of Talos and Kubernetes use few threads and trade memory for processor time, and timers may be 2 ms late, for the same reason",
   "the kubelet's eviction thresholds are absolute sizes, because all nodes share one disk",
