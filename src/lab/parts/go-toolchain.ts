@@ -1,4 +1,5 @@
 import { chmod, copyFile, mkdir } from "node:fs/promises";
+import { availableParallelism, totalmem } from "node:os";
 import { dirname, join } from "node:path";
 import { run } from "../../support/run.ts";
 import type { GoCaches } from "./go-caches.ts";
@@ -23,6 +24,14 @@ const PARALLEL_DOWNLOADS = 8;
  * a session of its own, and where Linux shares the processors out by sessions, nice alone counts only inside of it.
  */
 const GIVE_WAY = 'echo 10 2>/dev/null >/proc/self/autogroup; exec nice -n 10 go "$@"';
+
+const GIB = 1024 ** 3;
+
+/** Bytes for each of the compilers, of which one runs on each processor. */
+function chooseHeapLimit(): number {
+  const share = Math.floor(totalmem() / (availableParallelism() + 2));
+  return Math.min(2 * GIB, Math.max(GIB, share));
+}
 
 type GoSource = Extract<PartSource, { kind: "go" }>;
 
@@ -121,8 +130,9 @@ export class GoToolchain {
         GOCACHE: caches.build,
         // A -modfile among the arguments wins.
         GOFLAGS: `-mod=readonly -buildvcs=false -modfile=${join(modules, pinsFile(pinned))}`,
-        // The compiler collects its garbage less often: half as much memory more, and a fifth less processor time.
-        GOGC: "400",
+        // Most packages are compiled before the limit is reached, and so without any collection of garbage.
+        GOGC: "off",
+        GOMEMLIMIT: String(chooseHeapLimit()),
         GOMODCACHE: caches.modules,
         GOTMPDIR: caches.temporary,
         GOTOOLCHAIN: "local",
