@@ -1,5 +1,10 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { ignoreFailure } from "../src/errors/failure.ts";
+import { labFolders } from "../src/lab/folders.ts";
+import { poll } from "../src/support/poll.ts";
+import { COMMAND_INTERVAL_MS } from "../test/e2e/castle-command.ts";
+import { restartHost } from "../test/e2e/host-restart.ts";
 import { prepareByHand, castlePlace, warmPageCache } from "./alternating.ts";
 import {
   BENCH,
@@ -21,12 +26,14 @@ interface Moves {
   /** The whole command: all of etcd votes. */
   readonly rebuiltVoters: number;
   readonly shifted: number;
+  /** From `castle lab up` after a restart of the host, until `castle health` is green. */
+  readonly returned: number;
 }
 
-/** How long reset, rebuild, shift and replace take, against five Ready nodes by hand. */
+/** How long reset, rebuild, shift, replace and the return after a restart of the host take, against five Ready nodes by hand. */
 export const movesSection: Section = {
   name: "moves",
-  title: "Reset, rebuild, shift, replace",
+  title: "Reset, rebuild, shift, replace, restart of the host",
   measure: (bench) => {
     const place = castlePlace(bench);
     return withCleanup(
@@ -50,7 +57,7 @@ async function measured(bench: Bench, place: CastlePlace): Promise<readonly Meas
     const once = await movesOnce(place);
     moves.push(once);
     tell(
-      `${count} of ${runs}: replaced ${once.replaced.toFixed(1)} s, reset ${once.reset.toFixed(1)} s, rebuilt ${once.rebuilt.toFixed(1)} s, shifted ${once.shifted.toFixed(1)} s; by hand ${ready.toFixed(1)} s`,
+      `${count} of ${runs}: replaced ${once.replaced.toFixed(1)} s, reset ${once.reset.toFixed(1)} s, rebuilt ${once.rebuilt.toFixed(1)} s, shifted ${once.shifted.toFixed(1)} s, back ${once.returned.toFixed(1)} s; by hand ${ready.toFixed(1)} s`,
     );
   }
   const both = (what: string, key: keyof Moves, wanted?: string): Measurement => ({
@@ -66,6 +73,7 @@ async function measured(bench: Bench, place: CastlePlace): Promise<readonly Meas
     both("five nodes rebuilt, until they are Ready", "rebuilt", "aim 60 s"),
     both("  until all of etcd votes", "rebuiltVoters"),
     both("five nodes shifted", "shifted", "aim 75 s"),
+    both("healthy after a restart of the host", "returned", "aim 60 s"),
   ];
 }
 
@@ -78,9 +86,23 @@ async function movesOnce(place: CastlePlace): Promise<Moves> {
   const replaced = await timed(place, ["replace", `${BENCH}-cp-2`, "--yes"]);
   const { rebuilt, rebuiltVoters } = await rebuild(place);
   const shifted = await timed(place, ["shift", "--to", "192.168.1.221", "--yes"]);
+  const returned = await comeBack(place);
   const reset = await timed(place, ["reset", "--yes"]);
   await removeCastle(place);
-  return { replaced, reset, rebuilt, rebuiltVoters, shifted };
+  return { replaced, reset, rebuilt, rebuiltVoters, shifted, returned };
+}
+
+async function comeBack(place: CastlePlace): Promise<number> {
+  await restartHost(labFolders(join(place.folder, "labs"), BENCH));
+  const begin = performance.now();
+  await castle(place, ["lab", "up"]);
+  await poll(() => castle(place, ["health"]).catch(ignoreFailure), {
+    interval: COMMAND_INTERVAL_MS,
+    timeout: 300_000,
+    signal: place.signal,
+    onTimeout: () => new Error("the castle is not healthy after a restart of the host"),
+  });
+  return (performance.now() - begin) / 1000;
 }
 
 async function rebuild(place: CastlePlace): Promise<Pick<Moves, "rebuilt" | "rebuiltVoters">> {
