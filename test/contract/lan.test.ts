@@ -28,7 +28,7 @@ const labs: LanOptions[] = [];
 const lans: Lan[] = [];
 
 function optionsOf(lab: string): LanOptions {
-  const options = { ...lanOptions(lab, join(folder, lab)), bridges: ["vmbr0", "vmbr1"] };
+  const options: LanOptions = { ...lanOptions(lab, join(folder, lab)), bridges: ["vmbr0", "vmbr1"] };
   labs.push(options);
   return options;
 }
