@@ -58,6 +58,7 @@ async function raiseInTurn(bench: Bench, castle: CastlePlace, text: string): Pro
     product.push(await raiseCastle(castle, text));
     tell(`${count} of ${runs}: castle: ${formatTimes(product.at(-1))}`);
   }
+  bench.readyByHand.push(...byHand.map(({ ready }) => ready));
   return { product, byHand };
 }
 

@@ -31,6 +31,7 @@ const store = new PartsStore({
 });
 
 const answers: Answer[] = [];
+const readyByHand: number[] = [];
 for (const section of sections) {
   if (options.sections.length > 0 && !options.sections.includes(section.name)) continue;
   const folder = await mkdtemp(join(tmpdir(), `castle-bench-${section.name}-`));
@@ -39,6 +40,7 @@ for (const section of sections) {
     store,
     folder,
     runs: options.runs,
+    readyByHand,
     signal: interrupted.signal,
     tell: (line: string) => process.stderr.write(`${line}\n`),
   };

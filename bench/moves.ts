@@ -46,14 +46,13 @@ export const movesSection: Section = {
 };
 
 async function measured(bench: Bench, place: CastlePlace): Promise<readonly Measurement[]> {
-  const { folder, runs, signal, tell } = bench;
+  const { folder, runs, readyByHand, signal, tell } = bench;
   const hand = await prepareByHand(bench);
-  const byHand: number[] = [];
+  const byHand = readyByHand.slice(-runs);
   const moves: Moves[] = [];
   for (let count = 1; count <= runs; count += 1) {
     await warmPageCache(folder, signal);
-    const { ready } = await raiseByHand(hand);
-    byHand.push(ready);
+    const ready = (byHand[count - 1] ??= (await raiseByHand(hand)).ready);
     const once = await movesOnce(place);
     moves.push(once);
     tell(

@@ -9,6 +9,8 @@ export interface Bench {
   readonly folder: string;
   /** How often each thing is measured. */
   readonly runs: number;
+  /** Seconds until five nodes were Ready by hand, each time so far in this call of the bench. */
+  readonly readyByHand: number[];
   readonly signal: AbortSignal;
   /** A line of progress. */
   readonly tell: (line: string) => void;
