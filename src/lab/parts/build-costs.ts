@@ -33,7 +33,7 @@ export const buildCosts: Readonly<Record<string, number>> = {
   traefik: 77,
   "cert-manager": 105,
   hugo: 4,
-  prometheus: 500,
+  prometheus: 240,
   alertmanager: 100,
   node_exporter: 15,
   exporter: 20,
