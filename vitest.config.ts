@@ -1,13 +1,14 @@
 import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
 
-// Suites that raise machines. A castle keeps two cores at work while it rises, and a third of them while it stands: of two
-// at a time, on slow cores, neither gets its nodes Ready.
-// A verb gives each of its waits 300 s, and names what was late: that has to come before the test's own end, also where one
-// verb needs almost all of its time and another follows.
+// Suites that raise machines. A verb gives each of its waits 300 s, and names what was late: that has to come before the
+// test's own end, also where one verb needs almost all of its time and another follows.
 const patient = { testTimeout: 1_200_000, hookTimeout: 1_200_000 };
 // What a castle's machines said, where a test of it failed.
 const setupFiles = ["test/e2e/tell-consoles.ts"];
+// Each file has labs of its own, and nearly half of the time it waits.
+const inPairs = { ...patient, maxWorkers: 2 };
+// They measure, or load the machine themselves.
 const alone = { ...patient, fileParallelism: false, maxWorkers: 1 };
 
 export default defineConfig({
@@ -31,12 +32,10 @@ export default defineConfig({
           name: "contract",
           include: ["test/contract/**/*.test.ts"],
           globalSetup: ["test/contract/prepare-parts.ts"],
-          ...patient,
-          // Each file has labs of its own, and half of the time one waits.
-          maxWorkers: 2,
+          ...inPairs,
         },
       },
-      { test: { name: "e2e", include: ["test/e2e/**/*.test.ts"], setupFiles, ...alone } },
+      { test: { name: "e2e", include: ["test/e2e/**/*.test.ts"], setupFiles, ...inPairs } },
       { test: { name: "long", include: ["test/long/**/*.test.ts"], setupFiles, ...alone } },
     ],
   },

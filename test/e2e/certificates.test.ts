@@ -8,7 +8,7 @@ import { poll } from "../../src/support/poll.ts";
 import { run } from "../../src/support/run.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { sopsFile } from "../fixtures/sops-file.ts";
-import { CastleCommand } from "./castle-command.ts";
+import { COMMAND_INTERVAL_MS, CastleCommand } from "./castle-command.ts";
 import { INGRESS_HOST, ownWorkload, ROUTE_HOST } from "./own-workload.ts";
 import { countOrders, type PageVisit, visit } from "./page-visit.ts";
 import { manifestsUrl, personGit } from "./person-git.ts";
@@ -71,7 +71,11 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
         const { own } = await castle.ask(ownShape, "certs");
         return own.length === 2 && own.every(({ state }) => state === "valid") ? true : undefined;
       },
-      { interval: 500, timeout: 60_000, onTimeout: () => new Error("the shop has no certificates") },
+      {
+        interval: COMMAND_INTERVAL_MS,
+        timeout: 60_000,
+        onTimeout: () => new Error("the shop has no certificates"),
+      },
     );
     expect(await visit(castle, INGRESS, INGRESS_HOST)).toMatchObject({ status: 200 });
     expect(await visit(castle, INGRESS, ROUTE_HOST)).toMatchObject({ status: 200 });
