@@ -1,4 +1,5 @@
 import { buildApplication, buildRouteMap } from "@stricli/core";
+import manifest from "../../package.json" with { type: "json" };
 import { kubeconfigCommand, talosconfigCommand } from "./commands/access.ts";
 import { backupCommand, backupsCommand } from "./commands/backup.ts";
 import { certsCommand } from "./commands/certs.ts";
@@ -78,6 +79,7 @@ const root = buildRouteMap<string, CommandLine>({
 
 export const app = buildApplication(root, {
   name: "castle",
+  versionInfo: { currentVersion: manifest.version },
   scanner: { caseStyle: "allow-kebab-for-camel", allowArgumentEscapeSequence: true },
   documentation: { disableAnsiColor: false },
 });

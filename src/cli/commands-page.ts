@@ -20,7 +20,7 @@ Every flag is also an environment variable, \`CASTLE_\` and its name: \`CASTLE_F
 \`castle status --file lab.yaml\`, \`CASTLE_YES=1 castle down\` is \`castle down --yes\`. A flag on the command line wins.
 Where castle prints a command as the next step, it repeats the \`-f FILE\` that it was given.
 
-Exit codes are listed in [errors.md](errors.md).
+\`castle --version\` prints the version. Exit codes are listed in [errors.md](errors.md).
 
 ## Overview
 `;
