@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import type { StepEvent } from "../../journal/step.ts";
 import { BuildProgress } from "./build-progress.ts";
 import { partsCatalogue } from "./catalogue.ts";
@@ -13,4 +13,18 @@ it("says at the start how long this machine takes, and with each part what is le
   expect(events[0]).toMatchObject({ title: "Build 2 parts (about 5 min on 4 processors)" });
   const details = events.flatMap((event) => (event.type === "finished" ? [event.detail] : []));
   expect(details).toEqual([expect.stringMatching(/^1 of 2, about \d+ s left, now /), "2 of 2"]);
+});
+
+it("takes this machine's own pace while the first part is overdue", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const [first, second] = partsCatalogue.map((part) => ({ ...part, seconds: 600 }));
+  if (first === undefined || second === undefined) throw new Error("no parts");
+  const events: StepEvent[] = [];
+  const progress = new BuildProgress([first, second], (event) => events.push(event), 2);
+  await progress.track(first, async () => {
+    // Three times what 95 % of it should take.
+    await vi.advanceTimersByTimeAsync(854_000);
+    expect(events.at(-1)).toMatchObject({ message: `${first.name}, about 16 min left` });
+  });
 });

@@ -88,7 +88,7 @@ export class BuildProgress {
 
   #left(done: number): string {
     const elapsed = (performance.now() - this.#start) / 1000;
-    const pace = this.#done < OWN_PACE_SECONDS ? 1 / this.#processors : elapsed / done;
+    const pace = done < OWN_PACE_SECONDS ? 1 / this.#processors : elapsed / done;
     return duration((this.#total - done) * pace);
   }
 }
