@@ -106,11 +106,20 @@ async function takeWay(
     await upgradeCastle(edited, { wanted: targets, until, source, tools });
     return [];
   } catch (error) {
-    if (!isFailure(error) || run.signal.aborted) throw error;
-    const findings: unknown = error.details["findings"];
-    if (isFindings(findings)) return findings;
-    return [{ severity: "critical", object: "castle upgrade", message: error.message }];
+    if (run.signal.aborted) throw error;
+    return toFindings(error);
   }
+}
+
+/**
+ * What the failure of the twin's upgrade says about the castle.
+ * @throws the error, if it says nothing: parts that this machine could not make are no fault of the castle
+ */
+export function toFindings(error: unknown): readonly Finding[] {
+  if (!isFailure(error) || error.code.startsWith("parts/")) throw error;
+  const findings: unknown = error.details["findings"];
+  if (isFindings(findings)) return findings;
+  return [{ severity: "critical", object: "castle upgrade", message: error.message }];
 }
 
 function isFindings(value: unknown): value is readonly Finding[] {
