@@ -13,20 +13,20 @@ const FIELD_MANAGER = "talos";
 const INVENTORY = { "config.k8s.io/owning-inventory": "talos-bootstrap-manifests-inventory" };
 
 /**
- * Applies what Talos installs in the cluster (kube-proxy, CoreDNS, flannel, the nodes' way in) as its nodes render it at
- * present, under Talos' own name. Objects that are there are brought to that state, which Talos itself does not do.
- * @throws CastleError kubernetes/…, talos/unreachable
+ * Applies Talos' manifests under Talos' own name. Objects that are there are brought to that state, which Talos itself
+ * does not do.
+ * @throws CastleError kubernetes/…
  */
 export async function applyTalosManifests(
-  run: Pick<CastleRun, "castle" | "signal">,
-  clients: NodeClients,
   api: KubernetesApi,
+  manifests: readonly TalosObject[],
+  signal: AbortSignal,
 ): Promise<readonly TalosObject[]> {
-  const objects = (await readManifests(run, clients)).map((object) => ({
+  const objects = manifests.map((object) => ({
     ...object,
     metadata: { ...object.metadata, annotations: { ...annotationsOf(object), ...INVENTORY } },
   }));
-  await applyObjects(api, objects, { fieldManager: FIELD_MANAGER, force: true, signal: run.signal });
+  await applyObjects(api, objects, { fieldManager: FIELD_MANAGER, force: true, signal });
   return objects;
 }
 
@@ -35,7 +35,11 @@ function annotationsOf({ metadata }: TalosObject): object {
   return typeof annotations === "object" && annotations !== null ? annotations : {};
 }
 
-async function readManifests(
+/**
+ * What Talos installs in the cluster (kube-proxy, CoreDNS, flannel, the nodes' way in), as its nodes render it at present.
+ * @throws CastleError talos/unreachable
+ */
+export async function readTalosManifests(
   { castle, signal }: Pick<CastleRun, "castle" | "signal">,
   clients: NodeClients,
 ): Promise<readonly TalosObject[]> {

@@ -4,7 +4,7 @@ import { tryPoll } from "../../support/poll.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
-import { applyTalosManifests } from "../infrastructure/talos-manifests.ts";
+import { applyTalosManifests, readTalosManifests } from "../infrastructure/talos-manifests.ts";
 
 /** Milliseconds. A new API has no kube-system for a moment. */
 const POLL_INTERVAL_MS = 250;
@@ -20,7 +20,10 @@ export async function installManifests(
   access: Secret,
 ): Promise<void> {
   const api = new KubernetesApi(access);
-  const apply = () => applyTalosManifests(run, clients, api).catch(ignoreFailure);
+  const apply = () =>
+    readTalosManifests(run, clients)
+      .then((manifests) => applyTalosManifests(api, manifests, run.signal))
+      .catch(ignoreFailure);
   try {
     await tryPoll(apply, { interval: POLL_INTERVAL_MS, timeout: TIMEOUT_MS, signal: run.signal });
   } finally {

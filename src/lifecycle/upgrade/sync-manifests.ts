@@ -5,20 +5,52 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { type KubernetesObject, objectName } from "../../kubernetes/object.ts";
 import { readIfExists } from "../../kubernetes/read-resource.ts";
 import { poll } from "../../support/poll.ts";
-import { applyTalosManifests } from "../infrastructure/talos-manifests.ts";
+import type { TalosObject } from "../../talos/kubernetes-components.ts";
+import { applyTalosManifests, readTalosManifests } from "../infrastructure/talos-manifests.ts";
+import { pullAhead } from "./pull-ahead.ts";
 import type { UpgradeContext } from "./upgrade-kubernetes.ts";
 
 /**
  * Brings what Talos has installed in the cluster (kube-proxy, CoreDNS, flannel) to the versions of its present
  * manifests: Talos itself creates these objects only where they are absent. Fields that the manifests do not name stay.
- * @throws CastleError kubernetes/…, lifecycle/timed-out
+ * @throws CastleError kubernetes/…, lifecycle/timed-out, lifecycle/upgrade-blocked
  */
 export async function syncManifests(context: UpgradeContext): Promise<{ detail: string }> {
   const { run, clients, api } = context;
-  const objects = await applyTalosManifests(run, clients, api);
+  const manifests = await readTalosManifests(run, clients);
+  await pullNetworkImages(context, manifests);
+  const objects = await applyTalosManifests(api, manifests, run.signal);
   const workloads = objects.filter(({ kind }) => kind === "DaemonSet" || kind === "Deployment");
   await Promise.all(workloads.map((workload) => waitForRollout(context, workload)));
   return { detail: workloads.map(({ metadata }) => metadata.name).join(", ") };
+}
+
+/** Talos' own daemon sets. Those of a user's manifests may be for some nodes only, or need a secret to be pulled. */
+const networkShape = z.object({
+  kind: z.literal("DaemonSet"),
+  metadata: z.object({ name: z.enum(["kube-flannel", "kube-proxy"]) }),
+  spec: z.object({
+    template: z.object({ spec: z.object({ containers: z.array(z.object({ image: z.string() })) }) }),
+  }),
+});
+
+/**
+ * A daemon set ends a node's pod before the next one pulls its image, so a node would be without it for as long as the
+ * pull takes or fails. Which flannel a Talos wants is known only once it runs.
+ */
+async function pullNetworkImages(
+  { run: { castle, signal }, clients }: UpgradeContext,
+  manifests: readonly TalosObject[],
+): Promise<void> {
+  const containers = manifests.flatMap(
+    (object) => networkShape.safeParse(object).data?.spec.template.spec.containers ?? [],
+  );
+  await Promise.all(
+    castle.nodes.map(async (node) => {
+      const client = await clients.trusted(node);
+      for (const { image } of containers) await pullAhead(client, image, { namespace: "CRI", signal });
+    }),
+  );
 }
 
 const workloadShape = z.object({

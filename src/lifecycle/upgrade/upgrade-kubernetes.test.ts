@@ -122,9 +122,10 @@ test("every node pulls the images that it will run, and Talos' manifests are app
   } as const;
   await pullImages(context, [step]);
   expect(nodes.pulled.filter((image) => image.startsWith("fortress-w-1"))).toEqual([
+    "fortress-w-1 registry.k8s.io/kube-proxy:v1.35.12",
     "fortress-w-1 ghcr.io/siderolabs/kubelet:v1.35.12",
   ]);
-  expect(nodes.pulled).toHaveLength(2 * 5 + 1);
+  expect(nodes.pulled).toHaveLength(2 * 5 + 2);
   expect(nodes.changes).toEqual([]);
   expect(await syncManifests(context)).toEqual({ detail: "kube-proxy" });
   expect(nodes.applied).toEqual([
@@ -132,4 +133,14 @@ test("every node pulls the images that it will run, and Talos' manifests are app
       /^PATCH .*daemonsets\/kube-proxy\?fieldManager=talos&fieldValidation=Warn&force=true$/,
     ),
   ]);
+});
+
+test("Talos' daemon sets stay as they are while a node cannot pull their image", async () => {
+  const nodes = new UpgradableNodes(castle, "v1.34.4");
+  nodes.withoutRegistry.add("fortress-w-1");
+  await expect(syncManifests(await open(nodes))).rejects.toMatchObject({
+    code: "lifecycle/upgrade-blocked",
+    message: expect.stringContaining("cannot pull registry.k8s.io/kube-proxy:v1.34.4"),
+  });
+  expect(nodes.applied).toEqual([]);
 });

@@ -52,8 +52,11 @@ async function pullOnNode(
   images: NodeImages,
 ): Promise<void> {
   const client = await clients.trusted(node);
+  // Workers run kube-proxy, too, but only the control planes' configuration names it.
+  const proxy = [...images.values()].find((named) => "kube-proxy" in named)?.["kube-proxy"];
+  const wanted = { ...(proxy === undefined ? {} : { "kube-proxy": proxy }), ...images.get(node.name) };
   // One after the other: a node's line is no faster for two.
-  for (const [name, image] of Object.entries(images.get(node.name) ?? {}))
+  for (const [name, image] of Object.entries(wanted))
     await pullAhead(client, image, { namespace: name === "kubelet" ? "SYSTEM" : "CRI", signal });
 }
 
