@@ -63,6 +63,7 @@ describe.skipIf(!canRunLab)("kill -9 at every journal step", () => {
     expect(kills.length).toBeGreaterThanOrEqual(MIN_STEP_EVENTS);
     await allVote(VOTERS, "after upgrade");
     expect(await castle.try("upgrade", "--dry-run")).toMatchObject({ exitCode: 0 });
+    expect(await castle.run("plan")).toContain("matches its spec");
   }, 7_200_000);
 
   it.each(Object.entries(verbs))(

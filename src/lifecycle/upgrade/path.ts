@@ -106,6 +106,12 @@ function nextKubernetesStep(
   };
 }
 
+/** A step that changes no node: what is left of it is what follows its last node. */
+export function createEmptyStep(product: Product, to: string): UpgradeStep {
+  const step = { ...describeStep(product, to, []), nodes: [] };
+  return product === "talos" ? { ...step, product } : { ...step, product, components: [] };
+}
+
 function describeStep(product: Product, to: string, from: readonly string[]) {
   return { id: `${product}-1.${minorOf(to)}`, from: [...new Set(from)].sort(), to };
 }

@@ -4,7 +4,7 @@ import type { CastleRun } from "../castle-run.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { findKnownBreakages } from "./breakages.ts";
 import type { RunningNode } from "./components.ts";
-import { kubernetesVersions, solvePath, type UpgradeStep } from "./path.ts";
+import { createEmptyStep, kubernetesVersions, solvePath, type UpgradeStep } from "./path.ts";
 import { newestRelease, releasesFor } from "./releases.ts";
 import { readRunningNodes } from "./running-versions.ts";
 import { addReinstallation, findOtherSchematics } from "./schematics.ts";
@@ -60,6 +60,19 @@ export function findOldest(nodes: readonly RunningNode[]): Versions {
     talos: oldestOf(nodes.map(({ talos }) => talos)),
     kubernetes: oldestOf(kubernetesVersions(nodes)),
   };
+}
+
+/**
+ * The steps whose nodes are all done, and that castle.yaml does not know of: an interruption has left out their ends.
+ * They have no nodes.
+ */
+export function listUnfinishedSteps(
+  { castle }: Pick<CastleRun, "castle">,
+  running: Versions,
+): readonly UpgradeStep[] {
+  return (["talos", "kubernetes"] as const)
+    .filter((product) => isOlder(castle[product].version, running[product]))
+    .map((product) => createEmptyStep(product, running[product]));
 }
 
 function oldestOf(versions: readonly string[]): string {

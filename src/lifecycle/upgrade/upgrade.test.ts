@@ -6,6 +6,7 @@ import { schematicId } from "../../infra/schematic.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { undoUpgrade } from "./undo-upgrade.ts";
 import { type UpgradeOptions, upgradeCastle } from "./upgrade.ts";
+import { runWithVersions } from "./versions-edit.ts";
 
 const openCastle = upgradableCastles();
 const SPEC = rackSpec(0);
@@ -14,6 +15,15 @@ const SPEC = rackSpec(0);
 async function open() {
   const opened = await openCastle(0);
   return { ...opened, ...(await opened.start()) };
+}
+
+function killBehind(run: CastleRun, id: string): CastleRun {
+  return {
+    ...run,
+    report: (event) => {
+      if (event.type === "finished" && event.id === id) throw new Error("killed");
+    },
+  };
 }
 
 test("Talos, then Kubernetes, and castle.yaml after each step that holds", async () => {
@@ -30,6 +40,32 @@ test("Talos, then Kubernetes, and castle.yaml after each step that holds", async
   // Each backup came before the first change of its run.
   expect(backups).toEqual([0, 1]);
 });
+
+test("a step that was interrupted behind its last node is completed before the next one", async () => {
+  const { nodes, run, source, tools, spec, start } = await open();
+  const wanted = { talos: "v1.13.9", kubernetes: "v1.35.12" };
+  const killed = killBehind(run, "talos-1.13-fortress-cp-1");
+  await expect(upgradeCastle(killed, { wanted, source, tools })).rejects.toThrow("killed");
+  expect([nodes.talos.get("fortress-cp-1"), await spec()]).toEqual(["v1.13.9", SPEC]);
+  const next = await start();
+  await upgradeCastle(next.run, { wanted, source: next.source, tools });
+  expect(await spec()).toBe(SPEC.replace("v1.12.6", "v1.13.9").replace("v1.34.4", "v1.35.12"));
+  expect(nodes.calls).toHaveLength(1);
+});
+
+test.each(["flag", "castle.yaml"])(
+  "kube-proxy follows after an interruption behind the last kubelet, with the version from a %s",
+  async (origin) => {
+    const { nodes, run, source, tools } = await open();
+    const wanted = { kubernetes: "v1.35.12" };
+    const asked = origin === "flag" ? run : runWithVersions(run, wanted);
+    const killed = killBehind(asked, "kubernetes-1.35-kubelet-fortress-cp-1");
+    await expect(upgradeCastle(killed, { wanted, source, tools })).rejects.toThrow("killed");
+    expect(nodes.changes.at(-1)).toBe("fortress-cp-1 kubelet v1.35.12");
+    await upgradeCastle(asked, { wanted, source, tools });
+    expect(nodes.changes.at(-1)).toBe("fortress-cp-1 kube-proxy v1.35.12");
+  },
+);
 
 test("changed extensions are installed with the version that runs, and a node without them is named", async () => {
   const { nodes, run, source, tools } = await open();

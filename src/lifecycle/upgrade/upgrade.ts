@@ -13,9 +13,9 @@ import { assertNothingUnfinished } from "../infrastructure/ledger/unfinished.ts"
 import { runForCastle, type SpecSource } from "../nodes/spec-edit.ts";
 import { assertStillHealthy, settle } from "./health.ts";
 import { addSystems, type BuildSystem, createInstaller, listVersions } from "./lab-installer.ts";
-import type { UpgradeStep } from "./path.ts";
+import { createEmptyStep, type UpgradeStep } from "./path.ts";
 import { forgetPause } from "./pause.ts";
-import { findOldest, planUpgrade, type UpgradePlan } from "./plan.ts";
+import { findOldest, listUnfinishedSteps, planUpgrade, type UpgradePlan } from "./plan.ts";
 import { findObstacles, type Preflight } from "./preflight.ts";
 import type { NodeImages } from "./rendered-images.ts";
 import { powerCycle } from "./restart-node.ts";
@@ -104,6 +104,10 @@ export async function upgradeCastle(run: CastleRun, options: UpgradeOptions): Pr
     const work = { access, api, tools, before: new Set(failing.map(({ id }) => id)) };
     let current: Progress = { ...start, running };
     try {
+      for (const step of listUnfinishedSteps(start.run, running)) {
+        await takeStep(work, current, step);
+        current = await recordVersions(current, plan, step);
+      }
       for (const step of steps) current = await completeStep(work, current, plan, step);
       if (plan.steps.length === 0) current = await finish(work, current, plan.targets);
     } catch (error) {
@@ -144,18 +148,15 @@ async function completeStep(
   plan: UpgradePlan,
   step: UpgradeStep,
 ): Promise<Progress> {
-  const { access, tools, before } = work;
   const { run } = current;
-  const { kubernetes } = current.running;
-  const readFailing = () => tools.findFailingChecks(run, access.clients);
-  const assertHealthy = () => assertStillHealthy(run, readFailing, before);
-  await takeStep(createContext(work, run), step, {
-    assertHealthy,
-    powerCycle: (node) => powerCycle(access.power, node),
-    replaceNode: (node, talos) => tools.replaceNode(runWithVersions(run, { talos, kubernetes }), node),
-  });
-  await runStep(run.report, { id: `${step.id}-healthy`, title: "The castle is healthy" }, assertHealthy);
+  await takeStep(work, current, step);
+  const healthy = { id: `${step.id}-healthy`, title: "The castle is healthy" };
+  await runStep(run.report, healthy, () => assertHealthy(work, run));
   return recordVersions(current, plan, step);
+}
+
+function assertHealthy({ access, tools, before }: UpgradeWork, run: CastleRun) {
+  return assertStillHealthy(run, () => tools.findFailingChecks(run, access.clients), before);
 }
 
 type FullContext = UpgradeContext & Pick<TalosContext, "renderInstallers">;
@@ -225,20 +226,20 @@ async function secure(run: CastleRun, { take, explainUnproved, prove }: BackupTo
   else report({ type: "skipped", ...proof, reason });
 }
 
-async function takeStep(
-  context: FullContext,
-  step: UpgradeStep,
-  machines: Pick<TalosContext, "assertHealthy" | "powerCycle" | "replaceNode">,
-): Promise<void> {
-  const installer = createInstaller(context.run, context.clients);
+async function takeStep(work: UpgradeWork, { run, running }: Progress, step: UpgradeStep): Promise<void> {
+  const context = createContext(work, run);
   if (step.product === "kubernetes") await upgradeKubernetes(context, step);
-  else await upgradeTalos({ ...context, ...machines, installer }, step);
-  await updateManifests(context, step.id);
-}
-
-async function updateManifests(context: UpgradeContext, id: string): Promise<void> {
+  else {
+    const machines: Omit<TalosContext, keyof FullContext> = {
+      installer: createInstaller(run, context.clients),
+      assertHealthy: () => assertHealthy(work, run),
+      powerCycle: (node) => powerCycle(work.access.power, node),
+      replaceNode: (node, talos) => work.tools.replaceNode(runWithVersions(run, { ...running, talos }), node),
+    };
+    await upgradeTalos({ ...context, ...machines }, step);
+  }
   const title = "kube-proxy, CoreDNS and the pod network";
-  await runStep(context.run.report, { id: `${id}-manifests`, title }, () => syncManifests(context));
+  await runStep(run.report, { id: `${step.id}-manifests`, title }, () => syncManifests(context));
 }
 
 interface Progress {
@@ -262,10 +263,10 @@ async function recordVersions(
   });
 }
 
-/** What an interruption after the last step may have left out. */
+/** What an interruption after the last node may have left out, where castle.yaml named the targets from the start. */
 async function finish(work: UpgradeWork, current: Progress, targets: Versions): Promise<Progress> {
   const { run, source } = current;
-  await updateManifests(createContext(work, run), "upgraded");
+  await takeStep(work, current, createEmptyStep("kubernetes", targets.kubernetes));
   const edited = await writeVersions(source, targets);
   return { ...current, run: runForCastle(run, edited), source: edited.source };
 }
