@@ -50,7 +50,12 @@ export function traefikDeployment(castle: Castle, { namespace, account, image }:
               name: NAME,
               image,
               args: flags(castle, namespace),
-              livenessProbe: { failureThreshold: 3, httpGet: { path: "/ping", port: ping.name } },
+              livenessProbe: {
+                failureThreshold: 3,
+                httpGet: { path: "/ping", port: ping.name },
+                // On a node without CPU to spare it answers late, and a restart would only add to the load.
+                timeoutSeconds: 5,
+              },
               ports: [plain, secure, ping, metrics].map(containerPort),
               readinessProbe: {
                 // One late answer of a busy node must not move the address.
