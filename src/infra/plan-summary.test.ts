@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { IMAGE_TYPE, MACHINE_TYPE as VM } from "./address.ts";
-import { summarize } from "./plan-summary.ts";
+import { describePlan, summarize } from "./plan-summary.ts";
 
 function machine(name: string, change: Record<string, unknown>, role = "controlplane"): object {
   const before = { name, vm_id: 100, node_name: "pve1", tags: ["castle", role], memory: [{ dedicated: 1 }] };
@@ -80,4 +80,20 @@ describe("summarize", () => {
     expect(summary).toMatchObject({ clean: false, updates: [] });
     expect(summary.adopts).toHaveLength(1);
   });
+});
+
+it("does not count a host's image among the machines", () => {
+  const image = (host: string, actions: string[]) => ({
+    address: `${IMAGE_TYPE}.talos-${host}`,
+    type: IMAGE_TYPE,
+    change: { actions, before: {}, after: {} },
+  });
+  const images = [
+    image("pve1", ["delete", "create"]),
+    image("pve2", ["delete", "create"]),
+    image("pve3", ["delete"]),
+  ];
+  expect(describePlan(summarize(plan(...images, machine("cp-1", { actions: ["create"] }))))).toBe(
+    "1 created, 2 Talos images replaced, 1 Talos image deleted",
+  );
 });

@@ -126,6 +126,28 @@ export function summarize(document: string): PlanSummary {
   return destructive.length === 0 ? summary : { ...summary, refusal: describeRefusal(destructive) };
 }
 
+/** In a few words for people. Machines are counted apart from the hosts' images of Talos. */
+export function describePlan({ creates, updates, replaces, destroys, adopts, clean }: PlanSummary): string {
+  if (clean) return "no changes";
+  const byVerb = {
+    created: creates,
+    changed: updates,
+    replaced: replaces,
+    deleted: destroys,
+    "taken over": adopts,
+  };
+  const counts = Object.entries(byVerb).map(([verb, changes]) => {
+    const machines = changes.filter(({ address }) => isMachine(address)).length;
+    return { verb, machines, images: changes.length - machines };
+  });
+  return [
+    ...counts.flatMap(({ verb, machines }) => (machines === 0 ? [] : [`${machines} ${verb}`])),
+    ...counts.flatMap(({ verb, images }) =>
+      images === 0 ? [] : [`${images} Talos image${images === 1 ? "" : "s"} ${verb}`],
+    ),
+  ].join(", ");
+}
+
 type Action = "create" | "update" | "replace" | "destroy" | "nothing";
 
 function actionOf(actions: readonly string[]): Action {

@@ -4,7 +4,7 @@ import { IMAGE_TYPE, imageAddress, machineAddress } from "../../infra/address.ts
 import { ownershipTag } from "../../infra/ownership.ts";
 import { assertNoFaults, preflight } from "../../infra/preflight.ts";
 import { type Machine, ProxmoxClient } from "../../infra/proxmox-client.ts";
-import type { PlanSummary } from "../../infra/plan-summary.ts";
+import { describePlan, type PlanSummary } from "../../infra/plan-summary.ts";
 import { registerSchematic, waitForImage } from "../../infra/image-factory.ts";
 import { talosImage } from "../../infra/image.ts";
 import { TALOS_FACTORY } from "../../infra/schematic.ts";
@@ -67,7 +67,7 @@ export async function ensureMachines(
     await terraform.apply(signal);
   }
   startup?.markRunning();
-  return { detail: describe(plan), plan };
+  return { detail: describePlan(plan), plan };
 }
 
 /**
@@ -160,17 +160,4 @@ async function assertAddressesFree(
     hint: "give the castle other addresses in castle.yaml, or take the other machine off the network",
     details: { taken },
   });
-}
-
-function describe({ creates, updates, replaces, destroys, adopts, clean }: PlanSummary): string {
-  if (clean) return "no changes";
-  return [
-    creates.length > 0 ? `${creates.length} created` : "",
-    updates.length > 0 ? `${updates.length} changed` : "",
-    replaces.length > 0 ? `${replaces.length} replaced` : "",
-    destroys.length > 0 ? `${destroys.length} deleted` : "",
-    adopts.length > 0 ? `${adopts.length} taken over` : "",
-  ]
-    .filter((part) => part !== "")
-    .join(", ");
 }
