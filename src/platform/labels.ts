@@ -1,7 +1,10 @@
+/** Names the folder of the repository, and its Kustomization, that an object comes from. */
+export const COMPONENT_LABEL = "app.kubernetes.io/component";
+
 /** Its creator and the castle it belongs to: on every object of the platform. */
 export function labels(component: string, name: string): Readonly<Record<string, string>> {
   return {
-    "app.kubernetes.io/component": component,
+    [COMPONENT_LABEL]: component,
     "app.kubernetes.io/managed-by": "flux",
     "app.kubernetes.io/name": name,
     "app.kubernetes.io/part-of": "castle",
@@ -10,7 +13,7 @@ export function labels(component: string, name: string): Readonly<Record<string,
 
 /** What Deployments, Services and budgets find their pods by. Never changed: a selector is immutable. */
 export function selector(component: string, name: string): Readonly<Record<string, string>> {
-  return { "app.kubernetes.io/component": component, "app.kubernetes.io/name": name };
+  return { [COMPONENT_LABEL]: component, "app.kubernetes.io/name": name };
 }
 
 /**

@@ -32,6 +32,8 @@ export interface FluxComponent {
   readonly revision: string | undefined;
   /** Whether that is the revision that its source fetched last. */
   readonly current: boolean;
+  /** What it has in the cluster is of an older revision: Flux has not begun to apply the one that was fetched last. */
+  readonly isOutdated: boolean;
   /** The name of its GitRepository. */
   readonly source: string;
   readonly verdict: Verdict;
@@ -95,10 +97,11 @@ function assessComponents(
       const source = isOwn ? sources.get(name) : undefined;
       // Other sources never have the castle's revision.
       if (source === undefined) return [];
-      const revision = kustomization.status?.lastAppliedRevision;
+      const { lastAppliedRevision: revision, lastAttemptedRevision: attempted } = kustomization.status ?? {};
       const component: FluxComponent = {
         revision,
         current: revision !== undefined && revision === source.revision,
+        isOutdated: attempted !== undefined && source.revision !== undefined && attempted !== source.revision,
         source: name,
         verdict: assessCondition(kustomization, "Ready"),
       };

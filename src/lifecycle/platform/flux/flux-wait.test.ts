@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import { StubApi } from "../../../../test/fixtures/stub-api.ts";
 import { waitForSources, FluxWatcher } from "./flux-wait.ts";
 
@@ -43,4 +43,41 @@ it("a late name server is waited for, and a refusal is reported in seconds", asy
   expect(refused).toMatchObject({
     reason: { code: "kubernetes/not-ready", message: expect.stringContaining("authentication required") },
   });
+});
+
+it.each([
+  ["traefik", "main@sha1:old", "waited for"],
+  ["traefik", REVISION, "platform/stalled"],
+  ["flux-system", "main@sha1:old", "platform/stalled"],
+])("a pod of %s that no node takes, while Flux applies %s: %s", async (name, attempted, outcome) => {
+  condition = () => ({ status: "True", message: "" });
+  const items = {
+    gitrepositories: source("flux-system"),
+    kustomizations: {
+      metadata: { name, namespace: "flux-system" },
+      spec: { sourceRef: { kind: "GitRepository", name: "flux-system" } },
+      status: { lastAttemptedRevision: attempted },
+    },
+    pods: {
+      metadata: { name, namespace: name, labels: { "app.kubernetes.io/component": name } },
+      status: { conditions: [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }] },
+    },
+  };
+  const stuck = await StubApi.open((_, path) => ({
+    body: {
+      items: Object.entries(items).flatMap(([kind, item]) => (path.includes(`/${kind}`) ? [item] : [])),
+    },
+  }));
+  onTestFinished(() => stuck.close());
+  vi.useFakeTimers({ toFake: ["performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const watcher = new FluxWatcher(stuck.api, signal);
+  const watchForMinutes = async () => {
+    for (let minute = 0; minute < 3; minute++) {
+      await watcher.latest();
+      vi.advanceTimersByTime(61_000);
+    }
+    return "waited for";
+  };
+  expect(await watchForMinutes().catch(({ code }: { code: string }) => code)).toBe(outcome);
 });

@@ -4,6 +4,7 @@ import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import type { Verdict } from "../../../kubernetes/conditions.ts";
 import { runStep } from "../../../journal/step.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
+import { SYNC_NAME } from "../../../platform/flux-sync.ts";
 import { poll, stretchInterval, tryPoll } from "../../../support/poll.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { type FluxState, readFluxState, isHandled, requestReconcile } from "./flux-state.ts";
@@ -24,6 +25,8 @@ export class FluxWatcher {
   readonly #stalls: StalledWorkloads;
   #nextQueryAt = -Infinity;
   #state: Promise<FluxState> | undefined;
+  /** As the last query found them. */
+  #components: FluxState["components"] = new Map();
 
   /** @param nodes resolves once every node is Ready; without it they are */
   constructor(
@@ -37,7 +40,10 @@ export class FluxWatcher {
     this.api = api;
     this.interval = interval;
     this.#signal = signal;
-    this.#stalls = new StalledWorkloads(api, signal, { nodes });
+    // Flux' own pods count in any case: without them it applies nothing.
+    const isOutdated = (name: string) =>
+      name !== SYNC_NAME && this.#components.get(name)?.isOutdated === true;
+    this.#stalls = new StalledWorkloads(api, signal, { nodes, isOutdated });
   }
 
   /** @throws CastleError platform/stalled if a workload is stuck */
@@ -55,6 +61,7 @@ export class FluxWatcher {
 
   async #query(): Promise<FluxState> {
     const [state] = await Promise.all([readFluxState(this.api, this.#signal), this.#stalls.assertProgress()]);
+    this.#components = state.components;
     return state;
   }
 }

@@ -3,7 +3,7 @@ import { CastleError } from "../../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { conditionShape } from "../../../kubernetes/conditions.ts";
 import { findRefusal } from "../../../kubernetes/unschedulable.ts";
-import { OPTIONAL_WORKLOAD } from "../../../platform/labels.ts";
+import { COMPONENT_LABEL, OPTIONAL_WORKLOAD } from "../../../platform/labels.ts";
 
 /** Milliseconds for which a problem must last, and between two checks. */
 const STALL_TIMEOUT_MS = 8_000;
@@ -43,7 +43,7 @@ const containers = z
 const podsShape = z.object({
   items: z.array(
     z.object({
-      metadata,
+      metadata: metadata.extend({ labels: z.record(z.string(), z.string()).default({}) }),
       status: z
         .object({ containerStatuses: containers, conditions: z.array(conditionShape).default([]) })
         .optional(),
@@ -86,6 +86,7 @@ interface StalledWorkload {
 
 export interface StallOptions {
   readonly nodes?: Promise<unknown> | undefined;
+  readonly isOutdated?: (component: string) => boolean;
   readonly now?: number;
 }
 
@@ -93,6 +94,7 @@ export interface StallOptions {
 export class StalledWorkloads {
   readonly #api: Pick<KubernetesApi, "call">;
   readonly #signal: AbortSignal;
+  readonly #isOutdated: (component: string) => boolean;
   readonly #since = new Map<string, number>();
   /** The time of the last check. */
   #checkedAt: number;
@@ -101,15 +103,17 @@ export class StalledWorkloads {
 
   /**
    * @param nodes resolves once every node is Ready
+   * @param isOutdated whether Flux has yet to apply a newer revision of a component, which may be the cure of its pods
    * @param now milliseconds, as in `assertProgress`
    */
   constructor(
     api: Pick<KubernetesApi, "call">,
     signal: AbortSignal,
-    { nodes = Promise.resolve(), now = performance.now() }: StallOptions = {},
+    { nodes = Promise.resolve(), isOutdated = () => false, now = performance.now() }: StallOptions = {},
   ) {
     this.#api = api;
     this.#signal = signal;
+    this.#isOutdated = isOutdated;
     this.#checkedAt = now;
     // Whoever raises the nodes reports why they are not ready.
     nodes.then(
@@ -140,7 +144,10 @@ export class StalledWorkloads {
   }
 
   async #pods(): Promise<readonly StalledWorkload[]> {
-    const { items } = podsShape.parse((await this.#get(`/api/v1/pods?${SELECTOR}`)) ?? { items: [] });
+    const pods = podsShape.parse((await this.#get(`/api/v1/pods?${SELECTOR}`)) ?? { items: [] });
+    const items = pods.items.filter(
+      ({ metadata }) => !this.#isOutdated(metadata.labels[COMPONENT_LABEL] ?? ""),
+    );
     const waiting = items.flatMap(({ metadata, status }) =>
       (status?.containerStatuses ?? []).map(({ state, ...container }) => {
         const { reason = "", message = "" } = state?.waiting ?? {};
