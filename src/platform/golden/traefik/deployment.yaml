@@ -75,6 +75,7 @@ spec:
             httpGet:
               path: /ping
               port: ping
+            timeoutSeconds: 5
           ports:
             - name: web
               containerPort: 80
