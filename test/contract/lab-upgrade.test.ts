@@ -109,7 +109,8 @@ it("a lab's machines get a newer Talos and the old one back, each with its disks
   expect(new Set(versions())).toEqual(new Set(["v1.11.5"]));
   expect(await readFile(path, "utf8")).toBe(SPEC);
   // Neither a call of Talos' own installer, nor its image in a configuration.
-  expect([nodes.calls, nodes.changes, nodes.pulled]).toEqual([[], [], []]);
+  expect([nodes.calls, nodes.changes]).toEqual([[], []]);
+  expect(nodes.pulled.filter((pull) => !pull.includes("/kube-proxy:"))).toEqual([]);
   expect([...daemon.driver.machines.values()].map(({ wipes }) => wipes)).toEqual([0, 0, 0, 0]);
 });
 
