@@ -21,13 +21,12 @@ export async function applyTalosManifests(
   api: KubernetesApi,
   manifests: readonly TalosObject[],
   signal: AbortSignal,
-): Promise<readonly TalosObject[]> {
+): Promise<void> {
   const objects = manifests.map((object) => ({
     ...object,
     metadata: { ...object.metadata, annotations: { ...annotationsOf(object), ...INVENTORY } },
   }));
   await applyObjects(api, objects, { fieldManager: FIELD_MANAGER, force: true, signal });
-  return objects;
 }
 
 function annotationsOf({ metadata }: TalosObject): object {

@@ -23,7 +23,7 @@ export async function installManifests(
   const apply = () =>
     readTalosManifests(run, clients)
       .then((manifests) => applyTalosManifests(api, manifests, run.signal))
-      .catch(ignoreFailure);
+      .then(() => true, ignoreFailure);
   try {
     await tryPoll(apply, { interval: POLL_INTERVAL_MS, timeout: TIMEOUT_MS, signal: run.signal });
   } finally {

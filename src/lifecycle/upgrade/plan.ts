@@ -63,15 +63,20 @@ export function findOldest(nodes: readonly RunningNode[]): Versions {
 }
 
 /**
- * The steps whose nodes are all done, and that castle.yaml does not know of: an interruption has left out their ends.
+ * The steps whose nodes are all done, and whose ends an interruption may have left out: those that castle.yaml does not
+ * know of, and the last one of Kubernetes, of which a castle.yaml that named the target from the start tells nothing.
  * They have no nodes.
  */
 export function listUnfinishedSteps(
   { castle }: Pick<CastleRun, "castle">,
-  running: Versions,
+  { running, steps }: UpgradePlan,
 ): readonly UpgradeStep[] {
   return (["talos", "kubernetes"] as const)
-    .filter((product) => isOlder(castle[product].version, running[product]))
+    .filter((product) =>
+      steps.length === 0
+        ? product === "kubernetes" || castle.talos.version !== running.talos
+        : isOlder(castle[product].version, running[product]),
+    )
     .map((product) => createEmptyStep(product, running[product]));
 }
 

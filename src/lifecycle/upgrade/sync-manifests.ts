@@ -19,8 +19,8 @@ export async function syncManifests(context: UpgradeContext): Promise<{ detail: 
   const { run, clients, api } = context;
   const manifests = await readTalosManifests(run, clients);
   await pullNetworkImages(context, manifests);
-  const objects = await applyTalosManifests(api, manifests, run.signal);
-  const workloads = objects.filter(({ kind }) => kind === "DaemonSet" || kind === "Deployment");
+  await applyTalosManifests(api, manifests, run.signal);
+  const workloads = manifests.filter(({ kind }) => kind === "DaemonSet" || kind === "Deployment");
   await Promise.all(workloads.map((workload) => waitForRollout(context, workload)));
   return { detail: workloads.map(({ metadata }) => metadata.name).join(", ") };
 }

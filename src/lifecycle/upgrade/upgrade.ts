@@ -13,7 +13,7 @@ import { assertNothingUnfinished } from "../infrastructure/ledger/unfinished.ts"
 import { runForCastle, type SpecSource } from "../nodes/spec-edit.ts";
 import { assertStillHealthy, settle } from "./health.ts";
 import { addSystems, type BuildSystem, createInstaller, listVersions } from "./lab-installer.ts";
-import { createEmptyStep, type UpgradeStep } from "./path.ts";
+import type { UpgradeStep } from "./path.ts";
 import { forgetPause } from "./pause.ts";
 import { findOldest, listUnfinishedSteps, planUpgrade, type UpgradePlan } from "./plan.ts";
 import { findObstacles, type Preflight } from "./preflight.ts";
@@ -104,12 +104,11 @@ export async function upgradeCastle(run: CastleRun, options: UpgradeOptions): Pr
     const work = { access, api, tools, before: new Set(failing.map(({ id }) => id)) };
     let current: Progress = { ...start, running };
     try {
-      for (const step of listUnfinishedSteps(start.run, running)) {
+      for (const step of listUnfinishedSteps(start.run, plan)) {
         await takeStep(work, current, step);
         current = await recordVersions(current, plan, step);
       }
       for (const step of steps) current = await completeStep(work, current, plan, step);
-      if (plan.steps.length === 0) current = await finish(work, current, plan.targets);
     } catch (error) {
       await warnOfSpare(start.run);
       throw error;
@@ -261,14 +260,6 @@ async function recordVersions(
     const detail = `${product}.version: ${to}`;
     return { run: runForCastle(run, edited), source: edited.source, running, detail };
   });
-}
-
-/** What an interruption after the last node may have left out, where castle.yaml named the targets from the start. */
-async function finish(work: UpgradeWork, current: Progress, targets: Versions): Promise<Progress> {
-  const { run, source } = current;
-  await takeStep(work, current, createEmptyStep("kubernetes", targets.kubernetes));
-  const edited = await writeVersions(source, targets);
-  return { ...current, run: runForCastle(run, edited), source: edited.source };
 }
 
 function blockedError(obstacles: readonly Finding[]): CastleError {
