@@ -67,6 +67,11 @@ describe("the generated folder", () => {
     await expect(text).toMatchFileSnapshot(new URL(`./golden/${path}`, import.meta.url).pathname);
   });
 
+  it("leaves a node with one core room for the rest of the platform beside Traefik", () => {
+    const small = castleOf(`${SPEC}nodes: { workers: { count: 1, cores: 1 } }\n`);
+    expect(render(small).get("traefik/deployment.yaml")).toContain("cpu: 50m");
+  });
+
   it("gives the same bytes again, whatever the order of the sources", () => {
     const reversed = Object.fromEntries(Object.entries(smallSources).reverse());
     expect([...renderPlatform(castle, reversed, context)]).toEqual([...render(castle)]);

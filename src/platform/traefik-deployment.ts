@@ -27,6 +27,34 @@ interface Placement {
 /** Seconds between the end of a pod's readiness and the end of its listeners: the address moves first. */
 const DRAIN_SECONDS = 10;
 
+/** Seconds for a probe. On a node without CPU to spare Traefik answers late, which does not mean that it is gone. */
+const PROBE_TIMEOUT_SECONDS = 5;
+const READY_PATH = "/ready";
+
+/**
+ * What the readiness probe asks for. /ping answers from the start, when visitors would still get Traefik's own certificate
+ * and 404; this route comes with those of the sites and with their certificates.
+ */
+export function readinessRoute(namespace: string): Manifest {
+  return {
+    apiVersion: "traefik.io/v1alpha1",
+    kind: "IngressRoute",
+    metadata: { name: "ready", namespace, labels: labels(NAME, NAME) },
+    spec: {
+      entryPoints: [ping.name],
+      routes: [
+        {
+          kind: "Rule",
+          match: `Path(\`${READY_PATH}\`)`,
+          // A user's route that names no entry point is on all of them.
+          priority: REDIRECT_PRIORITY,
+          services: [{ kind: "TraefikService", name: "ping@internal" }],
+        },
+      ],
+    },
+  };
+}
+
 export function traefikDeployment(castle: Castle, { namespace, account, image }: Placement): Manifest {
   const workers = castle.nodes.filter(({ role }) => role === "worker").length;
   const matchLabels = selector(NAME, NAME);
@@ -53,17 +81,16 @@ export function traefikDeployment(castle: Castle, { namespace, account, image }:
               livenessProbe: {
                 failureThreshold: 3,
                 httpGet: { path: "/ping", port: ping.name },
-                // On a node without CPU to spare it answers late, and a restart would only add to the load.
-                timeoutSeconds: 5,
+                timeoutSeconds: PROBE_TIMEOUT_SECONDS,
               },
               ports: [plain, secure, ping, metrics].map(containerPort),
               readinessProbe: {
-                // One late answer of a busy node must not move the address.
                 failureThreshold: 2,
-                httpGet: { path: "/ping", port: ping.name },
+                httpGet: { path: READY_PATH, port: ping.name },
                 periodSeconds: 2,
+                timeoutSeconds: PROBE_TIMEOUT_SECONDS,
               },
-              resources: { limits: { memory: "512Mi" }, requests: { cpu: "50m", memory: "64Mi" } },
+              resources: { limits: { memory: "512Mi" }, requests: { cpu: chooseCpuRequest(castle), memory: "64Mi" } },
               securityContext: restrictedContainer,
               volumeMounts: [{ name: "tmp", mountPath: "/tmp" }],
             },
@@ -78,6 +105,14 @@ export function traefikDeployment(castle: Castle, { namespace, account, image }:
       },
     },
   };
+}
+
+/**
+ * Its share of a busy node, such as one that takes over the pods of a drained one. A single core has no room for that
+ * beside the rest of the platform.
+ */
+function chooseCpuRequest({ nodes }: Castle): string {
+  return nodes.some(({ cores }) => cores < 2) ? "50m" : "300m";
 }
 
 /** The API and its dashboard stay off: both are on only where a flag asks for them. */

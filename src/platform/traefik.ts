@@ -9,7 +9,7 @@ import { podSecurity } from "./pod.ts";
 import { ingressAddress } from "./pool.ts";
 import type { SourceObjects } from "./sources.ts";
 import type { PlatformImages } from "./platform-context.ts";
-import { RETRY, traefikDeployment } from "./traefik-deployment.ts";
+import { readinessRoute, RETRY, traefikDeployment } from "./traefik-deployment.ts";
 import { relabel } from "./upstream.ts";
 
 const NAME = "traefik";
@@ -57,6 +57,7 @@ export function traefik(castle: Castle, sources: SourceObjects, images: Platform
       "rbac.yaml": rbac(sources),
       "deployment.yaml": [
         traefikDeployment(castle, { namespace, account: NAME, image: images.traefik }),
+        readinessRoute(namespace),
         {
           apiVersion: "policy/v1",
           kind: "PodDisruptionBudget",

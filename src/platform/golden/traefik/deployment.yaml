@@ -92,14 +92,15 @@ spec:
           readinessProbe:
             failureThreshold: 2
             httpGet:
-              path: /ping
+              path: /ready
               port: ping
             periodSeconds: 2
+            timeoutSeconds: 5
           resources:
             limits:
               memory: 512Mi
             requests:
-              cpu: 50m
+              cpu: 300m
               memory: 64Mi
           securityContext:
             allowPrivilegeEscalation: false
@@ -146,6 +147,27 @@ spec:
       volumes:
         - name: tmp
           emptyDir: {}
+---
+apiVersion: traefik.io/v1alpha1
+kind: IngressRoute
+metadata:
+  name: ready
+  namespace: traefik
+  labels:
+    app.kubernetes.io/component: traefik
+    app.kubernetes.io/managed-by: flux
+    app.kubernetes.io/name: traefik
+    app.kubernetes.io/part-of: castle
+spec:
+  entryPoints:
+    - ping
+  routes:
+    - kind: Rule
+      match: Path(`/ready`)
+      priority: 1000000
+      services:
+        - kind: TraefikService
+          name: ping@internal
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
