@@ -37,6 +37,13 @@ export async function cordon(api: KubernetesApi, node: string, signal?: AbortSig
   throw unexpectedStatusError(`cordon ${node}`, status);
 }
 
+interface DrainOptions {
+  readonly timeout: number;
+  readonly signal?: AbortSignal | undefined;
+  /** A namespace whose pods have to be gone before any other is evicted. */
+  readonly first?: string;
+}
+
 /**
  * Evicts every pod through the eviction API, so that disruption budgets are kept; pods of a DaemonSet and of the
  * kubelet itself stay.
@@ -46,13 +53,15 @@ export async function cordon(api: KubernetesApi, node: string, signal?: AbortSig
 export async function drain(
   api: KubernetesApi,
   node: string,
-  { timeout, signal }: { readonly timeout: number; readonly signal?: AbortSignal | undefined },
+  { timeout, signal, first }: DrainOptions,
 ): Promise<readonly string[]> {
   let left: readonly Pod[] = [];
   await tryPoll(
     async () => {
       left = await listMovablePods(api, node, signal);
       if (left.length === 0) return true;
+      const leading = left.filter(({ metadata }) => metadata.namespace === first);
+      if (leading.length > 0) left = leading;
       const staying = left.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
       await Promise.all(staying.map((pod) => evict(api, pod, signal)));
       return undefined;
