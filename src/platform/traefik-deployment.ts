@@ -90,7 +90,10 @@ export function traefikDeployment(castle: Castle, { namespace, account, image }:
                 periodSeconds: 2,
                 timeoutSeconds: PROBE_TIMEOUT_SECONDS,
               },
-              resources: { limits: { memory: "512Mi" }, requests: { cpu: chooseCpuRequest(castle), memory: "64Mi" } },
+              resources: {
+                limits: { memory: "512Mi" },
+                requests: { cpu: chooseCpuRequest(castle), memory: "64Mi" },
+              },
               securityContext: restrictedContainer,
               volumeMounts: [{ name: "tmp", mountPath: "/tmp" }],
             },
