@@ -36,8 +36,9 @@ export function testDashboard(getCastle: () => CastleCommand, ingress: string): 
     const names = (await nodesOf(castle)).map(({ name }) => name);
     const shown = await opened.page.locator(".machine.good h3").allTextContents();
     expect(shown.map((text) => text.replace(/^\S+ /, ""))).toEqual(names);
-    expect(await opened.page.getByText("leader").count()).toBe(1);
-    expect(await opened.page.getByText("holds the VIP").count()).toBe(1);
+    // The timeline has these words too, after an election.
+    expect(await opened.page.locator(".machine").getByText("leader").count()).toBe(1);
+    expect(await opened.page.locator(".machine").getByText("holds the VIP").count()).toBe(1);
   });
 
   it("shows a site's title as the text that it is", async () => {
