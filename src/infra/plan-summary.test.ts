@@ -11,6 +11,14 @@ function machine(name: string, change: Record<string, unknown>, role = "controlp
   };
 }
 
+function image(host: string, actions: readonly string[]): object {
+  return {
+    address: `${IMAGE_TYPE}.talos-${host}`,
+    type: IMAGE_TYPE,
+    change: { actions, before: {}, after: {} },
+  };
+}
+
 function plan(...changes: object[]): string {
   return JSON.stringify({ format_version: "1.2", resource_changes: changes });
 }
@@ -83,11 +91,6 @@ describe("summarize", () => {
 });
 
 it("does not count a host's image among the machines", () => {
-  const image = (host: string, actions: string[]) => ({
-    address: `${IMAGE_TYPE}.talos-${host}`,
-    type: IMAGE_TYPE,
-    change: { actions, before: {}, after: {} },
-  });
   const images = [
     image("pve1", ["delete", "create"]),
     image("pve2", ["delete", "create"]),

@@ -15,6 +15,7 @@ const component = (name: string, revision: string): readonly [string, FluxCompon
   {
     revision: `main@sha1:${revision}`,
     current: true,
+    isOutdated: false,
     source: name,
     verdict: { kind: "true", words: "applied" },
   },
