@@ -78,6 +78,31 @@ export async function findOrphans(
   ];
 }
 
+/**
+ * Images of another version that the state names, and their hosts no longer have. A kill while one was replaced leaves
+ * that, and its successor can be adopted only in its place.
+ */
+export async function findLostImages(
+  castle: Castle,
+  { imageDatastore }: ProxmoxConnection,
+  {
+    client,
+    state,
+    signal,
+  }: { client: ProxmoxClient; state: readonly StateResource[]; signal: AbortSignal | undefined },
+): Promise<readonly StateResource[]> {
+  const wanted = imageVolumes(castle, imageDatastore);
+  const lost = await Promise.all(
+    state.map(async (resource) => {
+      const { id, image } = resource;
+      const host = image?.split("/")[0];
+      if (host === undefined || wanted.includes(id) || !id.startsWith(`${imageDatastore}:`)) return [];
+      return (await client.images(host, imageDatastore, signal)).includes(id) ? [] : [resource];
+    }),
+  );
+  return lost.flat();
+}
+
 function orphan(node: string, machine: Machine): Orphan {
   return {
     address: machineAddress(node),

@@ -4,7 +4,7 @@ import { CastleError } from "../errors/castle-error.ts";
 import type { Castle } from "../spec/castle.ts";
 import { controlPlanes } from "../spec/control-planes.ts";
 import { IMAGE_TYPE, machineAddress } from "./address.ts";
-import { findOrphans, type Orphan, writeImports } from "./adoption.ts";
+import { findLostImages, findOrphans, type Orphan, writeImports } from "./adoption.ts";
 import { IMAGE_DOWNLOAD_TIMEOUT_S } from "./image.ts";
 import { ownershipTag } from "./ownership.ts";
 import { assertHostsOnline, findOfflineResources } from "./offline-hosts.ts";
@@ -18,7 +18,7 @@ import {
   withPending,
 } from "./plan-summary.ts";
 import { ProxmoxClient } from "./proxmox-client.ts";
-import { readState, type StateMachine } from "./state-file.ts";
+import { readState, type StateMachine, type StateResource } from "./state-file.ts";
 import { findTakeover, isTaken, removeTakeover, writeTakeover } from "./takeover.ts";
 import { type TerraformOptions, TerraformSession } from "./terraform-session.ts";
 
@@ -69,6 +69,7 @@ export class Terraform {
     await this.#leaveOfflineHosts(signal);
     await this.#undoTakeover(signal);
     await this.#untaint(signal);
+    await this.#forgetLostImages(signal);
     const adopted = await this.adopt(signal);
     const args = ["plan", "-json", "-input=false", "-detailed-exitcode", `-out=${PLAN_FILE}`, LOCK];
     const outcome = await this.#session.call([...args, ...targets.map((target) => `-target=${target}`)], {
@@ -239,9 +240,21 @@ export class Terraform {
   /** What lies on a host that is off can be neither read nor deleted: Terraform forgets it, and its tag finds it again. */
   async #leaveOfflineHosts(signal: AbortSignal | undefined): Promise<void> {
     const hosts = await this.#withClient((client) => client.hosts(signal));
-    const lost = findOfflineResources(await readState(this.#options.directory), hosts);
-    if (lost.length === 0) return;
-    const addresses = lost.map(({ address }) => address);
+    await this.#forget(findOfflineResources(await readState(this.#options.directory), hosts), signal);
+  }
+
+  async #forgetLostImages(signal: AbortSignal | undefined): Promise<void> {
+    const { castle, connection, directory } = this.#options;
+    const state = await readState(directory);
+    const lost = await this.#withClient((client) =>
+      findLostImages(castle, connection, { client, state, signal }),
+    );
+    await this.#forget(lost, signal);
+  }
+
+  async #forget(resources: readonly StateResource[], signal: AbortSignal | undefined): Promise<void> {
+    if (resources.length === 0) return;
+    const addresses = resources.map(({ address }) => address);
     await this.#session.call(["state", "rm", LOCK, ...addresses], { timeout: TIMEOUTS.short, signal });
   }
 
@@ -250,9 +263,7 @@ export class Terraform {
     const { directory } = this.#options;
     await removeTakeover(directory);
     const taken = (await readState(directory)).filter((resource) => isTaken(resource));
-    if (taken.length === 0) return;
-    const addresses = taken.map(({ address }) => address);
-    await this.#session.call(["state", "rm", LOCK, ...addresses], { timeout: TIMEOUTS.short, signal });
+    await this.#forget(taken, signal);
   }
 
   /**

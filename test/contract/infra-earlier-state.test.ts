@@ -46,6 +46,17 @@ describe.skipIf(provider === undefined)("a castle that an earlier version raised
     expect([...rack.lab.driver.machines.values()].map(({ starts }) => starts)).toEqual([1, 1, 1, 1, 1]);
   });
 
+  it("adopts its next image after a kill that has left the old one in the state", async () => {
+    const file = join(rack.directory, "terraform.tfstate");
+    const before = await readFile(file);
+    const newer = { ...castle, talos: { ...castle.talos, version: "v1.11.6" } };
+    await rack.terraform(newer).apply();
+    await writeFile(file, before);
+    await rack.terraform(newer).apply();
+    expect(await rack.terraform(newer).plan()).toMatchObject({ clean: true });
+    expect(await images()).toEqual([imageVolumes(newer, "local")[0]]);
+  });
+
   it("is taken down whole without its state", async () => {
     await rm(rack.directory, { recursive: true });
     expect(await rack.terraform(castle).destroy()).toHaveLength(5);
