@@ -78,29 +78,19 @@ export async function findOrphans(
   ];
 }
 
-/**
- * Images of another version that the state names, and their hosts no longer have. A kill while one was replaced leaves
- * that, and its successor can be adopted only in its place.
- */
-export async function findLostImages(
+/** The state's images of another version than the castle's. */
+export function listOtherImages(
   castle: Castle,
   { imageDatastore }: ProxmoxConnection,
-  {
-    client,
-    state,
-    signal,
-  }: { client: ProxmoxClient; state: readonly StateResource[]; signal: AbortSignal | undefined },
-): Promise<readonly StateResource[]> {
+  state: readonly StateResource[],
+): readonly (StateResource & { readonly host: string })[] {
   const wanted = imageVolumes(castle, imageDatastore);
-  const lost = await Promise.all(
-    state.map(async (resource) => {
-      const { id, image } = resource;
-      const host = image?.split("/")[0];
-      if (host === undefined || wanted.includes(id) || !id.startsWith(`${imageDatastore}:`)) return [];
-      return (await client.images(host, imageDatastore, signal)).includes(id) ? [] : [resource];
-    }),
-  );
-  return lost.flat();
+  return state.flatMap((resource) => {
+    const { id, image } = resource;
+    const host = image?.split("/")[0];
+    if (host === undefined || wanted.includes(id) || !id.startsWith(`${imageDatastore}:`)) return [];
+    return [{ ...resource, host }];
+  });
 }
 
 function orphan(node: string, machine: Machine): Orphan {

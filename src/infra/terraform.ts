@@ -4,7 +4,7 @@ import { CastleError } from "../errors/castle-error.ts";
 import type { Castle } from "../spec/castle.ts";
 import { controlPlanes } from "../spec/control-planes.ts";
 import { IMAGE_TYPE, machineAddress } from "./address.ts";
-import { findLostImages, findOrphans, type Orphan, writeImports } from "./adoption.ts";
+import { findOrphans, listOtherImages, type Orphan, writeImports } from "./adoption.ts";
 import { IMAGE_DOWNLOAD_TIMEOUT_S } from "./image.ts";
 import { ownershipTag } from "./ownership.ts";
 import { assertHostsOnline, findOfflineResources } from "./offline-hosts.ts";
@@ -243,12 +243,15 @@ export class Terraform {
     await this.#forget(findOfflineResources(await readState(this.#options.directory), hosts), signal);
   }
 
+  /** A kill while an image was replaced leaves the old one in the state, and the new one can be adopted only in its place. */
   async #forgetLostImages(signal: AbortSignal | undefined): Promise<void> {
     const { castle, connection, directory } = this.#options;
-    const state = await readState(directory);
-    const lost = await this.#withClient((client) =>
-      findLostImages(castle, connection, { client, state, signal }),
+    const others = listOtherImages(castle, connection, await readState(directory));
+    if (others.length === 0) return;
+    const volumes = await this.#withClient((client) =>
+      Promise.all(others.map(({ host }) => client.images(host, connection.imageDatastore, signal))),
     );
+    const lost = others.filter(({ id }, index) => volumes[index]?.includes(id) === false);
     await this.#forget(lost, signal);
   }
 
