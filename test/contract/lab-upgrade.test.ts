@@ -110,7 +110,9 @@ it("a lab's machines get a newer Talos and the old one back, each with its disks
   expect(await readFile(path, "utf8")).toBe(SPEC);
   // Neither a call of Talos' own installer, nor its image in a configuration.
   expect([nodes.calls, nodes.changes]).toEqual([[], []]);
-  expect(nodes.pulled.filter((pull) => !pull.includes("/kube-proxy:"))).toEqual([]);
+  expect(nodes.pulled.toSorted()).toEqual(
+    run.castle.nodes.map(({ name }) => `${name} registry.k8s.io/kube-proxy:v1.34.4`),
+  );
   expect([...daemon.driver.machines.values()].map(({ wipes }) => wipes)).toEqual([0, 0, 0, 0]);
 });
 
