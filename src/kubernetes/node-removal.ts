@@ -37,11 +37,11 @@ export async function cordon(api: KubernetesApi, node: string, signal?: AbortSig
   throw unexpectedStatusError(`cordon ${node}`, status);
 }
 
-interface DrainOptions {
+export interface DrainOptions {
   readonly timeout: number;
   readonly signal?: AbortSignal | undefined;
-  /** A namespace whose pods have to be gone before any other is evicted. */
-  readonly first?: string;
+  /** Undefined: the pods of all namespaces. */
+  readonly namespace?: string;
 }
 
 /**
@@ -53,15 +53,14 @@ interface DrainOptions {
 export async function drain(
   api: KubernetesApi,
   node: string,
-  { timeout, signal, first }: DrainOptions,
+  { timeout, signal, namespace }: DrainOptions,
 ): Promise<readonly string[]> {
   let left: readonly Pod[] = [];
   await tryPoll(
     async () => {
-      left = await listMovablePods(api, node, signal);
+      const pods = await listMovablePods(api, node, signal);
+      left = pods.filter(({ metadata }) => namespace === undefined || metadata.namespace === namespace);
       if (left.length === 0) return true;
-      const leading = left.filter(({ metadata }) => metadata.namespace === first);
-      if (leading.length > 0) left = leading;
       const staying = left.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
       await Promise.all(staying.map((pod) => evict(api, pod, signal)));
       return undefined;

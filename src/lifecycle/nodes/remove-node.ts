@@ -1,6 +1,6 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
-import { cordon, deleteNode, drain } from "../../kubernetes/node-removal.ts";
+import { cordon, deleteNode } from "../../kubernetes/node-removal.ts";
 import type { Step } from "../../quorum/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
@@ -14,9 +14,10 @@ import { assertQuorumSafe } from "../infrastructure/etcd/quorum-guard.ts";
 import { createTerraform } from "../infrastructure/machines.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { forgetInDiscovery } from "../infrastructure/discovery.ts";
+import { drainIngressFirst } from "../infrastructure/drain.ts";
 import { isFailure } from "../../errors/failure.ts";
 
-/** Milliseconds for pods to move before their node is removed anyway. */
+/** Milliseconds for the ingress, and then for the other pods, to move before their node is removed anyway. */
 const DRAIN_TIMEOUT_MS = 20_000;
 /** Milliseconds for a control plane to leave etcd by itself before it is removed. */
 const LEAVE_TIMEOUT_MS = 20_000;
@@ -88,7 +89,7 @@ async function drainNode({ signal }: CastleRun, { api }: ClusterAccess, name: st
   if (api === undefined) return { detail: "there is no cluster" };
   try {
     if (!(await cordon(api, name, signal))) return { detail: "it is not a Node" };
-    const left = await drain(api, name, { timeout: DRAIN_TIMEOUT_MS, signal });
+    const left = await drainIngressFirst(api, name, { timeout: DRAIN_TIMEOUT_MS, signal });
     return { detail: left.length === 0 ? "drained" : `stayed: ${left.join(", ")}` };
   } catch (error) {
     if (error instanceof CastleError && error.code.startsWith("kubernetes/"))

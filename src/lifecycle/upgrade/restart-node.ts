@@ -1,8 +1,6 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { drain } from "../../kubernetes/node-removal.ts";
-import { TRAEFIK_NAMESPACE } from "../../platform/traefik.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { poll } from "../../support/poll.ts";
@@ -11,6 +9,7 @@ import { machineState } from "../../talos/stage.ts";
 import { readBootId } from "../../talos/upgrade.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
+import { drainIngressFirst } from "../infrastructure/drain.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import type { PowerControl } from "../infrastructure/power-control.ts";
 import { cordonForUpgrade, uncordonUpgraded } from "./cordon.ts";
@@ -72,8 +71,7 @@ function listOtherPlanes(castle: Castle, { name }: CastleNode): readonly CastleN
 async function drainNode(run: CastleRun, api: KubernetesApi, { name }: CastleNode): Promise<void> {
   const { signal, timeout } = run;
   await cordonForUpgrade(api, name, signal);
-  // A Traefik that is ending no longer learns which pods have gone, and would send its last visitors to them.
-  const left = await drain(api, name, { timeout, signal, first: TRAEFIK_NAMESPACE });
+  const left = await drainIngressFirst(api, name, { timeout, signal });
   if (left.length === 0) return;
   throw new CastleError("lifecycle/upgrade-failed", {
     message: `${name} could not be drained within ${timeout / 1000} s: ${left.join(", ")} stayed. It goes on with its old Talos`,
