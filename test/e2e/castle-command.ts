@@ -1,4 +1,4 @@
-import { copyFile, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { copyFile, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -122,8 +122,9 @@ export class CastleCommand {
   async run(...args: readonly string[]): Promise<string> {
     const { exitCode, stdout, stderr } = await this.try(...args);
     if (exitCode === 0) return stdout;
+    const pressure = await describePressure();
     await CastleCommand.onFailure?.(this);
-    throw new Error(`castle ${args.join(" ")}: exit ${exitCode}\n${stdout}\n${stderr}`);
+    throw new Error(`castle ${args.join(" ")}: exit ${exitCode} (${pressure})\n${stdout}\n${stderr}`);
   }
 
   /** Runs with `-o json` and parses the one document. */
@@ -152,6 +153,15 @@ export class CastleCommand {
     if (left.length > 0) throw new Error(`left behind in ${this.folder}: ${JSON.stringify(left)}`);
     await rm(this.folder, { recursive: true, force: true });
   }
+}
+
+/** For how much of the last minute some process waited for what: a starved castle fails like a broken one. */
+async function describePressure(): Promise<string> {
+  const shares = ["cpu", "io", "memory"].map(async (resource) => {
+    const text = await readFile(`/proc/pressure/${resource}`, "utf8").catch(() => "");
+    return `${resource} ${/avg60=(\S+)/.exec(text)?.[1] ?? "?"} %`;
+  });
+  return `pressure: ${(await Promise.all(shares)).join(", ")}`;
 }
 
 /** A run that was killed has left its lab, under the name that this one needs. */
