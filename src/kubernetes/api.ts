@@ -4,7 +4,7 @@ import type { Duplex } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
 import { CastleError } from "../errors/castle-error.ts";
 import type { Secret } from "../support/secret.ts";
-import { ControlPlanesAgent } from "./control-planes-agent.ts";
+import { type ControlPlaneRequest, ControlPlanesAgent } from "./control-planes-agent.ts";
 import { type ApiCredentials, readCredentials } from "./credentials.ts";
 
 export interface ApiCall {
@@ -169,8 +169,7 @@ export class KubernetesApi {
     const { server, token } = this.#credentials;
     return new Promise<Duplex | number>((resolve, reject) => {
       const outgoing = request(new URL(path, server), {
-        agent: this.#agent,
-        signal,
+        ...this.#route(signal),
         headers: {
           connection: "Upgrade",
           upgrade: "websocket",
@@ -244,6 +243,10 @@ export class KubernetesApi {
       for (const socket of sockets ?? []) socket.destroy();
   }
 
+  #route(signal: AbortSignal): ControlPlaneRequest {
+    return { agent: this.#agent, signal, connectSignal: signal };
+  }
+
   #newAgent(): ControlPlanesAgent {
     const { server, alternatives, tls } = this.#credentials;
     return new ControlPlanesAgent([server, ...alternatives], { keepAlive: true, ...tls });
@@ -262,8 +265,7 @@ export class KubernetesApi {
     return new Promise((resolve, reject) => {
       const outgoing = request(new URL(path, server), {
         method,
-        agent: this.#agent,
-        signal: ended,
+        ...this.#route(ended),
         headers: {
           accept: accept ?? "application/json",
           ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { Agent, type AgentOptions, type RequestOptions } from "node:https";
 import { Socket } from "node:net";
 import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
@@ -5,14 +6,21 @@ import type { Duplex } from "node:stream";
 import { dial } from "../support/dial.ts";
 import { connectFirst } from "../support/connect-first.ts";
 
-/** Milliseconds after which the next control plane is tried beside one that is silent. */
+/** Milliseconds after which the next control plane is tried beside one that does not accept. */
 const NEXT_SERVER_DELAY_MS = 250;
-/** Milliseconds that all of them have together. */
+/** Milliseconds that all of them have together to accept. */
 const DIAL_TIMEOUT_MS = 8_000;
+/** Milliseconds after which the others are tried beside one that has accepted and does not finish TLS' handshake. */
+const HANDSHAKE_DELAY_MS = 1_500;
+
+export interface ControlPlaneRequest extends RequestOptions {
+  /** The request's `signal` once more, which Node does not pass on to an agent. */
+  readonly connectSignal?: AbortSignal;
+}
 
 /**
- * Connects to the first of several servers that accepts, in their order: they are one API, and each proves itself by the
- * certificate that its own address is in.
+ * Connects to the first of several servers that accepts and finishes the handshake, in their order: a kernel also accepts
+ * for an API server that hangs. They are one API, and each proves itself by the certificate that its own address is in.
  */
 export class ControlPlanesAgent extends Agent {
   readonly #servers: readonly URL[];
@@ -25,43 +33,62 @@ export class ControlPlanesAgent extends Agent {
   }
 
   override createConnection(
-    options: RequestOptions,
+    request: ControlPlaneRequest,
     callback?: (error: Error | null, stream: Duplex) => void,
   ): Duplex | null | undefined {
-    void this.#open(options, callback);
+    this.#connect(request).then(
+      (socket) => callback?.(null, socket),
+      // Node passes over the stream that comes with an error.
+      (error: unknown) => callback?.(error instanceof Error ? error : new Error(String(error)), new Socket()),
+    );
     return undefined;
   }
 
-  async #open(
-    { servername }: RequestOptions,
-    callback: ((error: Error | null, stream: Duplex) => void) | undefined,
-  ): Promise<void> {
-    try {
-      const { socket, hostname } = await this.#dial();
-      const secureContext = (this.#secureContext ??= createSecureContext(this.options));
-      callback?.(
-        null,
-        connectTls({ ...this.options, ...tlsName(hostname, servername), secureContext, socket }),
-      );
-    } catch (error) {
-      // Node passes over the stream that comes with an error.
-      callback?.(error instanceof Error ? error : new Error(String(error)), new Socket());
-    }
+  #connect({ servername, connectSignal }: ControlPlaneRequest): Promise<Socket> {
+    const failed = new AbortController();
+    const signals = connectSignal === undefined ? [failed.signal] : [failed.signal, connectSignal];
+    return connectFirst(
+      [...this.#servers.keys()],
+      (skipped, signal) =>
+        this.#open(this.#servers.slice(skipped), servername, signal).catch((error: unknown) => {
+          // The first attempt had all servers to choose from.
+          if (skipped === 0) failed.abort(error);
+          throw error;
+        }),
+      { attemptDelay: HANDSHAKE_DELAY_MS, signal: AbortSignal.any(signals) },
+    );
   }
 
-  async #dial(): Promise<{ readonly socket: Socket; readonly hostname: string }> {
-    const hostnames = new Map<Socket, string>();
-    const socket = await connectFirst(
-      this.#servers,
-      async ({ hostname, port }, signal) => {
-        const opened = await dial(hostname, Number(port === "" ? 443 : port), signal);
-        hostnames.set(opened, hostname);
-        return opened;
-      },
-      { attemptDelay: NEXT_SERVER_DELAY_MS, signal: AbortSignal.timeout(DIAL_TIMEOUT_MS) },
-    );
-    return { socket, hostname: hostnames.get(socket) ?? "" };
+  async #open(servers: readonly URL[], servername: string | undefined, signal: AbortSignal): Promise<Socket> {
+    const { socket, hostname } = await dialFirst(servers, signal);
+    const secureContext = (this.#secureContext ??= createSecureContext(this.options));
+    const secure = connectTls({ ...this.options, ...tlsName(hostname, servername), secureContext, socket });
+    try {
+      await once(secure, "secureConnect", { signal });
+      return secure;
+    } catch (error) {
+      secure.on("error", () => undefined).destroy();
+      throw error;
+    }
   }
+}
+
+async function dialFirst(
+  servers: readonly URL[],
+  ended: AbortSignal,
+): Promise<{ readonly socket: Socket; readonly hostname: string }> {
+  const hostnames = new Map<Socket, string>();
+  const timeout = AbortSignal.timeout(DIAL_TIMEOUT_MS);
+  const socket = await connectFirst(
+    servers,
+    async ({ hostname, port }, signal) => {
+      const opened = await dial(hostname, Number(port === "" ? 443 : port), AbortSignal.any([signal, ended]));
+      hostnames.set(opened, hostname);
+      return opened;
+    },
+    { attemptDelay: NEXT_SERVER_DELAY_MS, signal: timeout },
+  );
+  return { socket, hostname: hostnames.get(socket) ?? "" };
 }
 
 /** The name that the certificate must have: the dialled host, or the one that the kubeconfig gives instead. */

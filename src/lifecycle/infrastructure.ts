@@ -67,8 +67,8 @@ export interface Infrastructure {
   /** PEM of the roots that a visitor of the castle's sites has to trust besides the public ones; undefined: none. */
   readonly roots?: string;
   /**
-   * Endpoints of the Kubernetes API, the preferred one first: on a rack the VIP and every control plane, in a lab one
-   * forwarded port for all of them.
+   * Endpoints of the Kubernetes API, the preferred one first: the VIP, then every control plane. In a lab they are
+   * forwarded ports, and the first one leads to a control plane itself if the VIP does not accept.
    */
   api(): Promise<readonly [Endpoint, ...Endpoint[]]>;
   /** How `occupant` probes, for messages, because it cannot see every host. */

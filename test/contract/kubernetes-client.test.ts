@@ -1,10 +1,11 @@
+import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { type IncomingMessage, type ServerResponse } from "node:http";
 import { type Server, createServer } from "node:https";
-import { Server as TcpServer } from "node:net";
+import { type Socket, Server as TcpServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, expect, it } from "vitest";
+import { afterEach, expect, it, onTestFinished } from "vitest";
 import { serverCertificate } from "../../src/lab/hypervisor/certificate.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { KubernetesApi } from "../../src/kubernetes/api.ts";
@@ -55,6 +56,17 @@ async function controlPlane(name: string) {
   };
 }
 
+/** As the kernel of an API server that hangs: it accepts, and nobody answers. */
+async function hangingServer() {
+  const connections: Socket[] = [];
+  const server = new TcpServer((socket) => connections.push(socket.on("error", () => {}).resume()));
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const bound = server.address();
+  if (bound === null || typeof bound === "string") throw new Error("the server has no TCP port");
+  return { url: `https://127.0.0.1:${bound.port}`, connections };
+}
+
 const kubeconfig = (first: string, ...others: readonly string[]) =>
   kubeconfigFor(certificate, first, ...others);
 
@@ -63,6 +75,28 @@ it("asks another control plane where the first does not accept", async () => {
   lost.losePower();
   api = new KubernetesApi(kubeconfig(lost.url, other.url));
   expect((await api.call({ path: "/" })).body).toEqual({ name: "other" });
+});
+
+it("passes over those that accept and hang, and those that are gone", async () => {
+  const [hanging, lost, other] = [
+    await hangingServer(),
+    await controlPlane("lost"),
+    await controlPlane("other"),
+  ];
+  lost.losePower();
+  // The VIP and its holder's own address lead to the same server.
+  api = new KubernetesApi(kubeconfig(hanging.url, hanging.url, lost.url, other.url));
+  expect((await api.call({ method: "POST", path: "/" })).body).toEqual({ name: "other" });
+  await expect.poll(() => hanging.connections.map(({ closed }) => closed)).toEqual([true, true]);
+});
+
+it("leaves no connection open when all of them hang", async () => {
+  const { url, connections } = await hangingServer();
+  api = new KubernetesApi(kubeconfig(url, url));
+  await expect(api.call({ path: "/", timeout: 3_000 })).rejects.toThrow(
+    /does not answer: nothing in 3000 ms/,
+  );
+  await expect.poll(() => connections.map(({ closed }) => closed)).toEqual([true, true]);
 });
 
 it("asks another one when a connection that was kept falls silent", async () => {

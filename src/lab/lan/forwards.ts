@@ -1,4 +1,5 @@
 import { type Server, type Socket, createServer } from "node:net";
+import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import type { Report } from "../../journal/step.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
@@ -77,6 +78,7 @@ export class Forwards {
   async forward(name: string, targets: readonly Target[]): Promise<Forward> {
     return this.#enqueue(async () => {
       const open = this.#open.get(name);
+      if (isDeepStrictEqual(open?.targets, targets)) return this.#describe(name);
       if (open === undefined) await this.#listen(name, targets);
       else open.targets = targets;
       await this.#save();

@@ -28,6 +28,8 @@ export function createLabInfrastructure(
   const { descriptor, control } = lab;
   const { vip } = castle.network;
   const planes = controlPlanes(castle);
+  const reach = (address: string, port: number) =>
+    control.call("forward", { name: `${address}:${port}`, targets: [{ address, port }] });
   return {
     kind: "lab",
     proxmox: {
@@ -42,20 +44,21 @@ export function createLabInfrastructure(
     lab: control,
     ...(terraformConfig === undefined ? {} : { terraformConfig }),
     nodes: labEnvironment({ registry: descriptor.lan.registry, discovery: descriptor.lan.discovery }),
-    reach: (address, port) =>
-      control.call("forward", { name: `${address}:${port}`, targets: [{ address, port }] }),
+    reach,
     dial: (address, port, signal) => dialMachine(descriptor.lan.socket, { address, port }, { signal }),
     holders: (addresses, signal) => findHoldersOnLan(descriptor.lan.socket, addresses, { signal }),
     ...(descriptor.lan.acme === undefined ? {} : { roots: descriptor.lan.acme.roots }),
-    api: async () => [
-      await control.call("forward", {
-        name: `${castle.name}-api`,
-        targets: [vip, ...planes.map(({ address }) => address)].map((address) => ({
-          address,
-          port: API_PORT,
-        })),
-      }),
-    ],
+    api: () =>
+      Promise.all([
+        control.call("forward", {
+          name: `${castle.name}-api`,
+          targets: [vip, ...planes.map(({ address }) => address)].map((address) => ({
+            address,
+            port: API_PORT,
+          })),
+        }),
+        ...planes.map(({ address }) => reach(address, API_PORT)),
+      ]),
     probes: "by ARP, from the lab's network",
     occupant: async (address) => {
       const { present, mac } = await control.call("probe", { address });
