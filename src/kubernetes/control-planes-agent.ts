@@ -36,12 +36,21 @@ export class ControlPlanesAgent extends Agent {
     request: ControlPlaneRequest,
     callback?: (error: Error | null, stream: Duplex) => void,
   ): Duplex | null | undefined {
-    this.#connect(request).then(
-      (socket) => callback?.(null, socket),
-      // Node passes over the stream that comes with an error.
-      (error: unknown) => callback?.(error instanceof Error ? error : new Error(String(error)), new Socket()),
-    );
+    void this.#provide(request, callback);
     return undefined;
+  }
+
+  async #provide(
+    request: ControlPlaneRequest,
+    callback: ((error: Error | null, stream: Duplex) => void) | undefined,
+  ): Promise<void> {
+    try {
+      const socket = await this.#connect(request);
+      callback?.(null, socket);
+    } catch (error) {
+      // Node passes over the stream that comes with an error.
+      callback?.(error instanceof Error ? error : new Error(String(error)), new Socket());
+    }
   }
 
   #connect({ servername, connectSignal }: ControlPlaneRequest): Promise<Socket> {

@@ -9,9 +9,9 @@ import { machineState } from "../../talos/stage.ts";
 import { readBootId } from "../../talos/upgrade.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
-import { drainIngressFirst } from "../infrastructure/drain.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import type { PowerControl } from "../infrastructure/power-control.ts";
+import { drainIngressFirst } from "../nodes/drain.ts";
 import { cordonForUpgrade, uncordonUpgraded } from "./cordon.ts";
 import { openDirectApi } from "./direct-api.ts";
 
