@@ -2,11 +2,12 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
+import { cgroupProcesses } from "../../src/lab/machine/cgroup.ts";
 import { machineNames } from "../../src/lab/machine/names.ts";
 import { poll } from "../../src/support/poll.ts";
 import { run } from "../../src/support/run.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";
-import { nodesOf, suspendKustomization } from "../e2e/cluster.ts";
+import { nodesOf, status, suspendKustomization, waitForStatus } from "../e2e/cluster.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 
 const NAME = "t-ward-long";
@@ -76,16 +77,14 @@ describe.skipIf(!canRunLab)("diseases that a castle has one at a time", () => {
     return (await castle.lab()).control;
   }
 
-  /** What runs in a machine, seen from this host. */
-  async function etcdPids(node: string): Promise<readonly string[]> {
-    const { cgroup } = await namesOf(node);
-    const { stdout } = await run("find", [`/sys/fs/cgroup/cpu${cgroup}`, "-name", "cgroup.procs"]);
-    const files = await Promise.all(stdout.split("\n").map((file) => readFile(file, "utf8").catch(() => "")));
-    const pids = files.flatMap((text) => text.split("\n")).filter((pid) => pid !== "");
-    const named = await Promise.all(
-      pids.map(async (pid) => ({ pid, comm: await readFile(`/proc/${pid}/comm`, "utf8").catch(() => "") })),
-    );
-    return named.flatMap(({ pid, comm }) => (comm.trim() === "etcd" ? [pid] : []));
+  /** A program that runs in a machine, by the id that it has on this host. */
+  async function findPid(node: string, program: string): Promise<number> {
+    const { cgroup } = await namesOf(node.slice(NAME.length + 1));
+    for (const pid of await cgroupProcesses(cgroup)) {
+      const name = await readFile(`/proc/${pid}/comm`, "utf8").catch(() => "");
+      if (name.trim() === program) return pid;
+    }
+    throw new Error(`${node} runs no ${program}`);
   }
 
   /** By etcd's own API, with the certificate of the node: there is no gentler way to an alarm than a full database. */
@@ -222,11 +221,28 @@ describe.skipIf(!canRunLab)("diseases that a castle has one at a time", () => {
     await isWell();
   });
 
+  it("an API server that hangs behind the VIP stops no command, and is named", async () => {
+    const { vip } = await waitForStatus(castle, ({ healthy }) => healthy, "healthy");
+    const holder = vip.holder ?? "";
+    const pid = await findPid(holder, "kube-apiserver");
+    process.kill(pid, "SIGSTOP");
+    try {
+      await castle.run("certs");
+      expect((await status(castle))?.nodes.map(({ kubernetes }) => kubernetes)).toContain("Ready");
+      await expect
+        .poll(async () => (await castle.try("health")).stdout, { interval: 1_000, timeout: 120_000 })
+        .toContain(`kube-apiserver on ${holder}`);
+    } finally {
+      process.kill(pid, "SIGCONT");
+    }
+    await isWell();
+  });
+
   it("a leader that waits for its disk says so", async () => {
     const { etcd } = z
       .object({ etcd: z.object({ leader: z.string() }) })
       .parse(JSON.parse(await castle.run("status", "-o", "json")));
-    const [pid = ""] = await etcdPids(etcd.leader.slice(NAME.length + 1));
+    const pid = await findPid(etcd.leader, "etcd");
     // Half a second is five heartbeats too late, and no election.
     for (let time = 0; time < 8; time += 1) {
       await run("sh", ["-c", `kill -STOP ${pid}; sleep 0.5; kill -CONT ${pid}; sleep 0.5`]);
