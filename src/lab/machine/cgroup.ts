@@ -1,4 +1,4 @@
-import { readdir, readFile, rmdir } from "node:fs/promises";
+import { constants, readdir, readFile, rmdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 const ROOT = "/sys/fs/cgroup";
@@ -55,6 +55,24 @@ export async function removeCgroup(cgroup: string, root = ROOT): Promise<boolean
 /** Removes the folders that all labs share, where no lab is left in them. */
 export async function removeSharedCgroup(cgroup: string, root = ROOT): Promise<void> {
   for (const folder of await cgroupFolders(cgroup, root)) await rmdir(folder).catch(() => undefined);
+}
+
+/** The weight that a cgroup has unless it is given another, by the file of version 1 and that of version 2. */
+const DEFAULT_WEIGHTS = { "cpu.shares": 1024, "cpu.weight": 100 };
+
+/**
+ * Gives the group that all labs share the weight of one cgroup for each of them. Otherwise two labs would together get no
+ * more of busy processors than one, and their API servers would starve beside castle's own commands.
+ */
+export async function weighSharedCgroup(cgroup: string, root = ROOT): Promise<void> {
+  for (const folder of await cgroupFolders(cgroup, root)) {
+    const labs = Math.max(1, (await subfolders(folder)).length);
+    for (const [file, weight] of Object.entries(DEFAULT_WEIGHTS)) {
+      // Only the hierarchy with the controller has one of the files.
+      const flag = constants.O_WRONLY | constants.O_TRUNC;
+      await writeFile(join(folder, file), String(labs * weight), { flag }).catch(() => undefined);
+    }
+  }
 }
 
 async function removeBelow(folder: string): Promise<boolean> {

@@ -8,10 +8,10 @@ import { poll } from "../../support/poll.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { identify, type ProcessIdentity, sendSignal } from "../../support/process-identity.ts";
 import { run } from "../../support/run.ts";
-import { cgroupProcesses, removeCgroup } from "./cgroup.ts";
+import { cgroupProcesses, removeCgroup, weighSharedCgroup } from "./cgroup.ts";
 import { openConsole } from "./console.ts";
 import { lanNamespace } from "../namespaces.ts";
-import { type MachineNames, runcRoot } from "./names.ts";
+import { type MachineNames, runcRoot, SHARED_CGROUP } from "./names.ts";
 
 /** What machines of one Talos version boot. */
 export interface MachineSystem {
@@ -107,7 +107,7 @@ export async function launch(lab: string, names: MachineNames, parts: BootParts)
     });
     await once(supervisor, "spawn");
     supervisor.unref();
-    return await poll(() => findStartedInit(lab, names, supervisor.pid ?? 0), {
+    const init = await poll(() => findStartedInit(lab, names, supervisor.pid ?? 0), {
       interval: 10,
       timeout: 30_000,
       onTimeout: () =>
@@ -116,6 +116,8 @@ export async function launch(lab: string, names: MachineNames, parts: BootParts)
           hint: `Read its console: ${names.console}`,
         }),
     });
+    await weighSharedCgroup(SHARED_CGROUP);
+    return init;
   } finally {
     await console.close();
   }

@@ -5,7 +5,7 @@ import { identify, type ProcessIdentity } from "../../support/process-identity.t
 import { NETNS_FOLDER } from "../namespaces.ts";
 import { cgroupChildren, cgroupProcesses } from "./cgroup.ts";
 import { parseMountPoints } from "./mount-points.ts";
-import { labCgroup, machinesFolder, runFolder } from "./names.ts";
+import { labCgroup, machinesFolder, runFolder, SHARED_CGROUP } from "./names.ts";
 import { vethNames } from "./network.ts";
 
 /** Something of a lab that is still on the host. */
@@ -53,7 +53,7 @@ async function labNames({ labs, states }: LabLeftoverScope): Promise<readonly st
   if ("name" in labs) return [labs.name];
   const [namespaces, groups, stateFolders, runFolders] = await Promise.all([
     list(NETNS_FOLDER),
-    cgroupChildren("/castle"),
+    cgroupChildren(SHARED_CGROUP),
     list(states),
     list(runFolder("")),
   ]);
@@ -140,7 +140,7 @@ async function mounts(lab: string, states: string): Promise<readonly Leftover[]>
 }
 
 async function cgroups(lab: string): Promise<readonly Leftover[]> {
-  const there = (await cgroupChildren("/castle")).includes(lab);
+  const there = (await cgroupChildren(SHARED_CGROUP)).includes(lab);
   return there ? [{ kind: "cgroup", lab, path: labCgroup(lab) }] : [];
 }
 

@@ -36,8 +36,11 @@ export function runcRoot(lab: string): string {
   return join(runFolder(lab), "runc");
 }
 
+/** Holds the cgroups of all labs. */
+export const SHARED_CGROUP = "/castle";
+
 export function labCgroup(lab: string): string {
-  return `/castle/${lab}`;
+  return `${SHARED_CGROUP}/${lab}`;
 }
 
 export function machinesFolder(state: string): string {

@@ -1,8 +1,8 @@
-import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { cgroupChildren, cgroupFolders, cgroupProcesses } from "./cgroup.ts";
+import { cgroupChildren, cgroupFolders, cgroupProcesses, weighSharedCgroup } from "./cgroup.ts";
 import { readMemoryUsage, readUsage } from "./usage.ts";
 
 let root: string;
@@ -51,4 +51,17 @@ test("a lab that is not there uses nothing", async () => {
   expect(await readMemoryUsage("x", root)).toEqual([]);
   expect(await cgroupFolders("/castle/x", root)).toEqual([]);
   expect(await cgroupChildren("/castle", root)).toEqual(["y"]);
+});
+
+test.each([
+  { folder: "cpu/castle", file: "cpu.shares", one: "1024", two: "2048" },
+  { folder: "castle", file: "cpu.weight", one: "100", two: "200" },
+])("each lab adds the weight of a cgroup to $file", async ({ folder, file, one, two }) => {
+  await plant({ [`${folder}/${file}`]: one, [`${folder}/x/tasks`]: "", [`${folder}/y/tasks`]: "" });
+  await weighSharedCgroup("/castle", root);
+  expect(await readFile(join(root, folder, file), "utf8")).toBe(two);
+  await rm(join(root, folder, "y"), { recursive: true });
+  await weighSharedCgroup("/castle", root);
+  expect(await readFile(join(root, folder, file), "utf8")).toBe(one);
+  expect(await readdir(join(root, folder))).toEqual([file, "x"]);
 });
