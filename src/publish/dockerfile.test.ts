@@ -32,7 +32,7 @@ describe("the Dockerfile of a site", () => {
   it("pins the base by its digest and the builder by its version", () => {
     const lines = renderDockerfile({ lock: hugo, basePort: 80 }).split("\n");
     expect(lines).toContain(`ARG BASE=${base}`);
-    expect(lines).toContain("ARG BUILDER=docker.io/hugomods/hugo:std-0.165.0");
+    expect(lines).toContain("ARG BUILDER=docker.io/hugomods/hugo:0.165.0");
     for (const lock of [hugo, folder, command]) {
       const builder =
         /^ARG BUILDER=.*:(.*)$/m.exec(renderDockerfile({ lock, basePort: 80 }))?.[1] ?? "latest";

@@ -74,7 +74,8 @@ EXPOSE ${SITE_PORT}
 function chooseBuilderImage({ build, hugo }: SiteLock): string {
   switch (build.kind) {
     case "hugo":
-      return `docker.io/hugomods/hugo:std-${hugo ?? ""}`;
+      // The extended edition, like castle's own Hugo: the tags with std- cannot compile Sass.
+      return `docker.io/hugomods/hugo:${hugo ?? ""}`;
     case "none":
       return "docker.io/library/busybox:1.36.1";
     case "command":

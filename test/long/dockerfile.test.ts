@@ -112,7 +112,7 @@ describe.skipIf(!canRunLab)("the Dockerfile, built by buildah", () => {
 
   async function pushed(repository: string, layout: string): Promise<string> {
     const { digest } = (await readLayoutImage(layout)).manifest.descriptor;
-    await pushImage(registry.client, layout, { repository, tag: `std-${VERSION}` });
+    await pushImage(registry.client, layout, { repository, tag: VERSION });
     return `${registry.host}/${repository}@${digest}`;
   }
 
@@ -128,6 +128,7 @@ describe.skipIf(!canRunLab)("the Dockerfile, built by buildah", () => {
         await program("bin/busybox", BUSYBOX),
         await program("bin/hugo", hugo),
         ...links,
+        ...(await librariesOf(hugo)),
         { type: "directory", path: "tmp", mode: 0o1777 },
       ],
       { blobs: join(layout, "blobs/sha256"), compression: "none" },
@@ -156,6 +157,12 @@ describe.skipIf(!canRunLab)("the Dockerfile, built by buildah", () => {
 
 async function program(path: string, file: string): Promise<TarEntry> {
   return { type: "file", path, mode: 0o755, content: await readFile(file) };
+}
+
+/** Hugo's extended edition is linked dynamically. */
+async function librariesOf(file: string): Promise<readonly TarEntry[]> {
+  const paths = (await run("ldd", [file])).stdout.match(/\/\S+/g) ?? [];
+  return Promise.all(paths.map((path) => program(path.slice(1), path)));
 }
 
 interface Node {

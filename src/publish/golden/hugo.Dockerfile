@@ -1,7 +1,7 @@
 # Made by castle publish --dockerfile for those who build with buildah or Docker; castle publish needs neither.
 #   docker build --build-arg RELEASE=SITE-$(git rev-parse --short=12 HEAD) \
 #     --build-arg COMMITTED=$(TZ=UTC git log -1 --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd) .
-ARG BUILDER=docker.io/hugomods/hugo:std-0.165.0
+ARG BUILDER=docker.io/hugomods/hugo:0.165.0
 ARG BASE=docker.io/library/nginx@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
 # Stage 1: the pages, and what nginx is told of them.
