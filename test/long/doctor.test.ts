@@ -147,7 +147,13 @@ describe.skipIf(!canRunLab)("diseases that a castle has one at a time", () => {
         await (await control()).call("hosts", { records: { [HOST]: "192.168.1.99" } });
         await castle.kubectl("-n", "site-blog", "delete", "secret", "web-tls");
       },
-      heal: () => castle.run("up"),
+      // The first one restores the kept certificate, and the second keeps the one that was ordered meanwhile.
+      heal: async () => {
+        await castle.run("up");
+        const reissued = ["certificate/web", "--for=jsonpath={.status.revision}=2", "--timeout=180s"];
+        await castle.kubectl("-n", "site-blog", "wait", ...reissued);
+        await castle.run("up");
+      },
     },
     {
       // Every member reports it, and one has it.

@@ -32,9 +32,9 @@ describe.skipIf(!canRunLab)("a castle and its faults", () => {
   let castle: CastleCommand;
   let nodes: readonly Node[] = [];
 
-  async function spec(hosts: readonly string[]): Promise<void> {
+  async function spec(hosts: readonly string[], workers = 1): Promise<void> {
     const lab = `{ name: ${NAME}, hosts: [${hosts.join(", ")}] }`;
-    const yaml = `castle: ${NAME}\nhypervisor: { lab: ${lab} }\nnodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }\n`;
+    const yaml = `castle: ${NAME}\nhypervisor: { lab: ${lab} }\nnodes: { controlPlanes: { count: 1 }, workers: { count: ${workers} } }\n`;
     await writeFile(join(castle.folder, "castle.yaml"), yaml);
   }
 
@@ -106,17 +106,22 @@ describe.skipIf(!canRunLab)("a castle and its faults", () => {
     await healthyAgain();
   });
 
-  it("whose spec would move its control plane is refused, and nothing of it is done", async () => {
-    const boots = await bootsOf(castle, nodes);
+  it("whose spec names its hosts in another order stays where it is", async () => {
     await spec(["pve2", "pve1"]);
-    const { name } = nodeOf("controlplane");
+    expect((await castle.try("plan")).exitCode).toBe(0);
+  });
+
+  it("whose spec lacks its worker is refused, and nothing of it is done", async () => {
+    const boots = await bootsOf(castle, nodes);
+    await spec(["pve1", "pve2"], 0);
+    const { name } = nodeOf("worker");
     const { exitCode, stdout } = await castle.try("plan");
     expect(exitCode).toBe(3);
-    expect(stdout).toContain(`replace ${name}`);
+    expect(stdout).toContain(`destroy ${name}`);
     expect(await fault(1, "up")).toMatchObject({
       code: "infra/plan-refused",
-      message: expect.stringContaining(`replace ${name} (node_name)`),
-      hint: expect.stringContaining("castle"),
+      message: expect.stringContaining(`destroy ${name}`),
+      hint: expect.stringContaining("castle scale"),
     });
     expect(await bootsOf(castle, nodes)).toEqual(boots);
     await spec(["pve1", "pve2"]);
