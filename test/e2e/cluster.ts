@@ -74,6 +74,11 @@ export async function etcdctl(castle: CastleCommand, controlPlanes: readonly Nod
   };
 }
 
+/** The folder in which a running control plane keeps ca.crt, admin.crt and admin.key, as this host sees it. */
+export async function findEtcdCertificates(castle: CastleCommand, { vmid }: Node): Promise<string> {
+  return `/proc/${(await initOf(castle, vmid)).init_process_pid}/root/system/secrets/etcd`;
+}
+
 /**
  * Asks etcd with the real etcdctl from inside the LAN, with the certificate that etcd's first node keeps for itself.
  * @returns what etcdctl answered in JSON
@@ -85,8 +90,7 @@ export async function askEtcd(
 ): Promise<unknown> {
   const [first] = controlPlanes;
   if (first === undefined) throw new Error("no control planes");
-  const { init_process_pid: pid } = await initOf(castle, first.vmid);
-  const certificates = `/proc/${pid}/root/system/secrets/etcd`;
+  const certificates = await findEtcdCertificates(castle, first);
   const inLan = [`--net=/run/netns/${lanNamespace(castle.name)}`, "--", await part("etcdctl")];
   const endpoints = controlPlanes.map(({ address }) => `https://${address}:2379`).join(",");
   const trust = [

@@ -1,5 +1,4 @@
-import { readFile, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { cgroupProcesses } from "../../src/lab/machine/cgroup.ts";
@@ -7,8 +6,9 @@ import { machineNames } from "../../src/lab/machine/names.ts";
 import { poll } from "../../src/support/poll.ts";
 import { run } from "../../src/support/run.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";
-import { nodesOf, status, suspendKustomization, waitForStatus } from "../e2e/cluster.ts";
+import { askEtcd, nodesOf, status, suspendKustomization, waitForStatus } from "../e2e/cluster.ts";
 import { canRunLab } from "../fixtures/parts.ts";
+import { raiseAlarm } from "./etcd-alarm.ts";
 
 const NAME = "t-ward-long";
 const HOST = `blog.${NAME}.lan`;
@@ -67,10 +67,14 @@ describe.skipIf(!canRunLab)("diseases that a castle has one at a time", () => {
     );
   }
 
-  async function namesOf(node: string) {
+  async function nodeOf(node: string) {
     const known = (await nodesOf(castle)).find(({ name }) => name === `${NAME}-${node}`);
     if (known === undefined) throw new Error(`${NAME} has no ${node}`);
-    return machineNames({ lab: castle.labs.lab, state: castle.labs.state }, known.vmid);
+    return known;
+  }
+
+  async function namesOf(node: string) {
+    return machineNames({ lab: castle.labs.lab, state: castle.labs.state }, (await nodeOf(node)).vmid);
   }
 
   async function control() {
@@ -85,34 +89,6 @@ describe.skipIf(!canRunLab)("diseases that a castle has one at a time", () => {
       if (name.trim() === program) return pid;
     }
     throw new Error(`${node} runs no ${program}`);
-  }
-
-  /** By etcd's own API, with the certificate of the node: there is no gentler way to an alarm than a full database. */
-  async function alarm(action: "ACTIVATE" | "DEACTIVATE"): Promise<void> {
-    const node = (await nodesOf(castle)).find(({ name }) => name === `${NAME}-cp-1`);
-    if (node === undefined) throw new Error(`${NAME} has no cp-1`);
-    const folder = "/system/secrets/etcd";
-    const files = await Promise.all(
-      ["ca.crt", "admin.crt", "admin.key"].map(async (name) => {
-        const file = join(castle.folder, name);
-        await writeFile(file, await castle.talosctl("-n", node.address, "read", `${folder}/${name}`), {
-          mode: 0o600,
-        });
-        return file;
-      }),
-    );
-    const [ca = "", certificate = "", key = ""] = files;
-    const { namespace } = machineNames({ lab: castle.labs.lab, state: castle.labs.state }, node.vmid);
-    const trust = ["--cacert", ca, "--cert", certificate, "--key", key];
-    const post = async (path: string, body: object): Promise<unknown> => {
-      const url = `https://127.0.0.1:2379/v3/${path}`;
-      const words = ["netns", "exec", namespace, "curl", "-sS", ...trust, "-d", JSON.stringify(body), url];
-      return JSON.parse((await run("ip", words)).stdout);
-    };
-    const status = z
-      .object({ header: z.object({ member_id: z.string() }) })
-      .parse(await post("maintenance/status", {}));
-    await post("maintenance/alarm", { action, memberID: status.header.member_id, alarm: "NOSPACE" });
   }
 
   const dns = (...args: readonly string[]) => castle.kubectl("-n", "kube-system", ...args);
@@ -159,8 +135,8 @@ describe.skipIf(!canRunLab)("diseases that a castle has one at a time", () => {
       // Every member reports it, and one has it.
       expected: `etcd-alarm: ${NAME}-cp-1`,
       alone: true,
-      inject: () => alarm("ACTIVATE"),
-      heal: () => alarm("DEACTIVATE"),
+      inject: async () => raiseAlarm(castle, await nodeOf("cp-1")),
+      heal: async () => askEtcd(castle, [await nodeOf("cp-1")], ["alarm", "disarm"]),
     },
     {
       expected: `address-conflict: ${NAME}-worker-2 192.168.1.215`,
@@ -234,7 +210,7 @@ describe.skipIf(!canRunLab)("diseases that a castle has one at a time", () => {
     process.kill(pid, "SIGSTOP");
     try {
       await castle.run("certs");
-      expect((await status(castle))?.nodes.map(({ kubernetes }) => kubernetes)).toContain("Ready");
+      expect((await status(castle))?.nodes.map(({ kubernetes }) => kubernetes)).toContain("ready");
       await expect
         .poll(async () => (await castle.try("health")).stdout, { interval: 1_000, timeout: 120_000 })
         .toContain(`kube-apiserver on ${holder}`);

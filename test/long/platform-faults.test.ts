@@ -67,7 +67,7 @@ describe.skipIf(!canRunLab)("a platform and its rarer faults", () => {
     await castle.run("up");
     await castle.run("reconcile");
     const { stdout } = await execa("git", ["-C", repository, "grep", "other@example.org", "main"]);
-    expect(stdout).toContain("certificates/config.yaml");
+    expect(stdout).toContain("cert-manager/issuers.yaml");
   });
 
   it("with a host that does not resolve: up names it and the record that it lacks", async () => {
