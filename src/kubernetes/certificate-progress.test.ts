@@ -67,3 +67,14 @@ it("a failure names its error and the next try; a certificate that is still good
     describeCertificates({ ...none, certificates: [certificate({ ...failure, conditions })] }),
   ).toMatchObject([{ state: "valid", message: "its renewal failed: refused", nextTry }]);
 });
+
+it("a certificate that was valid before its change is not valid yet", () => {
+  const states = [1, 2].flatMap((observedGeneration) => {
+    const { metadata, ...rest } = certificate({
+      conditions: [{ type: "Ready", status: "True", observedGeneration }],
+    });
+    const changed = { ...rest, metadata: { ...metadata, generation: 2 } };
+    return describeCertificates({ ...none, certificates: [changed] }).map(({ state }) => state);
+  });
+  expect(states).toEqual(["pending", "valid"]);
+});

@@ -31,6 +31,7 @@ export interface CertManagerObjects {
 const metadataShape = z.object({
   name: z.string(),
   namespace: z.string().default(""),
+  generation: z.number().optional(),
   ownerReferences: z.array(z.object({ name: z.string() })).default([]),
 });
 const conditions = z.array(conditionShape).default([]);
@@ -113,10 +114,14 @@ export function describeCertificates(objects: CertManagerObjects): readonly Cert
 }
 
 function judge(
-  { status }: Certificate,
+  { metadata, status }: Certificate,
   wait: string | undefined,
 ): Pick<CertificateProgress, "error" | "message" | "nextTry" | "state"> {
-  const isReady = find(status.conditions, "Ready")?.status === "True";
+  const ready = find(status.conditions, "Ready");
+  if (ready?.observedGeneration !== undefined && ready.observedGeneration < (metadata.generation ?? 0)) {
+    return { state: "pending", message: "cert-manager has not seen its change yet" };
+  }
+  const isReady = ready?.status === "True";
   const issuing = find(status.conditions, "Issuing");
   const failed = status.lastFailureTime !== undefined && issuing?.status !== "True";
   if (failed) {

@@ -89,6 +89,19 @@ it("after a failure it is ordered again at once, and the result of that counts",
   });
 });
 
+it("the certificates of the spec before do not count", async () => {
+  const { watcher, seen } = clusterWith([[valid, valid]]);
+  const applied = [false, false, true];
+  const verdict = { kind: "true", words: "" } as const;
+  const latest = async () => {
+    const current = applied.shift() ?? true;
+    const sites = { revision: "main@sha1:0", current, isOutdated: false, source: "sites", verdict };
+    return { sources: new Map(), components: new Map([["sites", sites]]) };
+  };
+  await waitForCertificates(run, { ...watcher, latest }, nothing);
+  expect({ applied, looks: seen.looks }).toEqual({ applied: [], looks: 1 });
+});
+
 const unresolved = (time: string) =>
   [failed("DNS problem: NXDOMAIN looking up A for a.lan", time), valid] as const;
 

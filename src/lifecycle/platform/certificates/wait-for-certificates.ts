@@ -41,9 +41,14 @@ export async function waitForCertificates(
   const idle = new IdleOrders(watcher.api, signal);
   const check = async () => {
     // Reading Flux' state ends the wait if something is stuck, such as an ingress without an address.
+    const sites = (await watcher.latest()).components.get("sites");
+    // Until then the Certificates are those of the spec before, perhaps for another host or from another issuer.
+    if (sites?.revision !== undefined && !sites.current) {
+      last = "Flux has not applied the sites yet";
+      return undefined;
+    }
     const [states] = await Promise.all([
       readCertificateStates(watcher.api, castle, { now: now(), signal }),
-      watcher.latest(),
       idle.wake(),
     ]);
     const valid = states.filter(({ state }) => state === "valid").length;
