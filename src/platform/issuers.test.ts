@@ -60,3 +60,9 @@ it("a name server that takes updates without a key needs no password", () => {
     acme: { solvers: [{ dns01: { rfc2136: { nameserver: "192.168.1.1:53" } } }] },
   });
 });
+
+it("a lab's authority gets no address where Let's Encrypt would get none", () => {
+  const authority = { directory: "https://192.168.1.1:14000/dir", caBundle: "PEM" };
+  const found = siteIssuer(castleWith("acme: letsencrypt, email: me@example.org"), authority);
+  expect(found).toEqual({ name: "letsencrypt", directory: authority.directory, ca: "PEM" });
+});

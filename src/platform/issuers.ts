@@ -52,7 +52,8 @@ function issuer(name: string, { acme, ca, email, eab, dns }: IssuerSettings, aut
     name,
     directory,
     // Let's Encrypt keeps no addresses, and refuses an order for one that it does not like, such as me@example.org.
-    ...(email === undefined || /^https:\/\/[^/]*\.letsencrypt\.org[/:]/.test(directory) ? {} : { email }),
+    // Its stand-in gets none either, and would refuse to forget one.
+    ...(email === undefined || /^https:\/\/[^/]*\.letsencrypt\.org[/:]/.test(known ?? acme) ? {} : { email }),
     ...(roots === undefined ? {} : { ca: roots }),
     ...(eab === undefined ? {} : { eab }),
     ...(dns === undefined ? {} : { dns: replaceProvider(dns, standIn?.nameServer) }),

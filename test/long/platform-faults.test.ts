@@ -52,7 +52,11 @@ describe.skipIf(!canRunLab)("a platform and its rarer faults", () => {
     await mkdir(join(repository, "hooks"), { recursive: true });
     await writeFile(hook, "#!/bin/sh\necho 'main is frozen until Monday' >&2\nexit 1\n");
     await chmod(hook, 0o755);
-    await castle.spec(smallCastle({ ingress: "{ tls: { acme: letsencrypt, email: other@example.org } }" }));
+    await castle.spec(
+      smallCastle({
+        ingress: "{ tls: { acme: letsencrypt, issuers: { spare: { acme: letsencrypt-staging } } } }",
+      }),
+    );
     expect(await runFailing(castle, 1, "up")).toMatchObject({
       code: "gitops/declined",
       message: expect.stringContaining("main is frozen until Monday"),
@@ -66,7 +70,7 @@ describe.skipIf(!canRunLab)("a platform and its rarer faults", () => {
     await execa("git", ["-C", repository, "update-ref", "refs/heads/main", "refs/heads/main~1"]);
     await castle.run("up");
     await castle.run("reconcile");
-    const { stdout } = await execa("git", ["-C", repository, "grep", "other@example.org", "main"]);
+    const { stdout } = await execa("git", ["-C", repository, "grep", "spare-account", "main"]);
     expect(stdout).toContain("cert-manager/issuers.yaml");
   });
 
