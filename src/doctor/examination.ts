@@ -23,6 +23,8 @@ export interface Examination {
   readonly store: StoreExamination | { readonly silent: string };
   /** Certificates that castle itself holds, and those that nodes and sites show. */
   readonly certificates: readonly CertificateLifetime[];
+  /** The control planes whose API server accepts connections and does not answer. */
+  readonly hangingApiServers: readonly string[];
   /** Where the spec has backups. */
   readonly backups?: BackupsExamination | undefined;
 }

@@ -24,6 +24,7 @@ require("node:https").createServer({ key, cert }, (request, response) => {
     response.setHeader("Replay-Nonce", String(Math.random()));
     const say = (status, type, body) => response.writeHead(status, { "content-type": type }).end(JSON.stringify(body));
     if (request.url === "/directory") return say(200, "application/json", { newNonce: at + "/nonce", newAccount: at + "/account", newOrder: at + "/order" });
+    if (request.url === "/account/1") return say(200, "application/json", { status: "valid" });
     if (request.url === "/account") { response.setHeader("Location", at + "/account/1"); return say(201, "application/json", { status: "valid" }); }
     if (request.url !== "/order") return response.writeHead(200).end();
     response.setHeader("Retry-After", "3600");

@@ -10,15 +10,23 @@ export const staticPods: Check = {
     reachableControlPlanes(examination).flatMap(({ node, staticPods: pods }) =>
       CONTROL_PLANE_COMPONENTS.flatMap((component) => {
         const pod = pods.find(({ id }) => id.includes(component));
-        if (pod?.ready === true) return [];
+        const hangs = component === "kube-apiserver" && examination.hangingApiServers.includes(node.name);
+        const message = describeFault(pod, hangs);
+        if (message === undefined) return [];
         return [
           {
             severity: "critical" as const,
             object: staticPodName(node, component),
-            message: pod === undefined ? "its static pod is not there" : "its static pod is not ready",
+            message,
             fix: `castle talosctl -- -n ${node.address} containers -k`,
           },
         ];
       }),
     ),
 };
+
+function describeFault(pod: { readonly ready: boolean } | undefined, hangs: boolean): string | undefined {
+  if (pod === undefined) return "its static pod is not there";
+  if (!pod.ready) return "its static pod is not ready";
+  return hangs ? "it accepts connections, and does not answer" : undefined;
+}

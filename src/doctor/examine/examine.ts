@@ -8,7 +8,7 @@ import type { ClusterObjects } from "../manifests/cluster-objects.ts";
 import type { Probes } from "./probes.ts";
 import { clusterState } from "./cluster.ts";
 import { certificateLifetime } from "./http-probe.ts";
-import { examineLan, nodeCertificates } from "./lan.ts";
+import { examineLan, findHangingApiServers, nodeCertificates } from "./lan.ts";
 import { queryNameServers } from "./name-servers.ts";
 import { examineNode } from "./nodes.ts";
 import { readObjects } from "./objects.ts";
@@ -26,16 +26,25 @@ export async function examine(probes: Probes): Promise<Examination> {
     kubeconfig === undefined
       ? Promise.resolve({ silent: "the secret store has no kubeconfig" })
       : examineCluster(kubeconfig, signal, timeout);
-  const [nodes, clusterObjects, nameServers, lan, serverCertificates, gitState, storeState] =
-    await Promise.all([
-      Promise.all(castle.nodes.map((node) => queryNode(probes, node))),
-      objects,
-      kubeconfig === undefined ? [] : queryNameServers(kubeconfig, objects, { signal, timeout }),
-      answerInTime<LanExamination>({ signal, timeout }, (until) => examineLan(probes, objects, until)),
-      nodeCertificates(probes),
-      git === undefined ? undefined : answerInTime({ signal, timeout }, git),
-      thorough ? answerInTime({ signal, timeout }, store) : { silent: "it was not asked" },
-    ]);
+  const [
+    nodes,
+    clusterObjects,
+    nameServers,
+    lan,
+    serverCertificates,
+    hangingApiServers,
+    gitState,
+    storeState,
+  ] = await Promise.all([
+    Promise.all(castle.nodes.map((node) => queryNode(probes, node))),
+    objects,
+    kubeconfig === undefined ? [] : queryNameServers(kubeconfig, objects, { signal, timeout }),
+    answerInTime<LanExamination>({ signal, timeout }, (until) => examineLan(probes, objects, until)),
+    nodeCertificates(probes),
+    findHangingApiServers(probes, timeout),
+    git === undefined ? undefined : answerInTime({ signal, timeout }, git),
+    thorough ? answerInTime({ signal, timeout }, store) : { silent: "it was not asked" },
+  ]);
   const cluster = clusterObjects.silent === undefined ? clusterState(clusterObjects) : clusterObjects;
   const pods = cluster.silent === undefined ? cluster.pods : [];
   const pages = lan.silent === undefined ? lan.exposedPorts.flatMap((port) => port.pages) : [];
@@ -46,6 +55,7 @@ export async function examine(probes: Probes): Promise<Examination> {
     cluster,
     objects: clusterObjects,
     nameServers,
+    hangingApiServers,
     lan,
     git: gitState,
     store: storeState,

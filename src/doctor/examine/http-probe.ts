@@ -86,6 +86,24 @@ export async function readServerCertificate(
   }
 }
 
+/** Whether a server's kernel accepts a connection, and the server leaves TLS' handshake unanswered until the deadline. */
+export async function isHanging(
+  lan: LanAccess,
+  { address, port }: { readonly address: string; readonly port: number },
+  deadline: AbortSignal,
+): Promise<boolean> {
+  const connection = await lan.dial(address, port, withTimeout(lan, deadline)).catch(() => undefined);
+  if (connection === undefined) return false;
+  try {
+    await handshake(connection, address, deadline, undefined);
+    return false;
+  } catch {
+    return deadline.aborted;
+  } finally {
+    connection.destroy();
+  }
+}
+
 /** The certificate is checked afterwards: a wrong one is what is looked for. */
 function handshake(
   connection: Socket,

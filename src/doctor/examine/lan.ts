@@ -7,7 +7,14 @@ import type { ExposedPort, CertificateLifetime, LanExamination, NameAnswer } fro
 import type { ClusterObjects } from "../manifests/cluster-objects.ts";
 import { services } from "../manifests/services.ts";
 import type { Probes, LanAccess } from "./probes.ts";
-import { errorText, tryConnect, readServerCertificate, requestPage, withTimeout } from "./http-probe.ts";
+import {
+  errorText,
+  isHanging,
+  tryConnect,
+  readServerCertificate,
+  requestPage,
+  withTimeout,
+} from "./http-probe.ts";
 import { queryName } from "./name-query.ts";
 
 const DNS_PORT = 53;
@@ -82,6 +89,24 @@ export async function nodeCertificates({
     ),
   );
   return shown.filter((one) => one !== undefined);
+}
+
+/**
+ * The control planes whose API server accepts and does not answer. Talos gives it no probe, so its pod stays ready.
+ * @param timeout milliseconds
+ */
+export async function findHangingApiServers(
+  { castle, lan, signal }: Pick<Probes, "castle" | "lan" | "signal">,
+  timeout: number,
+): Promise<readonly string[]> {
+  const late = AbortSignal.timeout(timeout);
+  const deadline = AbortSignal.any([signal, late]);
+  const found = await Promise.all(
+    controlPlanes(castle).map(async ({ name, address }) =>
+      (await isHanging(lan, { address, port: API_PORT }, deadline)) && late.aborted ? [name] : [],
+    ),
+  );
+  return found.flat();
 }
 
 /**
