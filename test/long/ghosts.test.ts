@@ -61,13 +61,14 @@ describe.skipIf(!canRunLab)("ghosts, all of them", () => {
     await healthy();
   });
 
-  it("G4: a learner that was added for a node and never started stands in its way", async () => {
+  it("G4: a learner that was added and never started stands in the way of a node", async () => {
     await injector.emptyDisk(node(1));
     await injector.removeMember(node(1).name);
-    await injector.addMember(node(1).address, { learner: true });
+    // A learner at the node's own address would be no ghost: Talos starts as that member.
+    await injector.addMember("192.168.1.251", { learner: true });
     await injector.giveOwnConfig(node(1));
     await waitForGhost(castle, "G4");
-    expect(await cure()).toContain(`G4 ${node(1).name}`);
+    expect(await cure()).toContainEqual(expect.stringMatching(/^G4 [0-9a-f]+$/));
     await injector.votes(node(1).name);
   });
 
