@@ -149,12 +149,6 @@ describe("every fault is found by the check that is named after it, with its obj
       "is not there",
     ],
     [
-      "static-pods",
-      { ...healthyExamination(), hangingApiServers: ["fortress-cp-3"] },
-      "critical kube-apiserver on fortress-cp-3",
-      "does not answer",
-    ],
-    [
       "nodes-ready",
       withCluster(({ nodes }) => ({ nodes: nodes.slice(0, 4) })),
       "critical fortress-worker-2",

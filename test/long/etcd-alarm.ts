@@ -6,6 +6,7 @@ import type { CastleCommand } from "../e2e/castle-command.ts";
 import { askEtcd, findEtcdCertificates, type Node } from "../e2e/cluster.ts";
 
 const membersShape = z.object({ members: z.array(z.object({ ID: z.string(), name: z.string() })) });
+const same = (bytes: Buffer) => bytes;
 
 /** Gives a member the alarm of a full database, by etcd's own API: etcdctl can only list and disarm alarms. */
 export async function raiseAlarm(castle: CastleCommand, node: Node): Promise<void> {
@@ -22,7 +23,6 @@ export async function raiseAlarm(castle: CastleCommand, node: Node): Promise<voi
   const client = new Client(`localhost:${port}`, credentials.createSsl(ca, key, certificate), {
     "grpc.enable_http_proxy": 0,
   });
-  const same = (bytes: Buffer) => bytes;
   await promisify<Buffer | undefined>((done) => {
     client.makeUnaryRequest("/etcdserverpb.Maintenance/Alarm", same, same, request, done);
   })().finally(() => client.close());
