@@ -8,7 +8,7 @@ import type { ClusterObjects } from "../manifests/cluster-objects.ts";
 import type { Probes } from "./probes.ts";
 import { clusterState } from "./cluster.ts";
 import { certificateLifetime } from "./http-probe.ts";
-import { examineLan, findHangingApiServers, nodeCertificates } from "./lan.ts";
+import { examineLan, examineServers } from "./lan.ts";
 import { queryNameServers } from "./name-servers.ts";
 import { examineNode } from "./nodes.ts";
 import { readObjects } from "./objects.ts";
@@ -26,22 +26,12 @@ export async function examine(probes: Probes): Promise<Examination> {
     kubeconfig === undefined
       ? Promise.resolve({ silent: "the secret store has no kubeconfig" })
       : examineCluster(kubeconfig, signal, timeout);
-  const [
-    nodes,
-    clusterObjects,
-    nameServers,
-    lan,
-    serverCertificates,
-    hangingApiServers,
-    gitState,
-    storeState,
-  ] = await Promise.all([
+  const [nodes, clusterObjects, nameServers, lan, servers, gitState, storeState] = await Promise.all([
     Promise.all(castle.nodes.map((node) => queryNode(probes, node))),
     objects,
     kubeconfig === undefined ? [] : queryNameServers(kubeconfig, objects, { signal, timeout }),
     answerInTime<LanExamination>({ signal, timeout }, (until) => examineLan(probes, objects, until)),
-    nodeCertificates(probes),
-    findHangingApiServers(probes, timeout),
+    examineServers(probes, timeout),
     git === undefined ? undefined : answerInTime({ signal, timeout }, git),
     thorough ? answerInTime({ signal, timeout }, store) : { silent: "it was not asked" },
   ]);
@@ -55,7 +45,7 @@ export async function examine(probes: Probes): Promise<Examination> {
     cluster,
     objects: clusterObjects,
     nameServers,
-    hangingApiServers,
+    hangingApiServers: servers.hangingApiServers,
     lan,
     git: gitState,
     store: storeState,
@@ -64,7 +54,7 @@ export async function examine(probes: Probes): Promise<Examination> {
         ? []
         : [certificateLifetime("talosconfig", new X509Certificate(talos.credentials.certificate))]),
       ...clientCertificate(kubeconfig),
-      ...serverCertificates,
+      ...servers.certificates,
       ...pages.flatMap(({ certificate }) => certificate ?? []),
     ],
   };

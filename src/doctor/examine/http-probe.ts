@@ -63,44 +63,32 @@ export async function requestPage(
   }
 }
 
-/** The certificate that a server shows, whatever name it has; undefined: no server answers there. */
-export async function readServerCertificate(
-  lan: LanAccess,
-  server: { readonly address: string; readonly port: number; readonly object: string },
-  signal: AbortSignal,
-): Promise<CertificateLifetime | undefined> {
-  const deadline = withTimeout(lan, signal);
-  try {
-    const connection = await lan.dial(server.address, server.port, deadline);
-    try {
-      return readPeerCertificate(
-        await handshake(connection, server.address, deadline, undefined),
-        server.object,
-      );
-    } finally {
-      connection.destroy();
-    }
-  } catch (error) {
-    if (signal.aborted) throw error;
-    return undefined;
-  }
+/** Neither of the two: no server answers there. */
+export interface TlsAnswer {
+  /** Whatever name it has. */
+  readonly certificate?: CertificateLifetime | undefined;
+  /** Its kernel accepted the connection, and it left the handshake unanswered. */
+  readonly hangs?: boolean;
 }
 
-/** Whether a server's kernel accepts a connection, and the server leaves TLS' handshake unanswered until the deadline. */
-export async function isHanging(
+/** @param timeout milliseconds until the handshake has to be through */
+export async function probeTlsServer(
   lan: LanAccess,
-  { address, port }: { readonly address: string; readonly port: number },
-  deadline: AbortSignal,
-): Promise<boolean> {
-  const connection = await lan.dial(address, port, withTimeout(lan, deadline)).catch(() => undefined);
-  if (connection === undefined) return false;
+  { address, port, object }: { readonly address: string; readonly port: number; readonly object: string },
+  { signal, timeout }: { readonly signal: AbortSignal; readonly timeout: number },
+): Promise<TlsAnswer> {
+  const deadline = withTimeout({ timeout }, signal);
+  let connection: Socket | undefined;
   try {
-    await handshake(connection, address, deadline, undefined);
-    return false;
-  } catch {
-    return deadline.aborted;
+    connection = await lan.dial(address, port, withTimeout(lan, deadline));
+    return {
+      certificate: readPeerCertificate(await handshake(connection, address, deadline, undefined), object),
+    };
+  } catch (error) {
+    if (signal.aborted) throw error;
+    return { hangs: connection !== undefined && deadline.aborted };
   } finally {
-    connection.destroy();
+    connection?.destroy();
   }
 }
 

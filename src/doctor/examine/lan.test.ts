@@ -1,7 +1,10 @@
-import { expect, test } from "vitest";
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { z } from "zod";
 import { INGRESS, platformCastle } from "../../../test/fixtures/examination/platform.ts";
 import { manifestOf } from "../manifests/manifest.ts";
-import { examineLan } from "./lan.ts";
+import { examineLan, examineServers } from "./lan.ts";
 
 const castle = platformCastle();
 const MAC = "BC:24:11:00:00:01";
@@ -110,4 +113,22 @@ test("a silent load balancer that a slow API names is not waited for longer than
   );
   expect(found.exposedPorts.map(({ address }) => address)).not.toContain(FREE);
   expect(found.late).toContain("in time");
+});
+
+test("an API server hangs where it accepts and is silent: not where it refuses or hangs up, and no other server", async () => {
+  const silent = createServer((socket) => socket.on("error", () => {}).resume());
+  onTestFinished(() => void silent.close());
+  await once(silent.listen(0, "127.0.0.1"), "listening");
+  const [refusing, hangingUp, hanging] = castle.nodes;
+  const dial = async (address: string, port: number) => {
+    if (address === refusing?.address && port === 6443) throw new Error("nobody accepts");
+    const socket = connect(z.object({ port: z.number() }).parse(silent.address()).port, "127.0.0.1");
+    await once(socket, "connect");
+    return address === hangingUp?.address ? socket.end() : socket;
+  };
+  const lan = { timeout: 60_000, verified: true, dial, holders: () => Promise.resolve(undefined) };
+  expect(await examineServers({ castle, lan, signal: new AbortController().signal }, 2_000)).toEqual({
+    certificates: [],
+    hangingApiServers: [hanging?.name],
+  });
 });

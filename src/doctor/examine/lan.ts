@@ -3,18 +3,11 @@ import { plain, secure } from "../../platform/entry-points.ts";
 import { TRAEFIK_NAMESPACE, TRAEFIK_SERVICE } from "../../platform/traefik.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { API_PORT, controlPlanes } from "../../spec/control-planes.ts";
-import type { ExposedPort, CertificateLifetime, LanExamination, NameAnswer } from "../examination.ts";
+import type { Examination, ExposedPort, LanExamination, NameAnswer } from "../examination.ts";
 import type { ClusterObjects } from "../manifests/cluster-objects.ts";
 import { services } from "../manifests/services.ts";
 import type { Probes, LanAccess } from "./probes.ts";
-import {
-  errorText,
-  isHanging,
-  tryConnect,
-  readServerCertificate,
-  requestPage,
-  withTimeout,
-} from "./http-probe.ts";
+import { errorText, tryConnect, probeTlsServer, requestPage, withTimeout } from "./http-probe.ts";
 import { queryName } from "./name-query.ts";
 
 const DNS_PORT = 53;
@@ -72,41 +65,36 @@ function ignoreLate({ signal, until }: Limits): (error: unknown) => undefined {
   };
 }
 
-/** Certificates of the control planes' and nodes' own servers. */
-export async function nodeCertificates({
-  castle,
-  lan,
-  signal,
-}: Pick<Probes, "castle" | "lan" | "signal">): Promise<readonly CertificateLifetime[]> {
+/**
+ * The certificates of the nodes' own servers, and the control planes whose API server accepts and does not answer: Talos
+ * gives it no probe, so its pod stays ready.
+ * @param timeout milliseconds
+ */
+export async function examineServers(
+  { castle, lan, signal }: Pick<Probes, "castle" | "lan" | "signal">,
+  timeout: number,
+): Promise<Pick<Examination, "certificates" | "hangingApiServers">> {
   const planes = new Set(controlPlanes(castle).map(({ name }) => name));
-  const shown = await Promise.all(
+  const answers = await Promise.all(
     castle.nodes.flatMap(({ name, address }) =>
       Object.entries(TLS_PORTS)
         .filter(([server]) => server === "kubelet" || planes.has(name))
-        .map(([server, port]) =>
-          readServerCertificate(lan, { address, port, object: `${server} on ${name}` }, signal),
-        ),
+        .map(async ([server, port]) => {
+          const object = `${server} on ${name}`;
+          return {
+            name,
+            port,
+            ...(await probeTlsServer(lan, { address, port, object }, { signal, timeout })),
+          };
+        }),
     ),
   );
-  return shown.filter((one) => one !== undefined);
-}
-
-/**
- * The control planes whose API server accepts and does not answer. Talos gives it no probe, so its pod stays ready.
- * @param timeout milliseconds
- */
-export async function findHangingApiServers(
-  { castle, lan, signal }: Pick<Probes, "castle" | "lan" | "signal">,
-  timeout: number,
-): Promise<readonly string[]> {
-  const late = AbortSignal.timeout(timeout);
-  const deadline = AbortSignal.any([signal, late]);
-  const found = await Promise.all(
-    controlPlanes(castle).map(async ({ name, address }) =>
-      (await isHanging(lan, { address, port: API_PORT }, deadline)) && late.aborted ? [name] : [],
+  return {
+    certificates: answers.flatMap(({ certificate }) => certificate ?? []),
+    hangingApiServers: answers.flatMap(({ name, port, hangs }) =>
+      port === API_PORT && hangs === true ? name : [],
     ),
-  );
-  return found.flat();
+  };
 }
 
 /**
