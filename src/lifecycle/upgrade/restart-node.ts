@@ -74,7 +74,7 @@ async function drainNode(run: CastleRun, api: KubernetesApi, { name }: CastleNod
   const left = await drainIngressFirst(api, name, { timeout, signal });
   if (left.length === 0) return;
   throw new CastleError("lifecycle/upgrade-failed", {
-    message: `${name} could not be drained within ${timeout / 1000} s: ${left.join(", ")} stayed. It goes on with its old Talos`,
+    message: `${name} could not be drained: ${left.join(", ")} stayed for more than ${timeout / 1000} s. It goes on with its old Talos`,
     hint: "a disruption budget or a missing place elsewhere holds them; castle upgrade goes on from here",
     details: { node: name, pods: left },
   });
