@@ -6,8 +6,6 @@ import { findLockHolder } from "../../support/process-lock.ts";
 import type { LabFolders } from "../folders.ts";
 import { removeLan } from "../lan/lan.ts";
 import { type Leftover, findLabLeftovers } from "../machine/lab-leftovers.ts";
-import { removeSharedCgroup, weighSharedCgroup } from "../machine/cgroup.ts";
-import { SHARED_CGROUP } from "../machine/names.ts";
 import { sweep } from "../machine/sweep.ts";
 import { findLab } from "./launch.ts";
 import { assertOwnOrAbandonedLab } from "./owner.ts";
@@ -34,8 +32,6 @@ export async function closeLab({ folders, keepDisks }: CloseOptions): Promise<vo
   await sweep({ lab, states, state: "keep" });
   await removeLan({ lab, state, run: lanRun, shared: sharedRun });
   await sweep({ lab, states, state: keepDisks ? "keep" : "remove" });
-  await removeSharedCgroup(SHARED_CGROUP);
-  await weighSharedCgroup(SHARED_CGROUP);
   await rmdir(sharedRun).catch(() => undefined);
   let left: readonly Leftover[] = [];
   await poll(

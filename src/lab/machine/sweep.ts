@@ -6,8 +6,8 @@ import { poll } from "../../support/poll.ts";
 import { identify, sendSignal } from "../../support/process-identity.ts";
 import { run } from "../../support/run.ts";
 import { findLabLeftovers, type Leftover } from "./lab-leftovers.ts";
-import { cgroupProcesses, removeCgroup } from "./cgroup.ts";
-import { machinesFolder, runFolder } from "./names.ts";
+import { cgroupProcesses, removeCgroup, removeSharedCgroup, weighSharedCgroup } from "./cgroup.ts";
+import { labCgroup, machinesFolder, runFolder, SHARED_CGROUP } from "./names.ts";
 
 export interface SweepScope {
   readonly lab: string;
@@ -40,6 +40,8 @@ export async function sweep(scope: SweepScope): Promise<readonly Leftover[]> {
         hint: `castle lab down, or look at /sys/fs/cgroup/*/castle/${lab}`,
       }),
   });
+  await removeSharedCgroup(SHARED_CGROUP);
+  await weighSharedCgroup(SHARED_CGROUP);
   for (const left of found) {
     if (left.kind === "namespace") await run("ip", ["netns", "delete", left.name], { accept: [1] });
   }
@@ -55,7 +57,7 @@ export async function sweep(scope: SweepScope): Promise<readonly Leftover[]> {
 
 /** Kills by pid and start time. @returns true when none is left and the cgroups are gone */
 async function endProcesses({ lab, states }: SweepScope): Promise<boolean> {
-  const group = `/castle/${lab}`;
+  const group = labCgroup(lab);
   const found = await findLabLeftovers({ labs: { name: lab }, states });
   const listed = found.flatMap((left) => (left.kind === "process" ? [left] : []));
   const pids = (await cgroupProcesses(group)).filter((pid) => pid !== ownPid);
