@@ -29,30 +29,29 @@ const verbs: Readonly<Record<string, readonly Command[]>> = {
   "rebuild with a new identity": [{ args: ["rebuild", "--new-identity", "--yes"], voters: VOTERS }],
 };
 
-/**
- * Every verb killed behind every start and end of every step of its own journal, and run again each time: it goes on to
- * the next moment, where it is killed again, and at last to its end.
- */
-describe.skipIf(!canRunLab)("kill -9 at every journal step", () => {
-  let castle: CastleCommand;
+let castle: CastleCommand;
 
+/** Gives the tests of a suite a castle of their own. */
+function useCastle(versions = ""): void {
   beforeAll(async () => {
     castle = await CastleCommand.prepare(NAME);
-    const nodes = `nodes: { controlPlanes: { count: ${VOTERS} }, workers: { count: 1 } }`;
-    await castle.spec(
-      `talos: { version: ${talosReleases.at(-2)} }\nkubernetes: { version: ${kubernetesReleases.at(-2)} }\n${nodes}\n`,
-    );
+    await castle.spec(`${versions}nodes: { controlPlanes: { count: ${VOTERS} }, workers: { count: 1 } }\n`);
     await castle.run("up");
   });
   // The census is taken there.
   afterAll(() => castle.remove());
+}
 
-  const allVote = (voters: number, after: string) =>
-    waitForStatus(
-      castle,
-      ({ healthy, etcd }) => healthy && etcd.voters.length === voters,
-      `healthy ${after}`,
-    );
+const allVote = (voters: number, after: string) =>
+  waitForStatus(castle, ({ healthy, etcd }) => healthy && etcd.voters.length === voters, `healthy ${after}`);
+
+// Every verb is killed behind every start and end of every step of its own journal, and run again each time: it goes on
+// to the next moment, where it is killed again, and at last to its end.
+
+describe.skipIf(!canRunLab)("kill -9 at every journal step, from the releases before", () => {
+  useCastle(
+    `talos: { version: ${talosReleases.at(-2)} }\nkubernetes: { version: ${kubernetesReleases.at(-2)} }\n`,
+  );
 
   it("upgrade", async () => {
     const kills = await killAtEveryStep(castle, ["upgrade", "--no-prove"], async (description) => {
@@ -65,6 +64,10 @@ describe.skipIf(!canRunLab)("kill -9 at every journal step", () => {
     expect(await castle.try("upgrade", "--dry-run")).toMatchObject({ exitCode: 0 });
     expect(await castle.run("plan")).toContain("matches its spec");
   }, 7_200_000);
+});
+
+describe.skipIf(!canRunLab)("kill -9 at every journal step", () => {
+  useCastle();
 
   it.each(Object.entries(verbs))(
     "%s",
