@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { kill } from "node:process";
 import { z } from "zod";
@@ -18,9 +19,18 @@ export type ProcessIdentity = z.infer<typeof processIdentityShape>;
 export async function identify(pid: number): Promise<ProcessIdentity | undefined> {
   const boot = await bootId();
   if (boot === "") return identifyByPs(pid);
-  const stat = await readFile(`/proc/${pid}/stat`, "latin1").catch(() => undefined);
+  const stat = readProcessStat(pid);
   const started = stat === undefined ? undefined : parseStartTime(stat);
   return started === undefined ? undefined : { pid, started, boot };
+}
+
+/** At once: the file is on no disk, watchers read it often, and four turns of the thread pool cost more than reading it. */
+function readProcessStat(pid: number): string | undefined {
+  try {
+    return readFileSync(`/proc/${pid}/stat`, "latin1");
+  } catch {
+    return undefined;
+  }
 }
 
 /**

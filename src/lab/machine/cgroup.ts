@@ -1,10 +1,10 @@
 import { constants, readdir, readFile, rmdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
-const ROOT = "/sys/fs/cgroup";
+export const CGROUP_ROOT = "/sys/fs/cgroup";
 
 /** Every folder that a cgroup has: one on a version 2 host, one in each hierarchy on a version 1 host. */
-export async function cgroupFolders(cgroup: string, root = ROOT): Promise<readonly string[]> {
+export async function cgroupFolders(cgroup: string, root = CGROUP_ROOT): Promise<readonly string[]> {
   const hierarchies = await readdir(root, { withFileTypes: true }).catch(() => []);
   const candidates = [
     join(root, cgroup),
@@ -23,13 +23,13 @@ export async function cgroupFolders(cgroup: string, root = ROOT): Promise<readon
 }
 
 /** Names of the groups right below a group, over all hierarchies. */
-export async function cgroupChildren(cgroup: string, root = ROOT): Promise<readonly string[]> {
+export async function cgroupChildren(cgroup: string, root = CGROUP_ROOT): Promise<readonly string[]> {
   const lists = await Promise.all((await cgroupFolders(cgroup, root)).map(subfolders));
   return [...new Set(lists.flat())].sort();
 }
 
 /** Pids in the group and in all groups below it. */
-export async function cgroupProcesses(cgroup: string, root = ROOT): Promise<readonly number[]> {
+export async function cgroupProcesses(cgroup: string, root = CGROUP_ROOT): Promise<readonly number[]> {
   const lists = await Promise.all((await cgroupFolders(cgroup, root)).map(processesBelow));
   return [...new Set(lists.flat())];
 }
@@ -47,13 +47,13 @@ async function processesBelow(folder: string): Promise<number[]> {
 }
 
 /** Removes the group and all below it. @returns false while some process is still in one of them */
-export async function removeCgroup(cgroup: string, root = ROOT): Promise<boolean> {
+export async function removeCgroup(cgroup: string, root = CGROUP_ROOT): Promise<boolean> {
   const done = await Promise.all((await cgroupFolders(cgroup, root)).map(removeBelow));
   return done.every(Boolean);
 }
 
 /** Removes the folders that all labs share, where no lab is left in them. */
-export async function removeSharedCgroup(cgroup: string, root = ROOT): Promise<void> {
+export async function removeSharedCgroup(cgroup: string, root = CGROUP_ROOT): Promise<void> {
   for (const folder of await cgroupFolders(cgroup, root)) await rmdir(folder).catch(() => undefined);
 }
 
@@ -64,7 +64,7 @@ const DEFAULT_WEIGHTS = { "cpu.shares": 1024, "cpu.weight": 100 };
  * Gives the group that all labs share the weight of one cgroup for each of them. Otherwise two labs would together get no
  * more of busy processors than one, and their API servers would starve beside castle's own commands.
  */
-export async function weighSharedCgroup(cgroup: string, root = ROOT): Promise<void> {
+export async function weighSharedCgroup(cgroup: string, root = CGROUP_ROOT): Promise<void> {
   for (const folder of await cgroupFolders(cgroup, root)) {
     const labs = Math.max(1, (await subfolders(folder)).length);
     for (const [file, weight] of Object.entries(DEFAULT_WEIGHTS)) {

@@ -1,4 +1,5 @@
-import { copyFile, open, readFile, stat, truncate } from "node:fs/promises";
+import { statSync } from "node:fs";
+import { copyFile, open, readFile, truncate } from "node:fs/promises";
 
 /** Bytes at which a console is put aside; a machine keeps twice as much at most. */
 const MAX_CONSOLE_BYTES = 8 * 1024 * 1024;
@@ -21,10 +22,14 @@ export async function openConsole(path: string) {
   return file;
 }
 
+/** Bytes; undefined: there is none. At once, not by the thread pool: it is asked several times a second for each machine. */
+export function readConsoleSize(path: string): number | undefined {
+  return statSync(path, { throwIfNoEntry: false })?.size;
+}
+
 /** Puts the console aside if it is longer than `limit` bytes. Lines written meanwhile are copied too. */
 export async function rotateConsole(path: string, limit = MAX_CONSOLE_BYTES): Promise<void> {
-  const size = (await stat(path).catch(() => undefined))?.size ?? 0;
-  if (size <= limit) return;
+  if ((readConsoleSize(path) ?? 0) <= limit) return;
   await copyFile(path, rotatedConsolePath(path));
   await truncate(path, 0);
 }

@@ -1,4 +1,5 @@
 import { exists } from "../../support/exists.ts";
+import { existsSync } from "node:fs";
 import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
@@ -266,7 +267,7 @@ export class ContainerMachines implements MachineDriver {
 
   async #checkMachine(vmid: number): Promise<void> {
     const names = machineNames(this.#location, vmid);
-    if (!(await exists(names.poweredOn))) return;
+    if (!existsSync(names.poweredOn)) return;
     // Also for a machine that a call is shutting down: the call waits for just this.
     await this.#shutdownTracker.assist(names, () => this.initPid(vmid));
     // An open call handles the exit itself.

@@ -1,5 +1,5 @@
-import { open, stat } from "node:fs/promises";
-import { BOOT_MARKER } from "./console.ts";
+import { open } from "node:fs/promises";
+import { BOOT_MARKER, readConsoleSize } from "./console.ts";
 import type { MachineNames } from "./names.ts";
 import { endWorkloads, releaseVolumes } from "./pods.ts";
 
@@ -64,7 +64,7 @@ export class ShutdownTracker {
 }
 
 async function readAppended(console: string, reader: Reader): Promise<string> {
-  const size = (await stat(console).catch(() => undefined))?.size;
+  const size = readConsoleSize(console);
   // Most looks find nothing new, and there are many.
   if (size === undefined || size === reader.read) return "";
   const file = await open(console).catch(() => undefined);

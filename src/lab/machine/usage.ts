@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { cgroupChildren, cgroupFolders } from "./cgroup.ts";
+import { CGROUP_ROOT, cgroupChildren } from "./cgroup.ts";
 import { labCgroup } from "./names.ts";
 
 export interface MachineUsage {
@@ -26,39 +26,29 @@ export async function readMemoryUsage(
 }
 
 /** What one machine's control group has counted; nothing where it is off. */
-export async function readUsage(cgroup: string, root?: string): Promise<MachineUsage> {
-  const folders = await cgroupFolders(cgroup, root);
-  const [memory, processorTime] = await Promise.all(
-    [readMemory, readProcessorTime].map(async (read) => {
-      const readings = await Promise.all(folders.map(read));
-      return readings.find((reading) => reading !== undefined) ?? 0;
-    }),
-  );
-  return { memory: memory ?? 0, processorTime: processorTime ?? 0 };
+export async function readUsage(cgroup: string, root = CGROUP_ROOT): Promise<MachineUsage> {
+  const read = (hierarchy: string, file: string) =>
+    readFile(join(root, hierarchy, cgroup, file), "utf8").catch(() => undefined);
+  const [memory, processorTime] = await Promise.all([readMemory(read), readProcessorTime(read)]);
+  return { memory, processorTime };
 }
 
-/** Only one of a group's folders accounts for memory; the others give undefined. */
-async function readMemory(folder: string): Promise<number | undefined> {
-  const [v1, v2, stat] = await readCounters(folder, [
-    "memory.usage_in_bytes",
-    "memory.current",
-    "memory.stat",
-  ]);
-  const used = v1 ?? v2;
-  if (used === undefined || stat === undefined) return undefined;
-  const key = v1 === undefined ? "inactive_file" : "total_inactive_file";
-  const cache = Number(new RegExp(`^${key} (\\d+)$`, "m").exec(stat)?.[1] ?? 0);
-  return Math.max(0, Number(used) - cache);
+/** @param hierarchy a controller's name in version 1, and "" for the one tree of version 2 */
+type CounterReader = (hierarchy: string, file: string) => Promise<string | undefined>;
+
+async function readMemory(read: CounterReader): Promise<number> {
+  const v1 = await read("memory", "memory.usage_in_bytes");
+  const used = v1 ?? (await read("", "memory.current"));
+  const [hierarchy, cache] = v1 === undefined ? ["", "inactive_file"] : ["memory", "total_inactive_file"];
+  return Math.max(0, Number(used ?? 0) - findCounter(await read(hierarchy, "memory.stat"), cache));
 }
 
 /** Nanoseconds in version 1, microseconds in version 2. */
-async function readProcessorTime(folder: string): Promise<number | undefined> {
-  const [v1, v2] = await readCounters(folder, ["cpuacct.usage", "cpu.stat"]);
-  if (v1 !== undefined) return Number(v1) / 1e9;
-  const [, microseconds] = /^usage_usec (\d+)$/m.exec(v2 ?? "") ?? [];
-  return microseconds === undefined ? undefined : Number(microseconds) / 1e6;
+async function readProcessorTime(read: CounterReader): Promise<number> {
+  const v1 = await read("cpuacct", "cpuacct.usage");
+  return v1 === undefined ? findCounter(await read("", "cpu.stat"), "usage_usec") / 1e6 : Number(v1) / 1e9;
 }
 
-function readCounters(folder: string, files: readonly string[]): Promise<readonly (string | undefined)[]> {
-  return Promise.all(files.map((file) => readFile(join(folder, file), "utf8").catch(() => undefined)));
+function findCounter(stat: string | undefined, key: string): number {
+  return Number(new RegExp(`^${key} (\\d+)$`, "m").exec(stat ?? "")?.[1] ?? 0);
 }
