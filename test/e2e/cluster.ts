@@ -156,7 +156,8 @@ export async function suspendKustomization(castle: CastleCommand, name: string):
   const metadata = { annotations: { "reconcile.fluxcd.io/requestedAt": request } };
   const object = ["-n", "flux-system", `kustomization/${name}`];
   const patch = JSON.stringify({ metadata, spec: { suspend: true } });
-  await castle.kubectl("patch", ...object, "--type=merge", "-p", patch);
+  // Flux removes fields that kubectl's manager owns: a reconciliation under way would take this very patch back.
+  await castle.kubectl("patch", ...object, "--field-manager=castle-tests", "--type=merge", "-p", patch);
   const handled = `--for=jsonpath={.status.lastHandledReconcileAt}=${request}`;
   await castle.kubectl("wait", ...object, handled, "--timeout=180s");
 }
