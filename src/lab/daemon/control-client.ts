@@ -45,6 +45,8 @@ function post(
   return new Promise((resolve, reject) => {
     const call = request({
       socketPath: socket,
+      // A kept connection is closed by the daemon after 5 s, unnoticed by a castle that computes just then.
+      agent: false,
       path,
       method: "POST",
       headers: { "content-type": "application/json", "content-length": Buffer.byteLength(body) },
