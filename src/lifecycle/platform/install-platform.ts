@@ -16,8 +16,7 @@ import {
 } from "./certificates/saved-certificates.ts";
 import { waitForCertificates } from "./certificates/wait-for-certificates.ts";
 import { restorePullSecrets, buildFluxSecrets } from "./cluster-secrets.ts";
-import { requestFetch } from "./flux/flux-state.ts";
-import { waitForKustomizations, waitForSources, FluxWatcher } from "./flux/flux-wait.ts";
+import { fetchDueSources, waitForKustomizations, waitForSources, FluxWatcher } from "./flux/flux-wait.ts";
 import { holdFluxFolder, installFlux } from "./flux/install-flux.ts";
 import type { PreparedPlatform } from "./prepare-platform.ts";
 import { waitForPages } from "./wait-for-pages.ts";
@@ -58,15 +57,9 @@ export async function installPlatform(
     });
     const source = { id: "source", title: "Repository fetched by Flux" };
     const { detail: revision } = await runStep(report, source, async () => {
-      // A failed fetch may succeed now, and Flux waits longer after each failure.
-      const failed = async () =>
-        [...(await watcher.latest()).sources.values()].some(({ verdict }) => verdict.kind === "false");
       const wasInstalled = installed < manifests.flux.length;
-      const mustFetch = wasInstalled && (publication.pushed || (await failed()));
-      const request = mustFetch
-        ? await requestFetch(api, manifests.components, new Date(), signal)
-        : undefined;
-      return { detail: await waitForSources(run, watcher, manifests.components, request) };
+      if (wasInstalled) await fetchDueSources(run, watcher, manifests.components, publication);
+      return { detail: await waitForSources(run, watcher, manifests.components, undefined) };
     }).catch(async (error: unknown) => {
       // So that Flux goes on by itself once the cause is mended.
       await startComponents().catch(() => undefined);

@@ -7,6 +7,7 @@ import {
   type FluxGitRepository,
   gitRepositoryList,
   kustomizationList,
+  revisionCommit,
 } from "../../../gitops/flux-client.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { assessCondition, type Verdict } from "../../../kubernetes/conditions.ts";
@@ -25,6 +26,7 @@ export interface FluxSource {
    * It failed because the repository's server or name server did not answer. That may be temporary, unlike a refusal.
    */
   readonly isAway: boolean;
+  readonly isSuspended: boolean;
 }
 
 export interface FluxComponent {
@@ -80,6 +82,7 @@ function assessSources(repositories: readonly FluxGitRepository[]): FluxState["s
           handled: lastHandledReconcileAt,
           verdict,
           isAway: verdict.kind === "false" && NETWORK_ERROR.test(verdict.words),
+          isSuspended: repository.spec.suspend === true,
         };
         return [repository.metadata.name, source] as const;
       }),
@@ -113,6 +116,26 @@ function assessComponents(
 /** Whether Flux has applied the latest revision of all these components and reports them healthy. */
 export function allReady({ components }: Pick<FluxState, "components">, names: readonly string[]): boolean {
   return names.every((name) => components.get(name)?.current === true);
+}
+
+export interface BranchTip {
+  readonly commit: string | undefined;
+  /** This very run made it. */
+  readonly pushed: boolean;
+}
+
+/** Those of these sources that have to fetch now for Flux to have the branch's tip. */
+export function findDueSources(
+  { sources }: Pick<FluxState, "sources">,
+  names: readonly string[],
+  tip: BranchTip,
+): readonly string[] {
+  // A failed fetch may succeed now, and Flux waits longer after each failure.
+  if (tip.pushed || [...sources.values()].some(({ verdict }) => verdict.kind === "false")) return names;
+  return names.filter((name) => {
+    const source = sources.get(name);
+    return source?.isSuspended === false && revisionCommit(source.revision) !== tip.commit;
+  });
 }
 
 /** Asks Flux to fetch these sources now. @returns the request, for `isHandled` */

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import { StubApi } from "../../../../test/fixtures/stub-api.ts";
-import { waitForSources, FluxWatcher } from "./flux-wait.ts";
+import { CastleError } from "../../../errors/castle-error.ts";
+import { fetchDueSources, waitForKustomizations, waitForSources, FluxWatcher } from "./flux-wait.ts";
 
 const { signal } = new AbortController();
 const run = { signal, timeout: 60_000 };
@@ -15,6 +16,15 @@ const source = (name: string) => ({
   status: {
     artifact: { revision: REVISION },
     conditions: [{ type: "Ready", reason: "GitOperationFailed", ...condition(name) }],
+  },
+});
+
+const kustomization = (name: string, isApplied: boolean, otherwise: object) => ({
+  metadata: { name, namespace: "flux-system" },
+  spec: { sourceRef: { kind: "GitRepository", name: "flux-system" } },
+  status: {
+    lastAppliedRevision: isApplied ? REVISION : "main@sha1:old",
+    conditions: [{ type: "Ready", ...(isApplied ? { status: "True" } : otherwise) }],
   },
 });
 
@@ -44,6 +54,36 @@ it("a late name server is waited for, and a refusal is reported in seconds", asy
     reason: { code: "kubernetes/not-ready", message: expect.stringContaining("authentication required") },
   });
 });
+
+it.each(["GET", "PATCH"])(
+  "a fetch is asked for and waited for, though a %s meets no API server",
+  async (lost) => {
+    condition = () => ({ status: "True", message: "" });
+    let lastHandledReconcileAt: string | undefined;
+    const stub = await StubApi.open((method, path, body) => {
+      if (method === "PATCH") {
+        lastHandledReconcileAt = JSON.parse(body).metadata.annotations["reconcile.fluxcd.io/requestedAt"];
+        return { body: {} };
+      }
+      const { status, ...rest } = source("flux-system");
+      const items = [{ ...rest, status: { ...status, lastHandledReconcileAt } }];
+      return path.includes("/gitrepositories") ? { body: { items } } : undefined;
+    });
+    onTestFinished(() => stub.close());
+    const call = stub.api.call.bind(stub.api);
+    let isAway = true;
+    vi.spyOn(stub.api, "call").mockImplementation(async (request) => {
+      const { method = "GET", path } = request;
+      if (!isAway || method !== lost || !path.includes("/gitrepositories")) return call(request);
+      isAway = false;
+      throw new CastleError("kubernetes/unreachable", { message: "read ECONNRESET" });
+    });
+    const watcher = new FluxWatcher(stub.api, signal);
+    await fetchDueSources(run, watcher, ["flux-system"], { commit: "4567", pushed: true });
+    expect(isAway).toBe(false);
+    expect(lastHandledReconcileAt).toEqual(expect.any(String));
+  },
+);
 
 it.each([
   ["traefik", "main@sha1:old", "waited for"],
@@ -80,4 +120,36 @@ it.each([
     return "waited for";
   };
   expect(await watchForMinutes().catch(({ code }: { code: string }) => code)).toBe(outcome);
+});
+
+it.each([
+  { awaited: ["flux-system", "sites"], isMended: true, outcome: "ready", defined: true },
+  { awaited: ["flux-system", "sites"], isMended: false, outcome: "kubernetes/not-ready", defined: true },
+  { awaited: ["sites"], isMended: false, outcome: "kubernetes/not-ready", defined: false },
+])("a component fails while Flux takes minutes to apply its definition: %j", async (expected) => {
+  condition = () => ({ status: "True", message: "" });
+  vi.useFakeTimers({ toFake: ["performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  let queries = 0;
+  const isDefined = () => queries > 12;
+  const slow = await StubApi.open((_, path) => {
+    if (path.includes("/gitrepositories")) return { body: { items: [source("flux-system")] } };
+    if (!path.includes("/kustomizations")) return undefined;
+    queries++;
+    vi.advanceTimersByTime(10_000);
+    const lostFolder = { status: "False", reason: "ArtifactFailed", message: "path not found" };
+    const items = [
+      kustomization("flux-system", isDefined(), { status: "Unknown", reason: "Progressing" }),
+      kustomization("sites", expected.isMended && queries > 13, lostFolder),
+    ];
+    return { body: { items } };
+  });
+  onTestFinished(() => slow.close());
+  const watcher = new FluxWatcher(slow.api, signal, { interval: 1 });
+  const context = { signal, timeout: 600_000, report: () => undefined };
+  const outcome = await waitForKustomizations(context, watcher, expected.awaited).then(
+    () => "ready",
+    ({ code }: { code: string }) => code,
+  );
+  expect({ ...expected, outcome, defined: isDefined() }).toEqual(expected);
 });

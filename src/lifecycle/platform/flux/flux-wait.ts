@@ -7,7 +7,17 @@ import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
 import { SYNC_NAME } from "../../../platform/flux-sync.ts";
 import { poll, stretchInterval, tryPoll } from "../../../support/poll.ts";
 import type { CastleRun } from "../../castle-run.ts";
-import { type FluxState, readFluxState, isHandled, requestReconcile } from "./flux-state.ts";
+import { withApiRetry } from "../../infrastructure/cluster-access.ts";
+import {
+  allReady,
+  type BranchTip,
+  findDueSources,
+  type FluxState,
+  readFluxState,
+  isHandled,
+  requestFetch,
+  requestReconcile,
+} from "./flux-state.ts";
 import { StalledWorkloads } from "./stalled-workloads.ts";
 
 /** Milliseconds between two queries, and for how long a failure that Flux reports may be temporary. */
@@ -68,6 +78,20 @@ export class FluxWatcher {
 
 type WaitContext = Pick<CastleRun, "signal" | "timeout">;
 
+/** Has a running Flux fetch now for those of these sources that lack the branch's tip, and waits for them. */
+export async function fetchDueSources(
+  run: WaitContext,
+  watcher: FluxWatcher,
+  names: readonly string[],
+  tip: BranchTip,
+): Promise<void> {
+  const { due, request } = await withApiRetry(run, async () => {
+    const found = findDueSources(await watcher.latest(), names, tip);
+    return { due: found, request: await requestFetch(watcher.api, found, new Date(), run.signal) };
+  });
+  await waitForSources(run, watcher, due, request);
+}
+
 /**
  * Waits until Flux has fetched the repository for each of these sources.
  * @param request the request that they must have handled; undefined: any artifact will do
@@ -100,6 +124,8 @@ export async function waitForSources(
 
 /**
  * Waits, with one step for each component, until Flux has applied the latest revision and everything in it is healthy.
+ * Flux' own Kustomization defines the others. While it is waited for, too, their failures do not count: they may be those
+ * of a former definition, such as a folder that has moved.
  */
 export async function waitForKustomizations(
   run: WaitContext & Pick<CastleRun, "report">,
@@ -111,12 +137,14 @@ export async function waitForKustomizations(
       runStep(run.report, { id: `component-${name}`, title: `Flux: ${name}` }, async () => {
         await waitForVerdict(run, watcher, {
           object: `Kustomization ${FLUX_NAMESPACE}/${name}`,
-          read: ({ components: all }) => {
-            const found = all.get(name);
+          read: (state) => {
+            const found = state.components.get(name);
+            const isDefined =
+              name === SYNC_NAME || !components.includes(SYNC_NAME) || allReady(state, [SYNC_NAME]);
             return {
               verdict: found?.verdict,
               answer: found?.current === true ? true : undefined,
-              gracePeriod: GRACE_PERIOD_MS.component,
+              gracePeriod: isDefined ? GRACE_PERIOD_MS.component : undefined,
             };
           },
         });
@@ -131,8 +159,8 @@ interface Wait<T> {
   readonly read: (state: FluxState) => {
     readonly verdict: Verdict | undefined;
     readonly answer: T | undefined;
-    /** Milliseconds for which a failure like this one may be temporary. */
-    readonly gracePeriod: number;
+    /** Milliseconds for which a failure like this one may be temporary; undefined: it does not count yet. */
+    readonly gracePeriod: number | undefined;
   };
 }
 
@@ -159,7 +187,7 @@ async function waitForVerdict<T>(
         failure.reset();
         return answer;
       }
-      if (verdict.kind !== "false") return undefined;
+      if (verdict.kind !== "false" || gracePeriod === undefined) return undefined;
       // Flux reports a retry as progress, which does not reset the timer.
       if (!verdict.final && !failure.hasLasted(gracePeriod)) return undefined;
       throw new CastleError("kubernetes/not-ready", {
