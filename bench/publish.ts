@@ -1,4 +1,3 @@
-import { poll } from "../src/support/poll.ts";
 import { BlogCastle, type Released } from "../test/e2e/blog-castle.ts";
 import { CastleCommand } from "../test/e2e/castle-command.ts";
 import { withCleanup } from "./ending.ts";
@@ -29,27 +28,11 @@ interface Timed {
   readonly released: Released;
 }
 
-async function timed({ castle }: BlogCastle, work: () => Promise<Released>): Promise<Timed> {
-  await waitUntilIdle(castle);
+async function timed(blog: BlogCastle, work: () => Promise<Released>): Promise<Timed> {
+  await blog.waitUntilIdle();
   const start = performance.now();
   const released = await work();
   return { seconds: (performance.now() - start) / 1000, released };
-}
-
-/** Every release leaves work behind: old pods end, and Flux' other components take the new revision. */
-async function waitUntilIdle(castle: CastleCommand): Promise<void> {
-  const ask = (namespace: string, kind: string, field: string) =>
-    castle.kubectl("-n", namespace, "get", kind, "-o", `jsonpath={.items[*].${field}}`);
-  await poll(
-    async () => {
-      const [ending, applied] = await Promise.all([
-        ask("site-blog", "pods", "metadata.deletionTimestamp"),
-        ask("flux-system", "kustomizations", "status.lastAppliedRevision"),
-      ]);
-      return ending === "" && new Set(applied.split(" ")).size === 1 ? true : undefined;
-    },
-    { interval: 500, timeout: 120_000, onTimeout: () => new Error("the castle does not come to rest") },
-  );
 }
 
 async function measure({ runs, tell }: Bench, blog: BlogCastle): Promise<readonly Measurement[]> {

@@ -182,9 +182,11 @@ function route(metadata: Manifest["metadata"], { host }: Site, tls: boolean): Ma
       apiVersion: "traefik.io/v1alpha1",
       kind: "ServersTransport",
       metadata,
-      // Every request dials: one that is dialled can be retried at the other replica, one on a kept connection to a
-      // node that has just died would wait for an answer until the visitor gives up.
-      spec: { forwardingTimeouts: { dialTimeout: "150ms" }, maxIdleConnsPerHost: -1 },
+      // Requests dial unless they come in a rush: docs/decisions/worker-loss.md.
+      spec: {
+        forwardingTimeouts: { dialTimeout: "150ms", idleConnTimeout: "100ms" },
+        maxIdleConnsPerHost: 200,
+      },
     },
     {
       apiVersion: "traefik.io/v1alpha1",

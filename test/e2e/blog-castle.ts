@@ -6,9 +6,10 @@ import { fileURLToPath } from "node:url";
 import { z } from "zod";
 import { type RunningLab } from "../../src/lab/daemon/launch.ts";
 import { lanNamespace } from "../../src/lab/namespaces.ts";
+import { poll } from "../../src/support/poll.ts";
 import { processIdentityShape } from "../../src/support/process-identity.ts";
 import { OpenLoop } from "../fixtures/open-loop/open-loop.ts";
-import type { CastleCommand, CommandResult } from "./castle-command.ts";
+import { type CastleCommand, COMMAND_INTERVAL_MS, type CommandResult } from "./castle-command.ts";
 import { type PersonGit, cloneManifests, personGit } from "./person-git.ts";
 
 const BLOG = fileURLToPath(new URL("../../examples/blog", import.meta.url));
@@ -144,6 +145,26 @@ export class BlogCastle {
       commits: commits.split("\n").filter(Boolean).length,
       tags: releases.filter((one) => commit.startsWith(one.commit.slice(0, 12))).map(({ tag }) => tag),
     };
+  }
+
+  /** Every release leaves work behind: old pods end, and Flux' other components take the new revision. */
+  async waitUntilIdle(): Promise<void> {
+    const ask = (namespace: string, kind: string, field: string) =>
+      this.castle.kubectl("-n", namespace, "get", kind, "-o", `jsonpath={.items[*].${field}}`);
+    await poll(
+      async () => {
+        const [ending, applied] = await Promise.all([
+          ask("site-blog", "pods", "metadata.deletionTimestamp"),
+          ask("flux-system", "kustomizations", "status.lastAppliedRevision"),
+        ]);
+        return ending === "" && new Set(applied.split(" ")).size === 1 ? true : undefined;
+      },
+      {
+        interval: COMMAND_INTERVAL_MS,
+        timeout: 120_000,
+        onTimeout: () => new Error("the castle does not come to rest"),
+      },
+    );
   }
 
   /** How many rollouts the site's Deployment has had. */

@@ -6,7 +6,7 @@ import { canRunLab } from "../fixtures/parts.ts";
 /** Milliseconds between two visitors: fifty a second, each tenth with all that its page names. */
 const PACE = { interval: 20, assetsEvery: 10 };
 
-/** Fifty handshakes a second beside a rollout need two idle cores: nothing else may run on this machine. */
+/** Fifty handshakes a second beside a rollout need two idle cores: nothing else may run, not even the release before. */
 describe.skipIf(!canRunLab)("a blog with fifty visitors a second", () => {
   let castle: CastleCommand;
   let blog: BlogCastle;
@@ -19,12 +19,14 @@ describe.skipIf(!canRunLab)("a blog with fifty visitors a second", () => {
     first = await blog.publish();
     await blog.write("Visited");
     second = await blog.publish();
+    await blog.waitUntilIdle();
   });
   afterAll(() => castle.remove());
 
   it("loses none of them in a rollback and a rollout, nor an asset of a page", async () => {
     const leave = await blog.visitors(PACE);
     const back = await blog.rollback(first.commit.slice(0, 7));
+    await blog.waitUntilIdle();
     const forward = await blog.publish();
     const { answers, lost, failures } = await leave();
     expect({ lost, failures }).toEqual({ lost: 0, failures: {} });

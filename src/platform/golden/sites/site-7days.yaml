@@ -202,7 +202,8 @@ metadata:
 spec:
   forwardingTimeouts:
     dialTimeout: 150ms
-  maxIdleConnsPerHost: -1
+    idleConnTimeout: 100ms
+  maxIdleConnsPerHost: 200
 ---
 apiVersion: traefik.io/v1alpha1
 kind: IngressRoute
