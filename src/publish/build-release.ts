@@ -4,6 +4,7 @@ import { CastleError } from "../errors/castle-error.ts";
 import { parseImageName } from "../image/image-name.ts";
 import { openRegistry } from "../image/open-registry.ts";
 import { findHugo, readHugoVersion } from "./build/find-hugo.ts";
+import { isMissingHomeLayout } from "./build/hugo-messages.ts";
 import { buildWithHugo } from "./build/hugo.ts";
 import { REPOSITORY_FILES } from "./build/output-rules.ts";
 import { type OutputTree, readOutput } from "./build/output-tree.ts";
@@ -128,10 +129,8 @@ function checkPages(
 ): void {
   const pages = files.filter(({ path }) => isPage(path)).length;
   const where = lock.build.kind === "hugo" ? "" : ` in ${lock.build.output}`;
-  // Without its theme, Hugo still finishes the build, and only warnings mention the missing layouts.
   const hasHome = [...files, ...links].some(({ path }) => path === "index.html");
-  const isBare =
-    !hasHome && warnings.some((warning) => /found no layout file .* for kind "home"/.test(warning));
+  const isBare = !hasHome && warnings.some(isMissingHomeLayout);
   if (pages === 0 || isBare) {
     const what = pages === 0 ? "no page (*.html)" : "no first page";
     throw new CastleError("build/no-pages", {

@@ -105,17 +105,30 @@ describe.runIf(hugo !== undefined && base !== undefined)("the example blog", () 
       expect(error.message).toContain("content/posts/hidden.md");
     });
 
-    it("no theme: the pages are missing, and the warnings that say why are reported", async () => {
-      const settings = await blog.source.git("show", "HEAD:hugo.toml");
-      const plain = "---\ntitle: Plain\n---\nNo shortcode of the theme's.\n";
-      const error = await blog.refusal({
-        "hugo.toml": `${settings.replace('theme = "keep"', "")}\n`,
-        "content/posts/one-address-for-three-brains/index.md": plain,
-        "content/posts/throw-it-away/index.md": plain,
-      });
-      expect(error).toMatchObject({ code: "build/no-pages", exitCode: 20 });
-      expect(error.message).toContain('for kind "home"');
-    });
+    it.each([
+      ["", {}],
+      [
+        ", also behind many others and beside a page that needs no theme",
+        {
+          "content/_content.gotmpl": '{{ range seq 25 }}{{ warnf "too old: %d" . }}{{ end }}',
+          "static/imprint.html": "<p>Imprint</p>",
+        },
+      ],
+    ])(
+      "no theme: the pages are missing, and the warning that says why is reported%s",
+      async (_case, more) => {
+        const settings = await blog.source.git("show", "HEAD:hugo.toml");
+        const plain = "---\ntitle: Plain\n---\nNo shortcode of the theme's.\n";
+        const error = await blog.refusal({
+          "hugo.toml": `${settings.replace('theme = "keep"', "")}\n`,
+          "content/posts/one-address-for-three-brains/index.md": plain,
+          "content/posts/throw-it-away/index.md": plain,
+          ...more,
+        });
+        expect(error).toMatchObject({ code: "build/no-pages", exitCode: 20 });
+        expect(error.message).toContain('for kind "home"');
+      },
+    );
 
     it("a page of the network is no page of the commit", async () => {
       const error = await blog.refusal({

@@ -114,6 +114,14 @@ it("a theme that warns of every page does not bury the rest", () => {
   expect(warnings.at(-1)).toBe("Hugo: 480 more warnings");
 });
 
+it("the warning of a first page without a layout leads, wherever Hugo printed it", () => {
+  const others = Array.from({ length: 30 }, (_, index) => `WARN  page ${index}`);
+  const noLayout = 'found no layout file for "html" for kind "home": You should create a template file';
+  const warnings = parseHugoWarnings([...others, `WARN  ${noLayout}`].join("\n"), TREE);
+  expect(warnings.slice(0, 3)).toEqual([`Hugo: ${noLayout}`, "Hugo: page 0", "Hugo: page 1"]);
+  expect(warnings.at(-1)).toBe("Hugo: 11 more warnings");
+});
+
 it("the cause of a failed build is not lost among warnings", () => {
   const warnings = Array.from({ length: 50 }, (_, index) => `WARN  page ${index}`).join("\n");
   const output = `ERROR "${TREE}/content/a.md:5:1": no such shortcode\n${warnings}\n`;

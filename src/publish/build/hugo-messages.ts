@@ -98,15 +98,22 @@ async function namedVersion(
 /** Warnings to show: a theme may repeat one for every page. */
 const MAX_SHOWN_WARNINGS = 20;
 
+/** Without its theme, Hugo still finishes the build, and only warnings mention the missing layouts. */
+export function isMissingHomeLayout(warning: string): boolean {
+  return /found no layout file .* for kind "home"/.test(warning);
+}
+
 /**
  * Hugo's warnings, with file and line relative to the site. A message may have several lines.
+ * The one that tells of a missing theme comes first, so that no shortened list loses it: Hugo renders pages side by
+ * side, and warns in any order.
  * @param output of both streams
  */
 export function parseHugoWarnings(output: string, tree: string): readonly string[] {
   const found = messagesOf(stripFolder(output, tree), /^WARN\s/).map((message) =>
     message.replace(/^WARN\s+(?:\d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d )?/, "Hugo: "),
   );
-  const messages = [...new Set(found)];
+  const messages = [...new Set([...found.filter(isMissingHomeLayout), ...found])];
   const more = messages.length - MAX_SHOWN_WARNINGS;
   return more > 0 ? [...messages.slice(0, MAX_SHOWN_WARNINGS), `Hugo: ${more} more warnings`] : messages;
 }
