@@ -11,6 +11,7 @@ import { machinesFolder } from "../lab/machine/names.ts";
 import { findReleases, talosReleases } from "../lab/parts/releases.ts";
 import type { PartsStore } from "../lab/parts/store.ts";
 import type { Castle, LabHypervisor } from "../spec/castle.ts";
+import { exists } from "../support/exists.ts";
 import { findLockHolder } from "../support/process-lock.ts";
 import { kubernetesReleases } from "../versions.ts";
 import { type CastleContext, type HostContext, identifyProgram, labFoldersFor } from "./context.ts";
@@ -136,7 +137,9 @@ function castleCommand({ executable, node }: HostContext): [string, ...string[]]
 
 /** Whether anything of the lab is on this host, running or not. */
 export async function labExists(context: HostContext, lab: string): Promise<boolean> {
-  const { states } = labFoldersFor(context, lab);
+  const { state, states } = labFoldersFor(context, lab);
+  // To look for all that a running lab has takes most of a second.
+  if (await exists(state)) return true;
   return (await findLabLeftovers({ labs: { name: lab }, states })).length > 0;
 }
 

@@ -50,7 +50,7 @@ async function systemTar(...args: string[]): Promise<string> {
 
 describe("tar layers", () => {
   it("are read by the system's tar with content, modes and links", async () => {
-    const layer = await writeLayer(await treeEntries(await tree("one")), {
+    const layer = await writeLayer(treeEntries(await tree("one")), {
       blobs: join(home, "blobs"),
       compression: "none",
     });
@@ -72,11 +72,11 @@ describe("tar layers", () => {
 
   it("are the same bytes for the same tree, whatever the times", async () => {
     const options = { blobs: join(home, "blobs"), compression: "none" } as const;
-    const one = await writeLayer(await treeEntries(await tree("one")), options);
-    const two = await writeLayer(await treeEntries(await tree("two")), options);
+    const one = await writeLayer(treeEntries(await tree("one")), options);
+    const two = await writeLayer(treeEntries(await tree("two")), options);
     expect(two.descriptor.digest).toBe(one.descriptor.digest);
     await writeFile(join(home, "two/a"), "other");
-    const three = await writeLayer(await treeEntries(join(home, "two")), options);
+    const three = await writeLayer(treeEntries(join(home, "two")), options);
     expect(three.descriptor.digest).not.toBe(one.descriptor.digest);
   });
 
@@ -98,7 +98,7 @@ describe("tar layers", () => {
   });
 
   it("keep the digest of the plain tar as diff id when compressed", async () => {
-    const entries = await treeEntries(await tree("one"));
+    const entries = treeEntries(await tree("one"));
     const plain = await writeLayer(entries, { blobs: join(home, "plain"), compression: "none" });
     const packed = await writeLayer(entries, { blobs: join(home, "packed"), compression: "gzip" });
     expect(packed.diffId).toBe(plain.descriptor.digest);
@@ -120,7 +120,7 @@ describe("tar layers", () => {
 
   it("refuse a pipe in the tree", async () => {
     await execute("mkfifo", [join(home, "pipe")]);
-    await expect(treeEntries(home)).rejects.toMatchObject({ code: "image/unsupported-file" });
+    expect(() => treeEntries(home)).toThrow(expect.objectContaining({ code: "image/unsupported-file" }));
   });
 });
 

@@ -50,7 +50,7 @@ async function siteEntries(pages: string, release: string): Promise<TarEntry[]> 
   const content = Buffer.from(`${release}\n`);
   entries.push({ type: "file", path: RELEASE, mode: 0o644, content });
   entries.push({ type: "directory", path: SITE, mode: 0o755 });
-  for (const entry of await treeEntries(pages, SITE)) {
+  for (const entry of treeEntries(pages, SITE)) {
     if (entry.type === "directory") entries.push({ ...entry, mode: 0o755 });
     else if (entry.type !== "file") entries.push(entry);
     else entries.push({ ...entry, mode: 0o644, modified: await contentTime(entry.content) });

@@ -1,4 +1,4 @@
-import { lstat, readdir, readlink } from "node:fs/promises";
+import { lstatSync, readdirSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import type { TarEntry } from "./tar-entry.ts";
@@ -6,16 +6,12 @@ import type { TarEntry } from "./tar-entry.ts";
 /**
  * The entries of a folder's tree, sorted by path (byte order), parents first; the folder itself is left out.
  * Hard links stay links, between folders as well where they are given the same `inodes`. Owners and times
- * are not kept.
+ * are not kept. At once: a turn of the thread pool for each file takes several times as long.
  * @throws CastleError image/unsupported-file for devices, sockets and pipes
  */
-export async function treeEntries(
-  folder: string,
-  prefix = "",
-  inodes = new Map<string, string>(),
-): Promise<TarEntry[]> {
+export function treeEntries(folder: string, prefix = "", inodes = new Map<string, string>()): TarEntry[] {
   const entries: TarEntry[] = [];
-  await walk({ folder, prefix, entries, inodes });
+  walk({ folder, prefix, entries, inodes });
   return entries;
 }
 
@@ -27,18 +23,18 @@ interface Walk {
   readonly inodes: Map<string, string>;
 }
 
-async function walk({ folder, prefix, entries, inodes }: Walk): Promise<void> {
-  const names = (await readdir(folder)).sort(byBytes);
+function walk({ folder, prefix, entries, inodes }: Walk): void {
+  const names = readdirSync(folder).sort(byBytes);
   for (const name of names) {
     const file = join(folder, name);
     const path = prefix === "" ? name : `${prefix}/${name}`;
-    const stat = await lstat(file);
+    const stat = lstatSync(file);
     const mode = stat.mode & 0o7777;
     if (stat.isDirectory()) {
       entries.push({ type: "directory", path, mode });
-      await walk({ folder: file, prefix: path, entries, inodes });
+      walk({ folder: file, prefix: path, entries, inodes });
     } else if (stat.isSymbolicLink()) {
-      entries.push({ type: "symlink", path, target: await readlink(file) });
+      entries.push({ type: "symlink", path, target: readlinkSync(file) });
     } else if (stat.isFile()) {
       const inode = `${stat.dev}:${stat.ino}`;
       const first = stat.nlink > 1 ? inodes.get(inode) : undefined;

@@ -1,4 +1,5 @@
-import { constants, readdir, readFile, rmdir, writeFile } from "node:fs/promises";
+import { readdirSync, readFileSync } from "node:fs";
+import { constants, readdir, rmdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 export const CGROUP_ROOT = "/sys/fs/cgroup";
@@ -24,26 +25,27 @@ export async function cgroupFolders(cgroup: string, root = CGROUP_ROOT): Promise
 
 /** Names of the groups right below a group, over all hierarchies. */
 export async function cgroupChildren(cgroup: string, root = CGROUP_ROOT): Promise<readonly string[]> {
-  const lists = await Promise.all((await cgroupFolders(cgroup, root)).map(subfolders));
-  return [...new Set(lists.flat())].sort();
+  return [...new Set((await cgroupFolders(cgroup, root)).flatMap(subfolders))].sort();
 }
 
 /** Pids in the group and in all groups below it. */
 export async function cgroupProcesses(cgroup: string, root = CGROUP_ROOT): Promise<readonly number[]> {
-  const lists = await Promise.all((await cgroupFolders(cgroup, root)).map(processesBelow));
-  return [...new Set(lists.flat())];
+  return [...new Set((await cgroupFolders(cgroup, root)).flatMap(processesBelow))];
 }
 
-async function processesBelow(folder: string): Promise<number[]> {
-  const text = await readFile(join(folder, "cgroup.procs"), "utf8").catch(() => "");
-  const own = text
-    .split("\n")
-    .filter((line) => line !== "")
-    .map(Number);
-  const below = await Promise.all(
-    (await subfolders(folder)).map((name) => processesBelow(join(folder, name))),
-  );
-  return [...own, ...below.flat()];
+/** At once: a lab on a version 1 host has hundreds of groups, and the kernel answers from memory. */
+function processesBelow(folder: string): number[] {
+  return [...readPids(folder), ...subfolders(folder).flatMap((name) => processesBelow(join(folder, name)))];
+}
+
+/** None where the group is gone. */
+function readPids(folder: string): number[] {
+  try {
+    const lines = readFileSync(join(folder, "cgroup.procs"), "utf8").split("\n");
+    return lines.filter((line) => line !== "").map(Number);
+  } catch {
+    return [];
+  }
 }
 
 /** Removes the group and all below it. @returns false while some process is still in one of them */
@@ -66,7 +68,7 @@ const DEFAULT_WEIGHTS = { "cpu.shares": 1024, "cpu.weight": 100 };
  */
 export async function weighSharedCgroup(cgroup: string, root = CGROUP_ROOT): Promise<void> {
   for (const folder of await cgroupFolders(cgroup, root)) {
-    const labs = Math.max(1, (await subfolders(folder)).length);
+    const labs = Math.max(1, subfolders(folder).length);
     for (const [file, weight] of Object.entries(DEFAULT_WEIGHTS)) {
       // Only the hierarchy with the controller has one of the files.
       const flag = constants.O_WRONLY | constants.O_TRUNC;
@@ -76,7 +78,7 @@ export async function weighSharedCgroup(cgroup: string, root = CGROUP_ROOT): Pro
 }
 
 async function removeBelow(folder: string): Promise<boolean> {
-  const below = await Promise.all((await subfolders(folder)).map((name) => removeBelow(join(folder, name))));
+  const below = await Promise.all(subfolders(folder).map((name) => removeBelow(join(folder, name))));
   if (!below.every(Boolean)) return false;
   return rmdir(folder).then(
     () => true,
@@ -84,7 +86,11 @@ async function removeBelow(folder: string): Promise<boolean> {
   );
 }
 
-async function subfolders(folder: string): Promise<string[]> {
-  const entries = await readdir(folder, { withFileTypes: true }).catch(() => []);
-  return entries.filter((entry) => entry.isDirectory()).map((entry) => entry.name);
+function subfolders(folder: string): string[] {
+  try {
+    const entries = readdirSync(folder, { withFileTypes: true });
+    return entries.filter((entry) => entry.isDirectory()).map((entry) => entry.name);
+  } catch {
+    return [];
+  }
 }

@@ -1,4 +1,4 @@
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -38,6 +38,11 @@ test("a short console is left alone", async () => {
   await file.close();
   await rotateConsole(path, 1000);
   expect(await readFile(path, "utf8")).toContain("powered on");
+});
+
+test("a console that cannot be read is no error", async () => {
+  await symlink(path, path);
+  await expect(rotateConsole(path, 0)).resolves.toBeUndefined();
 });
 
 test("a machine counts as ready once it has said so in this boot, or has run for long", async () => {

@@ -22,9 +22,16 @@ export async function openConsole(path: string) {
   return file;
 }
 
-/** Bytes; undefined: there is none. At once, not by the thread pool: it is asked several times a second for each machine. */
+/**
+ * At once, not by the thread pool: it is asked several times a second for each machine.
+ * @returns bytes; undefined: it cannot be read, which must not end the daemon that watches all machines
+ */
 export function readConsoleSize(path: string): number | undefined {
-  return statSync(path, { throwIfNoEntry: false })?.size;
+  try {
+    return statSync(path).size;
+  } catch {
+    return undefined;
+  }
 }
 
 /** Puts the console aside if it is longer than `limit` bytes. Lines written meanwhile are copied too. */

@@ -75,7 +75,7 @@ async function archiveEntries(store: PartsStore, names: readonly string[]): Prom
   for (const { name, folder } of folders) {
     const prefix = `castle-parts/${name}`;
     entries.push({ type: "directory", path: prefix, mode: 0o755 });
-    entries.push(...(await treeEntries(folder, prefix, inodes)));
+    entries.push(...treeEntries(folder, prefix, inodes));
   }
   return entries;
 }

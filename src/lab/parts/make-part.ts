@@ -44,7 +44,7 @@ export async function makePart(part: Part, folder: string, context: BuildContext
     case "image-base": {
       const tree = join(folder, "tree");
       await unpackDebian(imageBase, { folder: tree, downloads, signal });
-      await writeLayer(await treeEntries(tree), { blobs: folder, compression: "none", signal });
+      await writeLayer(treeEntries(tree), { blobs: folder, compression: "none", signal });
       await rm(tree, { recursive: true });
       return;
     }

@@ -30,7 +30,7 @@ export async function writeNginxBase(options: NginxBaseOptions): Promise<void> {
   }
   await mkdir(join(tree, "srv/site"), { recursive: true });
   await mkdir(join(tree, "tmp"), { recursive: true });
-  const layer = await writeLayer(withSharedTmp(await treeEntries(tree)), {
+  const layer = await writeLayer(withSharedTmp(treeEntries(tree)), {
     blobs: join(folder, "blobs", "sha256"),
     compression: "none",
     signal,

@@ -60,7 +60,7 @@ export class ObjectStore {
     await rm(this.#stampFile(record.digest), { force: true });
     await rm(folder, { recursive: true, force: true });
     await rename(staged, folder);
-    await writeFileAtomic(this.#stampFile(record.digest), await treeStamp(folder), 0o644);
+    await writeFileAtomic(this.#stampFile(record.digest), treeStamp(folder), 0o644);
     await writeFileAtomic(this.#recordFile(record.key), `${JSON.stringify(record)}\n`, 0o644);
     return record;
   }
@@ -73,7 +73,7 @@ export class ObjectStore {
     const record = await this.#record(key);
     if (record === undefined) return { state: "missing" };
     const folder = this.#object(record.digest);
-    const stamp = await treeStamp(folder).catch(() => undefined);
+    const stamp = findStamp(folder);
     if (stamp === undefined) return { state: "missing" };
     const known = await readFile(this.#stampFile(record.digest), "utf8").catch(() => undefined);
     if (!full && stamp === known) return { state: "whole", folder, record };
@@ -113,4 +113,13 @@ export class ObjectStore {
 /** Reads a record of an archive. @throws ZodError */
 export function parsePartRecord(text: string): PartRecord {
   return recordShape.parse(JSON.parse(text));
+}
+
+/** Undefined: the tree cannot be read. */
+function findStamp(folder: string): string | undefined {
+  try {
+    return treeStamp(folder);
+  } catch {
+    return undefined;
+  }
 }

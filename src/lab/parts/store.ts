@@ -191,8 +191,6 @@ export class PartsStore {
       absent.add(name);
       for (const need of this.part(name).needs) await visit(need);
     };
-    // All at once: most of it is waiting for the disk.
-    await Promise.all(names.map((name) => this.#lookUp(name)));
     for (const name of names) await visit(name);
     return this.catalogue.filter((part) => absent.has(part.name));
   }
