@@ -1,6 +1,6 @@
-import { createServer } from "node:net";
 import { type ServerUnaryCall, type sendUnaryData, status } from "@grpc/grpc-js";
 import { afterEach, describe, expect, it } from "vitest";
+import { startHangingServer } from "../../test/fixtures/hanging-server.ts";
 import { type CastleName, type FakeNode, credentials, fakeNode } from "../../test/fixtures/talos/node.ts";
 import { TalosClient } from "./client.ts";
 import { bootstrap, getVersion } from "./machine.ts";
@@ -102,23 +102,14 @@ describe("calls", () => {
   });
 
   it("dial anew after a silent deadline", async () => {
-    const sockets: { destroy(): void }[] = [];
-    const silent = createServer((socket) => sockets.push(socket));
-    const port = await new Promise<number>((resolve) => {
-      silent.listen(0, "127.0.0.1", () => {
-        const bound = silent.address();
-        resolve(typeof bound === "object" && bound !== null ? bound.port : 0);
-      });
-    });
+    const { port, connections } = await startHangingServer();
     const calling = client(port, OURS);
     await expect(getVersion(calling, { deadline: 500 })).rejects.toMatchObject({
       code: "talos/unreachable",
       message: "fortress-cp-1 did not answer Version within 500 ms",
     });
     await expect(getVersion(calling, { deadline: 500 })).rejects.toMatchObject({ code: "talos/unreachable" });
-    await expect.poll(() => sockets.length).toBe(2);
-    for (const socket of sockets) socket.destroy();
-    silent.close();
+    await expect.poll(() => connections.length).toBe(2);
   });
 
   it("end when their signal fires", async () => {

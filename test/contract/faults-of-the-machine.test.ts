@@ -99,12 +99,12 @@ mount -o remount,nr_inodes=1m "$0" && "$@" && "$0"/store/objects/*/greeter 2>&1`
     // A file system of its own in a mount namespace of its own: it goes with the process.
     const script = 'mount -t tmpfs -o size=64m none "$0" && exec "$@"';
     const before = ["unshare", "--mount", "sh", "-c", script, small];
-    expect(await here.runFailing(["parts", "build"], { env: { CASTLE_PARTS: small }, before })).toMatchObject(
-      {
-        exit: 1,
-        code: "parts/disk-full",
-        message: expect.stringContaining(small),
-      },
-    );
+    // Not with a developer's caches of Go: they lie on another disk, and another build may be using them.
+    const env = { CASTLE_PARTS: small, CASTLE_GO_CACHES: "" };
+    expect(await here.runFailing(["parts", "build"], { env, before })).toMatchObject({
+      exit: 1,
+      code: "parts/disk-full",
+      message: expect.stringContaining(small),
+    });
   });
 });

@@ -1,15 +1,15 @@
-import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { type IncomingMessage, type ServerResponse } from "node:http";
 import { type Server, createServer } from "node:https";
-import { type Socket, Server as TcpServer } from "node:net";
+import { Server as TcpServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, expect, it, onTestFinished } from "vitest";
+import { afterEach, expect, it } from "vitest";
 import { serverCertificate } from "../../src/lab/hypervisor/certificate.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { KubernetesApi } from "../../src/kubernetes/api.ts";
 import { applyObjects } from "../../src/kubernetes/apply.ts";
+import { startHangingServer } from "../fixtures/hanging-server.ts";
 import { withApiRetry } from "../../src/lifecycle/infrastructure/cluster-access.ts";
 import { kubeconfigFor } from "../fixtures/stub-api.ts";
 
@@ -56,17 +56,6 @@ async function controlPlane(name: string) {
   };
 }
 
-/** As the kernel of an API server that hangs: it accepts, and nobody answers. */
-async function hangingServer() {
-  const connections: Socket[] = [];
-  const server = new TcpServer((socket) => connections.push(socket.on("error", () => {}).resume()));
-  onTestFinished(() => void server.close());
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  const bound = server.address();
-  if (bound === null || typeof bound === "string") throw new Error("the server has no TCP port");
-  return { url: `https://127.0.0.1:${bound.port}`, connections };
-}
-
 const kubeconfig = (first: string, ...others: readonly string[]) =>
   kubeconfigFor(certificate, first, ...others);
 
@@ -79,7 +68,7 @@ it("asks another control plane where the first does not accept", async () => {
 
 it("passes over those that accept and hang, and those that are gone", async () => {
   const [hanging, lost, other] = [
-    await hangingServer(),
+    await startHangingServer(),
     await controlPlane("lost"),
     await controlPlane("other"),
   ];
@@ -91,7 +80,7 @@ it("passes over those that accept and hang, and those that are gone", async () =
 });
 
 it("leaves no connection open when all of them hang", async () => {
-  const { url, connections } = await hangingServer();
+  const { url, connections } = await startHangingServer();
   api = new KubernetesApi(kubeconfig(url, url));
   await expect(api.call({ path: "/", timeout: 3_000 })).rejects.toThrow(
     /does not answer: nothing in 3000 ms/,

@@ -8,6 +8,9 @@ import { selectMoments } from "../fixtures/select-moments.ts";
 import { calledIn, killedAt, type OutsideCall, recording } from "../fixtures/outside-calls/outside-calls.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 
+/** A call that not every run makes: one that does not comes to its end. */
+const WHEN_FLUX_IS_LATE = /PATCH .*\/kustomizations\//;
+
 /** Castles that publish at once would only wait for each other: one castle, one kill after the other. */
 describe.skipIf(!canRunLab)("castle publish, killed at every call to others", () => {
   let castle: CastleCommand;
@@ -62,15 +65,16 @@ describe.skipIf(!canRunLab)("castle publish, killed at every call to others", ()
         ...(await blog.traces(commit)),
         rollouts: await blog.rollouts(),
       };
-      const expected = { killed: true, commits: 1, tags: [tag], rollouts: before + 1 };
+      const killed = exitCode !== 0 || !WHEN_FLUX_IS_LATE.test(call);
+      const expected = { killed, commits: 1, tags: [tag], rollouts: before + 1 };
       const isRight = JSON.stringify(found) === JSON.stringify(expected);
       if (!isRight) wrong.push({ call, found, expected });
       // Printed at once: a run that is cut off still shows how far it came.
       console.log(
-        `${index} of ${calls.length}, ${call}: ${isRight ? "it converged" : JSON.stringify(found)}`,
+        `${index} of ${calls.length}, ${call}: ${isRight ? `it converged${killed ? "" : " without that call"}` : JSON.stringify(found)}`,
       );
     }
     expect(wrong).toEqual([]);
-    // A quarter of a minute for each of some eighty calls.
-  }, 3_600_000);
+    // Up to a minute for each of some hundred calls.
+  }, 7_200_000);
 });

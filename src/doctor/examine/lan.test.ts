@@ -1,8 +1,8 @@
 import { once } from "node:events";
-import { connect, createServer } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
-import { z } from "zod";
+import { connect } from "node:net";
+import { expect, test } from "vitest";
 import { INGRESS, platformCastle } from "../../../test/fixtures/examination/platform.ts";
+import { startHangingServer } from "../../../test/fixtures/hanging-server.ts";
 import { manifestOf } from "../manifests/manifest.ts";
 import { examineLan, examineServers } from "./lan.ts";
 
@@ -116,13 +116,11 @@ test("a silent load balancer that a slow API names is not waited for longer than
 });
 
 test("an API server hangs where it accepts and is silent: not where it refuses or hangs up, and no other server", async () => {
-  const silent = createServer((socket) => socket.on("error", () => {}).resume());
-  onTestFinished(() => void silent.close());
-  await once(silent.listen(0, "127.0.0.1"), "listening");
+  const silent = await startHangingServer();
   const [refusing, hangingUp, hanging] = castle.nodes;
   const dial = async (address: string, port: number) => {
     if (address === refusing?.address && port === 6443) throw new Error("nobody accepts");
-    const socket = connect(z.object({ port: z.number() }).parse(silent.address()).port, "127.0.0.1");
+    const socket = connect(silent.port, "127.0.0.1");
     await once(socket, "connect");
     return address === hangingUp?.address ? socket.end() : socket;
   };
