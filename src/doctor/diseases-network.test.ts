@@ -256,3 +256,12 @@ describe("where ARP shows one holder of several", () => {
     expect(found.map(({ disease }) => disease)).toEqual(["stale-neighbour"]);
   });
 });
+
+it("the node that holds the VIP may still have a neighbor entry for the previous holder", () => {
+  const { nodes, network } = platformExamination().castle;
+  const neighbours = [{ address: network.vip, mac: nodes[1]?.mac ?? "", permanent: false }];
+  const diagnoseOn = (node: string) =>
+    diagnose(platformDoctorInput({ examination: withNodeState(node, () => ({ neighbours })) }));
+  expect(diagnoseOn("fortress-cp-1")).toEqual([]);
+  expect(diagnoseOn("fortress-cp-3")).toMatchObject([{ disease: "stale-neighbour" }]);
+});

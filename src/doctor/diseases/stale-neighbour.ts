@@ -15,6 +15,8 @@ export const staleNeighbour: Disease = {
         // If several machines answer, a neighbor can know only one of them: the diagnosis is then the conflict.
         const [holder, ...others] = findHolders(input, address) ?? [];
         if (holder === undefined || others.length > 0 || holder === mac) return [];
+        // A node that takes over an address keeps its entry for the previous holder, but delivers these packets locally.
+        if (holder === node.mac) return [];
         const owner = describeOwner(input, address);
         return [
           {
