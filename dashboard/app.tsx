@@ -74,9 +74,9 @@ function App() {
           {seen.components.length > 0 && (
             <Card title="Run by Flux">
               <ul class="chips">
-                {seen.components.map(({ name, ready, message }) => (
+                {seen.components.map(({ name, ready, applying, message }) => (
                   <li key={name} title={message}>
-                    <Mark mood={ready ? "good" : "bad"} /> {name}
+                    <Mark mood={ready ? "good" : applying ? "working" : "bad"} /> {name}
                   </li>
                 ))}
               </ul>

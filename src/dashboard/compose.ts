@@ -31,7 +31,12 @@ export function composeDashboard(
     nodes,
     sites: (castle.sites ?? []).map((site) => describeSite(site, readings)),
     components:
-      status.value?.platform?.components.map(({ name, ready, message }) => ({ name, ready, message })) ?? [],
+      status.value?.platform?.components.map(({ name, ready, applying, message }) => ({
+        name,
+        ready,
+        applying,
+        message,
+      })) ?? [],
     findings,
     backups: health.value?.backups ?? {
       silent: isNotRaised(readings) ? "there is nothing to back up yet" : "not looked at yet",

@@ -10,6 +10,7 @@ export interface DashboardDocument {
   readonly components: readonly {
     readonly name: string;
     readonly ready: boolean;
+    readonly applying: boolean;
     readonly message: string;
   }[];
   readonly findings: readonly Finding[];

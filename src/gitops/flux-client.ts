@@ -36,6 +36,8 @@ export const kustomizationShape = z.object({
       ...status,
       lastAppliedRevision: z.string().optional(),
       lastAttemptedRevision: z.string().optional(),
+      /** Finished reconciliations, newest first. */
+      history: z.array(z.object({ lastReconciledStatus: z.string().optional() })).optional(),
     })
     .optional(),
 });

@@ -30,7 +30,8 @@ const DRIFT_INTERVAL = "1m";
 /** The same for components of definitions alone: at each look an API server validates all their schemas and rules anew. */
 const DEFINITIONS_INTERVAL = "1h";
 const RETRY_INTERVAL = "5s";
-const TIMEOUT = "3m";
+/** The time that Flux has to apply a revision and find its workloads healthy. */
+export const APPLY_TIMEOUT_MINUTES = 3;
 
 /**
  * A component waits for another until that one has stood once. From then on a push reaches all of them at the same time:
@@ -131,7 +132,7 @@ function kustomization(gitops: Gitops, name: string, spec: object): Manifest {
       prune: true,
       retryInterval: RETRY_INTERVAL,
       sourceRef: { kind: "GitRepository", name },
-      timeout: TIMEOUT,
+      timeout: `${APPLY_TIMEOUT_MINUTES}m`,
       wait: false,
       ...spec,
     },

@@ -261,3 +261,11 @@ describe("Flux' order", () => {
     );
   });
 });
+
+it("Flux fetches for every component often enough to apply a push to its overrides within a minute", () => {
+  const sources = manifests(castleOf(SPEC)).filter(({ kind }) => kind === "GitRepository");
+  expect(sources.map(({ metadata }) => metadata.name)).toEqual(
+    expect.arrayContaining(["traefik-crds", "cert-manager-crds"]),
+  );
+  for (const source of sources) expect(source).toMatchObject({ spec: { interval: "20s" } });
+});

@@ -73,9 +73,9 @@ function platformSummary({ revision, source, ingress }: PlatformStatus): readonl
 }
 
 function platformTables({ components, sites }: PlatformStatus): string {
-  const componentRows = components.map(({ name, ready, message }) => [
+  const componentRows = components.map(({ name, ready, applying, message }) => [
     name,
-    ready ? "ready" : "not ready",
+    ready ? "ready" : applying ? "applying" : "not ready",
     message,
   ]);
   const siteRows = sites.map(({ name, url, certificate }) => [name, url, certificate]);

@@ -36,6 +36,9 @@ export const platformStatus = z.object({
     z.object({
       name: z.string(),
       ready: z.boolean(),
+      applying: z
+        .boolean()
+        .meta({ description: "Flux is applying a new revision; the castle stays healthy" }),
       revision: z.string().optional(),
       message: z.string(),
     }),

@@ -1,18 +1,21 @@
 import { z } from "zod";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { componentNames } from "../../platform/components.ts";
+import { APPLY_TIMEOUT_MINUTES } from "../../platform/flux-sync.ts";
 import { ingressAddress } from "../../platform/pool.ts";
 import { TRAEFIK_NAMESPACE, TRAEFIK_SERVICE } from "../../platform/traefik.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { Secret } from "../../support/secret.ts";
 import { readCertificateStates } from "./certificates/certificate-state.ts";
-import { readFluxState } from "./flux/flux-state.ts";
+import { type FluxState, readFluxState } from "./flux/flux-state.ts";
 import { siteUrl } from "./wait-for-pages.ts";
 
 export interface ComponentStatus {
   readonly name: string;
   /** Flux has applied the latest revision, and everything in it is healthy. */
   readonly ready: boolean;
+  /** Not ready yet, because Flux is applying a new revision. This does not make the castle unhealthy. */
+  readonly applying: boolean;
   readonly revision?: string;
   /** Flux' own message. */
   readonly message: string;
@@ -44,27 +47,18 @@ export async function readPlatformStatus(
 ): Promise<PlatformStatus> {
   const api = new KubernetesApi(kubeconfig);
   try {
-    const [{ sources, components }, address, certificates] = await Promise.all([
+    const [flux, address, certificates] = await Promise.all([
       readFluxState(api, signal),
       readIngressAddress(api, signal),
       readCertificateStates(api, castle, { now, signal }),
     ]);
-    const all = [...sources.values()];
+    const all = [...flux.sources.values()];
     const latest = all.toSorted((one, other) =>
       (other.fetchedAt ?? "").localeCompare(one.fetchedAt ?? ""),
     )[0];
     const refused = all.find(({ verdict }) => verdict.kind === "false");
     const wanted = castle.ingress === undefined ? undefined : ingressAddress(castle);
-    const states = componentNames(castle).map((name): ComponentStatus => {
-      const { revision, verdict, current = false } = components.get(name) ?? {};
-      return {
-        name,
-        // During its check every minute, Flux does not report the component's health.
-        ready: verdict !== undefined && verdict.kind !== "false" && current,
-        ...(revision === undefined ? {} : { revision }),
-        message: verdict?.words ?? "it is not there",
-      };
-    });
+    const states = componentNames(castle).map((name) => assessComponent(flux, name, now));
     const sites = (castle.sites ?? []).map(
       ({ name, host }): SiteStatus => ({
         name,
@@ -75,9 +69,10 @@ export async function readPlatformStatus(
     );
     return {
       healthy:
-        latest?.verdict.kind === "true" &&
+        // A source is not Ready while it stores a new revision.
+        latest?.revision !== undefined &&
         refused === undefined &&
-        states.every(({ ready }) => ready) &&
+        states.every(({ ready, applying }) => ready || applying) &&
         address === wanted &&
         sites.every(({ certificate }) => certificate === "valid" || certificate === "none"),
       ...(latest?.revision === undefined ? {} : { revision: latest.revision }),
@@ -92,6 +87,22 @@ export async function readPlatformStatus(
   } finally {
     api.close();
   }
+}
+
+function assessComponent({ sources, components }: FluxState, name: string, now: Date): ComponentStatus {
+  const component = components.get(name);
+  if (component === undefined) return { name, ready: false, applying: false, message: "it is not there" };
+  const { revision, verdict, current, isUpdating, source } = component;
+  const sinceFetch = now.getTime() - Date.parse(sources.get(source)?.fetchedAt ?? "");
+  return {
+    name,
+    // During its check every minute, Flux does not report the component's health.
+    ready: verdict.kind !== "false" && current,
+    // A controller that does not run reports no failure either.
+    applying: isUpdating && sinceFetch < APPLY_TIMEOUT_MINUTES * 60_000,
+    ...(revision === undefined ? {} : { revision }),
+    message: verdict.words,
+  };
 }
 
 const serviceShape = z.object({

@@ -95,7 +95,14 @@ it("the certificates of the spec before do not count", async () => {
   const verdict = { kind: "true", words: "" } as const;
   const latest = async () => {
     const current = applied.shift() ?? true;
-    const sites = { revision: "main@sha1:0", current, isOutdated: false, source: "sites", verdict };
+    const sites = {
+      revision: "main@sha1:0",
+      current,
+      isOutdated: false,
+      isUpdating: false,
+      source: "sites",
+      verdict,
+    };
     return { sources: new Map(), components: new Map([["sites", sites]]) };
   };
   await waitForCertificates(run, { ...watcher, latest }, nothing);

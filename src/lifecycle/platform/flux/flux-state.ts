@@ -36,6 +36,8 @@ export interface FluxComponent {
   readonly current: boolean;
   /** What it has in the cluster is of an older revision: Flux has not begun to apply the one that was fetched last. */
   readonly isOutdated: boolean;
+  /** It was healthy at an older revision, and nothing keeps Flux from applying the new one. */
+  readonly isUpdating: boolean;
   /** The name of its GitRepository. */
   readonly source: string;
   readonly verdict: Verdict;
@@ -43,6 +45,8 @@ export interface FluxComponent {
 
 /** Error messages of Go's network packages, which Flux passes on. */
 const NETWORK_ERROR = /\blookup\b|dial tcp|timeout|deadline exceeded|connection reset/i;
+
+const SUCCEEDED = "ReconciliationSucceeded";
 
 /** The state that Flux reports. */
 export interface FluxState {
@@ -101,12 +105,18 @@ function assessComponents(
       // Other sources never have the castle's revision.
       if (source === undefined) return [];
       const { lastAppliedRevision: revision, lastAttemptedRevision: attempted } = kustomization.status ?? {};
+      const verdict = assessCondition(kustomization, "Ready");
+      // During a retry the Ready condition is Unknown, and only the history shows the failure.
+      const lastResult = kustomization.status?.history?.[0]?.lastReconciledStatus ?? SUCCEEDED;
+      const isBlocked =
+        verdict.kind === "false" || lastResult !== SUCCEEDED || kustomization.spec.suspend === true;
       const component: FluxComponent = {
         revision,
         current: revision !== undefined && revision === source.revision,
         isOutdated: attempted !== undefined && source.revision !== undefined && attempted !== source.revision,
+        isUpdating: revision !== undefined && revision !== source.revision && !isBlocked,
         source: name,
-        verdict: assessCondition(kustomization, "Ready"),
+        verdict,
       };
       return [[kustomization.metadata.name, component] as const];
     }),

@@ -16,6 +16,7 @@ const component = (name: string, revision: string): readonly [string, FluxCompon
     revision: `main@sha1:${revision}`,
     current: true,
     isOutdated: false,
+    isUpdating: false,
     source: name,
     verdict: { kind: "true", words: "applied" },
   },
