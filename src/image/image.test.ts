@@ -40,7 +40,7 @@ async function tree(name: string): Promise<string> {
   await chmod(join(root, "a"), 0o4755);
   await link(join(root, "a"), join(root, "twin"));
   await symlink("../a", join(root, "b/pointer"));
-  await utimes(join(root, "a"), Math.random() * 1e9, 5);
+  await utimes(join(root, "a"), name.charCodeAt(0), name.charCodeAt(1));
   return root;
 }
 

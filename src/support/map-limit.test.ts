@@ -20,8 +20,8 @@ it("nothing is begun after a failure", async () => {
   const begun: number[] = [];
   const work = async (item: number) => {
     begun.push(item);
-    await delay(item);
     if (item === 1) throw new Error("no");
+    await delay(item);
   };
   await expect(mapLimit([1, 10, 2, 3], 2, work)).rejects.toThrow("no");
   await delay(30);

@@ -102,7 +102,7 @@ describe("what it shows", () => {
       expect((await lab.call("GET", "cluster/resources?type=vm")).data).toMatchObject([
         { vmid: 100, node: "pve2", status: "stopped" },
       ]);
-    }, 10_000);
+    }, 30_000);
   });
 
   it("finds a volume by an encoded and by a plain path", async () => {

@@ -43,17 +43,17 @@ describe.skipIf(provider === undefined)("machines on hosts that live their own l
 
   const starts = () => [...rack.lab.driver.machines.values()].map((machine) => machine.starts);
 
-  it("takes machines over whose guest agents are silent, without waiting for them", async () => {
+  // The provider would wait 15 minutes for each machine's agent.
+  it("takes machines over whose guest agents are silent, without waiting for them", {
+    timeout: 900_000,
+  }, async () => {
     await rm(rack.directory, { recursive: true });
-    const begun = performance.now();
     const terraform = rack.terraform(castle);
     const plan = await terraform.plan();
     expect(plan).toMatchObject({ creates: [], replaces: [], destroys: [] });
     expect(plan.updates.filter(({ restarts }) => restarts)).toEqual([]);
     await terraform.apply();
     expect(await rack.terraform(castle).plan()).toMatchObject({ clean: true });
-    // The provider's own patience with an agent is 15 minutes for each machine.
-    expect(performance.now() - begun).toBeLessThan(900_000);
     expect(starts()).toEqual([1, 1, 1, 1, 1]);
   });
 

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { execa } from "execa";
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { z } from "zod";
 import { poll } from "../../src/support/poll.ts";
 import { run } from "../../src/support/run.ts";
@@ -25,14 +25,14 @@ describe.skipIf(!canRunLab)("the VIP's warden", () => {
   let folder: string;
   let etcd: { readonly kill: () => boolean } & PromiseLike<unknown>;
   let endpoint: string;
-  let ports: { readonly vip: number; readonly own: number };
+  let ports: { readonly vip: number; readonly own: number; readonly metrics: number };
 
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), "castle-warden-"));
     await makeCertificates(folder);
-    const [client = 0, peer = 0, vip = 0, own = 0] = await freePorts(4);
+    const [client = 0, peer = 0, vip = 0, own = 0, metrics = 0] = await freePorts(5);
     endpoint = `https://${OWN}:${client}`;
-    ports = { vip, own };
+    ports = { vip, own, metrics };
     etcd = execa(
       await part("etcd"),
       [
@@ -42,6 +42,7 @@ describe.skipIf(!canRunLab)("the VIP's warden", () => {
         `--listen-peer-urls=http://${OWN}:${peer}`,
         `--initial-advertise-peer-urls=http://${OWN}:${peer}`,
         `--initial-cluster=default=http://${OWN}:${peer}`,
+        `--listen-metrics-urls=http://${OWN}:${metrics}`,
         "--client-cert-auth",
         `--trusted-ca-file=${join(folder, "etcd-client-ca.crt")}`,
         `--cert-file=${join(folder, "server.crt")}`,
@@ -89,6 +90,14 @@ describe.skipIf(!canRunLab)("the VIP's warden", () => {
     const oldest = ["--prefix", "--order=ASCEND", "--sort-by=CREATE", "--limit=1", "-w", "json"];
     const { kvs } = keysShape.parse(JSON.parse(await ask("get", ELECTION, ...oldest)));
     return kvs[0] === undefined ? undefined : Buffer.from(kvs[0].value, "base64").toString();
+  }
+
+  /** How many range requests etcd has served. */
+  async function countReads(): Promise<number> {
+    const metrics = await (await fetch(`http://${OWN}:${ports.metrics}/metrics`)).text();
+    return Number(
+      /^grpc_server_handled_total\{grpc_code="OK",grpc_method="Range".*\} (\d+)$/m.exec(metrics)?.[1] ?? 0,
+    );
   }
 
   const holderIs = (name: string) =>
@@ -141,7 +150,7 @@ describe.skipIf(!canRunLab)("the VIP's warden", () => {
         expect(await holder()).toBe("cp-1");
         await vip.close();
         await holderIs("cp-2");
-        expect(logLines()).toContainEqual({ msg: "took the VIP from its holder", holder: "cp-1" });
+        await expect.poll(logLines).toContainEqual({ msg: "took the VIP from its holder", holder: "cp-1" });
       });
     } finally {
       await vip.close();
@@ -166,28 +175,20 @@ describe.skipIf(!canRunLab)("the VIP's warden", () => {
   });
 
   it("does no harm to a holder that has won since the silence began", async () => {
-    const own = await listen(OWN, ports.own);
-    try {
-      const first = await candidate("cp-1");
-      await candidate("cp-2");
-      await watching(["--patience=4s"], async (logLines) => {
-        // Time for one look at the VIP's holder; Talos' own end of the lease comes before the warden's.
-        await delay(1_500);
-        await ask("lease", "revoke", first);
-        await poll(
-          () => Promise.resolve(logLines().find(({ msg }) => msg === "took the VIP from its holder")),
-          {
-            interval: 50,
-            timeout: 20_000,
-            onTimeout: () => new Error("the warden did nothing"),
-          },
-        );
-        expect(logLines().at(-1)).toMatchObject({ holder: "cp-1" });
-        expect(await holder()).toBe("cp-2");
-      });
-    } finally {
-      await own.close();
-    }
+    const first = await candidate("cp-1");
+    await candidate("cp-2");
+    const reads = await countReads();
+    await watching([], async (logLines) => {
+      // The warden reads the holder when the silence begins, and cannot act before its own API answers.
+      await expect.poll(countReads).toBeGreaterThan(reads);
+      await ask("lease", "revoke", first);
+      const own = await listen(OWN, ports.own);
+      onTestFinished(() => own.close());
+      await expect
+        .poll(() => logLines().at(-1))
+        .toEqual({ msg: "took the VIP from its holder", holder: "cp-1" });
+      expect(await holder()).toBe("cp-2");
+    });
   });
 });
 

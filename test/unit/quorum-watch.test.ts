@@ -2,10 +2,12 @@ import type { sendUnaryData } from "@grpc/grpc-js";
 import { expect, it } from "vitest";
 import { poll } from "../../src/support/poll.ts";
 import { TalosClient } from "../../src/talos/client.ts";
+import { useManualClock } from "../fixtures/manual-clock.ts";
 import { QuorumWatch } from "../fixtures/quorum-watch.ts";
 import { credentials, fakeNode } from "../fixtures/talos/node.ts";
 
 it("a watcher that had no time to ask does not call quorum lost", async () => {
+  const advance = useManualClock();
   let answers = 0;
   const EtcdMemberList = (_: unknown, reply: sendUnaryData<object>) => {
     answers += 1;
@@ -23,7 +25,7 @@ it("a watcher that had no time to ask does not call quorum lost", async () => {
   await answered(2);
   watch.longest();
   // The whole thread, as on a machine that gives it no core.
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4_000);
+  advance(4_000);
   await answered(answers + 2);
   expect(watch.longest()).toBeLessThan(2_500);
   await watch.stop();

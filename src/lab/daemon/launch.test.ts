@@ -54,9 +54,8 @@ it("a daemon that answers late is there all the same", async () => {
 });
 
 it("one that is gone is reported at once", async () => {
-  const startedAt = performance.now();
-  expect(await findLab(folders)).toBeUndefined();
-  expect(performance.now() - startedAt).toBeLessThan(30_000);
+  // The timeout is longer than the test's own, so the result cannot come from it.
+  expect(await findLab(folders, 3_600_000)).toBeUndefined();
 });
 
 function settingsFor(version: string): LabSettings {

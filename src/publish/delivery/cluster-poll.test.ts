@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { useManualClock } from "../../../test/fixtures/manual-clock.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { pollCluster } from "./cluster-poll.ts";
 
@@ -9,10 +10,12 @@ const options = { interval: 1, timeout: 10_000, onTimeout: () => new Error("late
 describe("a cluster that is silent for a moment", () => {
   it("is asked again, however long it has answered before", async () => {
     const silence = 20;
+    const advance = useManualClock();
     const began = performance.now();
     let wasAway = false;
     const answer = await pollCluster(
       async () => {
+        advance(5);
         if (performance.now() - began <= 2 * silence) return undefined;
         if (wasAway) return "done";
         wasAway = true;

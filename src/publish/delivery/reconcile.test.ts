@@ -1,4 +1,5 @@
-import { afterAll, expect, it } from "vitest";
+import { beforeEach, expect, it, onTestFinished } from "vitest";
+import { useManualClock } from "../../../test/fixtures/manual-clock.ts";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
 import { readFluxObjects, waitForFluxSync } from "./flux-sync.ts";
 import { waitForKustomizations, waitForSource } from "./reconcile.ts";
@@ -15,9 +16,9 @@ const context = { now: () => new Date(), signal };
 const revisions = { holds: async (revision: string | undefined) => revision === COMMIT };
 const ready = (status: string, reason: string, message = "") => ({ type: "Ready", status, reason, message });
 
-const clusters: StubApi[] = [];
-afterAll(() => {
-  for (const cluster of clusters) cluster.close();
+let advance: (milliseconds: number) => void;
+beforeEach(() => {
+  advance = useManualClock();
 });
 
 interface FluxStatus {
@@ -25,16 +26,17 @@ interface FluxStatus {
   readonly status?: object;
 }
 
-/** @param says what Flux says at so many milliseconds */
+/** @param says what Flux says at so many milliseconds; only requests advance the clock */
 async function openFluxStub(says: (at: number) => FluxStatus) {
   const began = performance.now();
   const cluster = await StubApi.open((_, path) => {
     const { condition, status = {} } = says(performance.now() - began);
+    advance(400);
     const object = path.includes("/gitrepositories") ? source : kustomization;
     const observed = { ...object, status: { ...status, conditions: [condition] } };
     return { body: path.includes("/sites") ? observed : { items: [observed] } };
   });
-  clusters.push(cluster);
+  onTestFinished(() => cluster.close());
   return { api: cluster.api };
 }
 
@@ -42,7 +44,7 @@ const late = ready("False", "GitOperationFailed", "dial tcp: i/o timeout");
 const working = ready("Unknown", "Progressing");
 const fetched = { condition: ready("True", "Succeeded"), status: { artifact: { revision: REVISION } } };
 
-it.concurrent("Flux may say no once, however late, and fetch the commit then", async () => {
+it("Flux may say no once, however late, and fetch the commit then", async () => {
   const cluster = await openFluxStub((at) =>
     at < 5_500 ? { condition: working } : at < 6_500 ? { condition: late } : fetched,
   );
@@ -50,7 +52,7 @@ it.concurrent("Flux may say no once, however late, and fetch the commit then", a
   await expect(fetching).resolves.toBeUndefined();
 });
 
-it.concurrent("a lasting error is reported in seconds, with Flux' words", async () => {
+it("a lasting error is reported in seconds, with Flux' words", async () => {
   const began = performance.now();
   const refused = waitForSource(
     context,
@@ -68,7 +70,7 @@ it.concurrent("a lasting error is reported in seconds, with Flux' words", async 
 const status = { lastAttemptedRevision: REVISION };
 const failed = { condition: ready("False", "BuildFailed", "no such file"), status };
 
-it.concurrent("what Flux could not apply at its first attempt may be applied at the next", async () => {
+it("what Flux could not apply at its first attempt may be applied at the next", async () => {
   const applied = { condition: fetched.condition, status: { lastAppliedRevision: REVISION } };
   const says = (at: number) => (at < 1_000 ? failed : at < 2_000 ? { condition: working, status } : applied);
   const taken = waitForKustomizations(
@@ -80,13 +82,13 @@ it.concurrent("what Flux could not apply at its first attempt may be applied at 
   await expect(taken).resolves.toBeUndefined();
 });
 
-it.concurrent("repeated failures to apply are reported, also between two attempts", async () => {
+it("repeated failures to apply are reported, also between two attempts", async () => {
   const cluster = await openFluxStub((at) => (at % 2_000 < 1_000 ? failed : { condition: working, status }));
   const taken = waitForKustomizations(context, cluster, { kustomizations: [kustomization] }, revisions);
   await expect(taken).rejects.toMatchObject({ message: expect.stringContaining("no such file") });
 });
 
-it.concurrent("before anything is changed one that is not ready is looked at again", async () => {
+it("before anything is changed one that is not ready is looked at again", async () => {
   const remote = { url: URL, branch: "main" };
   const find = async (says: (at: number) => FluxStatus) => {
     const to = { cluster: await openFluxStub(says), signal };

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
+import { useManualClock } from "../../../../test/fixtures/manual-clock.ts";
 import { StubApi } from "../../../../test/fixtures/stub-api.ts";
 import { CastleError } from "../../../errors/castle-error.ts";
 import { fetchDueSources, waitForKustomizations, waitForSources, FluxWatcher } from "./flux-wait.ts";
@@ -36,13 +37,15 @@ beforeEach(async () => {
 afterEach(() => cluster.close());
 
 it("a late name server is waited for, and a refusal is reported in seconds", async () => {
+  const advance = useManualClock();
   const began = performance.now();
   condition = (name) => {
+    advance(250);
     if (name === "other") return { status: "False", message: "authentication required" };
     if (performance.now() - began > 8_000) return { status: "True", message: "" };
     return { status: "False", message: "dial tcp: lookup git.lan on 10.96.0.10:53: no such host" };
   };
-  const watcher = new FluxWatcher(cluster.api, signal);
+  const watcher = new FluxWatcher(cluster.api, signal, { interval: 1 });
   const [late, refused] = await Promise.allSettled([
     waitForSources(run, watcher, ["flux-system"], undefined),
     waitForSources(run, watcher, ["other"], undefined).finally(() => {
@@ -109,13 +112,12 @@ it.each([
     },
   }));
   onTestFinished(() => stuck.close());
-  vi.useFakeTimers({ toFake: ["performance"] });
-  onTestFinished(() => void vi.useRealTimers());
+  const advance = useManualClock();
   const watcher = new FluxWatcher(stuck.api, signal);
   const watchForMinutes = async () => {
     for (let minute = 0; minute < 3; minute++) {
       await watcher.latest();
-      vi.advanceTimersByTime(61_000);
+      advance(61_000);
     }
     return "waited for";
   };
@@ -128,15 +130,14 @@ it.each([
   { awaited: ["sites"], isMended: false, outcome: "kubernetes/not-ready", defined: false },
 ])("a component fails while Flux takes minutes to apply its definition: %j", async (expected) => {
   condition = () => ({ status: "True", message: "" });
-  vi.useFakeTimers({ toFake: ["performance"] });
-  onTestFinished(() => void vi.useRealTimers());
+  const advance = useManualClock();
   let queries = 0;
   const isDefined = () => queries > 12;
   const slow = await StubApi.open((_, path) => {
     if (path.includes("/gitrepositories")) return { body: { items: [source("flux-system")] } };
     if (!path.includes("/kustomizations")) return undefined;
     queries++;
-    vi.advanceTimersByTime(10_000);
+    advance(10_000);
     const lostFolder = { status: "False", reason: "ArtifactFailed", message: "path not found" };
     const items = [
       kustomization("flux-system", isDefined(), { status: "Unknown", reason: "Progressing" }),
