@@ -1,13 +1,11 @@
-// Compares src/talos/proto with the originals in Go's module cache: every call, field name, number and type.
-//   node scripts/check-protos.js GOMODCACHE
-import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+// Compares src/talos/proto with the originals that parts/talos pins: every call, field name, number and type.
+//   node scripts/check-protos.js [GOMODCACHE]
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { loadSync } from "@grpc/proto-loader";
-
-const TALOS = "github.com/siderolabs/talos@v1.14.1/api";
-const COSI = "github.com/cosi-project/runtime@v1.16.2/api/v1alpha1";
+import { execa } from "execa";
 
 const WIRE = {
   TYPE_BYTES: "bytes",
@@ -16,12 +14,10 @@ const WIRE = {
   TYPE_ENUM: "varint",
   TYPE_BOOL: "varint",
   TYPE_INT32: "varint",
+  TYPE_UINT64: "varint",
 };
 
-const cache = process.argv[2];
-if (cache === undefined) throw new Error("usage: node scripts/check-protos.js GOMODCACHE");
-
-const ours = loadSync(["machine.proto", "lifecycle.proto", "resource.proto"], {
+const ours = loadSync(["machine.proto", "lifecycle.proto", "resource.proto", "etcd.proto"], {
   includeDirs: [fileURLToPath(new URL("../src/talos/proto", import.meta.url))],
   keepCase: true,
 });
@@ -31,10 +27,20 @@ const differ = (where, found, expected) => faults.push(`${where}: ${found}, the 
 let compared = 0;
 
 await compareWithProto();
-await compareWithGo();
+await compareWithGo("cosi.resource.", "github.com/cosi-project/runtime", "api/v1alpha1");
+await compareWithGo("etcdserverpb.", "go.etcd.io/etcd/api/v3", "etcdserverpb");
 for (const fault of faults) console.error(fault);
 console.log(`${compared} fields, values and calls compared, ${faults.length} differ`);
 process.exitCode = faults.length === 0 ? 0 : 1;
+
+/** @returns the folder of its sources */
+async function downloadModule(module) {
+  const { stdout } = await execa("go", ["mod", "download", "-json", module], {
+    cwd: new URL("../parts/talos", import.meta.url),
+    env: { GOMODCACHE: process.argv[2] ?? process.env.GOMODCACHE, GOTOOLCHAIN: "local", GOWORK: "off" },
+  });
+  return JSON.parse(stdout).Dir;
+}
 
 async function compareWithProto() {
   const stub = await mkdtemp(join(tmpdir(), "castle-protos-"));
@@ -48,7 +54,7 @@ async function compareWithProto() {
     const theirs = loadSync(
       ["machine/machine.proto", "machine/lifecycle.proto", "machine/image.proto", "common/common.proto"],
       {
-        includeDirs: [join(cache, TALOS), stub],
+        includeDirs: [join(await downloadModule("github.com/siderolabs/talos"), "api"), stub],
         keepCase: true,
       },
     );
@@ -99,18 +105,14 @@ function compareMembers(where, type, original) {
   }
 }
 
-// COSI's module carries no .proto of its resource API, only what protoc made of it: struct tags hold the numbers.
-async function compareWithGo() {
-  const source = (
-    await Promise.all(
-      ["resource.pb.go", "state.pb.go", "state_grpc.pb.go"].map(
-        async (file) => await readFile(join(cache, COSI, file), "utf8"),
-      ),
-    )
-  ).join("\n");
+// For modules without a .proto that loads by itself: the struct tags that protoc generated hold the numbers.
+async function compareWithGo(prefix, module, path) {
+  const folder = join(await downloadModule(module), path);
+  const files = (await readdir(folder)).filter((file) => file.endsWith(".pb.go"));
+  const source = (await Promise.all(files.map((file) => readFile(join(folder, file), "utf8")))).join("\n");
   for (const [name, definition] of Object.entries(ours)) {
-    if (!name.startsWith("cosi.resource.")) continue;
-    const short = name.slice("cosi.resource.".length);
+    if (!name.startsWith(prefix)) continue;
+    const short = name.slice(prefix.length);
     if (definition.format === undefined) {
       for (const call of Object.values(definition)) {
         compared++;
