@@ -1,15 +1,22 @@
 import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
 
-// Suites that raise machines. A verb gives each of its waits 300 s, and names what was late: that has to come before the
-// test's own end, also where one verb needs almost all of its time and another follows.
-const patient = { testTimeout: 1_200_000, hookTimeout: 1_200_000 };
-// What a castle's machines said, where a test of it failed.
-const setupFiles = ["test/e2e/tell-consoles.ts"];
-// Each file has labs of its own, and nearly half of the time it waits.
-const inPairs = { ...patient, maxWorkers: 2 };
-// They measure, or load the machine themselves.
-const alone = { ...patient, fileParallelism: false, maxWorkers: 1 };
+// The default of one second is a time limit that a busy machine misses.
+const expect = { poll: { timeout: 30_000 } };
+const withParts = {
+  expect,
+  globalSetup: ["test/setup/build-parts.ts"],
+  // A command gives each of its waits 300 s and then reports what was late. That has to happen before the test's timeout.
+  testTimeout: 1_200_000,
+  hookTimeout: 1_200_000,
+};
+// docs/decisions/one-cluster-at-a-time.md
+const withCluster = {
+  ...withParts,
+  setupFiles: ["test/setup/print-diagnostics.ts"],
+  fileParallelism: false,
+  maxWorkers: 1,
+};
 
 export default defineConfig({
   test: {
@@ -18,6 +25,8 @@ export default defineConfig({
         test: {
           name: "unit",
           include: ["src/**/*.test.ts", "bench/**/*.test.ts", "test/unit/**/*.test.ts"],
+          setupFiles: ["test/setup/seed-properties.ts"],
+          expect,
           // Many run Git and other programs, and some wait for seconds by design: a slow core is no fault.
           testTimeout: 120_000,
           hookTimeout: 120_000,
@@ -27,16 +36,9 @@ export default defineConfig({
           maxWorkers: availableParallelism(),
         },
       },
-      {
-        test: {
-          name: "contract",
-          include: ["test/contract/**/*.test.ts"],
-          globalSetup: ["test/contract/prepare-parts.ts"],
-          ...inPairs,
-        },
-      },
-      { test: { name: "e2e", include: ["test/e2e/**/*.test.ts"], setupFiles, ...inPairs } },
-      { test: { name: "long", include: ["test/long/**/*.test.ts"], setupFiles, ...alone } },
+      { test: { name: "contract", include: ["test/contract/**/*.test.ts"], ...withParts, maxWorkers: 2 } },
+      { test: { name: "e2e", include: ["test/e2e/**/*.test.ts"], ...withCluster } },
+      { test: { name: "long", include: ["test/long/**/*.test.ts"], ...withCluster } },
     ],
   },
 });

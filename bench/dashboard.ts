@@ -1,7 +1,8 @@
 import { readFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { CastleCommand } from "../test/e2e/castle-command.ts";
-import { openDashboardPage } from "../test/e2e/dashboard-page.ts";
+import { nodesOf } from "../test/e2e/cluster.ts";
+import { type DashboardPage, openDashboardPage, waitForVerdict } from "../test/e2e/dashboard-page.ts";
 import { withCleanup } from "./ending.ts";
 import type { Measurement, Section } from "./section.ts";
 
@@ -33,6 +34,7 @@ export const dashboardSection: Section = {
           each("bytes of the page", "size", "KiB", "aim 150 KiB"),
           each("of a core, with the page open", "watched", "%", "aim 3 %"),
           each("of a core, with no page open", "alone", "%", "0 %"),
+          ...(await measureReactions(castle)),
         ];
       },
       () => castle.remove(),
@@ -64,6 +66,40 @@ async function look(castle: CastleCommand): Promise<Look> {
     const alone = await loadOf(pid);
     return { verdict: firstVerdict / 1000, size: size / 1024, watched, alone };
   } finally {
+    dashboard.kill("SIGINT");
+    await dashboard;
+  }
+}
+
+/** How soon the page shows what happens to the castle; once, because it cuts the power of all nodes. */
+async function measureReactions(castle: CastleCommand): Promise<readonly Measurement[]> {
+  const measured: Measurement[] = [];
+  const time = async (what: string, limit: number, shown: Promise<void>) => {
+    const start = performance.now();
+    await shown;
+    const values = [(performance.now() - start) / 1000];
+    measured.push({ what: `until the page shows ${what}`, unit: "s", values, wanted: `at most ${limit} s` });
+  };
+  const [worker = "", ...others] = (await nodesOf(castle)).map(({ name }) => name).toReversed();
+  const dashboard = castle.start("dashboard", "--no-open");
+  let opened: DashboardPage | undefined;
+  try {
+    opened = await openDashboardPage(dashboard);
+    const { page } = opened;
+    await castle.run("lab", "power", "cut", worker);
+    await time("a worker's power cut", 2, waitForVerdict(page, "warning", `${worker} is off`));
+    for (const name of others) await castle.run("lab", "power", "cut", name);
+    await time("that all machines are off", 5, waitForVerdict(page, "bad", "machines are off"));
+    await Promise.all([
+      castle.run("up"),
+      time("the steps of castle up", 10, page.locator(".lanes .steps li").first().waitFor()),
+    ]);
+    await time("the end of castle up", 10, page.locator(".receipt", { hasText: "Done" }).waitFor());
+    dashboard.kill("SIGINT");
+    await time("that the dashboard has ended", 10, page.getByRole("alert").waitFor());
+    return measured;
+  } finally {
+    await opened?.browser.close();
     dashboard.kill("SIGINT");
     await dashboard;
   }

@@ -1,6 +1,6 @@
 import { CastleCommand } from "../test/e2e/castle-command.ts";
 import { waitForStatus } from "../test/e2e/cluster.ts";
-import { cutHolder } from "../test/e2e/failover.ts";
+import { cutHolder, type Failover } from "../test/e2e/failover.ts";
 import { withCleanup } from "./ending.ts";
 import type { Bench, Section } from "./section.ts";
 
@@ -19,11 +19,18 @@ export const failoverSection: Section = {
       async () => {
         await castle.spec("");
         await castle.run("up", "--install-tools");
-        const gaps = await cutAgain(castle, runs * CUTS_PER_RUN, { tell, signal });
+        const cuts = await cutAgain(castle, runs * CUTS_PER_RUN, { tell, signal });
+        const gaps = cuts.map(({ summary }) => summary.gap / 1000);
         const worst = Math.max(...gaps);
         return [
           { what: "API without an answer", unit: "s" as const, values: gaps, wanted: "at most 5 s, each" },
           { what: "the worst of them", unit: "s" as const, values: [worst], wanted: "at most 5 s" },
+          {
+            what: "while another control plane answered",
+            unit: "s" as const,
+            values: cuts.map(({ alone }) => alone / 1000),
+            wanted: "at most 5 s, each",
+          },
         ];
       },
       () => castle.remove(),
@@ -35,17 +42,17 @@ async function cutAgain(
   castle: CastleCommand,
   cuts: number,
   { tell, signal }: Pick<Bench, "tell" | "signal">,
-): Promise<readonly number[]> {
-  const gaps: number[] = [];
+): Promise<readonly Failover[]> {
+  const failovers: Failover[] = [];
   for (let cut = 1; cut <= cuts; cut += 1) {
     signal.throwIfAborted();
-    const { holder, summary } = await cutHolder(castle, WATCH_MS);
-    gaps.push(summary.gap / 1000);
+    const { holder, summary, alone } = await cutHolder(castle, WATCH_MS);
+    failovers.push({ holder, summary, alone });
     tell(
       `cut ${cut} of ${cuts}: ${holder}, ${summary.gap} ms without an answer, ${summary.lost} of ${summary.answers.length} lost`,
     );
     await castle.run("lab", "power", "on", holder);
     await waitForStatus(castle, ({ healthy }) => healthy, `healthy after cut ${cut}`);
   }
-  return gaps;
+  return failovers;
 }

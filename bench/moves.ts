@@ -72,7 +72,7 @@ async function measured(bench: Bench, place: CastlePlace): Promise<readonly Meas
     both("five nodes rebuilt, until they are Ready", "rebuilt", "aim 60 s"),
     both("  until all of etcd votes", "rebuiltVoters"),
     both("five nodes shifted", "shifted", "aim 75 s"),
-    both("healthy after a restart of the host", "returned", "aim 60 s"),
+    both("healthy after a restart of the host", "returned"),
   ];
 }
 

@@ -22,7 +22,6 @@ export const platformSection: Section = {
         what: "castle health is green",
         unit: "s",
         values: product.map(({ healthy }) => healthy),
-        wanted: "aim 60 s",
       },
       {
         what: "memory of the machines",

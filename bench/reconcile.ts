@@ -1,7 +1,6 @@
-import { mkdir, writeFile } from "node:fs/promises";
-import { join } from "node:path";
 import { CastleCommand } from "../test/e2e/castle-command.ts";
-import { cloneManifests, componentOverride } from "../test/e2e/person-git.ts";
+import { ManifestsClone } from "../test/e2e/manifests-clone.ts";
+import { componentOverride } from "../test/e2e/person-git.ts";
 import { withCleanup } from "./ending.ts";
 import type { Bench, Section } from "./section.ts";
 
@@ -17,13 +16,24 @@ export const reconcileSection: Section = {
       async () => {
         await castle.spec("gitops: {}\n");
         await castle.run("up", "--install-tools");
-        const times = await pushAgain(bench, castle);
-        return CHANGES.map(({ what }, index) => ({
+        const manifests = await ManifestsClone.open(castle);
+        const times = await pushAgain(bench, castle, manifests);
+        const reconciled = CHANGES.map(({ what }, index) => ({
           what: `pushed, applied, healthy: ${what}`,
           unit: "s" as const,
           values: times.map((run) => run[index] ?? 0),
           wanted: "at most 2 s",
         }));
+        const values = await pushAndWait(bench, castle, manifests);
+        return [
+          ...reconciled,
+          {
+            what: "a plain push to definitions, applied by Flux alone",
+            unit: "s" as const,
+            values,
+            wanted: "at most 60 s",
+          },
+        ];
       },
       () => castle.remove(),
     );
@@ -52,24 +62,43 @@ const CHANGES = [
   },
 ] as const;
 
+/** @returns the seconds of each push, which comes just after Flux has fetched the one before it */
+async function pushAndWait(
+  { runs }: Bench,
+  castle: CastleCommand,
+  manifests: ManifestsClone,
+): Promise<number[]> {
+  const target = { kind: "CustomResourceDefinition", name: "middlewares.traefik.io" };
+  const times: number[] = [];
+  for (let count = 1; count <= runs; count += 1) {
+    const override = componentOverride(
+      target,
+      `{ op: add, path: /metadata/annotations, value: { bench: "${count}" } }`,
+    );
+    await manifests.push(`clusters/${NAME}/overrides/traefik-crds/kustomization.yaml`, override);
+    const start = performance.now();
+    await castle.kubectl(
+      "wait",
+      `crd/${target.name}`,
+      `--for=jsonpath={.metadata.annotations.bench}=${count}`,
+      "--timeout=15m",
+    );
+    times.push((performance.now() - start) / 1000);
+  }
+  return times;
+}
+
 /** @returns for each run the seconds of each change */
 async function pushAgain(
-  { folder, runs, tell }: Bench,
+  { runs, tell }: Bench,
   castle: CastleCommand,
+  manifests: ManifestsClone,
 ): Promise<readonly (readonly number[])[]> {
-  const work = join(folder, "manifests");
-  await mkdir(work, { mode: 0o700 });
-  const git = await cloneManifests(await castle.lab(), NAME, work);
   const times: number[][] = [];
   for (let count = 1; count <= runs; count += 1) {
     const run: number[] = [];
     for (const { component, override } of CHANGES) {
-      await writeFile(
-        join(work, `clusters/${NAME}/overrides/${component}/kustomization.yaml`),
-        override(count),
-      );
-      await git("commit", "-qam", `Change ${count} of ${component}`);
-      await git("push", "-q", "origin", "HEAD:main");
+      await manifests.push(`clusters/${NAME}/overrides/${component}/kustomization.yaml`, override(count));
       const start = performance.now();
       await castle.run("reconcile");
       run.push((performance.now() - start) / 1000);

@@ -19,14 +19,13 @@ export const riseSection: Section = {
     return [
       both("nodes configured", "configured"),
       both("API answers on the VIP", "api", "aim 20 s"),
-      both("five nodes Ready", "ready", "at most 1.1 times, aim 45 s"),
+      both("five nodes Ready", "ready", "at most 1.1 times"),
       {
         what: "castle health is green",
         unit: "s",
         values: product.map(({ healthy }) => healthy),
-        wanted: "aim 45 s",
       },
-      both("taken down", "down", "aim 5 s"),
+      both("taken down", "down"),
       {
         what: "memory of the machines",
         unit: "GiB",

@@ -10,9 +10,10 @@ import { killCommand } from "../fixtures/kill-command.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { CastleCommand } from "./castle-command.ts";
 import { waitForStatus } from "./cluster.ts";
+import { stopAfterFailure } from "./one-castle.ts";
 import { SeededRandom } from "./seed.ts";
 
-const seed = new SeededRandom(process.env["CASTLE_TEST_SEED"]);
+const seed = new SeededRandom();
 /** Starts and ends of steps that a restore has at least. */
 const MIN_STEP_EVENTS = 22;
 
@@ -54,6 +55,8 @@ describe.skipIf(!canRunLab)(`backup and restore (CASTLE_TEST_SEED=${seed.value})
     await castle.kubectl("create", "secret", "generic", "hush", "--from-literal=word=psst");
   });
   afterAll(() => castle.remove());
+
+  stopAfterFailure();
 
   it("is taken, and proved beside the running castle, object by object", async () => {
     backup = await castle.ask(backupShape, "backup", "--prove");

@@ -191,7 +191,7 @@ export class BlogCastle {
       },
       duration,
     );
-    await loop.waitForFirstSuccess();
+    await loop.waitForSuccess();
     return async () => {
       const summary = await loop.stop();
       await rm(folder, { recursive: true });

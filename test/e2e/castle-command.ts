@@ -18,6 +18,9 @@ const EXECUTABLE = fileURLToPath(new URL("../../bin/castle.js", import.meta.url)
  */
 export const COMMAND_INTERVAL_MS = 2_000;
 
+/** Options of `expect.poll` for a state that a cluster reaches by itself. The timeout only ends a test that hangs. */
+export const EVENTUALLY = { interval: COMMAND_INTERVAL_MS, timeout: 240_000 } as const;
+
 export interface CommandResult {
   readonly exitCode: number;
   readonly stdout: string;
@@ -104,7 +107,16 @@ export class CastleCommand {
 
   /** Starts castle and leaves it running. */
   start(...args: readonly string[]) {
-    return execa(process.execPath, [this.installation?.program ?? EXECUTABLE, ...args], {
+    return this.#spawn(process.execPath, [], args);
+  }
+
+  /** The same, but kills castle and the programs that it has started after so many seconds. */
+  startWithTimeout(seconds: number, ...args: readonly string[]) {
+    return this.#spawn("timeout", ["--signal=KILL", String(seconds), process.execPath], args);
+  }
+
+  #spawn(program: string, before: readonly string[], args: readonly string[]) {
+    return execa(program, [...before, this.installation?.program ?? EXECUTABLE, ...args], {
       cwd: this.folder,
       env: { ...this.environment, ...this.installation?.env },
       stdin: "ignore",
@@ -144,12 +156,16 @@ export class CastleCommand {
     this.#outputs.push(output);
   }
 
+  /** What is on the host of these labs; by default of its own, and of those that it started for a proof or rehearsal. */
+  findLeftovers(labs: { name: string } | { prefix: string } = { prefix: this.name }) {
+    return findLabLeftovers({ labs, states: this.#states });
+  }
+
   /** @throws Error if anything of the lab is left; the folder stays then, because machines may still stand on it */
   async remove(): Promise<void> {
     await this.try("down", "--yes");
     await this.try("lab", "down", "--yes");
-    const { lab, states } = this.labs;
-    const left = await findLabLeftovers({ labs: { name: lab }, states });
+    const left = await this.findLeftovers({ name: this.name });
     if (left.length > 0) throw new Error(`left behind in ${this.folder}: ${JSON.stringify(left)}`);
     await rm(this.folder, { recursive: true, force: true });
   }

@@ -1,68 +1,83 @@
-import { readFile, readdir, rm } from "node:fs/promises";
-import { networkInterfaces } from "node:os";
-import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { findLabLeftovers } from "../../src/lab/machine/lab-leftovers.ts";
-import { poll } from "../../src/support/poll.ts";
-import { canRunLab } from "../fixtures/parts.ts";
+import { z } from "zod";
+import { CONTROL_PLANE_COMPONENTS } from "../../src/doctor/control-plane-pods.ts";
+import { run } from "../../src/support/run.ts";
 import { versions } from "../../src/versions.ts";
-import { COMMAND_INTERVAL_MS, CastleCommand, raisedShape } from "./castle-command.ts";
-import {
-  type Node,
-  bootsOf,
-  etcdctl,
-  labelsOf,
-  nodesOf,
-  resolveInCluster,
-  systemsOf,
-  waitForStatus,
-} from "./cluster.ts";
-import { stopKubelet } from "./ended-kubelet.ts";
-import { cutHolder } from "./failover.ts";
-import { restartHost } from "./host-restart.ts";
-import { killUp } from "./killed-up.ts";
-import { findExposedFiles, containsSecret, secretsOf } from "./secrets.ts";
-import { nextPatch, upgradeToNextPatch } from "./next-patch.ts";
-import { SeededRandom } from "./seed.ts";
-import { HostMonitor } from "./witness.ts";
+import { canRunLab } from "../fixtures/parts.ts";
+import { testDoctorOnHealthy } from "./broken-cluster/broken-cluster.ts";
+import { CastleCommand, EVENTUALLY, raisedShape } from "./castle-command.ts";
+import { type Node, bootsOf, etcdctl, nodesOf, resolveInCluster, waitForStatus } from "./cluster.ts";
+import { testDashboard } from "./dashboard.ts";
+import { ManifestsClone, overrideReplicas, readReplicas, reconciledShape } from "./manifests-clone.ts";
 import { stopAfterFailure } from "./one-castle.ts";
+import { fetchPage } from "./page-visit.ts";
+import { componentOverride } from "./person-git.ts";
+import { testPublications } from "./publications.ts";
+import { testFailover } from "./test-failover.ts";
+import { testTeardown } from "./test-teardown.ts";
 
-const API_DONE = /^✓ Kubernetes API/;
-const ONE_WORKER = "nodes: { workers: { count: 1 } }\n";
-const seed = new SeededRandom(process.env["CASTLE_TEST_SEED"]);
+const NAME = "t-e2e";
+const HOST = `blog.${NAME}.lan`;
+const INGRESS = "192.168.1.230";
+const FOLDER = `clusters/${NAME}`;
 
-const withVersions = ({ talos, kubernetes }: typeof nextPatch) =>
-  `${ONE_WORKER}talos: { version: ${talos} }\nkubernetes: { version: ${kubernetes} }\n`;
+const platformShape = raisedShape.extend({
+  platform: z.object({
+    revision: z.string().regex(/^main@sha1:[0-9a-f]{40}$/),
+    ingress: z.string(),
+    sites: z.array(z.object({ name: z.string(), host: z.string(), url: z.string() })),
+  }),
+});
+const openedShape = z.object({ kind: z.literal("SiteOpened"), host: z.literal(HOST), url: z.url() });
 
-/** One castle of five real nodes, as a user raises it, in the order of a castle's life. */
+/** The one cluster of `npm test`: five real nodes with the platform, from `castle up` to `castle down`. */
 describe.skipIf(!canRunLab)("a castle in the lab", () => {
   let castle: CastleCommand;
-  let monitor: HostMonitor;
   let nodes: readonly Node[];
+  let raised: z.infer<typeof platformShape>;
+  let manifests: ManifestsClone;
   const addresses = (role: Node["role"]) =>
     nodes.flatMap((node) => (node.role === role ? [node.address] : [])).join(",");
-  const leftovers = () => findLabLeftovers({ labs: { prefix: "t-e2e" }, states: castle.labs.states });
-  const own = new Set(Object.values(networkInterfaces()).flatMap((cards) => cards?.map((c) => c.address)));
 
   beforeAll(async () => {
-    castle = await CastleCommand.prepare("t-e2e");
-    await castle.spec("");
+    castle = await CastleCommand.prepare(NAME);
+    // The shortest file that has a platform.
+    await castle.spec("gitops: {}\n");
     nodes = await nodesOf(castle);
-    monitor = new HostMonitor();
   });
-
-  afterAll(async () => {
-    await monitor.stop();
-    await castle.remove();
-  });
+  afterAll(() => castle.remove());
 
   stopAfterFailure();
 
   it("rises from its file", async () => {
-    const raised = await castle.ask(raisedShape, "up", "--install-tools");
-    expect(raised).toMatchObject({ castle: "t-e2e", vip: "192.168.1.210" });
+    raised = await castle.ask(platformShape, "up", "--install-tools");
+    expect(raised).toMatchObject({ castle: NAME, vip: "192.168.1.210" });
     expect(raised.nodes).toEqual(nodes.map(({ name }) => name));
     expect(raised.nodes).toHaveLength(5);
+  });
+
+  it("rises to a page over HTTPS with a certificate of its authority", async () => {
+    expect(raised.platform).toMatchObject({
+      ingress: INGRESS,
+      sites: [{ name: "blog", host: HOST, url: expect.stringMatching(/^http:\/\/blog\.localhost:\d+\/$/) }],
+    });
+    const page = await fetchPage(castle, INGRESS);
+    expect(page).toMatchObject({ status: 200, issuer: expect.stringMatching(/^Pebble/) });
+    expect(page.body).toContain("The castle stands");
+    const { control } = await castle.lab();
+    const { host, port } = await control.call("forward", {
+      name: "visit-80",
+      targets: [{ address: INGRESS, port: 80 }],
+    });
+    const args = ["-s", "-o", "/dev/null", "-w", "%{http_code} %{redirect_url}", "-H", `Host: ${HOST}`];
+    expect((await run("curl", [...args, `http://${host}:${port}/`])).stdout).toBe(`301 https://${HOST}/`);
+  });
+
+  it("opens in a browser of this machine as it stands", async () => {
+    const opened = await castle.ask(openedShape, "open", "blog");
+    // Like a browser, curl takes *.localhost for this machine without DNS.
+    expect((await run("curl", ["-sS", opened.url])).stdout).toContain("The castle stands");
+    expect((await run("curl", ["-sS", opened.url.replace("blog", "shop")])).stdout).toContain(opened.url);
   });
 
   it("is healthy to the real talosctl", async () => {
@@ -108,6 +123,7 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
     );
     await castle.kubectl("wait", "pod/visitor", "--for=jsonpath={.status.phase}=Succeeded", "--timeout=120s");
     expect(await castle.kubectl("logs", "visitor")).toBe("alive");
+    await castle.kubectl("delete", "pod/visitor");
     const dns = ["-n", "kube-system", "deployment/coredns"];
     await castle.kubectl("wait", ...dns, "--for=condition=Available", "--timeout=120s");
     const worker = nodes.find(({ role }) => role === "worker");
@@ -115,137 +131,81 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
     expect(await resolveInCluster(castle, worker, "kubernetes.default.svc.cluster.local")).toBe("10.96.0.1");
   });
 
+  it("spreads ingress and site over the workers, and runs them without root", async () => {
+    for (const namespace of ["traefik", "site-blog"]) {
+      const at = await castle.kubectl(
+        "-n",
+        namespace,
+        "get",
+        "pods",
+        "-o",
+        "jsonpath={.items[*].spec.nodeName}",
+      );
+      expect(new Set(at.split(" ")).size).toBe(2);
+    }
+    await waitForStatus(castle, ({ healthy }) => healthy, "healthy");
+    expect((await castle.try("plan")).exitCode).toBe(0);
+  });
+
   it("changes nothing when it is raised again", async () => {
     const boots = await bootsOf(castle, nodes);
-    await castle.run("up");
-    expect(await bootsOf(castle, nodes)).toEqual(boots);
-    expect((await castle.try("plan")).exitCode).toBe(0);
-  });
-
-  it("takes its machines back when .castle is lost", async () => {
-    const boots = await bootsOf(castle, nodes);
-    await rm(join(castle.folder, ".castle"), { recursive: true });
-    await castle.run("up");
-    expect(await bootsOf(castle, nodes)).toEqual(boots);
-    expect((await castle.try("plan")).exitCode).toBe(0);
-  });
-
-  it("follows its file without a restart", async () => {
-    const boots = await bootsOf(castle, nodes);
-    await castle.spec(
-      "nodes: { workers: { disk: 12GiB } }\ntalos: { patches: [{ machine: { nodeLabels: { castle.test/wing: north } } }] }\n",
+    // A kubelet tells the API of a static pod up to a minute after it has started it.
+    const planes = nodes.filter(({ role }) => role === "controlplane");
+    const mirrors = planes.flatMap(({ name }) =>
+      CONTROL_PLANE_COMPONENTS.map((component) => `pod/${component}-${name}`),
     );
-    expect((await castle.try("plan")).exitCode).toBe(3);
-    await castle.run("up");
-    expect((await castle.try("plan")).exitCode).toBe(0);
+    await castle.kubectl("-n", "kube-system", "wait", ...mirrors, "--for=create", "--timeout=120s");
+    const pods = () => castle.kubectl("get", "pods", "-A", "-o", "jsonpath={.items[*].metadata.uid}");
+    const before = await pods();
+    const { revision } = (await castle.ask(platformShape, "up")).platform;
+    expect((await castle.ask(platformShape, "up")).platform.revision).toBe(revision);
+    expect(await pods()).toBe(before);
     expect(await bootsOf(castle, nodes)).toEqual(boots);
-    await poll(
-      async () =>
-        (await labelsOf(castle, "castle.test/wing")).every((value) => value === "north") ? true : undefined,
-      {
-        interval: COMMAND_INTERVAL_MS,
-        timeout: 60_000,
-        onTimeout: () => new Error("not all nodes have the new label"),
-      },
+  });
+
+  it("follows a plain push to overrides, with nobody triggering", async () => {
+    manifests = await ManifestsClone.open(castle);
+    await manifests.push(`${FOLDER}/overrides/sites/kustomization.yaml`, overrideReplicas(3));
+    await expect.poll(() => readReplicas(castle), EVENTUALLY).toBe(3);
+  });
+
+  it("applies the next push at once by castle reconcile", async () => {
+    const head = await manifests.push(`${FOLDER}/overrides/sites/kustomization.yaml`, overrideReplicas(2));
+    const { revision, components } = await castle.ask(reconciledShape, "reconcile");
+    expect(revision).toBe(`main@sha1:${head}`);
+    // A change of the sites wakes nothing else; Flux may have come to them by itself.
+    expect(components.filter((name) => name !== "sites")).toEqual([]);
+    expect(await readReplicas(castle)).toBe(2);
+  });
+
+  it("stays healthy while Flux applies a new revision", async () => {
+    const override = componentOverride(
+      { kind: "Service", name: "web" },
+      "{ op: add, path: /metadata/labels/wing, value: north }",
     );
+    const head = await manifests.push(`${FOLDER}/overrides/sites/kustomization.yaml`, override);
+    const unhealthy: unknown[] = [];
+    const readRevisions = async () => {
+      const { platform } = JSON.parse((await castle.try("status", "-o", "json")).stdout);
+      if (platform?.healthy === false) unhealthy.push(platform);
+      return new Set(platform?.components.map(({ revision }: { revision: string }) => revision));
+    };
+    await expect.poll(readRevisions, EVENTUALLY).toEqual(new Set([`main@sha1:${head}`]));
+    expect(unhealthy).toEqual([]);
   });
 
-  it.each(["first", "second"])(
-    "answers on the LAN within 5 s of the other control planes when the VIP's %s holder loses its power, and takes it back",
-    async () => {
-      const { holder, summary, alone } = await cutHolder(castle, 12_000);
-      expect(summary.answers.length).toBeGreaterThan(100);
-      expect(summary.lost).toBeGreaterThan(0);
-      expect(alone).toBeLessThanOrEqual(5_000);
-      await waitForStatus(
-        castle,
-        ({ nodes: all, vip }) =>
-          all.find(({ name }) => name === holder)?.machine === "stopped" &&
-          vip.holder !== undefined &&
-          vip.holder !== holder,
-        `without ${holder}, whose VIP another holds`,
-      );
-      expect((await castle.try("kubectl", "--", "get", "--raw", "/readyz")).exitCode).toBe(0);
-      await castle.run("lab", "power", "on", holder);
-      await waitForStatus(castle, ({ healthy }) => healthy, "healthy with its lost node back");
-    },
-  );
-
-  it("knows a kubelet whose restart lost its caller, and starts it", async () => {
-    const [, node] = nodes;
-    if (node === undefined) throw new Error("it has five nodes");
-    await stopKubelet(castle, node);
-    await waitForStatus(castle, ({ healthy }) => !healthy, `not healthy without the kubelet of ${node.name}`);
-    const { exitCode, stdout } = await castle.try("doctor", "-o", "json");
-    expect([exitCode, JSON.parse(stdout)]).toMatchObject([
-      3,
-      {
-        diagnoses: expect.arrayContaining([
-          expect.objectContaining({ disease: "kubelet-ended", object: node.name }),
-        ]),
-      },
-    ]);
-    await castle.run("up");
-    await waitForStatus(castle, ({ healthy }) => healthy, `healthy with the kubelet of ${node.name}`);
+  describe("with the example blog", () => {
+    testPublications(() => castle, INGRESS);
   });
 
-  it("comes back after a restart of the host", async () => {
-    await restartHost(castle.labs);
-    expect((await leftovers()).filter(({ kind }) => kind !== "state" && kind !== "cgroup")).toEqual([]);
-    await castle.run("lab", "up");
-    await waitForStatus(castle, ({ healthy }) => healthy, "healthy after a restart of the host");
-    expect(await labelsOf(castle, "castle.test/wing")).toEqual(nodes.map(() => "north"));
+  describe("in the dashboard", () => {
+    testDashboard(() => castle, INGRESS);
   });
 
-  it("keeps its secrets", async () => {
-    const secrets = await secretsOf(castle);
-    // Five configurations, two credentials, a token, an identity: fewer means that this test looks at nothing.
-    expect(secrets.length).toBeGreaterThan(12);
-    const journals = join(castle.home, "journal");
-    const texts = await Promise.all(
-      (await readdir(journals)).map(async (name) => readFile(join(journals, name), "utf8")),
-    );
-    expect(texts.filter((text) => containsSecret(text, secrets))).toEqual([]);
-    expect(castle.outputs.filter((output) => containsSecret(output, secrets))).toEqual([]);
-    expect([...monitor.commandLines].filter((line) => containsSecret(line, secrets))).toEqual([]);
-    expect(containsSecret(await readFile(castle.labs.log, "utf8"), secrets)).toBe(false);
-    expect(await findExposedFiles(castle.folder, secrets)).toEqual([]);
+  describe("the doctor", () => {
+    testDoctorOnHealthy(() => castle);
   });
 
-  it("goes and leaves nothing", async () => {
-    await castle.run("down", "--yes");
-    expect(await leftovers()).toEqual([]);
-  });
-
-  it(`rises although up is killed three times (CASTLE_TEST_SEED=${seed.value})`, async () => {
-    const early = { after: /^… Machines on/, delay: seed.next(2500) };
-    const bootstrapped = { after: /^✓ etcd bootstrap/, delay: seed.next(3000) };
-    const late = { after: API_DONE, delay: seed.next(2000) };
-    await castle.spec(ONE_WORKER);
-    expect(await killUp(castle, early)).toMatchObject({ killed: true });
-    const second = await killUp(castle, bootstrapped);
-    expect(second.killed).toBe(true);
-    expect(second.lines.filter((line) => API_DONE.test(line))).toEqual([]);
-    expect(await killUp(castle, late)).toMatchObject({ killed: true });
-    await castle.run("up");
-    const status = await waitForStatus(castle, ({ healthy }) => healthy, "healthy");
-    expect(status.nodes).toHaveLength(4);
-    expect(status.etcd.voters).toHaveLength(3);
-  });
-
-  it("gets the next patch releases of Talos and Kubernetes, node by node", async () => {
-    await upgradeToNextPatch(castle);
-    const { talos, kubernetes } = nextPatch;
-    await waitForStatus(castle, ({ healthy }) => healthy, "healthy");
-    expect(await systemsOf(castle)).toEqual(Array(4).fill(`Talos (${talos}), ${kubernetes}`));
-    expect(await readFile(join(castle.folder, "castle.yaml"), "utf8")).toContain(withVersions(nextPatch));
-    // No lab can be built from these, and a file without versions means those that the castle has.
-    await castle.spec(withVersions(versions));
-  });
-
-  it("leaves nothing once more, and the root namespace never had a lab's address", async () => {
-    await castle.run("down", "--yes");
-    expect(await leftovers()).toEqual([]);
-    expect([...monitor.addresses].filter((address) => !own.has(address))).toEqual([]);
-  });
+  testFailover(() => castle, ["first"]);
+  testTeardown(() => castle);
 });

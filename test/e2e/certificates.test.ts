@@ -9,6 +9,7 @@ import { run } from "../../src/support/run.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { sopsFile } from "../fixtures/sops-file.ts";
 import { COMMAND_INTERVAL_MS, CastleCommand } from "./castle-command.ts";
+import { stopAfterFailure } from "./one-castle.ts";
 import { INGRESS_HOST, ownWorkload, ROUTE_HOST } from "./own-workload.ts";
 import { countOrders, type PageVisit, visit } from "./page-visit.ts";
 import { manifestsUrl, personGit } from "./person-git.ts";
@@ -47,6 +48,8 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
     await castle.run("up", "--install-tools");
   });
   afterAll(() => castle.remove());
+
+  stopAfterFailure();
 
   it("has kept its certificate and all else that may not lie in Git", async () => {
     expect((await castle.ask(certsShape, "certs")).certificates).toMatchObject([{ host: HOST }]);

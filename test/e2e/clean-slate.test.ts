@@ -6,6 +6,7 @@ import { poll } from "../../src/support/poll.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { COMMAND_INTERVAL_MS, CastleCommand } from "./castle-command.ts";
 import { bootsOf, nodesOf } from "./cluster.ts";
+import { stopAfterFailure } from "./one-castle.ts";
 import { authorityOf, testShift } from "./shift.ts";
 
 const resetShape = z.object({
@@ -58,6 +59,8 @@ describe.skipIf(!canRunLab)("the clean slate", () => {
     await castle.kubectl("apply", "-f", await castle.file("volume.json", VOLUME));
   });
   afterAll(() => castle.remove());
+
+  stopAfterFailure();
 
   async function health(): Promise<Health & { exitCode: number }> {
     const { exitCode, stdout } = await castle.try("health", "-o", "json");
@@ -138,7 +141,8 @@ describe.skipIf(!canRunLab)("the clean slate", () => {
       (await readdir(machines)).map(async (vmid) => {
         const consoleText = await readFile(join(machines, vmid, "console.log"), "utf8");
         expect(consoleText).toContain("reset sequence");
-        return consoleText.split("failed unmounting /var").length - 1;
+        // One line for each attempt; mounts below /var have lines of their own.
+        return consoleText.split("failed unmounting /var:").length - 1;
       }),
     );
     expect(Math.max(...tries)).toBeLessThan(10);

@@ -8,7 +8,7 @@ import { parseSpec } from "../../src/spec/parse.ts";
 import { poll } from "../../src/support/poll.ts";
 import { run } from "../../src/support/run.ts";
 import { part } from "../fixtures/parts.ts";
-import { COMMAND_INTERVAL_MS, type CastleCommand, type Status, statusShape } from "./castle-command.ts";
+import { type CastleCommand, EVENTUALLY, type Status, statusShape } from "./castle-command.ts";
 
 export type Node = Pick<CastleNode, "name" | "role" | "address" | "vmid" | "mac">;
 
@@ -54,8 +54,7 @@ export async function waitForStatus(
       return last !== undefined && wanted(last) ? last : undefined;
     },
     {
-      interval: COMMAND_INTERVAL_MS,
-      timeout: 240_000,
+      ...EVENTUALLY,
       onTimeout: () => new Error(`${castle.name} was not ${what}: ${JSON.stringify(last, undefined, 2)}`),
     },
   );

@@ -1,6 +1,7 @@
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { type Browser, type Page, chromium } from "playwright-core";
+import { EVENTUALLY } from "./castle-command.ts";
 
 interface Dashboard {
   readonly stdout: Readable | null;
@@ -31,10 +32,15 @@ export async function openDashboardPage(
   // As root, Chromium cannot have its own sandbox; it opens nothing but this page.
   const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-sandbox"] });
   const page = await browser.newPage({ viewport: { width, height }, colorScheme });
+  page.setDefaultTimeout(EVENTUALLY.timeout);
   const begun = performance.now();
   await page.goto(address.href);
-  await page.locator(".verdict:not(.unknown)").waitFor({ timeout: 60_000 });
+  await page.locator(".verdict:not(.unknown)").waitFor();
   return { page, browser, address, firstVerdict: performance.now() - begun };
+}
+
+export function waitForVerdict(page: Page, mood: string, text: string): Promise<void> {
+  return page.locator(`.verdict.${mood}`, { hasText: text }).waitFor();
 }
 
 async function readFirstLine(stream: Readable): Promise<string> {

@@ -12,7 +12,10 @@ export interface Failover {
   readonly alone: number;
 }
 
-/** Cuts the power of the VIP's holder, and returns what an administrator on the LAN sees of it. */
+/**
+ * Cuts the power of the VIP's holder, and returns what an administrator on the LAN sees until the VIP answers again.
+ * @param watched milliseconds that the API is watched at least
+ */
 export async function cutHolder(castle: CastleCommand, watched: number): Promise<Failover> {
   const { vip, nodes } = await waitForStatus(
     castle,
@@ -31,6 +34,7 @@ export async function cutHolder(castle: CastleCommand, watched: number): Promise
   ]);
   await castle.run("lab", "power", "cut", holder);
   await new Promise((resolve) => setTimeout(resolve, watched));
+  await probe.waitForSuccess();
   const [summary, other] = await Promise.all([probe.stop(), control.stop()]);
   return { holder, summary, alone: longestOutage(summary, other) };
 }

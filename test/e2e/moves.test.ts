@@ -7,11 +7,12 @@ import { canRunLab } from "../fixtures/parts.ts";
 import { testChaos } from "../fixtures/test-chaos.ts";
 import { CastleCommand } from "./castle-command.ts";
 import { bootsOf, nodesOf, waitForStatus } from "./cluster.ts";
+import { stopAfterFailure } from "./one-castle.ts";
 import { SeededRandom } from "./seed.ts";
 import { testGhosts } from "./seed-ghosts.ts";
 
 const NAME = "t-moves";
-const seed = new SeededRandom(process.env["CASTLE_TEST_SEED"]);
+const seed = new SeededRandom();
 /** Starts and ends of steps that the shorter of the verbs below has at least. */
 const MIN_STEP_EVENTS = 14;
 const SPEC = "nodes:\n  controlPlanes: { count: 3 } # odd\n  workers:\n    count: 1\n";
@@ -45,6 +46,8 @@ describe.skipIf(!canRunLab)(`a castle whose nodes change (CASTLE_TEST_SEED=${see
     await castle.run("up");
   });
   afterAll(() => castle.remove());
+
+  stopAfterFailure();
 
   const text = () => readFile(join(castle.folder, "castle.yaml"), "utf8");
 

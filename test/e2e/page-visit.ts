@@ -1,6 +1,7 @@
-import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
+import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
+import { text } from "node:stream/consumers";
 import { TLSSocket } from "node:tls";
 import { expect } from "vitest";
 import type { CastleCommand } from "./castle-command.ts";
@@ -18,27 +19,23 @@ export interface PageVisit {
   readonly certificate: string;
 }
 
+/** What has to stay the same for a visitor across a rebuild. */
+export async function visit(castle: CastleCommand, ingress: string, host?: string): Promise<PageVisit> {
+  const { status, certificate } = await fetchPage(castle, ingress, host);
+  return { status, certificate };
+}
+
 /** Trusts only the roots that the lab knows. */
-export async function visit(
-  castle: CastleCommand,
-  ingress: string,
-  host = `blog.${castle.name}.lan`,
-): Promise<PageVisit> {
+export async function fetchPage(castle: CastleCommand, ingress: string, host = `blog.${castle.name}.lan`) {
   const lab = await castle.lab();
   const targets = [{ address: ingress, port: 443 }];
   const door = await lab.control.call("forward", { name: `visit-${ingress}`, targets });
   const { roots = "" } = lab.descriptor.lan.acme ?? {};
-  return new Promise((resolve, reject) => {
-    const pageRequest = request(
-      { ...door, path: "/", servername: host, headers: { host }, ca: roots, agent: false },
-      (response) => {
-        const { socket, statusCode } = response;
-        const raw = socket instanceof TLSSocket ? socket.getPeerCertificate().raw : Buffer.alloc(0);
-        response.resume();
-        resolve({ status: statusCode, certificate: new X509Certificate(raw).fingerprint256 });
-      },
-    );
-    pageRequest.on("error", reject);
-    pageRequest.end();
+  const options = { ...door, path: "/", servername: host, headers: { host }, ca: roots, agent: false };
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    request(options, resolve).on("error", reject).end();
   });
+  if (!(response.socket instanceof TLSSocket)) throw new Error("the connection has no TLS");
+  const { fingerprint256: certificate, issuer } = response.socket.getPeerCertificate();
+  return { status: response.statusCode, certificate, issuer: issuer.CN, body: await text(response) };
 }

@@ -1,13 +1,9 @@
+import { TEST_SEED } from "../fixtures/test-seed.ts";
+
 /** Numbers that look like chance and come again with the same seed. */
 export class SeededRandom {
-  readonly value: number;
-  #state: number;
-
-  /** @param seed CASTLE_TEST_SEED, to repeat a run */
-  constructor(seed: string | undefined) {
-    this.value = seed === undefined ? Math.floor(Math.random() * 2 ** 31) : Number(seed);
-    this.#state = this.value;
-  }
+  readonly value = TEST_SEED;
+  #state = TEST_SEED;
 
   /** A whole number from 0 to `below`, without it (mulberry32). */
   next(below: number): number {

@@ -7,7 +7,7 @@ import type { CastleCommand } from "./castle-command.ts";
 import { waitForStatus } from "./cluster.ts";
 import { SeededRandom } from "./seed.ts";
 
-const seed = new SeededRandom(process.env["CASTLE_TEST_SEED"]);
+const seed = new SeededRandom();
 /** The new VIP's address, on another machine. */
 const OTHERS = ["192.168.1.220/24", "dev", "eth0"];
 /** Starts and ends of steps that each verb has at least. */

@@ -49,7 +49,7 @@ export async function cutWorker(
     interval: 100,
     timeout: 1_000,
   });
-  await probe.waitForFirstSuccess();
+  await probe.waitForSuccess();
   await castle.run("lab", "power", "cut", worker);
   await delay(MINUTE_MS);
   const summary = await probe.stop();

@@ -4,7 +4,7 @@ import { SeededRandom } from "../e2e/seed.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { testChaos } from "../fixtures/test-chaos.ts";
 
-const seed = new SeededRandom(process.env["CASTLE_TEST_SEED"]);
+const seed = new SeededRandom();
 
 describe.skipIf(!canRunLab)(`a castle that much happens to (CASTLE_TEST_SEED=${seed.value})`, () => {
   let castle: CastleCommand;

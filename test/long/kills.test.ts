@@ -9,7 +9,7 @@ import { canRunLab } from "../fixtures/parts.ts";
 const KILLS = 10;
 /** Milliseconds: what a whole raise takes at most before its API answers. */
 const MAX_RAISE_MS = 30_000;
-const seed = new SeededRandom(process.env["CASTLE_TEST_SEED"]);
+const seed = new SeededRandom();
 
 describe.skipIf(!canRunLab)(`castle up, killed again and again (CASTLE_TEST_SEED=${seed.value})`, () => {
   let castle: CastleCommand;

@@ -33,4 +33,15 @@ describe.skipIf(!canRunLab)("a blog with fifty visitors a second", () => {
     expect(answers.length).toBeGreaterThan(50);
     expect([back.digest, forward.digest]).toEqual([first.digest, second.digest]);
   });
+
+  it("loses none of a hundred a second during a publication", async () => {
+    await blog.waitUntilIdle();
+    await blog.write("Visited more");
+    const leave = await blog.visitors({ ...PACE, interval: 10 });
+    await blog.publish();
+    await blog.waitUntilIdle();
+    const { answers, lost, failures } = await leave();
+    console.info(`${lost} of ${answers.length} requests lost`);
+    expect({ lost, failures }).toEqual({ lost: 0, failures: {} });
+  });
 });

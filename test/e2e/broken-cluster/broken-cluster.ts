@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { beforeAll, describe, expect, it } from "vitest";
+import { beforeAll, expect, it } from "vitest";
 import { parse, stringify } from "yaml";
 import { z } from "zod";
 import { diseases } from "../../../src/doctor/diagnose.ts";
@@ -38,150 +38,150 @@ type Diagnoses = z.infer<typeof diagnosesShape>;
 /** Milliseconds that a castle has to settle: pods come and go, Flux looks again. */
 const SETTLE_TIMEOUT_MS = 150_000;
 
+async function diagnoses(castle: CastleCommand, ...args: readonly string[]): Promise<Diagnoses> {
+  const { stdout, stderr } = await castle.try("doctor", "-o", "json", ...args);
+  if (stdout === "") throw new Error(stderr);
+  return diagnosesShape.parse(JSON.parse(stdout));
+}
+
+const names = ({ diagnoses: found }: Diagnoses) =>
+  found
+    // True or not by what else this machine does meanwhile: of all findings the only one that the test did not cause.
+    .filter(({ disease }) => disease !== "etcd-slow-disk")
+    .map(({ disease, object }) => `${disease}: ${object}`)
+    .toSorted();
+
+/** Looks until the doctor says exactly that, or for the last time. */
+async function settled(
+  castle: CastleCommand,
+  expected: readonly string[],
+  isWhole: (found: Diagnoses) => boolean = () => true,
+): Promise<Diagnoses> {
+  let last: Diagnoses | undefined;
+  return poll(
+    async () => {
+      last = await diagnoses(castle);
+      return JSON.stringify(names(last)) === JSON.stringify(expected) &&
+        last.unknown.length === 0 &&
+        isWhole(last)
+        ? last
+        : undefined;
+    },
+    {
+      interval: COMMAND_INTERVAL_MS,
+      timeout: SETTLE_TIMEOUT_MS,
+      onTimeout: () => {
+        const found = last === undefined ? [] : names(last);
+        const missing = expected.filter((name) => !found.includes(name));
+        const others = last?.diagnoses.filter(
+          ({ disease, object }) => !expected.includes(`${disease}: ${object}`),
+        );
+        return new Error(
+          `the doctor's last look: ${JSON.stringify({ missing, others, unknown: last?.unknown })}`,
+        );
+      },
+    },
+  );
+}
+
+/** @param getCastle a running castle with its platform */
+export function testDoctorOnHealthy(getCastle: () => CastleCommand): void {
+  it("finds nothing in a healthy castle, and judges all of it", async () => {
+    const found = await settled(getCastle(), []);
+    expect(names(found)).toEqual([]);
+  });
+
+  it("is healthy in one look of health", async () => {
+    let last: unknown[] = [];
+    const health = await poll(
+      async () => {
+        const looked = healthShape.parse(JSON.parse((await getCastle().try("health", "-o", "json")).stdout));
+        console.log(`castle health of five nodes: ${looked.milliseconds} ms`);
+        last = looked.checks.filter(({ verdict, unknown }) => verdict !== "healthy" || unknown !== undefined);
+        // A busy machine may not answer within health's few seconds, and Talos then calls its own services unhealthy.
+        return last.length > 0 ? undefined : looked;
+      },
+      {
+        interval: COMMAND_INTERVAL_MS,
+        timeout: SETTLE_TIMEOUT_MS,
+        onTimeout: () => new Error(`never healthy: ${JSON.stringify(last)}`),
+      },
+    );
+    expect(health.checks.map(({ id }) => id)).toEqual(
+      expect.arrayContaining(["flux", "releases", "dns", "load-balancers", "certificates"]),
+    );
+    expect(health.healthy).toBe(true);
+  });
+}
+
 /**
- * The doctor at the bed of a castle whose every sickness is known.
+ * Injects known faults and expects exactly these diagnoses.
  * @param getCastle a running castle of five nodes with its platform; its faults are left in place
  * @param folder the castle's own in its repository
  */
-export function testDoctor(getCastle: () => CastleCommand, folder: string): void {
-  describe("the doctor", () => {
-    let castle: CastleCommand;
+export function testDoctorOnFaults(getCastle: () => CastleCommand, folder: string): void {
+  let castle: CastleCommand;
 
-    beforeAll(() => {
-      castle = getCastle();
-    });
+  beforeAll(() => {
+    castle = getCastle();
+  });
 
-    async function diagnoses(...args: readonly string[]): Promise<Diagnoses> {
-      const { stdout, stderr } = await castle.try("doctor", "-o", "json", ...args);
-      if (stdout === "") throw new Error(stderr);
-      return diagnosesShape.parse(JSON.parse(stdout));
+  it("says what a kubeconfig without rights does not let it see, instead of calling it healthy", async () => {
+    await castle.kubectl("create", "serviceaccount", "visitor");
+    const token = (await castle.kubectl("create", "token", "visitor")).trim();
+    const admin = z
+      .looseObject({ users: z.array(z.object({ name: z.string(), user: z.unknown() })) })
+      .parse(parse(await castle.kubectl("config", "view", "--raw", "--minify")));
+    const file = join(castle.folder, "visitor.kubeconfig");
+    const users = admin.users.map(({ name }) => ({ name, user: { token } }));
+    await writeFile(file, stringify({ ...admin, users }), { mode: 0o600 });
+    const { exitCode } = await castle.try("doctor", "--kubeconfig", file);
+    expect(exitCode).toBe(3);
+    const found = await diagnoses(castle, "--kubeconfig", file);
+    expect(found.diagnoses).toEqual([]);
+    expect(found.unknown.map(({ disease }) => disease)).toEqual(
+      diseases.filter(({ requiredKinds }) => requiredKinds !== undefined).map(({ id }) => id),
+    );
+    for (const { reason } of found.unknown) expect(reason).toContain("forbidden");
+  });
+
+  const deafService = (found: Diagnoses) =>
+    found.diagnoses.find(({ object }) => object === "Service ward/deaf");
+  let sick: Diagnoses;
+  it("finds every fault of the broken cluster by its name, at the right object, and nothing else", async () => {
+    await breakCluster(castle, folder);
+    const expected = expectedDiagnoses(castle.name, `${castle.name}-worker-2`);
+    // Until a Service's pods are ready, only the ports that they declare are known.
+    sick = await settled(castle, expected, (found) => deafService(found)?.evidence.length === 3);
+    expect(names(sick)).toEqual(expected);
+    for (const { evidence, command } of sick.diagnoses) {
+      expect(evidence.length).toBeGreaterThan(0);
+      expect(command).toBeTruthy();
     }
+  });
 
-    const names = ({ diagnoses: found }: Diagnoses) =>
-      found
-        // True or not by what else this machine does meanwhile: of all findings the only one that the test did not cause.
-        .filter(({ disease }) => disease !== "etcd-slow-disk")
-        .map(({ disease, object }) => `${disease}: ${object}`)
-        .toSorted();
+  it("walks a wrong port down to the socket that is open instead", () => {
+    expect(deafService(sick)?.evidence).toEqual([
+      "Service ward/deaf: port 80, targetPort 8001",
+      expect.stringMatching(/^→ EndpointSlice ward\/deaf-\S+: 10\.244\.\d+\.\d+:8001$/),
+      expect.stringMatching(/^→ Pod ward\/well-\S+ on t-ward-\S+: listens on 8000$/),
+    ]);
+  });
 
-    /** Looks until the doctor says exactly that, or for the last time. */
-    async function settled(
-      expected: readonly string[],
-      isWhole: (found: Diagnoses) => boolean = () => true,
-    ): Promise<Diagnoses> {
-      let last: Diagnoses | undefined;
-      return poll(
-        async () => {
-          last = await diagnoses();
-          return JSON.stringify(names(last)) === JSON.stringify(expected) &&
-            last.unknown.length === 0 &&
-            isWhole(last)
-            ? last
-            : undefined;
-        },
-        {
-          interval: COMMAND_INTERVAL_MS,
-          timeout: SETTLE_TIMEOUT_MS,
-          onTimeout: () => {
-            const found = last === undefined ? [] : names(last);
-            const missing = expected.filter((name) => !found.includes(name));
-            const others = last?.diagnoses.filter(
-              ({ disease, object }) => !expected.includes(`${disease}: ${object}`),
-            );
-            return new Error(
-              `the doctor's last look: ${JSON.stringify({ missing, others, unknown: last?.unknown })}`,
-            );
-          },
-        },
+  it("names commands that mend", async () => {
+    const mended = ["Service ward/deaf", "Kustomization ward/asleep", `Node ${castle.name}-worker-2`];
+    for (const { object, command = "" } of sick.diagnoses.filter((one) => mended.includes(one.object))) {
+      expect(`${object}: ${command}`).toMatch(/: castle kubectl -- /);
+      // As a shell takes the words apart; no other quotes are in them.
+      const words = [...command.matchAll(/'([^']*)'|(\S+)/g)].map(
+        ([, quoted, plain]) => quoted ?? plain ?? "",
       );
+      await castle.run(...words.slice(1));
     }
-
-    it("finds nothing in a healthy castle, and judges all of it", async () => {
-      const found = await settled([]);
-      expect(names(found)).toEqual([]);
-    });
-
-    it("is healthy in one look of health", async () => {
-      let last: unknown[] = [];
-      const health = await poll(
-        async () => {
-          const looked = healthShape.parse(JSON.parse((await castle.try("health", "-o", "json")).stdout));
-          console.log(`castle health of five nodes: ${looked.milliseconds} ms`);
-          last = looked.checks.filter(
-            ({ verdict, unknown }) => verdict !== "healthy" || unknown !== undefined,
-          );
-          // A busy machine may not answer within health's few seconds, and Talos then calls its own services unhealthy.
-          return last.length > 0 ? undefined : looked;
-        },
-        {
-          interval: COMMAND_INTERVAL_MS,
-          timeout: SETTLE_TIMEOUT_MS,
-          onTimeout: () => new Error(`never healthy: ${JSON.stringify(last)}`),
-        },
-      );
-      expect(health.checks.map(({ id }) => id)).toEqual(
-        expect.arrayContaining(["flux", "releases", "dns", "load-balancers", "certificates"]),
-      );
-      expect(health.healthy).toBe(true);
-    });
-
-    it("says what a kubeconfig without rights does not let it see, instead of calling it healthy", async () => {
-      await castle.kubectl("create", "serviceaccount", "visitor");
-      const token = (await castle.kubectl("create", "token", "visitor")).trim();
-      const admin = z
-        .looseObject({ users: z.array(z.object({ name: z.string(), user: z.unknown() })) })
-        .parse(parse(await castle.kubectl("config", "view", "--raw", "--minify")));
-      const file = join(castle.folder, "visitor.kubeconfig");
-      const users = admin.users.map(({ name }) => ({ name, user: { token } }));
-      await writeFile(file, stringify({ ...admin, users }), { mode: 0o600 });
-      const { exitCode } = await castle.try("doctor", "--kubeconfig", file);
-      expect(exitCode).toBe(3);
-      const found = await diagnoses("--kubeconfig", file);
-      expect(found.diagnoses).toEqual([]);
-      expect(found.unknown.map(({ disease }) => disease)).toEqual(
-        diseases.filter(({ requiredKinds }) => requiredKinds !== undefined).map(({ id }) => id),
-      );
-      for (const { reason } of found.unknown) expect(reason).toContain("forbidden");
-    });
-
-    const deafService = (found: Diagnoses) =>
-      found.diagnoses.find(({ object }) => object === "Service ward/deaf");
-    let sick: Diagnoses;
-    it("finds every fault of the broken cluster by its name, at the right object, and nothing else", async () => {
-      await breakCluster(castle, folder);
-      const expected = expectedDiagnoses(castle.name, `${castle.name}-worker-2`);
-      // Until a Service's pods are ready, only the ports that they declare are known.
-      sick = await settled(expected, (found) => deafService(found)?.evidence.length === 3);
-      expect(names(sick)).toEqual(expected);
-      for (const { evidence, command } of sick.diagnoses) {
-        expect(evidence.length).toBeGreaterThan(0);
-        expect(command).toBeTruthy();
-      }
-    });
-
-    it("walks a wrong port down to the socket that is open instead", () => {
-      expect(deafService(sick)?.evidence).toEqual([
-        "Service ward/deaf: port 80, targetPort 8001",
-        expect.stringMatching(/^→ EndpointSlice ward\/deaf-\S+: 10\.244\.\d+\.\d+:8001$/),
-        expect.stringMatching(/^→ Pod ward\/well-\S+ on t-fort-\S+: listens on 8000$/),
-      ]);
-    });
-
-    it("names commands that mend", async () => {
-      const mended = ["Service ward/deaf", "Kustomization ward/asleep", `Node ${castle.name}-worker-2`];
-      for (const { object, command = "" } of sick.diagnoses.filter((one) => mended.includes(one.object))) {
-        expect(`${object}: ${command}`).toMatch(/: castle kubectl -- /);
-        // As a shell takes the words apart; no other quotes are in them.
-        const words = [...command.matchAll(/'([^']*)'|(\S+)/g)].map(
-          ([, quoted, plain]) => quoted ?? plain ?? "",
-        );
-        await castle.run(...words.slice(1));
-      }
-      const left = expectedDiagnoses(castle.name, `${castle.name}-worker-2`).filter(
-        (name) => !mended.some((object) => name.endsWith(`: ${object}`)),
-      );
-      // Awake, it applies what is in the repository's root, as any other does.
-      expect(names(await settled(left))).toEqual(left);
-    });
+    const left = expectedDiagnoses(castle.name, `${castle.name}-worker-2`).filter(
+      (name) => !mended.some((object) => name.endsWith(`: ${object}`)),
+    );
+    // Awake, it applies what is in the repository's root, as any other does.
+    expect(names(await settled(castle, left))).toEqual(left);
   });
 }

@@ -1,0 +1,74 @@
+// `npm test`, `test:suite`, `test:changed` and `test:all`: selects suites of test/suites.ts and runs them.
+import { parseArgs } from "node:util";
+import { execa } from "execa";
+import { canRunLab } from "../test/fixtures/parts.ts";
+import { TEST_SEED } from "../test/fixtures/test-seed.ts";
+import { runSuites, runVitest } from "../test/run-suites.ts";
+import { listTests, ROOT, selectSuites } from "../test/select-suites.ts";
+import { longSuites, type Suite, suites } from "../test/suites.ts";
+
+const USAGE = `npm run test:suite -- NAME… [--dry-run]
+npm run test:changed -- [--since REF] [--long] [--dry-run]
+npm run test:all -- [--dry-run]
+Suites: ${joinNames(suites)}`;
+
+const { selected, isDryRun } = await parseCommandLine().catch((error: Error) => {
+  console.error(`${error.message}\n\n${USAGE}`);
+  process.exit(2);
+});
+
+if (isDryRun) {
+  for (const suite of selected) console.log([suite.name, ...listTests(suite)].join("\n  "));
+} else if (selected.length > 0) {
+  console.log(`Suites: ${joinNames(selected)} (CASTLE_TEST_SEED=${TEST_SEED})`);
+  await execa("npm", ["run", "--silent", "build"], { cwd: ROOT, stdio: "inherit" });
+  const hasPassed = await runSuites(selected, {
+    runStage: runVitest,
+    print: console.log,
+    maySkip: !canRunLab,
+  });
+  process.exitCode = hasPassed ? 0 : 1;
+}
+
+async function parseCommandLine() {
+  const flag = { type: "boolean", default: false } as const;
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
+    options: { all: flag, changed: flag, long: flag, "dry-run": flag, since: { type: "string" } },
+  });
+  // Without "--" before it, npm takes this flag as its own.
+  const isDryRun = values["dry-run"] || process.env["npm_config_dry_run"] === "true";
+  const named = positionals.map(findSuite);
+  if (values.all) return { selected: suites, isDryRun };
+  if (values.changed) named.push(...(await selectChanged(values.since, values.long)));
+  else if (named.length === 0) throw new Error("Name at least one suite.");
+  return { selected: [...new Set(named)], isDryRun };
+}
+
+function findSuite(name: string): Suite {
+  const suite = suites.find((one) => one.name === name.toLowerCase());
+  if (suite === undefined) throw new Error(`There is no suite "${name}".`);
+  return suite;
+}
+
+async function selectChanged(since: string | undefined, withLong: boolean): Promise<readonly Suite[]> {
+  const base = since ?? (await git("rev-parse", "--abbrev-ref", "origin/main").catch(() => "main"));
+  const tracked = await git("diff", "--name-only", "--no-renames", "-z", "--merge-base", base, "--");
+  const untracked = await git("ls-files", "--others", "--exclude-standard", "-z");
+  const changed = `${tracked}${untracked}`.split("\0").filter(Boolean);
+  console.log(
+    `Files changed since ${base}: ${changed.length}. To compare with another commit, add -- --since REF`,
+  );
+  const affected = selectSuites(changed);
+  const omitted = withLong ? [] : affected.filter((suite) => longSuites.includes(suite));
+  if (omitted.length > 0) console.log(`Also affected, and run only with -- --long: ${joinNames(omitted)}`);
+  return affected.filter((suite) => !omitted.includes(suite));
+}
+
+async function git(...args: readonly string[]): Promise<string> {
+  return (await execa("git", args, { cwd: ROOT })).stdout;
+}
+
+function joinNames(list: readonly Suite[]): string {
+  return list.map(({ name }) => name).join(" ");
+}

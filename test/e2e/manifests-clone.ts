@@ -1,0 +1,58 @@
+import { mkdtemp, readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { z } from "zod";
+import type { CastleCommand } from "./castle-command.ts";
+import { cloneManifests, componentOverride, type PersonGit } from "./person-git.ts";
+
+export const reconciledShape = z.object({
+  kind: z.literal("Reconciled"),
+  revision: z.string(),
+  components: z.array(z.string()),
+  unconcerned: z.array(z.string()),
+});
+
+/** A user's clone of the castle's repository; it is removed with the castle. */
+export class ManifestsClone {
+  readonly #folder: string;
+  readonly #git: PersonGit;
+
+  private constructor(folder: string, git: PersonGit) {
+    this.#folder = folder;
+    this.#git = git;
+  }
+
+  static async open(castle: CastleCommand): Promise<ManifestsClone> {
+    const folder = await mkdtemp(join(castle.folder, "manifests-"));
+    return new ManifestsClone(folder, await cloneManifests(await castle.lab(), castle.name, folder));
+  }
+
+  /** A file at the tip of the branch. */
+  async read(path: string): Promise<string> {
+    await this.#git("pull", "-q", "--rebase", "origin", "main");
+    return readFile(join(this.#folder, path), "utf8");
+  }
+
+  /** Commits one file and pushes. @returns the commit */
+  async push(path: string, content: string): Promise<string> {
+    await this.#git("pull", "-q", "--rebase", "origin", "main");
+    await writeFile(join(this.#folder, path), content);
+    await this.#git("add", "-A");
+    await this.#git("commit", "-q", "-m", path);
+    await this.#git("push", "-q", "origin", "HEAD:main");
+    return this.#git("rev-parse", "HEAD");
+  }
+}
+
+/** An override of the component `sites`. */
+export function overrideReplicas(replicas: number): string {
+  return componentOverride(
+    { kind: "Deployment", name: "web" },
+    `{ op: replace, path: /spec/replicas, value: ${replicas} }`,
+  );
+}
+
+export async function readReplicas(castle: CastleCommand): Promise<number> {
+  return Number(
+    await castle.kubectl("-n", "site-blog", "get", "deployment/web", "-o", "jsonpath={.spec.replicas}"),
+  );
+}

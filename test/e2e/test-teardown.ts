@@ -1,0 +1,43 @@
+import { readFile, readdir } from "node:fs/promises";
+import { networkInterfaces } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, it } from "vitest";
+import type { CastleCommand } from "./castle-command.ts";
+import { containsSecret, findExposedFiles, secretsOf } from "./secrets.ts";
+import { HostMonitor } from "./witness.ts";
+
+/** The last tests of a file: scans for leaked secrets, then deletes the castle. Watches the host during all its tests. */
+export function testTeardown(getCastle: () => CastleCommand): void {
+  let monitor: HostMonitor;
+  const own = new Set(Object.values(networkInterfaces()).flatMap((cards) => cards?.map((c) => c.address)));
+
+  beforeAll(() => {
+    monitor = new HostMonitor();
+  });
+  afterAll(() => monitor.stop());
+
+  it("keeps its secrets", async () => {
+    const castle = getCastle();
+    const secrets = await secretsOf(castle);
+    // The nodes' configurations, two credentials, a token, an identity: fewer means that this test looks at nothing.
+    expect(secrets.length).toBeGreaterThan(12);
+    const journals = join(castle.home, "journal");
+    const texts = await Promise.all(
+      (await readdir(journals)).map(async (name) => readFile(join(journals, name), "utf8")),
+    );
+    expect(texts.filter((text) => containsSecret(text, secrets))).toEqual([]);
+    expect(castle.outputs.filter((output) => containsSecret(output, secrets))).toEqual([]);
+    expect([...monitor.commandLines].filter((line) => containsSecret(line, secrets))).toEqual([]);
+    expect(containsSecret(await readFile(castle.labs.log, "utf8"), secrets)).toBe(false);
+    expect(await findExposedFiles(castle.folder, secrets)).toEqual([]);
+  });
+
+  it("goes and leaves nothing", async () => {
+    await getCastle().run("down", "--yes");
+    expect(await getCastle().findLeftovers()).toEqual([]);
+  });
+
+  it("never gave the root namespace a lab's address", () => {
+    expect([...monitor.addresses].filter((address) => !own.has(address))).toEqual([]);
+  });
+}

@@ -1,0 +1,24 @@
+import { relative } from "node:path";
+import type { TestProject } from "vitest/node";
+import { goCacheOptions } from "../../src/context/parts.ts";
+import { ensureParts } from "../../src/lab/parts/builder.ts";
+import { ensureTools, labTools } from "../../src/lab/parts/tool-requirements.ts";
+import { canRunLab, partsStore } from "../fixtures/parts.ts";
+import { listTests, ROOT } from "../select-suites.ts";
+import { suites } from "../suites.ts";
+
+/** Builds the missing parts of the suites whose files are about to run, and no others. */
+export default async function buildParts({ vitest }: TestProject): Promise<void> {
+  if (!canRunLab) return;
+  const files = new Set(vitest.state.getPaths().map((path) => relative(ROOT, path)));
+  const running = suites.filter((suite) => listTests(suite).some((file) => files.has(file)));
+  if (running.some(({ sets }) => sets !== undefined)) await ensureTools(labTools, true);
+  const names = running.flatMap(({ sets = [], parts = [] }) => partsStore.defaultParts(sets).concat(parts));
+  await ensureParts(partsStore, names, {
+    report: (event) => {
+      if (event.type === "started") console.log(event.title);
+    },
+    installTools: true,
+    ...goCacheOptions(process),
+  });
+}

@@ -1,0 +1,237 @@
+import type { PartSet } from "../src/lab/parts/part.ts";
+
+export interface Suite {
+  readonly name: string;
+  /** Globs of its test files, from the repository's root and without `.test.ts`. */
+  readonly tests: readonly string[];
+  /** Globs of the code that it covers. Imports cannot tell this, because most tests run castle as a program. */
+  readonly covers: readonly string[];
+  /** The sets of parts that its labs need. */
+  readonly sets?: readonly PartSet[];
+  /** The parts that its tests use directly. */
+  readonly parts?: readonly string[];
+}
+
+const BARE = ["machines"] as const;
+const PLATFORM = ["machines", "platform"] as const;
+const API_SERVER = ["etcd", "kube-apiserver"];
+
+/** What `npm test` runs. */
+export const coreSuite: Suite = {
+  name: "core",
+  tests: [
+    "{src,bench,test/unit}/**/*",
+    "test/contract/{talosctl,platform,lab-*,backup-shelves,kubernetes-client,operators-lock}",
+    "test/contract/hypervisor-{api,kill,power,recording,strict}",
+    "test/contract/publish/{source,vendor-registries}",
+    "test/e2e/castle",
+  ],
+  covers: ["**"],
+  sets: PLATFORM,
+  parts: API_SERVER,
+};
+
+const regularSuites: readonly Suite[] = [
+  {
+    name: "infra",
+    tests: ["test/contract/{infra*,roll,hypervisor,hypervisor-clone}"],
+    covers: [
+      "src/{infra,lab/hypervisor}/**",
+      "src/lifecycle/up/rolling-update.ts",
+      "parts/proxmox-provider/**",
+      "test/fixtures/proxmox/**",
+    ],
+    parts: ["terraform-provider-proxmox"],
+  },
+  {
+    name: "lab",
+    tests: ["test/contract/{lan*,machine*,faults*}"],
+    covers: [
+      "src/lab/*",
+      "src/lab/{daemon,lan,machine,parts}/**",
+      "src/cli/commands/{lab/*,parts.*}",
+      "src/cli/prerequisites.ts",
+      "src/context/{lab,parts}.ts",
+      "parts/**",
+    ],
+    sets: BARE,
+    parts: ["pebble"],
+  },
+  {
+    name: "parts",
+    tests: ["test/contract/go-sources"],
+    covers: ["parts/**", "src/talos/proto/**", "scripts/check-protos.js"],
+  },
+  {
+    name: "publish",
+    tests: [
+      "test/contract/{publish-*,image-registry,own-images,site-image}",
+      "test/contract/publish/{alone,cluster,flux,gitops,named-bases,pull-secret,registry*,rollback}",
+    ],
+    covers: [
+      "src/{publish,image,gitops}/**",
+      "src/cli/commands/{publish,init}.*",
+      "src/context/publish-target.ts",
+      "src/lifecycle/up/own-images.ts",
+      "parts/{hugo,nginx,placeholder}/**",
+      "examples/blog/**",
+    ],
+    parts: [...API_SERVER, "registry", "hugo", "nginx-base", "flux-manifests", "image-vip-warden"],
+  },
+  {
+    name: "platform",
+    tests: ["test/contract/certificates", "test/e2e/{platform,certificates}"],
+    covers: [
+      "src/platform/*",
+      "src/{secrets,gitops,lifecycle/platform}/**",
+      "src/cli/commands/{certs,login,reconcile,secrets}.*",
+      "src/context/{manifests,platform-inputs,secret-store}.ts",
+      "parts/{cert-manager,flux,metallb,pebble,traefik}/**",
+    ],
+    sets: PLATFORM,
+    parts: [...API_SERVER, "cert-manager"],
+  },
+  {
+    name: "recovery",
+    tests: ["test/contract/vip-warden", "test/e2e/recovery"],
+    covers: [
+      "src/{talos,kubernetes}/**",
+      "src/lifecycle/*",
+      "src/lifecycle/{up,infrastructure}/**",
+      "src/lab/{daemon,machine}/**",
+      "src/cli/commands/{up,down,plan}.*",
+      "src/context/{change-castle,infrastructure}.ts",
+      "parts/{kubernetes,talos,vip-warden}/**",
+    ],
+    sets: BARE,
+    parts: ["etcd", "vip-warden"],
+  },
+  {
+    name: "nodes",
+    tests: ["test/e2e/{moves,clean-slate}"],
+    covers: [
+      "src/{quorum,ghosts,spec/edit}/**",
+      "src/lifecycle/{nodes,ghosts,reset}/**",
+      "src/lifecycle/infrastructure/{etcd,ledger}/**",
+      "src/cli/commands/{nodes,ghosts}.*",
+    ],
+    sets: BARE,
+  },
+  {
+    name: "backup",
+    tests: ["test/contract/backup-snapshot", "test/e2e/backup"],
+    covers: [
+      "src/backup/**",
+      "src/lifecycle/{backup,lock}/**",
+      "src/cli/commands/{backup,restore}.*",
+      "src/cli/throwaway-castle.ts",
+      "src/context/backups.ts",
+    ],
+    sets: BARE,
+    parts: ["etcd"],
+  },
+  {
+    name: "upgrade",
+    tests: ["test/e2e/upgrade"],
+    covers: ["src/lifecycle/{upgrade,rehearsal}/**", "src/cli/commands/upgrade*", "src/versions.ts"],
+    sets: BARE,
+  },
+  {
+    name: "doctor",
+    tests: ["test/e2e/doctor"],
+    covers: [
+      "{src/doctor,src/dashboard,dashboard}/**",
+      "src/cli/commands/{doctor,health,dashboard}.*",
+      "src/context/{dashboard-*,examination.ts}",
+    ],
+    sets: PLATFORM,
+  },
+  {
+    name: "monitoring",
+    tests: ["test/contract/monitoring-rules"],
+    covers: ["{src/platform,parts}/monitoring/**"],
+    parts: ["promtool"],
+  },
+];
+
+/** Load, rare faults, older releases, and a kill at every step. castle builds the parts of older releases itself. */
+export const longSuites: readonly Suite[] = [
+  {
+    name: "long-up",
+    tests: ["test/long/{faults,kills,machine-api,neighbours}"],
+    covers: ["src/{talos,lifecycle/up}/**"],
+    sets: BARE,
+  },
+  {
+    name: "long-platform",
+    tests: ["test/long/{platform-*,issuers}"],
+    covers: ["src/{platform,lifecycle/platform}/**"],
+    sets: PLATFORM,
+  },
+  {
+    name: "long-secrets",
+    tests: ["test/long/secret-store"],
+    covers: ["src/{secrets,lab/infisical}/**"],
+    sets: BARE,
+  },
+  {
+    name: "long-publish",
+    tests: ["test/long/{dockerfile,publish-alone,publish-faults,publish-source-away}"],
+    covers: ["src/publish/**"],
+    sets: PLATFORM,
+  },
+  {
+    name: "long-publish-kills",
+    tests: ["test/long/publish-kills"],
+    covers: ["src/publish/delivery/**"],
+    sets: PLATFORM,
+  },
+  {
+    name: "long-traffic",
+    tests: ["test/long/{publish-visitors,worker-loss}"],
+    covers: ["src/platform/{sites,traefik*,metallb*}.ts"],
+    sets: PLATFORM,
+  },
+  { name: "long-doctor", tests: ["test/long/doctor"], covers: ["src/doctor/**"], sets: PLATFORM },
+  {
+    name: "long-ghosts",
+    tests: ["test/long/ghost*"],
+    covers: ["src/{ghosts,lifecycle/ghosts}/**"],
+    sets: BARE,
+  },
+  { name: "long-chaos", tests: ["test/long/chaos"], covers: ["src/{quorum,lifecycle/nodes}/**"], sets: BARE },
+  {
+    name: "long-crashes",
+    tests: ["test/long/crash-matrix"],
+    covers: ["src/lifecycle/{nodes,reset,backup,upgrade}/**"],
+    sets: BARE,
+  },
+  {
+    name: "long-monitoring",
+    tests: ["test/long/monitoring"],
+    covers: ["{src/platform/monitoring,parts/monitoring,parts/exporter}/**"],
+    sets: [...PLATFORM, "monitoring"],
+  },
+  {
+    name: "long-upgrade",
+    tests: ["test/long/upgrade"],
+    covers: ["src/lifecycle/upgrade/**", "src/versions.ts"],
+    sets: PLATFORM,
+  },
+  {
+    name: "long-rehearsal",
+    tests: ["test/long/rehearsal"],
+    covers: ["src/lifecycle/rehearsal/**"],
+    sets: PLATFORM,
+  },
+  {
+    name: "long-released",
+    tests: ["test/long/released"],
+    covers: ["src/{spec,secrets,backup,platform}/**"],
+    sets: PLATFORM,
+  },
+  { name: "long-bench", tests: ["test/long/bench"], covers: ["bench/**"], sets: PLATFORM },
+];
+
+/** Every test file belongs to exactly one of them. */
+export const suites: readonly Suite[] = [coreSuite, ...regularSuites, ...longSuites];

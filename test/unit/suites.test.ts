@@ -1,0 +1,108 @@
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { execa } from "execa";
+import picomatch from "picomatch";
+import { describe, expect, it } from "vitest";
+import { partsCatalogue } from "../../src/lab/parts/catalogue.ts";
+import { runSuites, type StageResult } from "../run-suites.ts";
+import { listTests, ROOT, selectSuites } from "../select-suites.ts";
+import { coreSuite, longSuites, suites } from "../suites.ts";
+
+const { stdout } = await execa("git", ["ls-files", "--cached", "--others", "--exclude-standard"], {
+  cwd: ROOT,
+});
+const files = stdout.split("\n").filter((file) => existsSync(join(ROOT, file)));
+
+it("every test file belongs to exactly one suite of test/suites.ts", () => {
+  const assigned = suites.flatMap(listTests);
+  const tests = files.filter((file) => /\.(test|spec)\.[cm]?[jt]sx?$/.test(file));
+  expect(tests.length).toBeGreaterThan(100);
+  expect(tests.filter((file) => assigned.filter((one) => one === file).length !== 1)).toEqual([]);
+});
+
+it("npm test has one file that raises a cluster", () => {
+  expect(listTests(coreSuite).filter((file) => /^test\/(e2e|long)\//.test(file))).toEqual([
+    "test/e2e/castle.test.ts",
+  ]);
+});
+
+it.each(suites)(
+  "the suite $name is documented, and names files and parts that exist",
+  ({ name, tests, covers, parts = [] }) => {
+    const globs = [...tests.map((glob) => `${glob}.test.ts`), ...covers];
+    const unmatched = globs.filter((glob) => {
+      const matches = picomatch(glob);
+      return !files.some((file) => matches(file));
+    });
+    expect(unmatched).toEqual([]);
+    expect(partsCatalogue.map((part) => part.name)).toEqual(expect.arrayContaining([...parts]));
+    expect(readFileSync(join(ROOT, "docs/development.md"), "utf8")).toContain(`\n| \`${name}\` |`);
+  },
+);
+
+it.each([
+  [[], ""],
+  [["README.md", ".ci/run"], "core"],
+  [["src/backup/retention.ts"], "core backup"],
+  [["src/backup/retention.test.ts"], "core"],
+  [["src/infra/deleted.ts", "dashboard/app.tsx"], "core infra doctor"],
+  [["src/cli/commands/ghosts.run.ts"], "core nodes"],
+  [["parts/exporter/flux.go"], "core lab parts"],
+  [["test/e2e/upgrade.test.ts"], "core upgrade"],
+  [["test/fixtures/chaos-walk.ts"], "core nodes"],
+  [["test/contract/machine/starter.ts"], "core lab"],
+])("changes to %j select the suites '%s'", (changed, names) => {
+  const selected = selectSuites(changed).filter((suite) => !longSuites.includes(suite));
+  expect(selected.map(({ name }) => name).join(" ")).toBe(names);
+});
+
+/** Runs the suites core and upgrade, with this result of the contract stage. */
+async function runWith(contract: Partial<StageResult>, maySkip = false) {
+  const stages: string[] = [];
+  const lines: string[] = [];
+  const hasPassed = await runSuites(
+    suites.filter(({ name }) => name === "core" || name === "upgrade"),
+    {
+      runStage: async (project) => {
+        stages.push(project);
+        return {
+          passed: 1,
+          failed: 0,
+          skipped: 0,
+          failures: [],
+          ...(project === "contract" ? contract : {}),
+        };
+      },
+      print: (line) => lines.push(line),
+      maySkip,
+    },
+  );
+  return { hasPassed, stages: stages.join(" "), last: lines.at(-1) };
+}
+
+describe("a run of suites", () => {
+  it("ends with one line that counts all stages", async () => {
+    expect(await runWith({})).toEqual({
+      hasPassed: true,
+      stages: "unit contract e2e e2e",
+      last: "4 passed, 0 failed",
+    });
+  });
+
+  it("stops a suite at its first stage that fails, and continues with the next suite", async () => {
+    expect(await runWith({ failed: 2 })).toEqual({
+      hasPassed: false,
+      stages: "unit contract e2e",
+      last: "3 passed, 2 failed",
+    });
+  });
+
+  it("fails on a stage without tests, and on a skipped test where a lab can run", async () => {
+    expect(await runWith({ passed: 0 })).toMatchObject({ hasPassed: false });
+    expect(await runWith({ skipped: 1 })).toMatchObject({ hasPassed: false });
+    expect(await runWith({ skipped: 1 }, true)).toMatchObject({
+      hasPassed: true,
+      last: "4 passed, 0 failed, 1 skipped",
+    });
+  });
+});
