@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import picomatch from "picomatch";
-import { type Suite, suites } from "./suites.ts";
+import { coreSuite, type Suite, suites } from "./suites.ts";
 
 export const ROOT = fileURLToPath(new URL("..", import.meta.url));
 
@@ -21,11 +21,12 @@ export function listTests({ tests }: Suite): readonly string[] {
 
 /** The suites that cover one of these files, or use it as a test or fixture. */
 export function selectSuites(changed: readonly string[]): readonly Suite[] {
+  const coreTests = new Set(listTests(coreSuite));
   return suites.filter((suite) => {
     const isCovered = picomatch([...suite.covers], { dot: true });
     const used = addFixtures(listTests(suite));
     // A unit test is stored beside the code that a suite covers, but does not change it.
-    return changed.some((file) => used.has(file) || (isCovered(file) && !file.endsWith(".test.ts")));
+    return changed.some((file) => used.has(file) || (isCovered(file) && !coreTests.has(file)));
   });
 }
 
