@@ -63,16 +63,16 @@ export async function removeSharedCgroup(cgroup: string, root = CGROUP_ROOT): Pr
 const DEFAULT_WEIGHTS = { "cpu.shares": 1024, "cpu.weight": 100 };
 
 /**
- * Gives the group that all labs share the weight of one cgroup for each of them. Otherwise two labs would together get no
- * more of busy processors than one, and their API servers would starve beside castle's own commands.
+ * Gives the group that all labs share the weight of one cgroup for each machine, as virtual machines would have. Otherwise
+ * a whole cluster would get no more of busy processors than one of its clients, and its servers would time out.
  */
 export async function weighSharedCgroup(cgroup: string, root = CGROUP_ROOT): Promise<void> {
   for (const folder of await cgroupFolders(cgroup, root)) {
-    const labs = Math.max(1, subfolders(folder).length);
+    const machines = Math.max(1, subfolders(folder).flatMap((lab) => subfolders(join(folder, lab))).length);
     for (const [file, weight] of Object.entries(DEFAULT_WEIGHTS)) {
       // Only the hierarchy with the controller has one of the files.
       const flag = constants.O_WRONLY | constants.O_TRUNC;
-      await writeFile(join(folder, file), String(labs * weight), { flag }).catch(() => undefined);
+      await writeFile(join(folder, file), String(machines * weight), { flag }).catch(() => undefined);
     }
   }
 }

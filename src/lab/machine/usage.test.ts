@@ -54,12 +54,17 @@ test("a lab that is not there uses nothing", async () => {
 });
 
 test.each([
-  { folder: "cpu/castle", file: "cpu.shares", one: "1024", two: "2048" },
-  { folder: "castle", file: "cpu.weight", one: "100", two: "200" },
-])("each lab adds the weight of a cgroup to $file", async ({ folder, file, one, two }) => {
-  await plant({ [`${folder}/${file}`]: one, [`${folder}/x/tasks`]: "", [`${folder}/y/tasks`]: "" });
+  { folder: "cpu/castle", file: "cpu.shares", one: "1024", three: "3072" },
+  { folder: "castle", file: "cpu.weight", one: "100", three: "300" },
+])("each machine adds the weight of a cgroup to $file", async ({ folder, file, one, three }) => {
+  await plant({
+    [`${folder}/${file}`]: one,
+    [`${folder}/x/100/init/tasks`]: "",
+    [`${folder}/y/100/tasks`]: "",
+    [`${folder}/y/101/tasks`]: "",
+  });
   await weighSharedCgroup("/castle", root);
-  expect(await readFile(join(root, folder, file), "utf8")).toBe(two);
+  expect(await readFile(join(root, folder, file), "utf8")).toBe(three);
   await rm(join(root, folder, "y"), { recursive: true });
   await weighSharedCgroup("/castle", root);
   expect(await readFile(join(root, folder, file), "utf8")).toBe(one);
