@@ -35,7 +35,7 @@ function addFixtures(tests: readonly string[]): ReadonlySet<string> {
   const files = new Set(tests);
   for (const file of files) {
     for (const [, path = ""] of readFileSync(join(ROOT, file), "utf8").matchAll(
-      /"([\w./-]+\.(?:ts|js|jsonl?))"/g,
+      /"([\w./-]+\.(?:ts|js|go|jsonl?))"/g,
     )) {
       const named = join(dirname(file), path);
       if (named.startsWith("test/") && existsSync(join(ROOT, named))) files.add(named);

@@ -37,8 +37,7 @@ describe.skipIf(!canRunLab)("a blog with fifty visitors a second", () => {
   it("loses none of a hundred a second during a publication", async () => {
     await blog.waitUntilIdle();
     await blog.write("Visited more");
-    // Pages only: with their assets, the clients alone need more than two cores have left.
-    const leave = await blog.visitors({ interval: 10 });
+    const leave = await blog.visitors({ ...PACE, interval: 10 });
     await blog.publish();
     await blog.waitUntilIdle();
     const { answers, lost, failures } = await leave();

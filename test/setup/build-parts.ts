@@ -3,12 +3,13 @@ import type { TestProject } from "vitest/node";
 import { goCacheOptions } from "../../src/context/parts.ts";
 import { ensureParts } from "../../src/lab/parts/builder.ts";
 import { ensureTools, labTools } from "../../src/lab/parts/tool-requirements.ts";
+import { buildProbe } from "../fixtures/open-loop/open-loop.ts";
 import { canRunLab, partsStore } from "../fixtures/parts.ts";
 import { listTests, ROOT } from "../select-suites.ts";
 import { suites } from "../suites.ts";
 
 /** Builds the missing parts of the suites whose files are about to run, and no others. */
-export default async function buildParts({ vitest }: TestProject): Promise<void> {
+export default async function buildParts({ name, vitest }: TestProject): Promise<void> {
   if (!canRunLab) return;
   const files = new Set(vitest.state.getPaths().map((path) => relative(ROOT, path)));
   const running = suites.filter((suite) => listTests(suite).some((file) => files.has(file)));
@@ -21,4 +22,6 @@ export default async function buildParts({ vitest }: TestProject): Promise<void>
     installTools: true,
     ...goCacheOptions(process),
   });
+  // Now, so that no compiler runs beside a cluster.
+  if (name !== "contract") buildProbe();
 }
