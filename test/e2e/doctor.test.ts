@@ -15,7 +15,8 @@ describe.skipIf(!canRunLab)("a castle with faults", () => {
   beforeAll(async () => {
     castle = await CastleCommand.prepare(NAME);
     const blog = await BlogCastle.raise(castle);
-    await blog.publish();
+    // The dashboard shortens its list of events only above six.
+    for (let count = 0; count < 6; count += 1) await blog.publish();
   });
   afterAll(() => castle.remove());
 
