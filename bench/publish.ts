@@ -61,6 +61,7 @@ async function measure({ runs, tell }: Bench, blog: BlogCastle): Promise<readonl
     ...steps(same),
     row("rollback, proven, nothing uploaded", back, "at most 5 s"),
     ...steps(back),
+    await measureLoss(blog, runs),
   ];
 }
 
@@ -82,4 +83,22 @@ function steps(list: readonly Timed[]): readonly Measurement[] {
   return [{ what: "  start and source", unit: "ms" as const, values: around }, ...inside].filter(
     ({ values }) => median(values) >= 1,
   );
+}
+
+/** A figure and not a test, because it depends on how much processor time the machine has left. */
+async function measureLoss(blog: BlogCastle, runs: number): Promise<Measurement> {
+  const values: number[] = [];
+  for (let count = 1; count <= runs; count += 1) {
+    await blog.waitUntilIdle();
+    await blog.write(`Visited ${count}`);
+    const leave = await blog.visitors({ interval: 10, assetsEvery: 10 });
+    await withCleanup(
+      () => blog.publish().then(() => blog.waitUntilIdle()),
+      async () => {
+        const { answers, lost } = await leave();
+        values.push((100 * lost) / answers.length);
+      },
+    );
+  }
+  return { what: "requests lost at 100 visitors a second", unit: "%", values, wanted: "0 %" };
 }

@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { BlogCastle, type Released } from "../e2e/blog-castle.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";
-import { fetchPage } from "../e2e/page-visit.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 
 /** Milliseconds between two visitors: fifty a second, each tenth with all that its page names. */
@@ -33,19 +32,5 @@ describe.skipIf(!canRunLab)("a blog with fifty visitors a second", () => {
     expect({ lost, failures }).toEqual({ lost: 0, failures: {} });
     expect(answers.length).toBeGreaterThan(50);
     expect([back.digest, forward.digest]).toEqual([first.digest, second.digest]);
-  });
-
-  it("answers all of a hundred a second during a publication", async () => {
-    await blog.waitUntilIdle();
-    const [oldStyle] = /\/css\/[\w.]+\.css/.exec((await fetchPage(castle, blog.ingress)).body) ?? [];
-    await blog.write("Visited more");
-    const leave = await blog.visitors({ ...PACE, interval: 10 });
-    await blog.publish();
-    await blog.waitUntilIdle();
-    const { answers, failures } = await leave();
-    console.info(`${answers.length} requests; failed:`, failures);
-    // This load saturates two cores, so a visitor may ask for the replaced style sheet after the old pods have ended.
-    expect(Object.keys(failures).filter((outcome) => outcome !== `404 ${oldStyle}`)).toEqual([]);
-    expect(answers.length).toBeGreaterThan(100);
   });
 });
