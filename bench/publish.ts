@@ -61,7 +61,7 @@ async function measure({ runs, tell }: Bench, blog: BlogCastle): Promise<readonl
     ...steps(same),
     row("rollback, proven, nothing uploaded", back, "at most 5 s"),
     ...steps(back),
-    await measureLoss(blog, runs),
+    ...(await measureLoss(blog, runs)),
   ];
 }
 
@@ -86,19 +86,32 @@ function steps(list: readonly Timed[]): readonly Measurement[] {
 }
 
 /** A figure and not a test, because it depends on how much processor time the machine has left. */
-async function measureLoss(blog: BlogCastle, runs: number): Promise<Measurement> {
+async function measureLoss(blog: BlogCastle, runs: number): Promise<readonly Measurement[]> {
   const values: number[] = [];
+  let failed = 0;
   for (let count = 1; count <= runs; count += 1) {
     await blog.waitUntilIdle();
     await blog.write(`Visited ${count}`);
     const leave = await blog.visitors({ interval: 10, assetsEvery: 10 });
     await withCleanup(
-      () => blog.publish().then(() => blog.waitUntilIdle()),
+      async () => {
+        // An overloaded ingress may not answer the proof in time.
+        if ((await blog.castle.try("publish")).exitCode !== 0) failed += 1;
+        await blog.waitUntilIdle();
+      },
       async () => {
         const { answers, lost } = await leave();
         values.push((100 * lost) / answers.length);
       },
     );
   }
-  return { what: "requests lost at 100 visitors a second", unit: "%", values, wanted: "0 %" };
+  return [
+    { what: "requests lost at 100 visitors a second", unit: "%", values, wanted: "0 %" },
+    {
+      what: "publications that failed under that load",
+      unit: "%",
+      values: [(100 * failed) / runs],
+      wanted: "0 %",
+    },
+  ];
 }
