@@ -16,4 +16,5 @@ export const labErrors = {
   },
   "lab/leftovers": { exit: 1, meaning: "Something of a lab could not be taken away." },
   "lab/version": { exit: 2, meaning: "The lab's parts are of another version than the spec asks for." },
+  "lab/kernel-too-old": { exit: 2, meaning: "The kernel of this host cannot boot that version of Talos." },
 } as const satisfies Record<string, CatalogueEntry>;

@@ -12,24 +12,47 @@ export interface KernelFeature {
   readonly isPresent: () => Promise<boolean>;
 }
 
-const kernelFeatures: readonly KernelFeature[] = [
-  { module: "overlay", purpose: "root file systems", isPresent: () => hasFileSystem("overlay") },
-  { module: "veth", purpose: "network cards", isPresent: () => canMakeLink("veth") },
-  { module: "bridge", purpose: "the LAN", isPresent: () => canMakeLink("bridge") },
-  { module: "vxlan", purpose: "the pods' network", isPresent: () => canMakeVxlan() },
+/** `option` is the name in the kernel's configuration, without CONFIG_. */
+export const kernelFeatures: readonly (KernelFeature & { readonly option: string })[] = [
+  {
+    module: "overlay",
+    option: "OVERLAY_FS",
+    purpose: "root file systems",
+    isPresent: () => hasFileSystem("overlay"),
+  },
+  { module: "veth", option: "VETH", purpose: "network cards", isPresent: () => canMakeLink("veth") },
+  { module: "bridge", option: "BRIDGE", purpose: "the LAN", isPresent: () => canMakeLink("bridge") },
+  { module: "vxlan", option: "VXLAN", purpose: "the pods' network", isPresent: () => canMakeVxlan() },
   {
     module: "br_netfilter",
+    option: "BRIDGE_NETFILTER",
     purpose: "service addresses between pods of one machine",
     isPresent: () => exists("/proc/sys/net/bridge"),
   },
   {
     module: "nf_conntrack",
+    option: "NF_CONNTRACK",
     purpose: "service addresses",
     isPresent: () => exists("/proc/sys/net/netfilter/nf_conntrack_max"),
   },
-  { module: "nf_tables", purpose: "packet filters", isPresent: () => hasSymbol("nft_do_chain") },
-  { module: "fuse", purpose: "/dev/fuse in machines", isPresent: () => exists("/dev/fuse") },
-  { module: "tun", purpose: "/dev/net/tun in machines", isPresent: () => exists("/dev/net/tun") },
+  {
+    module: "nf_tables",
+    option: "NF_TABLES",
+    purpose: "packet filters",
+    isPresent: () => hasSymbol("nft_do_chain"),
+  },
+  {
+    module: "fuse",
+    option: "FUSE_FS",
+    purpose: "/dev/fuse in machines",
+    isPresent: () => exists("/dev/fuse"),
+  },
+  {
+    module: "tun",
+    option: "TUN",
+    purpose: "/dev/net/tun in machines",
+    isPresent: () => exists("/dev/net/tun"),
+  },
 ];
 
 /**

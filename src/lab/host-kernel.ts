@@ -1,0 +1,143 @@
+import { readdir, readFile } from "node:fs/promises";
+import { release as readRelease, type } from "node:os";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { CastleError } from "../errors/castle-error.ts";
+import { defaultKubernetes, minorOf, type Versions } from "../spec/versions.ts";
+import { versions } from "../versions.ts";
+import { kernelFeatures } from "./lan/kernel.ts";
+import { CGROUP_ROOT } from "./machine/cgroup.ts";
+import { talosReleases } from "./parts/releases.ts";
+
+/** The kernel that the nodes of a lab share with their host. */
+export interface HostKernel {
+  /** As `uname -s` prints it. */
+  readonly name: string;
+  /** As `uname -r` prints it. */
+  readonly release: string;
+  /** The folder that contains proc, sys, boot and lib. */
+  readonly root: string;
+}
+
+interface KernelProblem {
+  readonly message: string;
+  readonly hint: string;
+}
+
+export const hostKernel: HostKernel = { name: type(), release: readRelease(), root: "/" };
+
+/** The kubelet does not start without them. */
+const CONTROLLERS = ["cpu", "cpuset", "memory", "pids"];
+
+/** docs/decisions/host-kernels.md has the reasons. */
+function findOldestLinux(talos: string): string {
+  return minorOf(talos) >= 14 ? "6.15" : "5.13";
+}
+
+function canBoot(talos: string, { release }: HostKernel): boolean {
+  const [major = 0, minor = 0] = release.split(/\D/).map(Number);
+  const [oldestMajor = 0, oldestMinor = 0] = findOldestLinux(talos).split(".").map(Number);
+  return major === oldestMajor ? minor >= oldestMinor : major > oldestMajor;
+}
+
+/** The newest versions that a lab can run on this host. The usual defaults if it can run none. */
+export function selectLabVersions(kernel = hostKernel): Versions {
+  const talos = talosReleases.findLast((release) => canBoot(release, kernel)) ?? versions.talos;
+  return { talos, kubernetes: defaultKubernetes(talos) };
+}
+
+export function describeRequiredKernel(talos: string, { release }: HostKernel): string {
+  return `Talos ${talos} needs Linux ${findOldestLinux(talos)} or newer in a lab, and this host runs ${release}`;
+}
+
+/** @param alternative what to do instead of changing the kernel, given the newest versions that it boots */
+function findVersionProblem(
+  talos: string,
+  alternative: (newest: Versions) => string,
+  kernel: HostKernel,
+): KernelProblem | undefined {
+  if (canBoot(talos, kernel)) return undefined;
+  const newest = selectLabVersions(kernel);
+  const hint = `use a host with Linux ${findOldestLinux(talos)} or newer`;
+  return {
+    message: describeRequiredKernel(talos, kernel),
+    hint: canBoot(newest.talos, kernel) ? `${hint}, or ${alternative(newest)}` : hint,
+  };
+}
+
+/** @throws CastleError lab/kernel-too-old, with the alternative in its hint */
+export function assertBootable(
+  talos: string,
+  alternative: (newest: Versions) => string,
+  kernel = hostKernel,
+): void {
+  const problem = findVersionProblem(talos, alternative, kernel);
+  if (problem !== undefined) throw new CastleError("lab/kernel-too-old", problem);
+}
+
+/** Every reason why the kernel cannot run a lab with this version of Talos. Only reads files. */
+export async function findKernelProblems(
+  talosVersion: string,
+  kernel = hostKernel,
+): Promise<readonly KernelProblem[]> {
+  if (kernel.name !== "Linux") {
+    return [
+      {
+        message: `A lab needs Linux, and this host runs ${kernel.name}`,
+        hint: "run the lab in a Linux virtual machine, or use Proxmox: castle init --proxmox",
+      },
+    ];
+  }
+  return [
+    findVersionProblem(talosVersion, suggestVersions, kernel),
+    await findControllerProblem(kernel),
+    await findModuleProblem(kernel),
+  ].filter((problem) => problem !== undefined);
+}
+
+function suggestVersions({ talos, kubernetes }: Versions): string {
+  return `set talos: {version: ${talos}} and kubernetes: {version: ${kubernetes}} in castle.yaml; if the lab already has machines, remove them first with castle down`;
+}
+
+async function findControllerProblem({ root }: HostKernel): Promise<KernelProblem | undefined> {
+  const folder = join(root, CGROUP_ROOT);
+  // cgroup v2 lists its controllers in a file; v1 has a folder for each.
+  const enabled = (await readText(folder, "cgroup.controllers"))?.split(/\s/) ?? (await listFolder(folder));
+  const missing = CONTROLLERS.filter((controller) => !enabled.includes(controller));
+  if (missing.length === 0) return undefined;
+  return {
+    message: `${CGROUP_ROOT} lacks these cgroup controllers: ${missing.join(", ")}`,
+    hint: "enable them on the kernel's command line (remove cgroup_disable=NAME, or add cgroup_enable=NAME) and restart the host",
+  };
+}
+
+/** Reports only what is certain. A lab tries each feature again when it starts. */
+async function findModuleProblem({ root, release }: HostKernel): Promise<KernelProblem | undefined> {
+  const config = await readFile(join(root, "proc/config.gz")).then(
+    (bytes) => gunzipSync(bytes).toString(),
+    () => readText(root, `boot/config-${release}`),
+  );
+  if (config === undefined) return undefined;
+  const loaded = await listFolder(root, "sys/module");
+  const installed = (await readText(root, "lib/modules", release, "modules.dep")) ?? "";
+  // In a container, or on NixOS, the kernel loads its modules from another place.
+  const areElsewhere = (await listFolder(root, "lib/modules")).length === 0;
+  const missing = kernelFeatures.filter(({ module, option }) =>
+    config.includes(`CONFIG_${option}=m`)
+      ? !(areElsewhere || loaded.includes(module) || installed.includes(`/${module}.ko`))
+      : !config.includes(`CONFIG_${option}=y`),
+  );
+  if (missing.length === 0) return undefined;
+  return {
+    message: `Linux ${release} lacks these modules: ${missing.map(({ module }) => module).join(", ")}`,
+    hint: "if the kernel was updated, restart the host; otherwise install your distribution's standard kernel with all of its modules",
+  };
+}
+
+function readText(...path: readonly string[]): Promise<string | undefined> {
+  return readFile(join(...path), "utf8").catch(() => undefined);
+}
+
+function listFolder(...path: readonly string[]): Promise<readonly string[]> {
+  return readdir(join(...path)).catch(() => []);
+}
