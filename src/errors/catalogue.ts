@@ -1,6 +1,7 @@
 import { backupErrors } from "./catalogue/backup.ts";
 import { buildErrors } from "./catalogue/build.ts";
 import { commandErrors } from "./catalogue/command.ts";
+import { downloadErrors } from "./catalogue/download.ts";
 import { gitopsErrors } from "./catalogue/gitops.ts";
 import { imageErrors } from "./catalogue/image.ts";
 import { hypervisorErrors } from "./catalogue/hypervisor.ts";
@@ -22,6 +23,7 @@ import type { CatalogueEntry } from "./exit-code.ts";
 const entries = {
   ...backupErrors,
   ...commandErrors,
+  ...downloadErrors,
   ...secretsErrors,
   ...specErrors,
   ...partsErrors,

@@ -94,7 +94,7 @@ function bootId(): Promise<string> {
 
 /** For macOS. The start time has seconds only, so a pid that is used again within its second looks the same. */
 async function identifyByPs(pid: number): Promise<ProcessIdentity | undefined> {
-  const { stdout } = await run("ps", ["-o", "stat=,lstart=", "-p", String(pid)], {
+  const { stdout } = await run("/bin/ps", ["-o", "stat=,lstart=", "-p", String(pid)], {
     accept: [1],
     timeout: 10_000,
   });

@@ -69,7 +69,7 @@ export async function withProcessLock<T>(lock: ProcessLock, action: () => Promis
  */
 export async function withQueuedLock<T>(
   { path, work }: Pick<ProcessLock, "path" | "work">,
-  wait: Pick<PollOptions, "interval" | "timeout">,
+  wait: Pick<PollOptions, "interval" | "timeout" | "signal">,
   action: () => Promise<T>,
 ): Promise<T> {
   class LockHeldError extends Error {}
