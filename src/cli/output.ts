@@ -36,9 +36,11 @@ export function createCommand<Flags extends object, Args extends readonly unknow
 ): (this: CommandLine, flags: Flags, ...args: Args) => Promise<void> {
   return async function run(flags, ...args) {
     const output = "output" in flags && flags.output === "json" ? "json" : "text";
+    const hosts = "insecureRegistry" in flags ? flags.insecureRegistry : undefined;
+    const insecureRegistries = typeof hosts === "string" ? hosts.split(",").map((host) => host.trim()) : [];
     const progress = openProgress(this, output);
     try {
-      const result = await work({ ...this, report: progress.report }, flags, ...args);
+      const result = await work({ ...this, insecureRegistries, report: progress.report }, flags, ...args);
       progress.stop();
       if (result.kind !== "Passed") printResult(this, output, result);
     } catch (thrown) {

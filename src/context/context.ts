@@ -18,6 +18,8 @@ export interface HostContext {
   /** Absolute path of the Node.js that runs castle. */
   readonly node: string;
   readonly uid: number;
+  /** Hosts of registries that use plain HTTP, from --insecure-registry. */
+  readonly insecureRegistries?: readonly string[];
   /** Receives the progress and the warnings of the command. */
   readonly report: Report;
 }

@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { CastleError } from "../errors/castle-error.ts";
 import { parseImageName } from "../image/image-name.ts";
 import { openRegistry } from "../image/open-registry.ts";
 import { RegistryClient } from "../image/registry-client.ts";
@@ -7,31 +8,50 @@ import { manifestParts } from "../lab/parts/manifest-parts.ts";
 import { partSets } from "../lab/parts/part-sets.ts";
 import { ownImageParts } from "../lab/parts/rack-parts.ts";
 import type { PartsStore } from "../lab/parts/store.ts";
-import type { OwnImages, PlatformInputs } from "../lifecycle/castle-run.ts";
+import type { ImageSources, OwnImages, PlatformInputs } from "../lifecycle/castle-run.ts";
 import type { Infrastructure } from "../lifecycle/infrastructure.ts";
 import { type LabPlatformParts, REGISTRY_PORT } from "../lifecycle/infrastructure/lab.ts";
+import { pullOfficialBase } from "../publish/pack/official-base.ts";
 import type { Castle } from "../spec/castle.ts";
 import { ownImage } from "../spec/defaults.ts";
 import { Secret } from "../support/secret.ts";
-import { type HostContext, resolvePaths } from "./context.ts";
-import { openParts } from "./parts.ts";
+import { type CastleContext, type HostContext, publishCacheFolder, resolvePaths } from "./context.ts";
+import { nodeArchitecture } from "./node-architecture.ts";
+import { openCastleParts } from "./parts.ts";
 
 /** The files, settings and tokens on this machine that a platform is installed from. @throws CastleError parts/missing */
-export async function loadPlatformInputs(context: HostContext, overwrite: boolean): Promise<PlatformInputs> {
+export async function loadPlatformInputs(
+  context: CastleContext,
+  overwrite: boolean,
+): Promise<PlatformInputs> {
   const { env } = context;
-  const parts = openParts(context);
+  const parts = openCastleParts(context, context.castle);
   const webhook = env["CASTLE_MONITORING_WEBHOOK"];
   const token = env["CASTLE_GIT_TOKEN"];
   return {
     manifests: await resolveManifestFolders(parts),
-    placeholder: {
-      base: await parts.resolve("nginx-base"),
-      pages: join(resolvePaths(context).installation, "parts", "placeholder"),
-    },
+    placeholder: describePlaceholder(context, context.castle, parts),
     environment: env,
     webhook: webhook === undefined || webhook === "" ? undefined : new Secret(webhook),
     ...(token === undefined || token === "" ? {} : { gitToken: new Secret(token) }),
     overwrite,
+  };
+}
+
+/** A lab uses castle's own base image, because it must work without a public registry. */
+export function describePlaceholder(
+  context: HostContext,
+  castle: Castle,
+  parts: PartsStore,
+): PlatformInputs["placeholder"] {
+  const folder = join(resolvePaths(context).installation, "parts");
+  const pages = join(folder, "placeholder");
+  if (castle.hypervisor.kind === "lab") return { pages, provideBase: () => parts.resolve("nginx-base") };
+  const host = { cache: publishCacheFolder(context), environment: context.env, signal: context.signal };
+  return {
+    pages,
+    configuration: join(folder, "nginx"),
+    provideBase: async () => (await pullOfficialBase(host, nodeArchitecture(castle))).layout,
   };
 }
 
@@ -51,8 +71,8 @@ export async function resolveLabPlatformParts(castle: Castle, parts: PartsStore)
 }
 
 /**
- * The images that castle builds itself and this castle needs, with the registry that its spec names.
- * @throws CastleError parts/missing, image/credentials
+ * Those of castle's own images that this castle needs and this machine has, with the registry that the spec names.
+ * @throws CastleError parts/wrong-hash, image/credentials
  */
 export async function resolveCastleImages(
   context: HostContext,
@@ -63,14 +83,34 @@ export async function resolveCastleImages(
   const { registry } = castle;
   if (registry === undefined) return undefined;
   const layouts = await Promise.all(
-    ownImageParts(castle, parts.catalogue).map(
-      async ({ name, recipe }) => [castleImageName(registry, recipe), await parts.resolve(name)] as const,
-    ),
+    ownImageParts(castle, parts.catalogue).map(async ({ name, recipe }) => {
+      const layout = await findPart(parts, name);
+      return layout === undefined ? [] : [[castleImageName(registry, recipe), layout] as const];
+    }),
   );
   return {
-    registry: await openCastleRegistry(context, castle, infrastructure, registry),
-    layouts: new Map(layouts),
+    registry: await openCastleRegistry(context, castle, infrastructure),
+    layouts: new Map(layouts.flat()),
   };
+}
+
+/** Opens nothing until it is asked. */
+export function createImageSources(context: CastleContext, infrastructure: Infrastructure): ImageSources {
+  const { castle } = context;
+  return {
+    hasPart: async (name) => {
+      const parts = openCastleParts(context, castle);
+      return parts.isUnderway(name) || (await findPart(parts, name)) !== undefined;
+    },
+    openRegistry: () => openCastleRegistry(context, castle, infrastructure),
+  };
+}
+
+function findPart(parts: PartsStore, name: string): Promise<string | undefined> {
+  return parts.resolve(name).catch((error: unknown) => {
+    if (error instanceof CastleError && error.code === "parts/missing") return undefined;
+    throw error;
+  });
 }
 
 /** `castle.local/exporter` in the registry of the spec. */
@@ -79,13 +119,12 @@ function castleImageName(registry: string, { repository, tags: [tag = ""] }: Ima
 }
 
 async function openCastleRegistry(
-  { env, signal }: HostContext,
-  { network }: Castle,
+  { env, insecureRegistries: insecure = [], signal }: HostContext,
+  { network, registry }: Castle,
   infrastructure: Infrastructure,
-  registry: string,
 ): Promise<RegistryClient> {
   if (infrastructure.kind === "rack") {
-    return openRegistry(parseImageName(`${registry}/placeholder`), { environment: env, signal });
+    return openRegistry(parseImageName(`${registry}/placeholder`), { environment: env, insecure, signal });
   }
   return openLabRegistry(infrastructure, network, signal);
 }

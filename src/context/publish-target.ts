@@ -18,7 +18,7 @@ import { createAncestryQuery } from "../publish/delivery/live-release.ts";
 import type { PullAccess } from "../publish/delivery/pull-access.ts";
 import { createWebEndpoint } from "../publish/delivery/site-endpoint.ts";
 import type { PublishHost, PublishTarget, SiteSource } from "../publish/publish-site.ts";
-import type { Site } from "../spec/castle.ts";
+import type { Castle, Site } from "../spec/castle.ts";
 import type { Publication } from "../spec/publication.ts";
 import { decodeText } from "../support/decode-text.ts";
 import { Secret } from "../support/secret.ts";
@@ -26,6 +26,7 @@ import { prepareAccessFile } from "./access.ts";
 import { type CastleContext, type HostContext, publishCacheFolder, type SpecFile } from "./context.ts";
 import { requireInfrastructure } from "./infrastructure.ts";
 import { closeManifests, type ManifestsOptions, openCastleManifests, openManifests } from "./manifests.ts";
+import { nodeArchitecture } from "./node-architecture.ts";
 import { openSecretStore } from "./secret-store.ts";
 import { readSiteFile, readSpecFile } from "./spec-file.ts";
 
@@ -75,8 +76,6 @@ export function selectSite(sites: readonly Site[], wanted: string | undefined, f
 }
 
 export interface TargetOptions extends ManifestsOptions {
-  /** Hosts of registries that use plain HTTP. */
-  readonly insecure: readonly string[];
   /** Milliseconds that the rollout may take. */
   readonly timeout: number;
 }
@@ -109,7 +108,7 @@ async function openCastleTarget(
   context: CastleContext,
   site: Site,
   common: CommonDelivery,
-  { insecure, fetchTip = false }: TargetOptions,
+  { fetchTip = false }: TargetOptions,
 ): Promise<PublishTarget> {
   const { castle, signal } = context;
   const { gitops, sites = [] } = castle;
@@ -141,7 +140,7 @@ async function openCastleTarget(
     return {
       ...common,
       ...(own === undefined
-        ? openSiteRegistry(context, common.image, insecure, (login) => savePullLogin(store, site.name, login))
+        ? openSiteRegistry(context, common.image, (login) => savePullLogin(store, site.name, login))
         : {
             registry: new RegistryClient({ endpoint: `http://${own.host}:${own.port}`, signal }),
             pull: undefined,
@@ -171,7 +170,7 @@ async function openStandaloneTarget(
   context: HostContext,
   gitops: Publication["gitops"],
   common: CommonDelivery,
-  { insecure, fetchTip = false }: TargetOptions,
+  { fetchTip = false }: TargetOptions,
 ): Promise<PublishTarget> {
   const { host } = common.site;
   const kubeconfig = await findConfiguredKubeconfig(context);
@@ -185,7 +184,7 @@ async function openStandaloneTarget(
   const manifests = await openManifests(context, access, { fetchTip });
   return {
     ...common,
-    ...openSiteRegistry(context, common.image, insecure, undefined),
+    ...openSiteRegistry(context, common.image, undefined),
     manifests: {
       repository: manifests.repository,
       ...(gitops.path === undefined ? {} : { folder: gitops.path }),
@@ -204,9 +203,8 @@ async function openStandaloneTarget(
 
 /** The registry of a site's image, and the login that nodes may get to pull it. */
 function openSiteRegistry(
-  { env, signal }: HostContext,
+  { env, insecureRegistries: insecure = [], signal }: HostContext,
   image: ImageName,
-  insecure: readonly string[],
   save: PullAccess["save"],
 ): Pick<Delivery, "registry" | "pull"> {
   const file = env[PULL_AUTH_FILE_VARIABLE];
@@ -247,14 +245,19 @@ async function findConfiguredKubeconfig({
 }
 
 /** The files on this machine that a site is built with. */
-export function createPublishHost(context: HostContext, insecure: readonly string[]): PublishHost {
+export function createPublishHost(context: HostContext, castle: Castle | undefined): PublishHost {
   return {
     environment: context.env,
     cache: publishCacheFolder(context),
-    insecure,
+    insecure: context.insecureRegistries ?? [],
+    nodes:
+      castle === undefined
+        ? undefined
+        : { architecture: nodeArchitecture(castle), isLab: castle.hypervisor.kind === "lab" },
+    provideHugo: async () => (await import("./parts.ts")).openParts(context).resolve("hugo"),
     resolvePart: async (name) => {
-      const { openParts } = await import("./parts.ts");
-      return openParts(context).resolve(name);
+      const { openCastleParts, openParts } = await import("./parts.ts");
+      return (castle === undefined ? openParts(context) : openCastleParts(context, castle)).resolve(name);
     },
     report: context.report,
     signal: context.signal,

@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { z } from "zod";
 import type { Descriptor } from "./descriptor.ts";
-import { type ImageRuntime, writeImageLayout } from "./image-layout.ts";
+import { writeConfiguredLayout } from "./image-layout.ts";
 import type { Layer } from "./layer.ts";
 import { writeLayer } from "./layer-writer.ts";
 import { blobFile, readLayoutImage } from "./layout-image.ts";
@@ -17,8 +17,10 @@ const SITE = "srv/site";
 const RELEASE = "srv/release";
 
 export interface SiteImageOptions {
-  /** OCI layout of the part `nginx-base`. */
+  /** OCI layout of an image that starts nginx. */
   readonly base: string;
+  /** The folder `parts/nginx`, which replaces the base's configuration; the part `nginx-base` has it already. */
+  readonly configuration?: string | undefined;
   /** Folder of the finished pages. */
   readonly pages: string;
   /** What `/healthz` answers: the release's name. */
@@ -35,14 +37,30 @@ export interface SiteImageOptions {
  * @throws CastleError image/layout-broken (the base), image/unsupported-file (a device or socket in the pages)
  */
 export async function writeSiteImage(options: SiteImageOptions): Promise<Descriptor> {
-  const { base, pages, release, folder, signal } = options;
-  const { layers, runtime } = await readBase(base);
-  const site = await writeLayer(await siteEntries(pages, release), {
+  const { base, configuration, pages, release, folder, signal } = options;
+  const { layers, document } = await readBase(base);
+  const settings = configuration === undefined ? [] : await configurationEntries(configuration);
+  const site = await writeLayer([...settings, ...(await siteEntries(pages, release))], {
     blobs: join(folder, "blobs", "sha256"),
     compression: "none",
     signal,
   });
-  return writeImageLayout(folder, [...layers, site], runtime);
+  const all = [...layers, site];
+  const config = {
+    ...document,
+    rootfs: { type: "layers", diff_ids: all.map(({ diffId }) => diffId) },
+    history: document.history?.concat({ created: "1970-01-01T00:00:00Z", created_by: "castle" }),
+  };
+  return writeConfiguredLayout(folder, all, { config });
+}
+
+function configurationEntries(folder: string): Promise<TarEntry[]> {
+  return Promise.all(
+    ["castle-headers.conf", "conf.d/default.conf", "nginx.conf"].map(async (path) => {
+      const content = await readFile(join(folder, basename(path)));
+      return { type: "file", path: `etc/nginx/${path}`, mode: 0o644, content } as const;
+    }),
+  );
 }
 
 async function siteEntries(pages: string, release: string): Promise<TarEntry[]> {
@@ -73,30 +91,19 @@ async function contentTime(content: Extract<TarEntry, { type: "file" }>["content
   return FIRST_TIME_S + (hash.digest().readUInt32BE() % TIME_SPAN_S);
 }
 
-const baseConfig = z.object({
-  architecture: z.enum(["amd64", "arm64"]),
-  config: z.object({
-    User: z.string().optional(),
-    Entrypoint: z.array(z.string()),
-    StopSignal: z.string().optional(),
-  }),
+const baseConfig = z.looseObject({
+  history: z.array(z.unknown()).optional(),
   rootfs: z.object({ diff_ids: z.array(z.string()) }),
 });
 
-async function readBase(folder: string): Promise<{ layers: Layer[]; runtime: ImageRuntime }> {
+async function readBase(folder: string): Promise<{ layers: Layer[]; document: z.infer<typeof baseConfig> }> {
   const image = await readLayoutImage(folder);
   const text = await readFile(blobFile(folder, image.config.digest), "utf8");
-  const { architecture, config, rootfs } = baseConfig.parse(JSON.parse(text));
+  const document = baseConfig.parse(JSON.parse(text));
   const layers = image.layers.map((descriptor, index) => ({
     descriptor,
-    diffId: rootfs.diff_ids[index] ?? descriptor.digest,
+    diffId: document.rootfs.diff_ids[index] ?? descriptor.digest,
     file: blobFile(folder, descriptor.digest),
   }));
-  const runtime = {
-    architecture,
-    entrypoint: config.Entrypoint,
-    ...(config.User === undefined ? {} : { user: config.User }),
-    ...(config.StopSignal === undefined ? {} : { stopSignal: config.StopSignal }),
-  };
-  return { layers, runtime };
+  return { layers, document };
 }

@@ -22,6 +22,8 @@ export interface CastleRun {
   readonly platform?: PlatformInputs | undefined;
   /** Only if the spec names a registry for them and the run may change the castle. */
   readonly ownImages?: OwnImages | undefined;
+  /** Undefined: all of castle's own images are available. */
+  readonly imageSources?: ImageSources | undefined;
   /** An etcd snapshot to start from instead of an empty etcd; only for a restore. */
   readonly snapshot?: Uint8Array | undefined;
   readonly report: Report;
@@ -41,12 +43,26 @@ export interface OwnImages {
   readonly layouts: ReadonlyMap<string, string>;
 }
 
+/** Where the images that are compiled with Go can come from. */
+export interface ImageSources {
+  /** Whether this machine has the part, or is building it. */
+  readonly hasPart: (name: string) => Promise<boolean>;
+  /** The registry that the nodes pull them from. */
+  readonly openRegistry: () => Promise<Pick<RegistryClient, "digest">>;
+}
+
 /** The inputs for the platform on this machine; put together by the command line. */
 export interface PlatformInputs {
   /** Folders with the upstream projects' YAML, by the name of their part. */
   readonly manifests: Readonly<Record<string, string>>;
-  /** The placeholder page for unpublished sites: its folder, and the OCI layout of its base image. */
-  readonly placeholder: { readonly pages: string; readonly base: string };
+  /** The page for unpublished sites. */
+  readonly placeholder: {
+    /** Folders of the page, and of nginx's configuration if the base image lacks it. */
+    readonly pages: string;
+    readonly configuration?: string;
+    /** Finds or pulls the base image. @returns its OCI layout */
+    readonly provideBase: () => Promise<string>;
+  };
   /** The environment for castle's own Git: PATH, HOME, proxies. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The webhook for alerts, if it comes from outside the spec. */

@@ -2,8 +2,9 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import { parseImageName } from "../image/image-name.ts";
-import { openRegistry } from "../image/open-registry.ts";
-import { findHugo, readHugoVersion } from "./build/find-hugo.ts";
+import { openRegistry, openUpstream } from "../image/open-registry.ts";
+import { versions } from "../versions.ts";
+import { findHugo } from "./build/find-hugo.ts";
 import { isMissingHomeLayout } from "./build/hugo-messages.ts";
 import { buildWithHugo } from "./build/hugo.ts";
 import { REPOSITORY_FILES } from "./build/output-rules.ts";
@@ -11,7 +12,7 @@ import { type OutputTree, readOutput } from "./build/output-tree.ts";
 import { buildEnvironment, type BuildFolders, buildFolders, runSiteProgram } from "./build/site-program.ts";
 import type { Delivery } from "./delivery/delivery.ts";
 import { assertSupportedLayout, CASTLE_BASE_IMAGE } from "./lock/site-lock.ts";
-import { findBase } from "./pack/base-image.ts";
+import { assertArchitecture, findBase } from "./pack/base-image.ts";
 import { PagePacker, withGzip } from "./pack/gzip-pool.ts";
 import { isPage, packRelease } from "./pack/pack-release.ts";
 import type { PublishHost } from "./publish-site.ts";
@@ -165,7 +166,7 @@ export async function buildSite(
   target: Pick<Delivery, "site" | "registry" | "image">,
   { folder, ...inputs }: BuildInputs,
 ): Promise<PackedRelease> {
-  const { cache, environment, resolvePart, signal } = host;
+  const { cache, environment, provideHugo, signal } = host;
   return buildRelease({
     ...inputs,
     site: target.site.name,
@@ -174,35 +175,34 @@ export async function buildSite(
     work: join(folder, "work"),
     cache,
     environment,
-    hugo: async (version) => {
-      const hugo = await resolvePart("hugo").catch(() => undefined);
-      if (hugo === undefined) return undefined;
-      return (await readHugoVersion(hugo, environment["PATH"])) === version ? hugo : undefined;
-    },
+    hugo: async (version) => (`v${version}` === versions.hugo ? provideHugo() : undefined),
     signal,
   });
 }
 
 /** The base image that a site's lock names, as an OCI layout on disk. @throws CastleError image/…, build/base */
 export async function resolveSiteBase(
-  { cache, environment, insecure, resolvePart, signal }: PublishHost,
+  { cache, environment, insecure, nodes, resolvePart, signal }: PublishHost,
   { registry, image }: Pick<Delivery, "registry" | "image">,
   base: string,
 ): Promise<string> {
   const [name = ""] = base.split("@");
+  const options = { environment, insecure, signal };
+  const mirrored = async () => openUpstream(parseImageName(name), options);
+  // A mirror does not have the images of a private registry.
   const named = async () => {
     const parsed = parseImageName(name);
-    const { repository } = parsed;
-    return { registry: openRegistry(parsed, { environment, insecure, signal }), repository };
+    return { registry: openRegistry(parsed, options), repository: parsed.repository };
   };
-  return findBase({
+  const isOwn = name === CASTLE_BASE_IMAGE;
+  const layout = await findBase({
     base,
     own: await resolvePart("nginx-base").catch(() => undefined),
+    architecture: nodes?.architecture ?? "amd64",
     cache,
-    places: [
-      async () => ({ registry, repository: image.repository }),
-      ...(name === CASTLE_BASE_IMAGE ? [] : [named]),
-    ],
+    places: [async () => ({ registry, repository: image.repository }), ...(isOwn ? [] : [mirrored, named])],
     signal,
   });
+  if (nodes !== undefined) await assertArchitecture(layout, nodes.architecture);
+  return layout;
 }

@@ -6,7 +6,7 @@ import { remoteUrls } from "./build/hugo-settings.ts";
 import { REPOSITORY_FILES, VISIBLE_IGNORED_FILES } from "./build/output-rules.ts";
 import type { Delivery } from "./delivery/delivery.ts";
 import { assertSupportedLayout, CASTLE_BASE_IMAGE, LOCK_FILE, parseSiteLock } from "./lock/site-lock.ts";
-import { readBaseImage } from "./pack/base-image.ts";
+import { type Architecture, readBaseImage } from "./pack/base-image.ts";
 import { FIRST_TIME, SMALLEST_COMPRESSED, TEXT_ENDINGS, TIME_SPAN } from "./pack/served-file.ts";
 import { renderServerConfiguration, SITE_PORT, SITE_ROOT } from "./pack/server-configuration.ts";
 import type { PublishHost } from "./publish-site.ts";
@@ -16,6 +16,8 @@ interface DockerfileOptions {
   readonly lock: SiteLock;
   /** Port of the base image's own nginx. */
   readonly basePort: number;
+  /** Of the base image; amd64 by default. The pages are built on the builder's own platform. */
+  readonly architecture?: Architecture;
 }
 
 /** First line of castle's files for Docker. Files without it belong to the user. */
@@ -29,7 +31,7 @@ const STAGE = "/site";
  * A Dockerfile for buildah and Docker: one stage builds the pages, the other serves them. The image has the same files
  * as castle's own; compressed copies have the same content.
  */
-export function renderDockerfile({ lock, basePort }: DockerfileOptions): string {
+export function renderDockerfile({ lock, basePort, architecture = "amd64" }: DockerfileOptions): string {
   return `# ${DOCKERFILE_MARK} for those who build with buildah or Docker; castle publish needs neither.
 #   docker build --build-arg RELEASE=SITE-$(git rev-parse --short=12 HEAD) \\
 #     --build-arg COMMITTED=$(TZ=UTC git log -1 --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd) .
@@ -64,7 +66,7 @@ ${Object.entries(renderServerConfiguration({ release: RELEASE, basePort }))
   .join("\n")}
 
 # Stage 2: the server and the pages, without compiler and source.
-FROM \${BASE}
+FROM --platform=linux/${architecture} \${BASE}
 COPY --from=builder ${STAGE}/ /
 EXPOSE ${SITE_PORT}
 `;
@@ -186,11 +188,11 @@ export async function writeDockerfile(
 ): Promise<readonly WrittenFile[]> {
   const lock = await readLockFile(folder);
   assertSupportedLayout(lock);
-  const { port: basePort } = await readBaseImage(await resolveSiteBase(host, target, lock.base));
+  const { port: basePort, document } = await readBaseImage(await resolveSiteBase(host, target, lock.base));
   // Other builders find castle's own base image where the site's first release pushed it.
   const base = lock.base.replace(`${CASTLE_BASE_IMAGE}@`, `${target.site.image}@`);
   return writeDockerFiles(folder, {
-    Dockerfile: renderDockerfile({ lock: { ...lock, base }, basePort }),
+    Dockerfile: renderDockerfile({ lock: { ...lock, base }, basePort, architecture: document.architecture }),
     ".dockerignore": renderDockerignore(lock),
   });
 }

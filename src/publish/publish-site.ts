@@ -7,6 +7,7 @@ import { chooseBuildRoot } from "./build/build-root.ts";
 import type { Delivery } from "./delivery/delivery.ts";
 import type { Receipt } from "./delivery/receipt.ts";
 import { readSiteLock } from "./lock/site-lock.ts";
+import type { Architecture } from "./pack/base-image.ts";
 import { planRelease, type PublishPlan } from "./publish-plan.ts";
 import { publish, type PublishOptions } from "./publish.ts";
 import { checkSource } from "./source/check-source.ts";
@@ -33,6 +34,10 @@ export interface PublishHost {
   readonly cache: string;
   /** Hosts of registries that use plain HTTP. */
   readonly insecure: readonly string[];
+  /** The nodes that run the site; undefined without a castle. */
+  readonly nodes: { readonly architecture: Architecture; readonly isLab: boolean } | undefined;
+  /** Path of castle's own Hugo, which is downloaded if it is missing. */
+  readonly provideHugo: () => Promise<string>;
   /** Path of one of castle's own parts. @throws CastleError parts/missing */
   readonly resolvePart: (name: "hugo" | "nginx-base") => Promise<string>;
   readonly report: Report;

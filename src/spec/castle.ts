@@ -101,6 +101,8 @@ interface BackupSettings {
 interface MonitoringSettings {
   readonly prometheus: boolean;
   readonly grafana: boolean;
+  /** False if castle's exporter is left out because its image is not available. Not a key of castle.yaml. */
+  readonly exporter?: false;
   /** Where alerts go: an address, or "secret" for one that the secret store keeps. */
   readonly webhook?: string;
 }

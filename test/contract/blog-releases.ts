@@ -31,7 +31,7 @@ export class BlogReleases {
     const { digest } = (await readLayoutImage(base)).manifest.descriptor;
     const plan = await planSiteLock({
       folder: blog.source.folder,
-      ownBase: async () => digest,
+      chooseBase: async () => `castle.local/nginx-base@${digest}`,
       hugo: VERSION,
     });
     await writeFile(plan.path, plan.text);

@@ -20,8 +20,6 @@ import { createCommand, type ResultOf } from "../output.ts";
 import { formatTable } from "../table.ts";
 
 interface TargetFlags extends FileFlags, OutputFlags {
-  /** Hosts of registries that use plain HTTP, separated by commas. */
-  readonly insecureRegistry?: string;
   /** Milliseconds. */
   readonly timeout: number;
 }
@@ -37,9 +35,10 @@ interface PublishFlags extends TargetFlags {
 
 export const publish = createCommand(async (context, flags: PublishFlags, name?: string) => {
   const site = await findSite(context, flags.file, name);
-  const options = toTargetOptions(flags);
-  const host = createPublishHost(context, options.insecure);
-  if (flags.lock) return withTarget(context, site, options, () => lockSite(host, site));
+  const options = { timeout: flags.timeout };
+  const castle = "spec" in site.from ? site.from.spec.castle : undefined;
+  const host = createPublishHost(context, castle);
+  if (flags.lock) return withTarget(context, site, options, (target) => lockSite(host, target, site));
   if (flags.dockerfile) {
     return withTarget(context, site, options, (target) => writeDockerFiles(host, target, site));
   }
@@ -56,7 +55,7 @@ export const publish = createCommand(async (context, flags: PublishFlags, name?:
   if (flags.plan) return formatPublishPlan(await planSite(host, open(context)));
   return withJournal(context, site, "publish", async (recorded) => {
     const publication = open(recorded);
-    const receipt = await publishSite(createPublishHost(recorded, options.insecure), publication, flags);
+    const receipt = await publishSite(createPublishHost(recorded, castle), publication, flags);
     return formatReceipt(receipt, context.now(), (await publication.target).url);
   });
 });
@@ -65,7 +64,7 @@ export const publish = createCommand(async (context, flags: PublishFlags, name?:
 export const rollBack = createCommand(async (context, flags: TargetFlags, name?: string, digits?: string) => {
   const isCommit = digits === undefined && /^[0-9a-f]{7,40}$/.test(name ?? "");
   const site = await findSite(context, flags.file, isCommit ? undefined : name);
-  const options = { ...toTargetOptions(flags), fetchTip: true };
+  const options = { timeout: flags.timeout, fetchTip: true };
   return withJournal(context, site, "rollback", (recorded) =>
     withTarget(recorded, site, options, async (target) => {
       const receipt = await rollback(target, isCommit ? name : digits, await target.tip);
@@ -76,7 +75,7 @@ export const rollBack = createCommand(async (context, flags: TargetFlags, name?:
 
 export const showReleases = createCommand(async (context, flags: TargetFlags, name?: string) => {
   const selected = await findSite(context, flags.file, name);
-  return withTarget(context, selected, toTargetOptions(flags), async (target) => {
+  return withTarget(context, selected, flags, async (target) => {
     const releases = await listReleases(target);
     const { site } = target;
     const rows = releases.map(({ tag, digest, at, live, registry }) => [
@@ -105,10 +104,6 @@ export const showReleases = createCommand(async (context, flags: TargetFlags, na
   });
 });
 
-function toTargetOptions({ insecureRegistry, timeout }: TargetFlags): TargetOptions {
-  return { insecure: insecureRegistry?.split(",").map((host) => host.trim()) ?? [], timeout };
-}
-
 /** A site without a castle has no journal. */
 function withJournal<T>(
   context: Context,
@@ -133,8 +128,12 @@ async function withTarget<T>(
   }
 }
 
-async function lockSite(host: PublishHost, { site, folder }: FoundSite): Promise<ResultOf<"SiteLocked">> {
-  const { path, lock, same } = await pinSite(host, site.name, folder);
+async function lockSite(
+  host: PublishHost,
+  { cluster }: PublishTarget,
+  { site, folder }: FoundSite,
+): Promise<ResultOf<"SiteLocked">> {
+  const { path, lock, same } = await pinSite(host, folder, cluster?.api);
   return {
     kind: "SiteLocked",
     data: { site: site.name, file: path, base: lock.base, changed: !same },

@@ -26,7 +26,7 @@ export const publishCommand = buildCommand({
       ...targetFlags,
       plan: switchFlag("Build the site and compare it with the live release, and change nothing"),
       resume: switchFlag("Only prove the release that the GitOps repository names"),
-      lock: switchFlag("Only pin the current base image and Hugo in the site's castle.lock"),
+      lock: switchFlag("Only pin the base image and Hugo in the site's castle.lock"),
       dockerfile: switchFlag("Only write a Dockerfile and .dockerignore that make the same image"),
       autoRollback: switchFlag("If the rollout fails, commit the previous release again"),
       allowFewerPages: switchFlag("Accept a site that loses half of its pages or more"),

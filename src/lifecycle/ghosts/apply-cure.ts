@@ -15,6 +15,7 @@ import { setUnfinished, changeLedger, type UnfinishedOperation } from "../infras
 import { trackOperation, assertNothingUnfinished } from "../infrastructure/ledger/unfinished.ts";
 import { readMembers } from "../infrastructure/etcd/membership.ts";
 import { assertQuorumSafe } from "../infrastructure/etcd/quorum-guard.ts";
+import { omitMissingImages } from "../platform/missing-images.ts";
 import { configureNode } from "../up/configure-node.ts";
 import { getNodeConfig, ensureIdentity } from "../up/identity.ts";
 import { JoinQueue } from "../up/join-queue.ts";
@@ -123,7 +124,7 @@ export async function wipeAndRejoin(run: CastleRun, access: ClusterAccess, node:
     run.report,
     { id: `rejoin-${name}`, title: `${name}: configured, and let in again` },
     async () => {
-      const { configs } = await ensureIdentity(run);
+      const { configs } = await ensureIdentity(await omitMissingImages(run));
       const { clients } = access;
       const joinQueue = new JoinQueue(run, clients);
       joinQueue.markEstablished();

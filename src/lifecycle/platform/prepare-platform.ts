@@ -70,21 +70,25 @@ function addDeployKeyHint(error: unknown, { deployKey }: GitAccess): unknown {
   return new CastleError("gitops/credentials", { message, hint, details, cause: error });
 }
 
-/** Builds the placeholder page that a site shows before its first release, and pushes it to the nodes' registry. */
+/**
+ * Builds the page that a site shows before its first release, unless the nodes' registry has it. It is never replaced,
+ * so that all nodes run the same image when the base's tag moves.
+ */
 export async function pushPlaceholder(
   { castle, home, signal }: Pick<CastleRun, "castle" | "home" | "signal">,
-  { base, pages }: PlatformInputs["placeholder"],
+  { provideBase, ...content }: PlatformInputs["placeholder"],
   registry: RegistryClient,
 ): Promise<void> {
+  if (castle.hypervisor.kind !== "lab" && (castle.sites ?? []).length === 0) return;
   const { repository, reference } = parseImageReference(platformImages(castle).placeholder);
+  if ((await registry.digest(repository, reference)) !== undefined) return;
   const folder = join(home.images, repository);
-  const { digest } = await writeSiteImage({
-    base,
-    pages,
+  await writeSiteImage({
+    ...content,
+    base: await provideBase(),
     release: `${repository}-${reference}`,
     folder,
     signal,
   });
-  if ((await registry.digest(repository, reference)) === digest) return;
   await pushImage(registry, folder, { repository, tag: reference });
 }

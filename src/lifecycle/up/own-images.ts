@@ -24,7 +24,7 @@ export async function pushOwnImages({ registry, layouts }: OwnImages): Promise<{
 
 /** Runs before the nodes start, because they pull these images. */
 export async function pushImages({ castle, ownImages, report }: CastleRun): Promise<void> {
-  if (ownImages === undefined) return;
+  if (ownImages === undefined || ownImages.layouts.size === 0) return;
   const step = { id: "own-images", title: `castle's own images in ${castle.registry}` };
   await runStep(report, step, () => pushOwnImages(ownImages));
 }

@@ -28,8 +28,9 @@ export function monitoring(
       "namespace.yaml": [monitoringNamespace()],
       "prometheus.yaml": prometheus(castle, images.prometheus),
       "alertmanager.yaml": alertmanager(castle, images.alertmanager),
-      "talos-access.yaml": talosAccess(),
-      "exporter.yaml": exporter(castle, images.exporter),
+      ...(castle.monitoring?.exporter === false
+        ? {}
+        : { "talos-access.yaml": talosAccess(), "exporter.yaml": exporter(castle, images.exporter) }),
       "node-exporter.yaml": nodeExporter(images.nodeExporter),
       ...(hasGrafana(castle) ? { "grafana.yaml": grafana(images.grafana) } : {}),
     },

@@ -129,10 +129,19 @@ function alerts(castle: Castle): readonly AlertRule[] {
       summary: "{{ $labels.job }} on {{ $labels.instance }} cannot be measured",
       description: "What is not measured raises no alert. castle status",
     }),
-    warning("MonitoringBlind", 'castle_source_up == 0 or absent(castle_source_up{source="etcd"})', "5m", {
-      summary: "castle's exporter sees nothing of {{ $labels.source }}",
-      description: "castle kubectl -- -n monitoring logs deployment/exporter",
-    }),
+    ...(castle.monitoring?.exporter === false
+      ? []
+      : [
+          warning(
+            "MonitoringBlind",
+            'castle_source_up == 0 or absent(castle_source_up{source="etcd"})',
+            "5m",
+            {
+              summary: "castle's exporter sees nothing of {{ $labels.source }}",
+              description: "castle kubectl -- -n monitoring logs deployment/exporter",
+            },
+          ),
+        ]),
   ];
 }
 

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { CONTAINER_CREATING, hasStartedPull } from "../../kubernetes/image-pulls.ts";
 import { type Condition, isOwnedBy, isReady, type Pod, type ReplicaSet, type Workload } from "./workload.ts";
 
 /** A reason why a rollout cannot finish by itself. */
@@ -53,6 +54,20 @@ export function findMissedDeadline({ status }: Workload): Condition | undefined 
   return status?.conditions?.find(
     ({ type, status, reason }) =>
       type === "Progressing" && status === "False" && reason === "ProgressDeadlineExceeded",
+  );
+}
+
+/** Whether one of the pods still waits for its image. */
+export async function isPulling(
+  api: KubernetesApi,
+  pods: readonly Pod[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const creating = pods.filter(({ status }) =>
+    status?.containerStatuses?.some(({ state }) => state?.waiting?.reason === CONTAINER_CREATING),
+  );
+  return (await Promise.all(creating.map(({ metadata }) => hasStartedPull(api, metadata, signal)))).includes(
+    true,
   );
 }
 

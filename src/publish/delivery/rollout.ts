@@ -17,6 +17,7 @@ import {
   findMissedDeadline,
   findRolloutFault,
   hasProblem,
+  isPulling,
   rolloutError,
   type RolloutFault,
 } from "./rollout-fault.ts";
@@ -185,7 +186,10 @@ class RolloutWatcher {
     // A deadline that was missed before the first check belongs to an earlier release, or its cause may be fixed.
     if (!this.#missed.has(uid)) this.#missed.set(uid, late?.lastUpdateTime);
     else if (late !== undefined && late.lastUpdateTime !== this.#missed.get(uid)) {
-      return deadlineFault(late, ours);
+      if (!(await isPulling(this.#cluster.api, ours, this.#delivery.signal)))
+        return deadlineFault(late, ours);
+      // A slow pull gets the whole timeout.
+      this.#missed.set(uid, late.lastUpdateTime);
     }
     if (!hasProblem(workload, ours)) return undefined;
     const newest = await findNewestReplicaSet(this.#cluster.api, workload, this.#delivery.signal);

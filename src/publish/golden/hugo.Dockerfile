@@ -177,6 +177,6 @@ RUN mkdir -p /site/etc/nginx/peers && printf '%s\n' \
     | sed "s/@RELEASE@/${RELEASE:?docker build --build-arg RELEASE=TAG}/" > /site/etc/nginx/peers/peers.conf
 
 # Stage 2: the server and the pages, without compiler and source.
-FROM ${BASE}
+FROM --platform=linux/amd64 ${BASE}
 COPY --from=builder /site/ /
 EXPOSE 8080

@@ -1,8 +1,13 @@
 import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { CastleError } from "../../errors/castle-error.ts";
+import { z } from "zod";
+import { ignoreFailure } from "../../errors/failure.ts";
 import { readLayoutImage } from "../../image/layout-image.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { readResource } from "../../kubernetes/read-resource.ts";
+import { versions } from "../../versions.ts";
 import { findHugoOnPath, readHugoVersion } from "../build/find-hugo.ts";
+import type { Architecture } from "../pack/base-image.ts";
 import type { PublishHost } from "../publish-site.ts";
 import { LAYOUT, type SiteBuild, type SiteLock } from "../release.ts";
 import { CASTLE_BASE_IMAGE, LOCK_FILE, parseSiteLock, renderSiteLock } from "./site-lock.ts";
@@ -10,8 +15,8 @@ import { CASTLE_BASE_IMAGE, LOCK_FILE, parseSiteLock, renderSiteLock } from "./s
 interface LockOptions {
   /** The site's folder. */
   readonly folder: string;
-  /** Reads the digest of castle's own base image; only called if the site uses it. */
-  readonly ownBase: () => Promise<string>;
+  /** Chooses the base image for a lock that names none, or castle's own. */
+  readonly chooseBase: (present: string | undefined) => Promise<string>;
   /** Version of the available Hugo. */
   readonly hugo: string;
   /** Version of the Hugo on PATH. A lock that names it keeps it, because an old theme may need an old Hugo. */
@@ -31,54 +36,79 @@ interface LockPlan {
 }
 
 /**
- * Pins the base image and the Hugo of this machine in the castle.lock of a site's folder.
- * @throws CastleError build/hugo-missing
+ * Pins the base image and the version of Hugo in the castle.lock of a site's folder.
+ * @param api without a castle, the cluster that runs the site
+ * @throws CastleError image/…, parts/missing
  */
-export async function pinSite(
-  { environment: { PATH }, resolvePart }: Pick<PublishHost, "environment" | "resolvePart">,
-  site: string,
-  folder: string,
-): Promise<LockPlan> {
-  const own = await resolvePart("hugo").catch(() => undefined);
-  const onPath = await readHugoVersion(await findHugoOnPath(PATH), PATH);
-  const hugo = own === undefined ? onPath : await readHugoVersion(own, PATH);
+export async function pinSite(host: PublishHost, folder: string, api?: KubernetesApi): Promise<LockPlan> {
+  const { PATH } = host.environment;
+  const hasOwn = (await host.resolvePart("hugo").catch(ignoreFailure)) !== undefined;
+  const hugoOnPath = await readHugoVersion(await findHugoOnPath(PATH), PATH);
   const plan = await planSiteLock({
     folder,
-    ownBase: async () => {
-      const { manifest } = await readLayoutImage(await resolvePart("nginx-base"));
-      return manifest.descriptor.digest;
-    },
-    hugo: hugo ?? "",
-    hugoOnPath: onPath,
+    chooseBase: (present) => selectBase(host, present, api),
+    // The first build downloads castle's own Hugo if it is missing.
+    hugo: hasOwn || hugoOnPath === undefined ? versions.hugo.slice(1) : hugoOnPath,
+    hugoOnPath,
   });
-  if (plan.lock.build.kind === "hugo" && hugo === undefined) {
-    throw new CastleError("build/hugo-missing", {
-      message: `${site} is built by Hugo, and there is none on PATH and none among the parts: nothing was pinned`,
-      hint: "castle parts build, or put a Hugo on PATH; then castle publish --lock again",
-    });
-  }
   if (!plan.same) await writeFile(plan.path, plan.text);
   return plan;
 }
 
+/** A lab uses castle's own base image, because it must work without a public registry. */
+async function selectBase(
+  host: PublishHost,
+  present: string | undefined,
+  api: KubernetesApi | undefined,
+): Promise<string> {
+  const { nodes, resolvePart, signal } = host;
+  const readOwn = async () => {
+    const { manifest } = await readLayoutImage(await resolvePart("nginx-base"));
+    return `${CASTLE_BASE_IMAGE}@${manifest.descriptor.digest}`;
+  };
+  if (present !== undefined) return (await readOwn().catch(ignoreFailure)) ?? present;
+  if (nodes?.isLab === true) return readOwn();
+  // Loaded on demand: publishing an unchanged site needs no base image.
+  const { pullOfficialBase } = await import("../pack/official-base.ts");
+  return (await pullOfficialBase(host, nodes?.architecture ?? (await readArchitecture(api, signal)))).base;
+}
+
+const nodesShape = z.object({
+  items: z.array(z.object({ status: z.object({ nodeInfo: z.object({ architecture: z.string() }) }) })),
+});
+
+/** amd64, unless the cluster reports only arm64 nodes. An account for publishing may not be allowed to list them. */
+async function readArchitecture(api: KubernetesApi | undefined, signal: AbortSignal): Promise<Architecture> {
+  if (api === undefined) return "amd64";
+  const nodes = await readResource(api, { path: "/api/v1/nodes", shape: nodesShape, signal }).catch(
+    ignoreFailure,
+  );
+  const found = new Set(nodes?.items.map(({ status }) => status.nodeInfo.architecture));
+  return found.has("arm64") && !found.has("amd64") ? "arm64" : "amd64";
+}
+
+/** Completes a lock whose base was removed to get a new one, so that its other settings can be read. */
+const NO_BASE = `${CASTLE_BASE_IMAGE}@sha256:${"0".repeat(64)}`;
+
 /** What `castle publish --lock` writes: today's versions, and whatever a person added to the lock by hand. */
 export async function planSiteLock({
   folder,
-  ownBase,
+  chooseBase,
   hugo,
   hugoOnPath,
   build,
 }: LockOptions): Promise<LockPlan> {
   const path = join(folder, LOCK_FILE);
   const present = await readFile(path, "utf8").catch(() => "");
-  const parsed = parseSiteLock(present);
-  const before = parsed.ok ? parsed.lock : undefined;
+  const before = [present, `${present}\nbase: ${NO_BASE}\n`]
+    .map(parseSiteLock)
+    .find((parsed) => parsed.ok)?.lock;
   const chosen = build ?? before?.build ?? (await detectBuild(folder));
-  // The user has chosen another base image.
-  const isChosen = before !== undefined && !before.base.startsWith(`${CASTLE_BASE_IMAGE}@`);
+  const base = before?.base === NO_BASE ? undefined : before?.base;
+  const isKept = base !== undefined && !base.startsWith(`${CASTLE_BASE_IMAGE}@`);
   const lock: SiteLock = {
     layout: LAYOUT,
-    base: isChosen ? before.base : `${CASTLE_BASE_IMAGE}@${await ownBase()}`,
+    base: isKept ? base : await chooseBase(base),
     build: chosen,
     ...(chosen.kind === "hugo"
       ? { hugo: hugoOnPath !== undefined && before?.hugo === hugoOnPath ? hugoOnPath : hugo }

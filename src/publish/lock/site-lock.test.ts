@@ -72,7 +72,7 @@ it.each([
 it("sees what kind of site lies in a folder, and keeps what a person wrote", async () => {
   const digest = `sha256:${"cd".repeat(32)}`;
   const base = `castle.local/nginx-base@${digest}`;
-  const wishes = { folder, ownBase: async () => digest, hugo: "0.165.0" };
+  const wishes = { folder, chooseBase: async () => base, hugo: "0.165.0" };
   expect((await planSiteLock(wishes)).lock.build).toEqual({ kind: "none", output: "." });
   await mkdir(join(folder, "config/_default"), { recursive: true });
   await writeFile(join(folder, "config/_default/hugo.toml"), "title = 'x'\n");
@@ -93,7 +93,8 @@ it("sees what kind of site lies in a folder, and keeps what a person wrote", asy
 const digestOf = (hex: string) => `sha256:${hex.repeat(32)}`;
 
 it("pins this machine's base of today, and leaves alone one that a person chose", async () => {
-  const pin = (hex: string) => planSiteLock({ folder, ownBase: async () => digestOf(hex), hugo: "" });
+  const pin = (hex: string) =>
+    planSiteLock({ folder, chooseBase: async () => `castle.local/nginx-base@${digestOf(hex)}`, hugo: "" });
   const { path, text } = await pin("01");
   await writeFile(path, text);
   expect((await pin("02")).lock.base).toBe(`castle.local/nginx-base@${digestOf("02")}`);

@@ -9,7 +9,11 @@ import { blobFile, readLayoutImage } from "../../image/layout-image.ts";
 import type { RegistryClient } from "../../image/registry-client.ts";
 import { exists } from "../../support/exists.ts";
 import { SITE_PORT } from "./server-configuration.ts";
-import { machineArchitecture } from "../../support/architecture.ts";
+import { CASTLE_BASE_IMAGE } from "../lock/site-lock.ts";
+
+export type Architecture = BaseImage["document"]["architecture"];
+
+const PIN_AGAIN = "remove the line `base:` from castle.lock, then: castle publish --lock";
 
 /** A repository that may have the base image. */
 interface BaseLocation {
@@ -22,6 +26,8 @@ interface FindBaseOptions {
   readonly base: string;
   /** OCI layout of the base image that this machine built; those of other machines differ. */
   readonly own: string | undefined;
+  /** Of the nodes. */
+  readonly architecture: Architecture;
   /** Folder of castle's cache. */
   readonly cache: string;
   /** Searched in this order; the first is the repository with the site's releases. */
@@ -53,13 +59,12 @@ export async function findBase(search: FindBaseOptions): Promise<string> {
 }
 
 async function pullFromAny(
-  { base, places, signal }: FindBaseOptions,
+  { base, own, architecture, places, signal }: FindBaseOptions,
   { digest, folder }: { readonly digest: string; readonly folder: string },
 ): Promise<void> {
   let missing: unknown;
   for (const place of places) {
     const { registry, repository } = await place();
-    const architecture = machineArchitecture();
     const options = { repository, reference: digest, architecture, folder, signal } as const;
     const found = await pullImage(registry, options).catch((error: unknown) => {
       if (!(error instanceof CastleError && error.code === "image/not-found")) throw error;
@@ -75,9 +80,13 @@ async function pullFromAny(
       details: { digest, platform: found.digest },
     });
   }
+  const build =
+    own === undefined && base.startsWith(`${CASTLE_BASE_IMAGE}@`)
+      ? "build it with castle parts build nginx-base, or "
+      : "";
   throw new CastleError("image/not-found", {
     message: `no registry has the base image that castle.lock names: ${base}. Nothing was pushed`,
-    hint: "publish once from the machine that pinned it, or pin the base of this one: castle publish --lock",
+    hint: `${build}publish once from the machine that pinned it; for another base, ${PIN_AGAIN}`,
     cause: missing,
   });
 }
@@ -133,10 +142,17 @@ export async function readBaseImage(folder: string): Promise<BaseImage> {
   return { digest, layers, document: parsed.data, port };
 }
 
+/** @throws CastleError build/base if the nodes cannot run the image */
+export async function assertArchitecture(folder: string, nodes: Architecture): Promise<void> {
+  const { digest, document } = await readBaseImage(folder);
+  if (document.architecture === nodes) return;
+  throw baseImageError(digest, `it is for ${document.architecture}, and the nodes are ${nodes}`);
+}
+
 function baseImageError(digest: string, why: string): CastleError {
   return new CastleError("build/base", {
     message: `the base image ${digest} cannot carry a site: ${why}. Nothing was pushed`,
-    hint: "lock another base: castle publish --lock",
+    hint: PIN_AGAIN,
     details: { digest },
   });
 }

@@ -1,4 +1,5 @@
 import { CastleError } from "../../../errors/castle-error.ts";
+import { ignoreSilentApi } from "../../../errors/failure.ts";
 import { FailureTimer } from "../../../gitops/flux-client.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import type { Verdict } from "../../../kubernetes/conditions.ts";
@@ -69,6 +70,16 @@ export class FluxWatcher {
     return this.#state;
   }
 
+  /**
+   * Whether a slow image pull explains a component's failure. Flux reports one after a Deployment's progress deadline or
+   * its own timeout, and recovers by itself when the pods start.
+   */
+  async isPulling(component: string, failure: string): Promise<boolean> {
+    const isOwn = failure.startsWith("HealthCheckFailed");
+    if (!isOwn && !failure.includes("failed calling webhook")) return false;
+    return (await this.#stalls.isPulling(isOwn ? component : undefined).catch(ignoreSilentApi)) ?? true;
+  }
+
   async #query(): Promise<FluxState> {
     const [state] = await Promise.all([readFluxState(this.api, this.#signal), this.#stalls.assertProgress()]);
     this.#components = state.components;
@@ -137,6 +148,7 @@ export async function waitForKustomizations(
       runStep(run.report, { id: `component-${name}`, title: `Flux: ${name}` }, async () => {
         await waitForVerdict(run, watcher, {
           object: `Kustomization ${FLUX_NAMESPACE}/${name}`,
+          isPulling: (failure) => watcher.isPulling(name, failure),
           read: (state) => {
             const found = state.components.get(name);
             const isDefined =
@@ -156,6 +168,7 @@ export async function waitForKustomizations(
 
 interface Wait<T> {
   readonly object: string;
+  readonly isPulling?: (failure: string) => Promise<boolean>;
   readonly read: (state: FluxState) => {
     readonly verdict: Verdict | undefined;
     readonly answer: T | undefined;
@@ -167,9 +180,10 @@ interface Wait<T> {
 async function waitForVerdict<T>(
   { signal, timeout }: WaitContext,
   watcher: FluxWatcher,
-  { object, read }: Wait<T>,
+  { object, read, isPulling }: Wait<T>,
 ): Promise<T> {
   let last = "it is not there";
+  let waitsForImage = false;
   const failure = new FailureTimer();
   return poll(
     async () => {
@@ -190,6 +204,11 @@ async function waitForVerdict<T>(
       if (verdict.kind !== "false" || gracePeriod === undefined) return undefined;
       // Flux reports a retry as progress, which does not reset the timer.
       if (!verdict.final && !failure.hasLasted(gracePeriod)) return undefined;
+      waitsForImage = !verdict.final && (await isPulling?.(verdict.words)) === true;
+      if (waitsForImage) {
+        failure.reset();
+        return undefined;
+      }
       throw new CastleError("kubernetes/not-ready", {
         message: `${object} is not Ready: ${verdict.words}`,
         hint: object.startsWith("GitRepository")
@@ -205,7 +224,9 @@ async function waitForVerdict<T>(
       onTimeout: () =>
         new CastleError("kubernetes/timed-out", {
           message: `${object} did not reach the revision in Git within ${timeout / 1000} s: ${last}`,
-          hint: describeCommand(object),
+          hint: waitsForImage
+            ? "the nodes are still pulling images: run the command again, or with a longer --timeout"
+            : describeCommand(object),
           details: { object },
         }),
     },

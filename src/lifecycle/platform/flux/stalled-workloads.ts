@@ -2,6 +2,7 @@ import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { conditionShape } from "../../../kubernetes/conditions.ts";
+import { CONTAINER_CREATING, hasStartedPull } from "../../../kubernetes/image-pulls.ts";
 import { findRefusal } from "../../../kubernetes/unschedulable.ts";
 import { COMPONENT_LABEL, OPTIONAL_WORKLOAD } from "../../../platform/labels.ts";
 
@@ -10,6 +11,8 @@ const STALL_TIMEOUT_MS = 8_000;
 /** Milliseconds for which no node may take a pod: others first have to end on it. */
 const UNSCHEDULABLE_TIMEOUT_MS = 60_000;
 const CHECK_INTERVAL_MS = 1_500;
+/** Milliseconds for a pod to become ready after its image has arrived. */
+const START_TIMEOUT_MS = 90_000;
 
 const SELECTOR = `labelSelector=${encodeURIComponent(`app.kubernetes.io/part-of=castle,app.kubernetes.io/name!=${OPTIONAL_WORKLOAD}`)}`;
 
@@ -84,6 +87,14 @@ interface StalledWorkload {
   readonly timeout?: number;
 }
 
+interface CreatedPod {
+  readonly namespace: string;
+  readonly name: string;
+  readonly component: string | undefined;
+  /** The last check at which one of its containers was being created. */
+  readonly seenAt: number;
+}
+
 export interface StallOptions {
   readonly nodes?: Promise<unknown> | undefined;
   readonly isOutdated?: (component: string) => boolean;
@@ -96,6 +107,7 @@ export class StalledWorkloads {
   readonly #signal: AbortSignal;
   readonly #isOutdated: (component: string) => boolean;
   readonly #since = new Map<string, number>();
+  readonly #creating = new Map<string, CreatedPod>();
   /** The time of the last check. */
   #checkedAt: number;
   /** Until then a pod may wait for a node. */
@@ -143,6 +155,19 @@ export class StalledWorkloads {
     });
   }
 
+  /**
+   * Whether a pod waits for its image, or has only just received it.
+   * @param component undefined: any
+   */
+  async isPulling(component: string | undefined): Promise<boolean> {
+    for (const pod of this.#creating.values()) {
+      if (component !== undefined && pod.component !== component) continue;
+      if (this.#checkedAt - pod.seenAt >= START_TIMEOUT_MS) continue;
+      if (await hasStartedPull(this.#api, pod, this.#signal)) return true;
+    }
+    return false;
+  }
+
   async #pods(): Promise<readonly StalledWorkload[]> {
     const pods = podsShape.parse((await this.#get(`/api/v1/pods?${SELECTOR}`)) ?? { items: [] });
     const items = pods.items.filter(
@@ -154,6 +179,11 @@ export class StalledWorkloads {
         return { ...metadata, container, reason, message };
       }),
     );
+    for (const { namespace, name, labels, reason } of waiting) {
+      if (reason !== CONTAINER_CREATING) continue;
+      const component = labels[COMPONENT_LABEL];
+      this.#creating.set(`${namespace}/${name}`, { namespace, name, component, seenAt: this.#checkedAt });
+    }
     const stalls = await Promise.all(
       waiting.map(
         async ({ name, namespace, container, reason, message }): Promise<readonly StalledWorkload[]> => {

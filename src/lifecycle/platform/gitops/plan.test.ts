@@ -50,7 +50,7 @@ async function runOn(repository: string, overwrite = false) {
     report: (event: StepEvent) => void events.push(event),
     platform: {
       manifests: Object.fromEntries(names.map((name) => [name, join(remote.folder, name)])),
-      placeholder: { pages: "", base: "" },
+      placeholder: { pages: "", provideBase: async () => "" },
       environment: gitEnvironment,
       overwrite,
     },

@@ -1,0 +1,21 @@
+import { z } from "zod";
+import type { KubernetesApi } from "./api.ts";
+
+/** Why a container waits while its image is pulled, but also while its volumes and network are set up. */
+export const CONTAINER_CREATING = "ContainerCreating";
+
+const eventsShape = z.object({ items: z.array(z.object({ reason: z.string().optional() })) });
+
+/** Whether the kubelet has started to pull an image for the pod, which it does after volumes and network are ready. */
+export async function hasStartedPull(
+  api: Pick<KubernetesApi, "call">,
+  { namespace, name }: { readonly namespace: string; readonly name: string },
+  signal: AbortSignal,
+): Promise<boolean> {
+  const selector = encodeURIComponent(`involvedObject.kind=Pod,involvedObject.name=${name}`);
+  const { body } = await api.call({
+    path: `/api/v1/namespaces/${namespace}/events?fieldSelector=${selector}`,
+    signal,
+  });
+  return eventsShape.safeParse(body).data?.items.some(({ reason }) => reason === "Pulling") === true;
+}
