@@ -1,4 +1,3 @@
-import { access, mkdir, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import type { ProxmoxConnection } from "../../src/infra/connection.ts";
 import { Terraform } from "../../src/infra/terraform.ts";
@@ -6,8 +5,8 @@ import { locateTerraform } from "../../src/infra/terraform-program.ts";
 import type { StepEvent } from "../../src/journal/step.ts";
 import type { HypervisorSettings } from "../../src/lab/hypervisor/settings.ts";
 import type { Castle } from "../../src/spec/castle.ts";
-import { writeFileAtomic } from "../../src/support/write-file.ts";
 import { TestLab } from "./hypervisor/lab.ts";
+import { writeMirror } from "./hypervisor/terraform.ts";
 
 /** The lab's hypervisor over machines in memory, and the real provider in a file system mirror beside it. */
 export interface Rack {
@@ -47,18 +46,4 @@ export async function startRack(provider: string, settings: Partial<HypervisorSe
         report: (event) => events.push(event),
       }),
   };
-}
-
-async function writeMirror(folder: string, provider: string): Promise<string> {
-  const mirror = join(folder, "mirror");
-  const place = join(mirror, "registry.terraform.io/bpg/proxmox/0.111.1/linux_amd64");
-  await access(provider);
-  await mkdir(place, { recursive: true });
-  await symlink(provider, join(place, "terraform-provider-proxmox_v0.111.1"));
-  const cliConfig = join(folder, "terraform.rc");
-  await writeFileAtomic(
-    cliConfig,
-    `disable_checkpoint = true\nprovider_installation {\n  filesystem_mirror {\n    path = "${mirror}"\n  }\n}\n`,
-  );
-  return cliConfig;
 }

@@ -1,9 +1,9 @@
-import { chmod, copyFile, mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { access, mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
+import { locateTerraform } from "../../../src/infra/terraform-program.ts";
 
-const PROVIDER = "registry.terraform.io/bpg/proxmox";
 const VERSION = "0.111.1";
 
 export interface TerraformResult {
@@ -24,19 +24,8 @@ export class TerraformWorkspace {
 
   static async create(providerBinary: string): Promise<TerraformWorkspace> {
     const folder = await mkdtemp(join(tmpdir(), "castle-terraform-"));
-    const mirror = join(folder, "mirror");
-    const place = join(mirror, PROVIDER, VERSION, "linux_amd64");
-    await mkdir(place, { recursive: true });
-    const binary = join(place, `terraform-provider-proxmox_v${VERSION}`);
-    await copyFile(providerBinary, binary);
-    await chmod(binary, 0o755);
-    const config = join(folder, "terraform.rc");
-    await writeFile(
-      config,
-      `disable_checkpoint = true\nprovider_installation {\n  filesystem_mirror {\n    path = ${JSON.stringify(mirror)}\n  }\n}\n`,
-    );
     return new TerraformWorkspace(folder, {
-      TF_CLI_CONFIG_FILE: config,
+      TF_CLI_CONFIG_FILE: await writeMirror(folder, providerBinary),
       TF_IN_AUTOMATION: "1",
       CHECKPOINT_DISABLE: "1",
     });
@@ -51,7 +40,7 @@ export class TerraformWorkspace {
     const [command = "", ...rest] = args;
     // `state` is a group of commands, which know no colours.
     const colour = command === "state" ? [] : ["-no-color"];
-    const done = await execa("terraform", [command, ...colour, ...rest], {
+    const done = await execa((await locateTerraform()).command, [command, ...colour, ...rest], {
       cwd: this.folder,
       env: { ...this.#env, PROXMOX_VE_API_TOKEN: token },
       reject: false,
@@ -65,4 +54,21 @@ export class TerraformWorkspace {
   async remove(): Promise<void> {
     await rm(this.folder, { recursive: true, force: true });
   }
+}
+
+/** Puts the provider into a mirror for Terraform and OpenTofu. @returns the CLI configuration that names it */
+export async function writeMirror(folder: string, provider: string): Promise<string> {
+  await access(provider);
+  const mirror = join(folder, "mirror");
+  for (const registry of ["registry.terraform.io", "registry.opentofu.org"]) {
+    const place = join(mirror, registry, "bpg/proxmox", VERSION, "linux_amd64");
+    await mkdir(place, { recursive: true });
+    await symlink(provider, join(place, `terraform-provider-proxmox_v${VERSION}`));
+  }
+  const config = join(folder, "terraform.rc");
+  await writeFile(
+    config,
+    `disable_checkpoint = true\nprovider_installation {\n  filesystem_mirror {\n    path = ${JSON.stringify(mirror)}\n  }\n}\n`,
+  );
+  return config;
 }
