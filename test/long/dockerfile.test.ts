@@ -10,6 +10,7 @@ import { writeLayer } from "../../src/image/layer-writer.ts";
 import { blobFile, readLayoutImage } from "../../src/image/layout-image.ts";
 import type { TarEntry } from "../../src/image/tar-entry.ts";
 import { ensureTools } from "../../src/lab/parts/tool-requirements.ts";
+import { exists } from "../../src/support/exists.ts";
 import { versions } from "../../src/versions.ts";
 import { renderDockerfile, renderDockerignore } from "../../src/publish/dockerfile.ts";
 import { readSiteLock } from "../../src/publish/lock/site-lock.ts";
@@ -28,7 +29,11 @@ const OF_THE_BUILDER = /^(?:dev|proc|sys|run|etc\/(?:hosts|resolv\.conf|hostname
 /** Nothing but this comparison needs them. */
 const TOOLS = [
   { name: "buildah", package: "buildah" },
-  { name: "busybox", package: "busybox-static", test: "dpkg-query -L busybox-static" },
+  {
+    name: "busybox",
+    package: "busybox-static",
+    check: () => exists("/var/lib/dpkg/info/busybox-static.list"),
+  },
 ];
 const hugo = await part("hugo");
 const base = await part("nginx-base");

@@ -1,5 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { ignoreFailure } from "../../errors/failure.ts";
+import { run } from "../../support/run.ts";
 import type { ToolRequirement } from "./tool-requirements.ts";
 
 /** The newest Go that one of these files with pins requires in its `go` line, as 1.26.0. */
@@ -15,13 +17,18 @@ export async function requiredGoVersion(modules: string, files: Iterable<string>
 
 /** Go of that version or newer: Go fetches no newer one by itself, since builds are pinned to what is installed. */
 export function goRequirement(wanted: string): ToolRequirement {
-  // GOVERSION is go1.26.8 or go1.27rc1; a build from source says "devel go1.27-COMMIT".
-  const newEnough = `'$2 * 1000000 + $3 * 1000 + $4 >= ${rank(wanted)}'`;
   return {
     name: `go ${wanted} or newer`,
     package: undefined,
-    test: `GOTOOLCHAIN=local go env GOVERSION | awk -F 'go|[.]' ${newEnough}`,
-    instead: "GOTOOLCHAIN=local go env GOVERSION",
+    check: async () => {
+      const result = await run("go", ["env", "GOVERSION"], { env: { GOTOOLCHAIN: "local" } }).catch(
+        ignoreFailure,
+      );
+      if (result === undefined) return false;
+      // GOVERSION is go1.26.8 or go1.27rc1; a build from source says "devel go1.27-COMMIT".
+      const version = /go(\d+(?:\.\d+)*)/.exec(result.stdout)?.[1] ?? "0";
+      return rank(version) >= rank(wanted) || result.stdout;
+    },
     hint: `install Go ${wanted} or newer from go.dev/dl`,
   };
 }

@@ -34,14 +34,25 @@ export async function assembleNodeRootfs(pieces: NodePieces, tree: DebianTreeOpt
   await cp(pieces.files, tree.folder, { recursive: true, verbatimSymlinks: true });
   // Talos bind-mounts what it renders over these, so they have to be there.
   for (const path of emptyFiles) await writeFile(at(path), "", { mode: 0o644 });
-  for (const folder of ["etc", "system/etc"]) {
-    await mkdir(at(`${folder}/cri/conf.d`), { recursive: true });
-    await writeFile(at(`${folder}/cri/conf.d/base-spec.json`), pieces.baseRuntimeSpec, { mode: 0o600 });
-  }
-  if (pieces.criConfig !== undefined)
-    await writeFile(at("etc/cri/conf.d/10-lab.part"), pieces.criConfig, { mode: 0o644 });
+  await writeRuntimeConfig(tree.folder, pieces);
   await writeFile(at("usr/etc/in-container"), "true\n", { mode: 0o644 });
   for (const [path, target] of links) await symlink(target, at(path));
+}
+
+/** Writes the lab's settings for containerd into a node's root file system. */
+export async function writeRuntimeConfig(
+  root: string,
+  {
+    baseRuntimeSpec,
+    criConfig,
+  }: { readonly baseRuntimeSpec: string; readonly criConfig?: string | undefined },
+): Promise<void> {
+  for (const folder of ["etc/cri/conf.d", "system/etc/cri/conf.d"]) {
+    await mkdir(join(root, folder), { recursive: true });
+    await writeFile(join(root, folder, "base-spec.json"), baseRuntimeSpec, { mode: 0o600 });
+  }
+  if (criConfig !== undefined)
+    await writeFile(join(root, "etc/cri/conf.d/10-lab.part"), criConfig, { mode: 0o644 });
 }
 
 /** What else Talos' init is called as; `reboot` and `sandboxd` from Talos 1.14 on. */

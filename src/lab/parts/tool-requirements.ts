@@ -1,48 +1,65 @@
+import { access, constants, readdir, stat } from "node:fs/promises";
+import { delimiter, join } from "node:path";
+import { env, platform } from "node:process";
 import { CastleError } from "../../errors/castle-error.ts";
-import { run } from "../../support/run.ts";
+import { exists } from "../../support/exists.ts";
 import { goRequirement, requiredGoVersion } from "./go-version.ts";
+import { detectHostSystem, formatInstallLine, type HostSystem, installPackages } from "./package-manager.ts";
 import { type Part, pinsFiles } from "./part.ts";
 
 /** A program, or a file of a development package, that has to be on this machine. */
 export interface ToolRequirement {
   readonly name: string;
-  /** Debian's package; undefined where Debian's is too old. */
+  /** Debian's package, which is translated for other systems; undefined where packages are too old. */
   readonly package: string | undefined;
-  /** A shell command that prints something if it is there; `command -v NAME` by default. */
-  readonly test?: string;
-  /** A shell command that prints what is there instead, such as another version. */
-  readonly instead?: string;
-  /** What to do where Debian has no package of it. */
+  /** Whether it is there, or what is there instead, such as another version. By default `name` is looked up on PATH. */
+  readonly check?: () => Promise<boolean | string>;
+  /** What to do where there is no package. */
   readonly hint?: string;
 }
 
-const tool = (name: string, fromPackage: string | undefined = name): ToolRequirement => ({
-  name,
-  package: fromPackage,
-});
-
-/** What is not there, and what is in its place. */
-interface MissingTool extends ToolRequirement {
+export interface MissingTool extends ToolRequirement {
+  /** What is in its place; may be empty. */
   readonly found: string;
 }
 
-const gcc: ToolRequirement = tool("gcc");
+export interface MissingToolsDescription {
+  readonly message: string;
+  readonly hint: string;
+  /** `packages` has this system's names of the packages that `installTools` would install. */
+  readonly details: { readonly missing: readonly string[]; readonly packages: readonly string[] };
+}
+
+const tool = (name: string, fromPackage = name): ToolRequirement => ({ name, package: fromPackage });
+
+const gcc = tool("gcc");
 const libc: ToolRequirement = {
-  name: "libc6-dev",
-  package: "libc6-dev",
-  test: "ls /usr/lib/*/libc.a /usr/lib64/libc.a",
+  ...tool("libc6-dev"),
+  check: () => hasLibrary("libc.a"),
+  hint: "install the static C library, libc.a (on RHEL: glibc-static from the CodeReady Builder repository)",
 };
 const seccomp: readonly ToolRequirement[] = [
   tool("pkg-config"),
   {
-    name: "libseccomp-dev",
-    package: "libseccomp-dev",
-    test: "ls /usr/lib/*/libseccomp.a /usr/lib64/libseccomp.a",
+    ...tool("libseccomp-dev"),
+    check: () => hasLibrary("libseccomp.a"),
+    hint: "compiling runc needs libseccomp.a, and castle knows no package of it for this system: build libseccomp with --enable-static, or use CASTLE_PARTS_SOURCE=download",
   },
 ];
-const debian = [tool("apt-get", "apt"), tool("dpkg-deb", "dpkg"), tool("tar"), tool("find", "findutils")];
 
-/** What a lab calls while it runs; runc and all else are parts. */
+/** GNU tar calls a program to decompress; the tar of macOS does not. */
+const tarWith = (decompressor: ToolRequirement) => [
+  tool("tar"),
+  ...(platform === "darwin" ? [] : [decompressor]),
+];
+const debian = tarWith(tool("xz", "xz-utils"));
+
+/** What unpacking an image's layers needs. */
+export const unpackTools: readonly ToolRequirement[] = tarWith(tool("gzip"));
+
+export const gitTool: ToolRequirement = tool("git");
+
+/** What a lab calls while it runs; runc and all else are parts. modprobe is needed only if the kernel check says so. */
 export const labTools: readonly ToolRequirement[] = [
   tool("ip", "iproute2"),
   tool("nsenter", "util-linux"),
@@ -51,7 +68,13 @@ export const labTools: readonly ToolRequirement[] = [
   tool("mount"),
   tool("umount", "mount"),
   tool("openssl"),
+  tool("sh", "dash"),
+  tool("cp", "coreutils"),
+  tool("mv", "coreutils"),
+  tool("grep"),
   tool("sed"),
+  tool("ps", "procps"),
+  gitTool,
 ];
 
 const fromDebian: ReadonlySet<string> = new Set([
@@ -82,61 +105,83 @@ export async function buildTools(
   return [...tools.values()];
 }
 
-/** One shell for all of them: `up` checks every time. */
-async function missingTools(tools: readonly ToolRequirement[]): Promise<readonly MissingTool[]> {
-  // `ls` of two patterns fails if either is absent; one that answers is enough.
-  const script = tools
-    .map(({ name, test, instead }, index) => {
-      const look =
-        test === undefined ? `command -v ${name} >/dev/null 2>&1` : `test -n "$(${test} 2>/dev/null)"`;
-      return `${look} || echo "${index} $(${instead ?? ":"} 2>/dev/null)"`;
-    })
-    .join("\n");
-  const { stdout } = await run("sh", ["-c", `${script}\ntrue`]);
-  return stdout.split("\n").flatMap((line) => {
-    const [index = "", ...found] = line.split(" ");
-    const missing = index === "" ? undefined : tools[Number(index)];
-    return missing === undefined ? [] : [{ ...missing, found: found.join(" ").trim() }];
+/** The tools that are not on this machine, each once. Needs no shell. */
+export async function findMissingTools(tools: readonly ToolRequirement[]): Promise<readonly MissingTool[]> {
+  const unique = [...new Map(tools.map((one) => [one.name, one])).values()];
+  const results = await Promise.all(unique.map(({ name, check }) => check?.() ?? isOnPath(name)));
+  return unique.flatMap((one, index) => {
+    const result = results[index];
+    return result === true ? [] : [{ ...one, found: typeof result === "string" ? result : "" }];
   });
 }
 
-function packagesOf(tools: readonly ToolRequirement[]): readonly string[] {
-  return [...new Set(tools.flatMap((one) => one.package ?? []))];
+/** Names the missing tools, with the install line of a system, by default this one. */
+export async function describeMissingTools(
+  missing: readonly MissingTool[],
+  system?: HostSystem,
+): Promise<MissingToolsDescription> {
+  const host = system ?? (await detectHostSystem());
+  const packages = listPackages(missing, host);
+  const unpackaged = missing.filter((one) => listPackages([one], host).length === 0);
+  const hints = unpackaged.flatMap(({ hint }) => hint ?? []);
+  const others = unpackaged.filter(({ hint }) => hint === undefined).map(({ name }) => name);
+  if (others.length > 0) hints.unshift(`install ${others.join(", ")}, or correct PATH`);
+  if (host.manager !== undefined && packages.length > 0) {
+    hints.unshift(`${formatInstallLine(host.manager, packages, host.needsSudo)}, or pass --install-tools`);
+  }
+  const named = missing.map(({ name, found }) => (found === "" ? name : `${name} (here is ${found})`));
+  return {
+    message: `not installed here, and needed: ${named.join(", ")}`,
+    hint: hints.join("; "),
+    details: { missing: missing.map(({ name }) => name), packages },
+  };
 }
 
 /**
- * Checks all tools at once, and installs Debian's packages of the missing ones on request.
+ * Installs the tools that this system has packages of, if its package manager is on PATH. Check again afterwards.
+ * @throws CastleError command/failed
+ */
+export async function installTools(missing: readonly ToolRequirement[], system?: HostSystem): Promise<void> {
+  const host = system ?? (await detectHostSystem());
+  const packages = listPackages(missing, host);
+  if (host.manager === undefined || packages.length === 0 || !(await isOnPath(host.manager.program))) return;
+  await installPackages(host.manager, packages, host.needsSudo);
+}
+
+/**
+ * Checks all tools at once, and installs the missing ones on request.
  * @throws CastleError parts/tools-missing that names every one
  */
 export async function ensureTools(tools: readonly ToolRequirement[], install: boolean): Promise<void> {
-  let missing = await missingTools(tools);
-  const packages = packagesOf(missing);
-  if (install && packages.length > 0 && (await missingTools([tool("apt-get")])).length === 0) {
-    await installPackages(packages);
-    missing = await missingTools(tools);
+  let missing = await findMissingTools(tools);
+  if (install && missing.length > 0) {
+    await installTools(missing);
+    missing = await findMissingTools(tools);
   }
-  if (missing.length === 0) return;
-  const installable = packagesOf(missing);
-  const hints = [
-    ...(installable.length === 0
-      ? []
-      : [`apt-get install ${installable.join(" ")}, or pass --install-tools`]),
-    ...missing.flatMap(({ hint }) => hint ?? []),
-  ];
-  const named = missing.map(({ name, found }) => (found === "" ? name : `${name} (here is ${found})`));
-  throw new CastleError("parts/tools-missing", {
-    message: `not installed here, and needed: ${named.join(", ")}`,
-    hint: hints.join("; "),
-    details: { missing: missing.map((one) => one.name), packages: installable },
-  });
+  if (missing.length > 0) throw new CastleError("parts/tools-missing", await describeMissingTools(missing));
 }
 
-async function installPackages(packages: readonly string[]): Promise<void> {
-  const env = { DEBIAN_FRONTEND: "noninteractive", LC_ALL: "C" };
-  const args = ["install", "-y", "-q", "--no-install-recommends", ...packages];
-  const first = await run("apt-get", args, { env, timeout: 600_000, accept: [100] });
-  if (first.exitCode === 0) return;
-  // A fresh machine has no package lists yet.
-  await run("apt-get", ["update", "-q"], { env, timeout: 300_000 });
-  await run("apt-get", args, { env, timeout: 600_000 });
+function listPackages(tools: readonly ToolRequirement[], { manager }: HostSystem): readonly string[] {
+  if (manager === undefined) return [];
+  return [
+    ...new Set(tools.flatMap((one) => one.package ?? []).flatMap((name) => manager.names[name] ?? name)),
+  ];
+}
+
+async function isOnPath(name: string): Promise<boolean> {
+  for (const folder of (env["PATH"] ?? "/usr/bin:/bin").split(delimiter)) {
+    const file = join(folder, name);
+    const found = await access(file, constants.X_OK).then(
+      () => stat(file),
+      () => undefined,
+    );
+    if (found?.isFile() === true) return true;
+  }
+  return false;
+}
+
+async function hasLibrary(file: string): Promise<boolean> {
+  const multiarch = (await readdir("/usr/lib").catch(() => [])).filter((name) => name.endsWith("-linux-gnu"));
+  const folders = ["lib", "lib64", "local/lib", "local/lib64", ...multiarch.map((name) => `lib/${name}`)];
+  return (await Promise.all(folders.map((folder) => exists(join("/usr", folder, file))))).includes(true);
 }
