@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { raiseSysctls, restoreSysctls } from "./sysctls.ts";
+import { listPatchedSysctls, raiseSysctls, restoreSysctls } from "./sysctls.ts";
 
 let folder: string;
 const sysctls = [{ key: "fs.inotify.max_user_instances", atLeast: 8192 }, { key: "vm.panic_on_oom" }];
@@ -43,6 +43,21 @@ describe("sysctls", () => {
     await restoreSysctls(lab("a"), async () => []);
     expect(await instances()).toBe("128");
     expect(await get("vm/panic_on_oom")).toBe("0");
+  });
+
+  it.each([
+    { machine: { sysctls: { "vm.swappiness": "10", "net.ipv4.ip_forward": "1" } } },
+    { kind: "SysctlConfig", params: { "vm.swappiness": "10" } },
+  ])("that a later patch changes are restored: %j", async (patch) => {
+    await set("vm/swappiness", "60");
+    await raiseSysctls(lab("a"));
+    const patched = listPatchedSysctls([{ cluster: {} }, patch]);
+    expect(patched).toEqual([{ key: "vm.swappiness" }]);
+    await raiseSysctls({ ...lab("b"), sysctls: patched });
+    await set("vm/swappiness", "10");
+    await restoreSysctls(lab("b"), async () => ["castle-a-lan"]);
+    await restoreSysctls(lab("a"), async () => []);
+    expect([await get("vm/swappiness"), await instances()]).toEqual(["60", "128"]);
   });
 
   it("stay when they are high enough", async () => {

@@ -1,5 +1,5 @@
-import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { readFile, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { z } from "zod";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { listLanNamespaces } from "./namespace.ts";
@@ -13,17 +13,25 @@ interface GuardedSysctl {
   readonly atLeast?: number;
 }
 
+/** What Talos and the kubelet set by default does not reach the host: see machine/init-change.ts. */
 const guardedSysctls: readonly GuardedSysctl[] = [
   // Every kubelet, containerd and CNI watches files: 128, the default, is too few for five machines.
   { key: "fs.inotify.max_user_instances", atLeast: 8192 },
-  // A kubelet sets these to what it wants, and they belong to the machine, not to a namespace.
-  { key: "vm.overcommit_memory" },
-  { key: "vm.panic_on_oom" },
-  { key: "kernel.panic" },
-  { key: "kernel.panic_on_oops" },
-  { key: "kernel.keys.root_maxkeys" },
-  { key: "kernel.keys.root_maxbytes" },
 ];
+
+const settingsShape = z.record(z.string(), z.unknown());
+const patchShape = z.union([
+  z.object({ machine: z.object({ sysctls: settingsShape }) }).transform(({ machine }) => machine.sysctls),
+  z.object({ kind: z.literal("SysctlConfig"), params: settingsShape }).transform(({ params }) => params),
+]);
+
+/** The host's settings that nodes with these patches change. Those of the network belong to each node. */
+export function listPatchedSysctls(patches: readonly unknown[]): readonly GuardedSysctl[] {
+  return patches
+    .flatMap((patch) => Object.keys(patchShape.safeParse(patch).data ?? {}))
+    .filter((key) => !/^net[./]/.test(key))
+    .map((key) => ({ key }));
+}
 
 export interface SysctlOptions {
   /** The lab's state folder. */
@@ -70,9 +78,7 @@ async function raise(options: SysctlOptions): Promise<void> {
   const known = (await readRecord(options.shared, boot)) ?? (await readRecord(options.state, boot));
   const record: SysctlRecord = { boot, values: { ...found, ...known?.values } };
   await writeRecord(options.state, record);
-  // The first lab writes the record; one that lost the race reads what the first one found.
-  const mine = await claim(options.shared, record, boot);
-  if (mine !== record) await writeRecord(options.state, mine);
+  await writeRecord(options.shared, record);
   for (const { key, atLeast } of sysctls) {
     const value = found[key];
     if (atLeast !== undefined && value !== undefined && Number(value) < atLeast) {
@@ -132,20 +138,4 @@ function parseRecord(text: string): SysctlRecord | undefined {
 
 async function writeRecord(folder: string, record: SysctlRecord): Promise<void> {
   await writeFileAtomic(recordPath(folder), `${JSON.stringify(record, undefined, 2)}\n`);
-}
-
-async function claim(folder: string, record: SysctlRecord, boot: string): Promise<SysctlRecord> {
-  const path = recordPath(folder);
-  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  try {
-    await writeFile(path, `${JSON.stringify(record, undefined, 2)}\n`, { flag: "wx", mode: 0o600 });
-    return record;
-  } catch (error) {
-    if (!(error instanceof Error && "code" in error && error.code === "EEXIST")) throw error;
-  }
-  const theirs = await readRecord(folder, boot);
-  if (theirs !== undefined) return theirs;
-  // A record from before the last boot, or a half-written one, does not count.
-  await writeRecord(folder, record);
-  return record;
 }

@@ -1,5 +1,5 @@
-import { readdirSync, readFileSync } from "node:fs";
-import { constants, readdir, rmdir, writeFile } from "node:fs/promises";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { constants, mkdir, readdir, rmdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 export const CGROUP_ROOT = "/sys/fs/cgroup";
@@ -57,6 +57,16 @@ export async function removeCgroup(cgroup: string, root = CGROUP_ROOT): Promise<
 /** Removes the folders that all labs share, where no lab is left in them. */
 export async function removeSharedCgroup(cgroup: string, root = CGROUP_ROOT): Promise<void> {
   for (const folder of await cgroupFolders(cgroup, root)) await rmdir(folder).catch(() => undefined);
+}
+
+/**
+ * The options of `runc exec` that keep a process out of a machine's top cgroup. On cgroup v2, Talos cannot enable
+ * controllers for its pods while a process is there. It creates `init` itself, but only during its boot.
+ */
+export async function prepareExecCgroup(cgroup: string): Promise<readonly string[]> {
+  if (!existsSync(join(CGROUP_ROOT, cgroup, "cgroup.controllers"))) return [];
+  await mkdir(join(CGROUP_ROOT, cgroup, "init"), { recursive: true });
+  return ["--cgroup", "init"];
 }
 
 /** The weight that a cgroup has unless it is given another, by the file of version 1 and that of version 2. */

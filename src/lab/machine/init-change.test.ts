@@ -3,7 +3,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { run } from "../../support/run.ts";
-import { PLAIN_INIT } from "./oci-spec.ts";
 import { prepareInit, runcWrapper } from "./init-change.ts";
 
 let folder: string;
@@ -12,8 +11,9 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
-test("a host with CAP_SYS_RESOURCE starts init itself", async () => {
-  expect(await prepareInit(folder, folder, ["CAP_SYS_RESOURCE"])).toEqual(PLAIN_INIT);
+test("init gets another uid_map only on a host without CAP_SYS_RESOURCE", async () => {
+  expect((await prepareInit(folder, folder, [])).args.at(-1)).toContain("uid_map");
+  expect((await prepareInit(folder, folder, ["CAP_SYS_RESOURCE"])).args.at(-1)).not.toContain("uid_map");
 });
 
 test("the wrapper takes the place of the root file system's runc, whose own folder stays reachable", async () => {
@@ -21,8 +21,7 @@ test("the wrapper takes the place of the root file system's runc, whose own fold
   await mkdir(join(rootfs, "usr/bin"), { recursive: true });
   await writeFile(join(rootfs, "usr/bin/runc"), "real");
   const change = await prepareInit(folder, rootfs, []);
-  expect(change?.mounts.map(({ source, destination }) => [source, destination])).toEqual([
-    [join(folder, "uid-map"), "/.castle-uid-map"],
+  expect(change.mounts.slice(0, 2).map(({ source, destination }) => [source, destination])).toEqual([
     [join(rootfs, "usr/bin"), "/.castle-runc"],
     [join(folder, "runc"), "/usr/bin/runc"],
   ]);
@@ -85,4 +84,14 @@ test.each([
   expect(await passThrough(runcWrapper(["CAP_SYS_RESOURCE"]), bundle(system, cgroups))).toEqual(
     bundle(["rbind", "rslave", "ro"], ["rbind", "rslave", "rw"]),
   );
+});
+
+const newProc = { destination: "/proc", type: "proc", source: "proc", options: ["nosuid"] };
+
+test.each([
+  ["/podruntime/kubelet", mount("/proc", ["rbind", "rslave", "nosuid"])],
+  ["/podruntime/etcd", newProc],
+])("only the kubelet gets the machine's /proc: %s", async (cgroupsPath, proc) => {
+  const linux = { cgroupsPath };
+  expect(await passThrough(runcWrapper([]), { mounts: [newProc], linux })).toEqual({ mounts: [proc], linux });
 });

@@ -1,13 +1,17 @@
 import { stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { writeFileAtomic } from "../../support/write-file.ts";
-import { bind, type InitChange, PLAIN_INIT } from "./oci-spec.ts";
+import { bind, type InitChange, type Mount, tmpfs } from "./oci-spec.ts";
 
 /*
  * What a machine needs besides Talos' own root file system, because it is a container. It lives in files of the machine's
  * boot folder that are bound into place; the shared root file system is not touched.
  *
+ * Talos and the kubelet write kernel settings that belong to the whole host. Before Talos starts, a plain file is mounted
+ * over each of them in the machine's /proc.
+ *
  * A wrapper of runc changes the bundles of some containers:
+ * - The kubelet gets the machine's /proc, with those files, instead of a new one.
  * - The kubelet gets all mounts below /sys, and no way back. Talos binds only the top one there, which on a host with
  *   cgroup v1 has no controllers in it; and where its mounts reach the node again, they double with every restart.
  * - Without CAP_SYS_RESOURCE the kernel refuses to lower an oom_score_adj, and runc gives up over that: a negative score
@@ -28,8 +32,29 @@ export const REAL_RUNC_FOLDER = "/.castle-runc";
 /** One id less than the map of the initial user namespace. */
 const USER_NAMESPACE_MAP = "         0          0 4294967294\n";
 
-const INIT = `mount --bind ${UID_MAP} /proc/1/uid_map && exec /usr/sbin/init`;
+/** What Talos (KernelParamDefaultsController) and the kubelet (setupKernelTunables) write outside /proc/sys/net. */
+const PRIVATE_SYSCTLS = [
+  "fs/aio-max-nr",
+  "fs/inotify/max_user_instances",
+  "kernel/keys/root_maxbytes",
+  "kernel/keys/root_maxkeys",
+  "kernel/panic",
+  "kernel/panic_on_oops",
+  "kernel/pid_max",
+  "vm/overcommit_memory",
+  "vm/panic_on_oom",
+];
+const SYSCTL_FOLDER = "/.castle-sysctls";
+const COVER_SYSCTLS = `for key in ${PRIVATE_SYSCTLS.join(" ")}; do
+  test -e /proc/sys/$key || continue
+  copy=${SYSCTL_FOLDER}/\${key##*/}
+  sed -n p /proc/sys/$key >$copy
+  mount --bind $copy /proc/sys/$key
+done`;
+/** Linux lets a pod in a user namespace mount /proc only if the machine has one in which nothing is covered. */
+const UNCOVERED_PROC: Mount = { destination: "/.castle-proc", type: "proc", source: "proc" };
 
+const KUBELET_PROC = String.raw`/"cgroupsPath":"[^"]*\/podruntime\/kubelet"/ s#"type":"proc","source":"proc","options":\[#"type":"bind","source":"/proc","options":["rbind","rslave",#`;
 const KUBELET_MOUNTS = String.raw`s#("source":"/sys(/fs/cgroup)?","options":\[)"r?bind"(,"r(shared|slave)")?#\1"rbind","rslave"#g`;
 const NO_NEGATIVE_SCORE = String.raw`s/"oomScoreAdj": *-[0-9]+/"oomScoreAdj":0/`;
 
@@ -46,6 +71,7 @@ function prependEnvironment(environment: readonly string[]): readonly string[] {
 /** @param environment NAME=VALUE of letters and digits, for the containers of Talos and Kubernetes */
 export function runcWrapper(capabilities: readonly string[], environment: readonly string[] = []): string {
   const changes = [
+    KUBELET_PROC,
     KUBELET_MOUNTS,
     ...(capabilities.includes(CAPABILITY) ? [] : [NO_NEGATIVE_SCORE]),
     ...prependEnvironment(environment),
@@ -84,10 +110,17 @@ export async function prepareInit(
     runc === undefined
       ? []
       : [bind(join(rootfs, dirname(runc)), REAL_RUNC_FOLDER, "ro"), bind(wrapper, `/${runc}`, "ro")];
-  if (capabilities.includes(CAPABILITY)) return { ...PLAIN_INIT, mounts };
-  const map = join(boot, "uid-map");
-  await writeFileAtomic(map, USER_NAMESPACE_MAP, 0o644);
-  return { args: ["/bin/sh", "-c", INIT], mounts: [bind(map, UID_MAP, "ro"), ...mounts] };
+  const commands = [COVER_SYSCTLS];
+  if (!capabilities.includes(CAPABILITY)) {
+    const map = join(boot, "uid-map");
+    await writeFileAtomic(map, USER_NAMESPACE_MAP, 0o644);
+    mounts.push(bind(map, UID_MAP, "ro"));
+    commands.push(`mount --bind ${UID_MAP} /proc/1/uid_map`);
+  }
+  return {
+    args: ["/bin/sh", "-ec", [...commands, "exec /usr/sbin/init"].join("\n")],
+    mounts: [...mounts, tmpfs(SYSCTL_FOLDER), UNCOVERED_PROC],
+  };
 }
 
 async function firstFile(paths: readonly string[], root: string): Promise<string | undefined> {

@@ -31,7 +31,7 @@ export interface InitChange {
   readonly mounts: readonly Mount[];
 }
 
-export const PLAIN_INIT: InitChange = { args: ["/usr/sbin/init"], mounts: [] };
+const PLAIN_INIT: InitChange = { args: ["/usr/sbin/init"], mounts: [] };
 
 /** The part of the OCI runtime specification 1.0.2 that a machine uses. */
 export type OciSpec = Readonly<Record<string, unknown>>;
@@ -117,7 +117,7 @@ const kernelMounts: readonly Mount[] = [
   { destination: "/sys/fs/cgroup", type: "cgroup", source: "cgroup", options: ["rw"] },
 ];
 
-function tmpfs(destination: string, ...options: readonly string[]): Mount {
+export function tmpfs(destination: string, ...options: readonly string[]): Mount {
   return { destination, type: "tmpfs", source: "tmpfs", options: ["mode=755", ...options] };
 }
 

@@ -40,7 +40,7 @@ export async function openMachineLab(name: string, talos?: string): Promise<Mach
   await run("ip", ["netns", "add", lan]);
   const lines = ["link add vmbr0 type bridge", "address add 192.168.1.1/24 dev vmbr0", "link set vmbr0 up"];
   await run("ip", ["-n", lan, "-batch", "-"], { input: `${lines.join("\n")}\n` });
-  // A kubelet changes settings of the whole machine.
+  // Nodes need more inotify instances than a host has by default.
   const guarded = { state, shared: labFolders(states, name).sharedRun };
   await mkdir(state, { recursive: true });
   await raiseSysctls(guarded);
@@ -85,13 +85,13 @@ export function machineConfig(vmid: number, memory = 256): MachineConfig {
   };
 }
 
-/** The init, and for hosts that lack CAP_SYS_RESOURCE the shell and mount that its wrapper runs. */
+/** The init, and the programs that its wrapper runs. */
 async function buildRootfs(rootfs: string): Promise<void> {
   await mkdir(join(rootfs, "usr/sbin"), { recursive: true });
   await mkdir(join(rootfs, "opt/cni/bin"), { recursive: true });
   const source = join(import.meta.dirname, "init.c");
   await run("gcc", ["-static", "-O1", "-o", join(rootfs, "usr/sbin/init"), source]);
-  for (const program of ["/bin/sh", "/usr/bin/mount"]) {
+  for (const program of ["/bin/sh", "/usr/bin/mount", "/usr/bin/sed"]) {
     const { stdout } = await run("ldd", [program]);
     const libraries = [...stdout.matchAll(/(\/\S+) \(0x/g)].map((match) => match[1] ?? "");
     for (const file of [program, ...libraries]) {

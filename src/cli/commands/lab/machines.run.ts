@@ -8,6 +8,7 @@ import { runStep } from "../../../journal/step.ts";
 import { findLab } from "../../../lab/daemon/launch.ts";
 import { readSettings } from "../../../lab/daemon/settings.ts";
 import type { LabFolders } from "../../../lab/folders.ts";
+import { prepareExecCgroup } from "../../../lab/machine/cgroup.ts";
 import { consoleSinceBoot } from "../../../lab/machine/console.ts";
 import { machineNames, runcRoot } from "../../../lab/machine/names.ts";
 import { poll } from "../../../support/poll.ts";
@@ -104,10 +105,18 @@ export const execInMachine = createCommand(async (context, flags: ExecFlags, ...
       hint: `castle lab power on ${machine.name}`,
     });
   }
-  const { container, namespace } = machineNames({ lab: folders.lab, state: folders.state }, machine.vmid);
+  const { container, namespace, cgroup } = machineNames(
+    { lab: folders.lab, state: folders.state },
+    machine.vmid,
+  );
   const [program = "", ...args] = network
     ? ["nsenter", `--net=/run/netns/${namespace}`, "--", ...programWords]
-    : [...(await buildRuncExec(context, folders)), container, ...programWords];
+    : [
+        ...(await buildRuncExec(context, folders)),
+        ...(await prepareExecCgroup(cgroup)),
+        container,
+        ...programWords,
+      ];
   const { exitCode, signal, code } = await execa(program, args, { stdio: "inherit", reject: false });
   if (code === "ENOENT") throw new CastleError("command/missing", { message: `${program} is not installed` });
   context.process.exitCode = exitCode ?? 128 + (signal === undefined ? 0 : constants.signals[signal]);
