@@ -59,6 +59,11 @@ const operations = {
       forwards: z.array(z.object({ name: z.string(), port: z.int() })),
     }),
   },
+  /** The machines whose console shows a fatal error since they were last powered on. */
+  crashes: {
+    request: z.object({}),
+    answer: z.object({ machines: z.array(machineShape.extend({ error: z.string() })) }),
+  },
   /** Forwards a port on 127.0.0.1 to the first of the targets that accepts; the same name keeps its port. */
   forward: {
     request: z.object({ name: z.string(), targets: z.array(target).min(1) }),

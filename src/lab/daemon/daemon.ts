@@ -10,6 +10,8 @@ import type { LabFolders } from "../folders.ts";
 import { type Hypervisor, startHypervisor } from "../hypervisor/hypervisor.ts";
 import { listVersionsOnDisks } from "../hypervisor/inventory/volumes.ts";
 import { Lan } from "../lan/lan.ts";
+import { consoleSinceBoot, findFatalError } from "../machine/console.ts";
+import { machineNames } from "../machine/names.ts";
 import { ContainerMachines } from "../machine/container-machines.ts";
 import { readMemoryUsage } from "../machine/usage.ts";
 import type { SeedImage } from "../lan/registry-seed.ts";
@@ -198,6 +200,7 @@ function createHandlers(options: HandlerOptions): ControlHandlers {
         forwards: lan.forwards.list().map(({ name, port }) => ({ name, port })),
       };
     },
+    crashes: async () => ({ machines: await listCrashes(folders, controls) }),
     sites: async ({ sites }) => ({ port: await lan.siteProxy.setSites(sites) }),
     forward: async ({ name, targets }) => {
       const { host, port } = await lan.forwards.forward(name, targets);
@@ -252,6 +255,15 @@ function setPower(
     default:
       return action satisfies never;
   }
+}
+
+async function listCrashes(folders: LabFolders, controls: MachineControls) {
+  const crashes = [];
+  for (const machine of await controls.machines()) {
+    const error = findFatalError(await consoleSinceBoot(machineNames(folders, machine.vmid).console));
+    if (error !== undefined) crashes.push({ ...machine, error });
+  }
+  return crashes;
 }
 
 function lanLocation({ lab, state, lanRun, sharedRun }: LabFolders) {

@@ -2,7 +2,14 @@ import { mkdtemp, readFile, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { rotateConsole, rotatedConsolePath, openConsole, consoleSinceBoot, hasBeenReady } from "./console.ts";
+import {
+  rotateConsole,
+  rotatedConsolePath,
+  openConsole,
+  consoleSinceBoot,
+  findFatalError,
+  hasBeenReady,
+} from "./console.ts";
 
 let folder: string;
 let path: string;
@@ -59,4 +66,19 @@ test("a machine counts as ready once it has said so in this boot, or has run for
   await rotateConsole(path, 10);
   expect(await hasBeenReady(path)).toBe(true);
   await second.close();
+});
+
+test.each([
+  [
+    "[talos] controller runtime goroutine error: fatal controller runtime error: no overlay\n[talos] more\n",
+    "fatal controller runtime error: no overlay",
+  ],
+  ["[talos] boot\npanic: nil map\n\ngoroutine 1\n", "panic: nil map"],
+  ["[talos] no cgroups\n[talos] rebooting in 10 seconds\n", "[talos] no cgroups"],
+  [
+    "[talos] service[kubelet](Waiting): going to restart: panic: nil map\n[talos] controller failed\n",
+    undefined,
+  ],
+])("the fatal error in %j is %j", (output, error) => {
+  expect(findFatalError(output)).toBe(error);
 });

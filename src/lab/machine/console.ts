@@ -56,6 +56,25 @@ export async function hasBeenReady(path: string): Promise<boolean> {
   return output.includes(READY) || (!isWhole && output !== "");
 }
 
+/** Talos' controllers have stopped for good, or Go's runtime has ended init. */
+const FATAL_ERROR = /(?:fatal controller runtime error|^panic|^fatal error): .*/m;
+/** Follows any other error that ends init. */
+const GIVING_UP = "rebooting in 10 seconds";
+const MAX_QUOTE_LENGTH = 1000;
+
+/** The error in one boot's output after which the machine cannot become ready. */
+export function findFatalError(output: string): string | undefined {
+  const fatal = FATAL_ERROR.exec(output)?.[0];
+  if (fatal !== undefined) return fatal.slice(0, MAX_QUOTE_LENGTH);
+  const end = output.indexOf(GIVING_UP);
+  if (end === -1) return undefined;
+  return output
+    .slice(Math.max(0, end - MAX_QUOTE_LENGTH), end)
+    .split("\n")
+    .slice(-4, -1)
+    .join("\n");
+}
+
 async function readBoot(path: string): Promise<{ readonly output: string; readonly isWhole: boolean }> {
   const now = await readFile(path, "utf8").catch(() => "");
   const marked = afterMark(now);

@@ -1,7 +1,7 @@
-import { CastleError } from "../../errors/castle-error.ts";
 import type { Examination } from "../../doctor/examination.ts";
 import { examine } from "../../doctor/examine/examine.ts";
 import { siteTrust } from "../../platform/site-trust.ts";
+import { interruptible } from "../../support/interruptible.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { readGitTip } from "../platform/gitops/git-tip.ts";
@@ -52,15 +52,5 @@ export async function examineCastle(sources: ExaminationSources, thorough: boole
     store: (until) => interruptible(until, compareSecrets({ ...sources, signal: until }, kubeconfig)),
     thorough,
     signal,
-  });
-}
-
-/** A store or a repository may ignore the signal: the examination continues without its answer. */
-function interruptible<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const interrupt = () =>
-      reject(new CastleError("command/interrupted", { message: "the wait was given up" }));
-    signal.addEventListener("abort", interrupt, { once: true });
-    work.finally(() => signal.removeEventListener("abort", interrupt)).then(resolve, reject);
   });
 }

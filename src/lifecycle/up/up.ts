@@ -27,6 +27,7 @@ import { waitForVoters } from "./etcd-voters.ts";
 import { rollChanges } from "./rolling-update.ts";
 import { installManifests } from "./install-manifests.ts";
 import { spreadNameServers } from "./spread-name-servers.ts";
+import { watchConsoles } from "./watch-consoles.ts";
 import { pushImages } from "./own-images.ts";
 
 /** Milliseconds from the start of `up` to each milestone. */
@@ -45,10 +46,14 @@ export interface UpResult {
  * Raises the castle, or updates a running one to its spec. Every step checks first and does only what is missing, so
  * that the next run resumes an interrupted one.
  */
-export async function up(original: CastleRun): Promise<UpResult> {
+export function up(run: CastleRun): Promise<UpResult> {
+  return watchConsoles(run, raise);
+}
+
+async function raise(original: CastleRun): Promise<UpResult> {
   const start = performance.now();
   const elapsed = () => Math.round(performance.now() - start);
-  const { run, all } = failFast(original);
+  const { run, all, abort } = failFast(original);
   const { castle, infrastructure, report } = run;
   // An interrupted restore matters only when etcd would be bootstrapped empty.
   await assertNothingUnfinished(run, ({ verb }) => verb === "restore");
@@ -140,6 +145,9 @@ export async function up(original: CastleRun): Promise<UpResult> {
       total: elapsed(),
       ...(platform === undefined ? {} : { platform }),
     };
+  } catch (error) {
+    abort();
+    throw error;
   } finally {
     await preparation?.catch(() => undefined);
     await clients.then(
