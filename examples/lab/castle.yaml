@@ -18,8 +18,7 @@ nodes:
   # The operational arms: .214, .215.
   workers: { count: 2, from: 192.168.1.214, cores: 2, memory: 2GiB, disk: 10GiB }
 
-talos: { version: v1.14.1 }
-kubernetes: { version: v1.37.3 }
+# No versions are pinned: a new lab takes the newest Talos that this host's kernel can boot, and a Kubernetes that fits it.
 
 # The Git repository that owns all that runs in the cluster; in a lab one on the lab's own Git server.
 gitops: { branch: main, path: clusters/fortress }

@@ -5,6 +5,7 @@ import { type CastleContext, labFoldersFor } from "../context/context.ts";
 import { labExists } from "../context/lab.ts";
 import { runStep } from "../journal/step.ts";
 import { closeLab } from "../lab/daemon/close.ts";
+import { assertBootable } from "../lab/host-kernel.ts";
 import type { CastleRun } from "../lifecycle/castle-run.ts";
 import { castleHome } from "../lifecycle/home.ts";
 import { withLocalLock } from "../lifecycle/lock/local-lock.ts";
@@ -34,6 +35,7 @@ export async function withThrowawayCastle<T>(
   { castle, folder: name, command, verb, installTools, timeout }: ThrowawayOptions,
   work: (run: CastleRun, throwaway: Context & CastleContext) => Promise<T>,
 ): Promise<T> {
+  assertBootable(castle.talos.version, () => `run the command without --${verb}`);
   const home = await castleHome(context.folder, context.castle.name);
   const folder = join(home.folder, name);
   const throwaway = { ...context, castle, folder, path: join(folder, "castle.yaml"), text: "" };

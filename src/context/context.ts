@@ -31,6 +31,8 @@ export interface SpecFile {
   readonly text: string;
   /** Contains `.castle/` and the encrypted secrets. */
   readonly folder: string;
+  /** Why a new lab does not get the newest versions. */
+  readonly versionNotice?: string;
 }
 
 /** All that an operation on a castle needs: built once, from the flags of the command line. */

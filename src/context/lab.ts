@@ -6,6 +6,7 @@ import { ensureLab, findLab, type RunningLab } from "../lab/daemon/launch.ts";
 import { readOwner } from "../lab/daemon/owner.ts";
 import { type LabSettings, newToken } from "../lab/daemon/settings.ts";
 import type { LabFolders } from "../lab/folders.ts";
+import { listPatchedSysctls, raiseSysctls } from "../lab/lan/sysctls.ts";
 import { findLabLeftovers } from "../lab/machine/lab-leftovers.ts";
 import { machinesFolder } from "../lab/machine/names.ts";
 import { findReleases, talosReleases } from "../lab/parts/releases.ts";
@@ -31,11 +32,16 @@ export async function openLab(
   hypervisor: LabHypervisor,
   parts: PartsStore,
 ): Promise<RunningLab> {
-  const { castle } = context;
+  const { castle, versionNotice } = context;
   assertRoot(context);
   assertLabVersions(castle);
+  if (versionNotice !== undefined) context.report({ type: "warning", message: versionNotice });
   const settings = await buildLabSettings(context, castle, hypervisor, parts);
-  return startLab(context, labFoldersFor(context, hypervisor.lab), settings);
+  const folders = labFoldersFor(context, hypervisor.lab);
+  const lab = await startLab(context, folders, settings);
+  const sysctls = listPatchedSysctls([castle.talos, ...castle.nodes].flatMap(({ patches }) => patches));
+  if (sysctls.length > 0) await raiseSysctls({ state: folders.state, shared: folders.sharedRun, sysctls });
+  return lab;
 }
 
 /** Starts a lab, or finds it running, as a step of its own. */
@@ -115,7 +121,7 @@ export async function resolveLabParts(
     parts.resolve("runc"),
     parts.resolve("registry"),
     parts.resolve("coredns"),
-    parts.resolve("node-images"),
+    findNodeImages(parts),
     parts.images(),
   ]);
   return {
@@ -129,6 +135,14 @@ export async function resolveLabParts(
     },
     agent: [...castleCommand(context), "lab", "agent"],
   };
+}
+
+/** Undefined if the part is missing, as on a host without Go. The nodes then pull their images from the lab's registry. */
+export function findNodeImages(parts: PartsStore): Promise<string | undefined> {
+  return parts.resolve("node-images").catch((error: unknown) => {
+    if (error instanceof CastleError && error.code === "parts/missing") return undefined;
+    throw error;
+  });
 }
 
 function castleCommand({ executable, node }: HostContext): [string, ...string[]] {

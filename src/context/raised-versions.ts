@@ -1,29 +1,47 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { describeRequiredKernel, hostKernel, selectLabVersions } from "../lab/host-kernel.ts";
 import { homeOf } from "../lifecycle/home.ts";
 import type { Castle } from "../spec/castle.ts";
 import type { Spec } from "../spec/schema.ts";
+import { defaultKubernetes, runsKubernetes } from "../spec/versions.ts";
+import type { SpecFile } from "./context.ts";
 
 /**
- * The castle with the versions that it was raised with, where castle.yaml names none: the defaults are for new castles,
- * and a standing one gets others by `castle upgrade` alone, which writes them into castle.yaml.
+ * Fills in the versions that castle.yaml does not name. An existing castle keeps those that it was raised with, until
+ * `castle upgrade` writes others into castle.yaml. A new lab gets the newest that the host's kernel can boot.
  */
-export async function keepRaisedVersions(
+export async function resolveVersions(
   { castle, spec }: { readonly castle: Castle; readonly spec: Spec },
   folder: string,
-): Promise<Castle> {
-  const isComplete = spec.talos?.version !== undefined && spec.kubernetes?.version !== undefined;
-  if (isComplete) return castle;
+  kernel = hostKernel,
+): Promise<Pick<SpecFile, "castle" | "versionNotice">> {
   const home = homeOf(folder, castle.name);
   const [talos, kubernetes] = await Promise.all([
     spec.talos?.version ?? readRaisedTalos(join(home.terraform, "terraform.tfstate")),
     spec.kubernetes?.version ?? readRaisedKubernetes(home.talos),
   ]);
+  const newest = castle.talos.version;
+  const bootable = castle.hypervisor.kind === "lab" ? selectLabVersions(kernel).talos : newest;
+  const pinned = spec.kubernetes?.version;
+  // A pinned Kubernetes may need a Talos that does not boot here. The preflight reports that.
+  if (
+    talos !== undefined ||
+    bootable === newest ||
+    (pinned !== undefined && !runsKubernetes(bootable, pinned))
+  ) {
+    return { castle: setVersions(castle, talos ?? newest, kubernetes) };
+  }
+  const fits = kubernetes !== undefined && runsKubernetes(bootable, kubernetes);
+  const older = setVersions(castle, bootable, fits ? kubernetes : undefined);
   return {
-    ...castle,
-    talos: { ...castle.talos, version: talos ?? castle.talos.version },
-    kubernetes: { version: kubernetes ?? castle.kubernetes.version },
+    castle: older,
+    versionNotice: `This lab uses Talos ${bootable} and Kubernetes ${older.kubernetes.version}: ${describeRequiredKernel(newest, kernel)}`,
   };
+}
+
+function setVersions(castle: Castle, talos: string, kubernetes = defaultKubernetes(talos)): Castle {
+  return { ...castle, talos: { ...castle.talos, version: talos }, kubernetes: { version: kubernetes } };
 }
 
 /** From the name of the image that the machines' disks were made from. */

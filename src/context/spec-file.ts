@@ -5,7 +5,7 @@ import { formatFaults } from "../spec/fault-text.ts";
 import { parseSpec } from "../spec/parse.ts";
 import { isPublication, parsePublication, type Publication } from "../spec/publication.ts";
 import { decodeText } from "../support/decode-text.ts";
-import { keepRaisedVersions } from "./raised-versions.ts";
+import { resolveVersions } from "./raised-versions.ts";
 import type { HostContext, SpecFile } from "./context.ts";
 
 /** Adds the castle of a spec to the context. @throws CastleError spec/not-found, spec/invalid */
@@ -37,7 +37,7 @@ export async function readSpecFile({ cwd }: Pick<HostContext, "cwd">, file: stri
     });
   }
   const folder = dirname(path);
-  return { castle: await keepRaisedVersions(parsed, folder), path, text, folder };
+  return { ...(await resolveVersions(parsed, folder)), path, text, folder };
 }
 
 /**

@@ -7,6 +7,7 @@ import { openLabRegistry } from "../../context/platform-inputs.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
 import { openRegistry } from "../../image/open-registry.ts";
 import { asSubsteps, type Report, runStep } from "../../journal/step.ts";
+import { assertBootable } from "../../lab/host-kernel.ts";
 import { findReleases } from "../../lab/parts/releases.ts";
 import type { Infrastructure } from "../../lifecycle/infrastructure.ts";
 import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
@@ -33,13 +34,14 @@ interface RehearsalOptions {
 
 /**
  * Takes a fresh backup, and a twin made from it the whole way. The castle itself is only read.
- * @throws CastleError lab/not-root, parts/…
+ * @throws CastleError lab/not-root, lab/kernel-too-old, parts/…
  */
 export async function rehearseOnTwin(
   context: Context & CastleContext,
   { plan, until, spare, timeout }: RehearsalOptions,
 ): Promise<Rehearsal> {
   assertRoot(context);
+  assertBootable(findReleases(plan.targets).talos, () => "upgrade without --rehearse");
   const { castle, signal } = context;
   const step = { id: "rehearsal", title: "Rehearsal on a twin in a lab" };
   return runStep(context.report, step, async () => {

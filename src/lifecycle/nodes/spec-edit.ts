@@ -61,12 +61,14 @@ export function planShiftEdit(
 }
 
 async function toSpecEdit(
-  { home }: Pick<CastleRun, "home">,
+  { home, castle: { talos, kubernetes } }: Pick<CastleRun, "castle" | "home">,
   { path, text, file }: SpecSource,
   layout: Layout,
 ): Promise<SpecEdit> {
   const previous = previousTexts(await readLedger(home), text);
-  return { ...smallestEdit({ text, former: previous }, file, layout), path, before: text };
+  const edited = smallestEdit({ text, former: previous }, file, layout);
+  // If the text pins no versions, it describes the defaults instead of those that run.
+  return { text: edited.text, castle: { ...edited.castle, talos, kubernetes }, path, before: text };
 }
 
 /** An edit of castle.yaml that is not written yet. */

@@ -1,4 +1,5 @@
 import { ignoreFailure } from "../../errors/failure.ts";
+import { assertBootable, selectLabVersions } from "../../lab/host-kernel.ts";
 import { minorOf, type Versions } from "../../spec/versions.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
@@ -38,8 +39,15 @@ export async function planUpgrade(
   const nodes = await readRunningNodes(run, access);
   const releases = releasesFor(castle.hypervisor);
   const spec = { talos: castle.talos.version, kubernetes: castle.kubernetes.version };
-  const targets = chooseTargets({ nodes, spec, newest: newestRelease(releases) }, wanted);
+  const isLab = castle.hypervisor.kind === "lab";
+  const newest = isLab ? selectLabVersions() : newestRelease(releases);
+  const targets = chooseTargets({ nodes, spec, newest }, wanted);
   const { talos } = targets;
+  if (isLab)
+    assertBootable(
+      talos,
+      () => `run castle upgrade --talos ${newest.talos} --kubernetes ${newest.kubernetes}`,
+    );
   const path = solvePath(nodes, targets, releases);
   // A patch that pins another image is reported when it is in the way.
   const images = (await renderInstallers(talos).catch(ignoreFailure)) ?? new Map<string, string>();

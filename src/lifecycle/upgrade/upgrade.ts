@@ -10,7 +10,7 @@ import type { CastleRun } from "../castle-run.ts";
 import { type ClusterAccess, withClusterAccess } from "../infrastructure/cluster-access.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { assertNothingUnfinished } from "../infrastructure/ledger/unfinished.ts";
-import { runForCastle, type SpecSource } from "../nodes/spec-edit.ts";
+import type { SpecSource } from "../nodes/spec-edit.ts";
 import { assertStillHealthy, settle } from "./health.ts";
 import { addSystems, type BuildSystem, createInstaller, listVersions } from "./lab-installer.ts";
 import type { UpgradeStep } from "./path.ts";
@@ -258,7 +258,7 @@ async function recordVersions(
   return runStep(run.report, { id: `${id}-spec`, title: "castle.yaml" }, async () => {
     const edited = await writeVersions(source, { [product]: to });
     const detail = `${product}.version: ${to}`;
-    return { run: runForCastle(run, edited), source: edited.source, running, detail };
+    return { run: runWithVersions(run, { [product]: to }), source: edited, running, detail };
   });
 }
 

@@ -19,7 +19,7 @@ export async function writeVersions(source: SpecSource, versions: Partial<Versio
     if (decodeText(await readFile(path)) !== text) throw specChangedError(path);
     await writeFileAtomic(path, edited.text, (await stat(path)).mode % 0o1000);
   }
-  return { castle: edited.castle, source: { ...source, text: edited.text } };
+  return { ...source, text: edited.text };
 }
 
 /** The same castle in other versions, whatever castle.yaml says. */

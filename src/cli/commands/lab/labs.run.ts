@@ -75,8 +75,9 @@ async function createSettings(
   context: Context,
   { file, folders: { lab }, installTools }: NewLab,
 ): Promise<LabSettings> {
-  const { castle } = await readSpecFile(context, file);
+  const { castle, versionNotice } = await readSpecFile(context, file);
   assertLabVersions(castle);
+  if (versionNotice !== undefined) context.report({ type: "warning", message: versionNotice });
   const hypervisor = { ...requireLabHypervisor(castle, file), lab };
   const parts = openCastleParts(context, castle);
   await ensureLabParts(context, parts, installTools);

@@ -1,0 +1,67 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { writeFileAtomic } from "../support/write-file.ts";
+import { assertBootable, findKernelProblems, type HostKernel, selectLabVersions } from "./host-kernel.ts";
+import { kernelFeatures } from "./lan/kernel.ts";
+
+let kernel: HostKernel;
+const write = (path: string, text: string) => writeFileAtomic(join(kernel.root, path), text);
+const listMessages = async (talos: string) =>
+  (await findKernelProblems(talos, kernel)).map(({ message }) => message);
+
+beforeEach(async () => {
+  kernel = { name: "Linux", release: "6.12.1", root: await mkdtemp(join(tmpdir(), "castle-kernel-")) };
+  await write("sys/fs/cgroup/cgroup.controllers", "cpuset cpu io memory pids\n");
+  await write("boot/config-6.12.1", kernelFeatures.map(({ option }) => `CONFIG_${option}=m\n`).join(""));
+  await write(
+    "lib/modules/6.12.1/modules.dep",
+    kernelFeatures.map(({ module }) => `kernel/${module}.ko.xz:\n`).join(""),
+  );
+});
+afterEach(() => rm(kernel.root, { recursive: true }));
+
+test.each([
+  ["6.1.0-40-amd64", "v1.13.9"],
+  ["6.8.0-31-generic", "v1.13.9"],
+  ["6.14.0-63.fc42.x86_64", "v1.13.9"],
+  ["6.15-rc7", "v1.14.1"],
+  ["7.0.3-arch1-1", "v1.14.1"],
+])("Linux %s gets Talos %s", (release, talos) => {
+  expect(selectLabVersions({ ...kernel, release }).talos).toBe(talos);
+});
+
+test("a distribution's standard kernel has no problems", async () => {
+  expect(await listMessages("v1.13.9")).toEqual([]);
+});
+
+test("all problems are listed at once", async () => {
+  await write("sys/fs/cgroup/cgroup.controllers", "cpuset cpu pids\n");
+  await write("lib/modules/6.12.1/modules.dep", "");
+  await write("sys/module/overlay/refcnt", "1");
+  expect(await listMessages("v1.14.1")).toEqual([
+    "Talos v1.14.1 needs Linux 6.15 or newer in a lab, and this host runs 6.12.1",
+    "/sys/fs/cgroup lacks these cgroup controllers: memory",
+    expect.stringContaining("lacks these modules: veth, bridge"),
+  ]);
+});
+
+test("modules are not missed where the host keeps them elsewhere", async () => {
+  await rm(join(kernel.root, "lib"), { recursive: true });
+  expect(await listMessages("v1.13.9")).toEqual([]);
+});
+
+test("another operating system is the only problem", async () => {
+  kernel = { ...kernel, name: "Darwin" };
+  expect(await listMessages("v1.14.1")).toEqual(["A lab needs Linux, and this host runs Darwin"]);
+});
+
+test.each([
+  ["6.12.1", "use a host with Linux 6.15 or newer, or take v1.13.9"],
+  ["5.10.0", "use a host with Linux 6.15 or newer"],
+])("a refusal on Linux %s suggests only what boots", (release, hint) => {
+  expect(() => assertBootable("v1.14.1", ({ talos }) => `take ${talos}`, { ...kernel, release })).toThrow(
+    expect.objectContaining({ code: "lab/kernel-too-old", hint }),
+  );
+});
