@@ -1,9 +1,5 @@
-import { createHash, randomBytes } from "node:crypto";
-import { createWriteStream } from "node:fs";
-import { mkdir, rename, rm, stat } from "node:fs/promises";
+import { constants, copyFile, mkdir, rename, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { Transform } from "node:stream";
-import { pipeline } from "node:stream/promises";
 import { CastleError } from "../errors/castle-error.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
 import { type Descriptor, mediaTypes } from "./descriptor.ts";
@@ -17,6 +13,8 @@ export interface PullOptions {
   readonly architecture: "amd64" | "arm64";
   /** The OCI layout's folder. Blobs that lie there whole are not fetched again. */
   readonly folder: string;
+  /** A folder that keeps finished and partial blobs for other pulls, also concurrent ones. */
+  readonly cache?: string | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly onBlob?: (blob: Descriptor) => void;
 }
@@ -70,29 +68,10 @@ async function isWhole(folder: string, blob: Descriptor): Promise<boolean> {
 }
 
 async function fetchBlob(registry: RegistryClient, blob: Descriptor, options: PullOptions): Promise<void> {
-  const target = blobFile(options.folder, blob.digest);
-  const temporary = `${target}.${randomBytes(6).toString("hex")}.tmp`;
-  try {
-    await registry.blob(options.repository, blob.digest, async (content) => {
-      const hash = createHash("sha256");
-      const hashing = new Transform({
-        transform(chunk: Buffer, _encoding, done) {
-          hash.update(chunk);
-          done(null, chunk);
-        },
-      });
-      const sink = createWriteStream(temporary, { mode: 0o644 });
-      await pipeline(content, hashing, sink, options.signal === undefined ? {} : { signal: options.signal });
-      const found = `sha256:${hash.digest("hex")}`;
-      if (found !== blob.digest) {
-        throw new CastleError("image/digest-mismatch", {
-          message: `${options.repository}: asked for ${blob.digest} and got ${found}`,
-        });
-      }
-    });
-    await rename(temporary, target);
-  } catch (error) {
-    await rm(temporary, { force: true });
-    throw error;
-  }
+  const { repository, folder, cache = folder, signal } = options;
+  const [saved, target] = [blobFile(cache, blob.digest), blobFile(folder, blob.digest)];
+  await registry.saveBlob(repository, blob, saved, signal);
+  if (saved === target) return;
+  await copyFile(saved, `${target}.partial`, constants.COPYFILE_FICLONE);
+  await rename(`${target}.partial`, target);
 }

@@ -2,6 +2,7 @@ import { buffer, text } from "node:stream/consumers";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { ignoreFailure } from "../errors/failure.ts";
+import { receiveFile, type Transfer } from "../support/partial-file.ts";
 import { type BlobUpload, type UploadOutcome, uploadBlob } from "./blob-upload.ts";
 import { type Descriptor, mediaTypes } from "./descriptor.ts";
 import { type RequestSubject, assertStatus, headerText, type RegistryResponse } from "./registry-response.ts";
@@ -44,6 +45,14 @@ export class RegistryClient {
   /** Loads what the first call needs, while the caller waits for something else. */
   prepare(): Promise<void> {
     return this.#http.prepare();
+  }
+
+  /**
+   * Checks within seconds that the registry answers: one request, without login or retry.
+   * @throws CastleError image/registry-unreachable
+   */
+  ping(): Promise<void> {
+    return this.#http.ping();
   }
 
   /** @throws CastleError image/not-found, image/digest-mismatch, image/registry-* */
@@ -95,11 +104,44 @@ export class RegistryClient {
     digest: string,
     read: (content: AsyncIterable<Uint8Array>) => Promise<T>,
   ): Promise<T> {
-    const path = `/v2/${repository}/blobs/${digest}`;
-    const request = { method: "GET", path, scope: `repository:${repository}:pull` } as const;
-    return this.#request(request, { codes: [200], what: `${repository}@${digest}` }, (response) =>
-      read(this.#http.content(response)),
-    );
+    return withRetries(async () => read((await this.#openBlob(repository, digest, 0)).content), this.#retry);
+  }
+
+  /**
+   * Downloads a blob to a file unless it is there, verifies it, and resumes what an earlier attempt left.
+   * @throws CastleError image/not-found, image/digest-mismatch, image/registry-*
+   */
+  saveBlob(repository: string, blob: Descriptor, file: string, signal = this.#retry.signal): Promise<void> {
+    const mismatchError = (found: string) =>
+      new CastleError("image/digest-mismatch", {
+        message: `${repository}: asked for ${blob.digest} and got ${found}`,
+      });
+    async function* limitSize({ start, content }: Transfer) {
+      let size = start;
+      for await (const chunk of content) {
+        signal?.throwIfAborted();
+        size += chunk.byteLength;
+        if (size > blob.size) throw mismatchError(`more than its ${blob.size} bytes`);
+        yield chunk;
+      }
+    }
+    const request = async (offset: number) => {
+      const transfer = await this.#openBlob(repository, blob.digest, offset < blob.size ? offset : 0);
+      return { start: transfer.start, content: limitSize(transfer) };
+    };
+    const wanted = { file, sha256: blob.digest.slice("sha256:".length), request, mismatchError, signal };
+    return withRetries(() => receiveFile(wanted), this.#retry);
+  }
+
+  async #openBlob(repository: string, digest: string, offset: number): Promise<Transfer> {
+    const response = await this.#http.send({
+      method: "GET",
+      path: `/v2/${repository}/blobs/${digest}`,
+      scope: `repository:${repository}:pull`,
+      headers: offset === 0 ? {} : { range: `bytes=${offset}-` },
+    });
+    await assertStatus(response, [200, 206], { host: this.host, what: `${repository}@${digest}` });
+    return { start: response.statusCode === 206 ? offset : 0, content: this.#http.content(response) };
   }
 
   hasBlob(repository: string, digest: string): Promise<boolean> {

@@ -2,6 +2,13 @@ import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import type { Dispatcher } from "undici";
 import { CastleError } from "../errors/castle-error.ts";
+import {
+  describeNetworkError,
+  type Environment,
+  type HttpRequest,
+  loadHttpClient,
+  sendRequest,
+} from "../support/http.ts";
 import { parseJson } from "../support/json.ts";
 import { parseRegistryChallenge, type RegistryChallenge } from "./registry-challenge.ts";
 import type { FoundCredentials, RegistryCredentials } from "./registry-credentials.ts";
@@ -12,6 +19,8 @@ export interface RegistryAccess {
   readonly endpoint: string;
   /** Looks for a login, called once the registry demands one; a refusal names its origin. */
   readonly login?: (() => Promise<FoundCredentials>) | undefined;
+  /** Has the proxy variables; without it, and on loopback, connections are direct. */
+  readonly environment?: Environment | undefined;
   /** How connections are made (a unix socket, one's own CA); by default undici's. */
   readonly dispatcher?: Dispatcher | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -30,8 +39,9 @@ export interface RegistryRequest {
   readonly renewals?: number;
 }
 
-/** Milliseconds of silence after which a registry counts as dead. */
-const IDLE_TIMEOUT_MS = 30_000;
+type ExchangeOptions = Omit<HttpRequest, "env">;
+
+const PING_TIMEOUT_MS = 8_000;
 const MAX_REDIRECTS = 5;
 const MAX_RENEWALS = 3;
 
@@ -69,7 +79,20 @@ export class RegistryHttp {
 
   /** Loads what the first request needs, while the caller waits for something else. */
   async prepare(): Promise<void> {
-    await this.#client();
+    await loadHttpClient();
+  }
+
+  /** @throws CastleError image/registry-unreachable */
+  async ping(): Promise<void> {
+    const url = new URL("/v2/", this.#access.endpoint);
+    const { statusCode, body } = await this.#exchange(url, {
+      method: "GET",
+      headersTimeout: PING_TIMEOUT_MS,
+      bodyTimeout: PING_TIMEOUT_MS,
+    });
+    await body.dump();
+    // A registry may ask for a login or redirect. These come from a proxy that blocks it or cannot reach it.
+    if (statusCode === 403 || statusCode >= 500) throw this.#unreachable(this.host, `HTTP ${statusCode}`);
   }
 
   /**
@@ -160,25 +183,10 @@ export class RegistryHttp {
     return `Bearer ${token}`;
   }
 
-  /** Its hundred modules take longer to load than all requests of a publication that finds nothing to do. */
-  #client(): Promise<typeof import("./registry-exchange.ts")> {
-    return import("./registry-exchange.ts");
-  }
-
-  async #exchange(
-    url: URL,
-    options: Omit<Dispatcher.RequestOptions, "path" | "origin">,
-  ): Promise<RegistryResponse> {
-    const { dispatcher, signal } = this.#access;
-    const { request } = await this.#client();
+  async #exchange(url: URL, options: ExchangeOptions): Promise<RegistryResponse> {
+    const { dispatcher, environment = {}, signal } = this.#access;
     try {
-      return await request(url, {
-        ...options,
-        headersTimeout: IDLE_TIMEOUT_MS,
-        bodyTimeout: IDLE_TIMEOUT_MS,
-        ...(dispatcher === undefined ? {} : { dispatcher }),
-        ...(signal === undefined ? {} : { signal }),
-      });
+      return await sendRequest(url, { ...options, env: environment, dispatcher, signal });
     } catch (error) {
       throw this.#unreachable(url.host, error);
     }
@@ -187,9 +195,8 @@ export class RegistryHttp {
   /** An interruption stays what it is. */
   #unreachable(host: string, error: unknown): unknown {
     if (this.#access.signal?.aborted === true) return error;
-    const why = error instanceof Error ? (errorCode(error) ?? error.message) : String(error);
     return new CastleError("image/registry-unreachable", {
-      message: `the registry ${host} does not answer: ${why}`,
+      message: `the registry ${host} does not answer: ${describeNetworkError(error)}`,
       hint: "check the network and the name of the registry",
       cause: error,
     });
@@ -219,7 +226,7 @@ function basicOf(credentials: RegistryCredentials | undefined): string | undefin
   return `Basic ${Buffer.from(`${username}:${password.reveal()}`).toString("base64")}`;
 }
 
-type TokenRequest = readonly [url: URL, options: Omit<Dispatcher.RequestOptions, "path" | "origin">];
+type TokenRequest = readonly [url: URL, options: ExchangeOptions];
 
 /** Docker's ways to get a token: a GET with name and password, or OAuth's POST with what an earlier login left. */
 function tokenRequest(
@@ -243,10 +250,6 @@ function tokenRequest(
   for (const scope of scopes) url.searchParams.append("scope", scope);
   const basic = basicOf(credentials);
   return [url, { method: "GET", headers: basic === undefined ? {} : { authorization: basic } }];
-}
-
-function errorCode(error: Error): string | undefined {
-  return "code" in error && typeof error.code === "string" ? error.code : undefined;
 }
 
 function tokenOf(answer: unknown): string | undefined {

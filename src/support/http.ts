@@ -34,10 +34,10 @@ export async function sendRequest(
 ): Promise<Dispatcher.ResponseData> {
   const { request } = await loadHttpClient();
   return request(url, {
-    ...options,
     headers: { "user-agent": "castle", ...headers },
     headersTimeout: IDLE_TIMEOUT_MS,
     bodyTimeout: IDLE_TIMEOUT_MS,
+    ...options,
     dispatcher: dispatcher ?? (await selectDispatcher(LOOPBACK.test(url.hostname) ? {} : env)),
     signal: signal ?? null,
   });
