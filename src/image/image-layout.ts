@@ -51,11 +51,8 @@ export async function writeConfiguredLayout(
     const target = join(blobs, hex(layer.descriptor.digest));
     if (target === layer.file) continue;
     await rm(target, { force: true });
-    await link(layer.file, target).catch(async (error: unknown) => {
-      // Another file system: the parts' cache and the target need not share one.
-      if (!(error instanceof Error && "code" in error && error.code === "EXDEV")) throw error;
-      await copyFile(layer.file, target);
-    });
+    // No link is possible across file systems, on some of them, or to a file of another user.
+    await link(layer.file, target).catch(() => copyFile(layer.file, target));
   }
   const config = await writeBlob(blobs, mediaTypes.config, documents.config);
   const manifest = await writeBlob(blobs, mediaTypes.manifest, {

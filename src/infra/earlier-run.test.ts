@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { poll } from "../support/poll.ts";
 import { clearEarlierRun, recordRun } from "./earlier-run.ts";
 
@@ -28,7 +28,11 @@ describe("clearEarlierRun", () => {
     expect(await clearEarlierRun(directory)).toBe(false);
   });
 
-  it("removes the lock of a dead run", async () => {
+  it("removes the lock of a dead run, with no program on PATH", async () => {
+    vi.stubEnv("PATH", directory);
+    onTestFinished(() => {
+      vi.unstubAllEnvs();
+    });
     await writeFile(lock, "{}");
     await recordRun(directory, 999_999);
     expect(await clearEarlierRun(directory)).toBe(true);

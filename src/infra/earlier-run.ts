@@ -1,5 +1,5 @@
-import { kill, pid } from "node:process";
-import { readFile, rm } from "node:fs/promises";
+import { kill, pid, platform } from "node:process";
+import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { poll } from "../support/poll.ts";
 import { run } from "../support/run.ts";
@@ -67,10 +67,29 @@ interface Member {
   readonly command: string;
 }
 
-/** The members of the group that Terraform led, by `ps`, which Linux and macOS share. */
+/** The members of the group that Terraform led. Linux may have no `ps`, and macOS has no /proc. */
 async function processGroup(leader: number): Promise<readonly Member[]> {
   if (!Number.isInteger(leader) || leader <= 1) return [];
-  const { stdout } = await run("ps", ["-A", "-o", "pid=,ppid=,pgid=,stat=,command="], { timeout: 10_000 });
+  return platform === "linux" ? readGroupFromProc(leader) : readGroupFromPs(leader);
+}
+
+async function readGroupFromProc(leader: number): Promise<readonly Member[]> {
+  const members: Member[] = [];
+  for (const name of (await readdir("/proc")).filter((entry) => /^\d+$/.test(entry))) {
+    // The process may have ended.
+    const read = (file: string) => readFile(`/proc/${name}/${file}`, "utf8").catch(() => "");
+    const stat = await read("stat");
+    const [state, parent, group] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+    if (Number(group) !== leader || state === "Z") continue;
+    members.push({ pid: Number(name), parent: Number(parent), command: await read("cmdline") });
+  }
+  return members;
+}
+
+async function readGroupFromPs(leader: number): Promise<readonly Member[]> {
+  const { stdout } = await run("/bin/ps", ["-A", "-ww", "-o", "pid=,ppid=,pgid=,stat=,command="], {
+    timeout: 10_000,
+  });
   return stdout.split("\n").flatMap((line) => {
     const [, member, parent, group, stat = "", command = ""] =
       /^\s*(\d+)\s+(\d+)\s+(\d+)\s+(\S+)\s+(.*)$/.exec(line) ?? [];

@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, readdir, rm, stat } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, realpath, rm, stat, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
@@ -35,4 +35,11 @@ it("removes what a killed run left, and nothing of a living one, another purpose
   for (const one of [...kept.slice(1), ...dead]) await mkdir(join(root, one));
   await (await openScratch("work", root)).remove();
   expect((await readdir(root)).toSorted()).toEqual(kept.toSorted());
+});
+
+it("has a path without links", async () => {
+  await symlink(root, join(root, "link"));
+  const folder = await openScratch("work", join(root, "link"));
+  expect(folder.path).toBe(await realpath(folder.path));
+  await folder.remove();
 });

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { mkdtemp, readdir, readlink, rm } from "node:fs/promises";
+import { mkdtemp, readdir, readlink, realpath, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pid } from "node:process";
@@ -18,7 +18,8 @@ export interface ScratchFolder {
  */
 export async function openScratch(purpose: string, root = tmpdir()): Promise<ScratchFolder> {
   const mine = `castle-${purpose}-${await pidNamespace()}-`;
-  const path = await mkdtemp(join(root, `${mine}${pid}-${(await processMark(pid)) ?? ""}-`));
+  // On macOS the temporary folder is behind a link, and programs write their resolved path into their output.
+  const path = await mkdtemp(join(await realpath(root), `${mine}${pid}-${(await processMark(pid)) ?? ""}-`));
   // The work does not wait for it.
   const sweeping = sweep(root, mine).catch(() => undefined);
   return {

@@ -11,7 +11,7 @@ import { DashboardWatcher } from "../../dashboard/watcher.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { homeOf } from "../../lifecycle/home.ts";
-import { run } from "../../support/run.ts";
+import { openBrowser } from "../open-browser.ts";
 import type { Context } from "../context.ts";
 import { type FileFlags, fileFlag, type OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
@@ -56,7 +56,7 @@ async function serveUntilInterrupted(
   let shallOpen = options.open;
   const onAddress = (address: string) => {
     process.stdout.write(`${address}\n`);
-    if (shallOpen) run("xdg-open", [address], { signal }).catch(ignoreFailure);
+    if (shallOpen) openBrowser(address, signal).catch(ignoreFailure);
     shallOpen = false;
   };
   const server = await serveDashboard({ port, watchers, files: await readPage(), onAddress }).catch(

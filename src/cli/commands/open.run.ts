@@ -3,7 +3,7 @@ import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ingressAddress } from "../../platform/pool.ts";
 import type { Castle, Site } from "../../spec/castle.ts";
-import { run } from "../../support/run.ts";
+import { openBrowser } from "../open-browser.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 
@@ -26,7 +26,7 @@ export const openSite = createCommand(async (context, { file, browser }: OpenFla
       hint: "gitops and loadBalancer.pool in castle.yaml, then: castle up",
     });
   }
-  if (browser) await run("xdg-open", [url], { signal: context.signal });
+  if (browser) await openBrowser(url, context.signal);
   return { kind: "SiteOpened", data: { site: site.name, host: site.host, url }, text: url };
 });
 

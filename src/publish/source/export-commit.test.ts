@@ -30,6 +30,17 @@ it("writes the commit's bytes, not the work tree's", async () => {
   await expect(stat(join(target, "ignored.md"))).rejects.toThrow("ENOENT");
 });
 
+it("refuses names that differ in case only if the file system ignores case", async () => {
+  await source.commit({ "Index.md": "two\n", "Img/a.png": "a", "img/b.png": "b" });
+  const facts = await factsOfHead();
+  await exportCommit(facts, target, access);
+  expect(await exported("Index.md")).toBe("two\n");
+  const folding = join(source.home, "folding");
+  await mkdir(folding);
+  await symlink(".git", join(folding, ".GIT"));
+  await expect(exportCommit(facts, folding, access)).rejects.toThrow("Img, img, Index.md, index.md");
+});
+
 it("keeps bytes that attributes and settings would change", async () => {
   await source.write({
     ".gitattributes": "*.crlf text eol=crlf\n*.id ident export-subst\n*.no export-ignore\n",

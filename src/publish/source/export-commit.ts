@@ -9,8 +9,9 @@ import {
 } from "node:fs";
 import { mkdir, symlink, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import { exists } from "../../support/exists.ts";
 import type { SourceFacts } from "../release.ts";
-import { sourceError } from "./source-fault.ts";
+import { formatPaths, sourceError } from "./source-fault.ts";
 import { openSource, type SourceAccess, type SourceRepository } from "./source-repository.ts";
 import {
   LINK,
@@ -40,11 +41,32 @@ export async function exportCommit(
   if (first !== undefined) throw sourceError(source.folder, [first, ...others]);
   const site = resolve(target, repository.prefix);
   await mkdir(site, { recursive: true });
+  await writeHistory(repository, source.commit, target);
+  const ignoresCase = await exists(join(target, ".GIT"));
+  if (ignoresCase) assertDistinctPaths(source.folder, pieces);
   const time = new Date(source.committedAt);
   for (const piece of pieces) await writePiece(piece, join(site, piece.at), time);
-  await writeHistory(repository, source.commit, target);
   setTimes(target, time);
   return site;
+}
+
+/** A file system that ignores case, the default on macOS, would merge such folders and refuse such files. */
+function assertDistinctPaths(folder: string, pieces: readonly SourceTree[]): void {
+  const seen = new Map<string, string>();
+  const clashes = new Set<string>();
+  for (const file of pieces.flatMap(({ at, entries }) => entries.map(({ path }) => join(at, path)))) {
+    for (let path = file; path !== dirname(path); path = dirname(path)) {
+      const key = path.normalize().toLowerCase();
+      const other = seen.get(key) ?? path;
+      if (other !== path) clashes.add(other).add(path);
+      seen.set(key, other);
+    }
+  }
+  if (clashes.size === 0) return;
+  const paths = [...clashes];
+  const message = `this file system cannot tell these names apart: ${formatPaths(paths)}`;
+  const hint = "rename them with git mv, or set TMPDIR to a folder on a case-sensitive volume";
+  throw sourceError(folder, [{ code: "source/failed", message, hint, paths }]);
 }
 
 async function writePiece(piece: SourceTree, folder: string, time: Date): Promise<void> {
