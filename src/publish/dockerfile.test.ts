@@ -46,9 +46,11 @@ describe("the Dockerfile of a site", () => {
   });
 
   it("leaves compiler and source in the first stage", () => {
-    const [, last = ""] = renderDockerfile({ lock: hugo, basePort: 80 }).split("# Stage 2");
+    const [, last = ""] = renderDockerfile({ lock: hugo, basePort: 80, architecture: "arm64" }).split(
+      "# Stage 2",
+    );
     expect(last.match(/^(?:FROM|COPY|RUN|ADD|EXPOSE) .*$/gm)).toEqual([
-      "FROM ${BASE}",
+      "FROM --platform=linux/arm64 ${BASE}",
       "COPY --from=builder /site/ /",
       "EXPOSE 8080",
     ]);

@@ -1,22 +1,12 @@
 import { tmpdir } from "node:os";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { resolveCastleImages } from "../../src/context/platform-inputs.ts";
-import { createRackInfrastructure } from "../../src/lifecycle/infrastructure/rack.ts";
 import { pushOwnImages } from "../../src/lifecycle/up/own-images.ts";
-import { parseSpec } from "../../src/spec/parse.ts";
-import { Secret } from "../../src/support/secret.ts";
 import { fakeTerminal } from "../fixtures/cli-context.ts";
 import { canRunLab, partsStore } from "../fixtures/parts.ts";
+import { serveOnLoopback } from "../fixtures/loopback-server.ts";
+import { parseRack } from "../fixtures/rack-castle.ts";
 import { openRegistry, type TestRegistry } from "../fixtures/registry.ts";
-
-const rack = (registry: string) => `castle: fortress
-hypervisor: { proxmox: { endpoint: "https://pve.lan:8006", node: pve } }
-network: { cidr: 192.168.1.0/24, gateway: 192.168.1.1, vip: 192.168.1.210 }
-nodes: { controlPlanes: { count: 3, from: 192.168.1.211 } }
-ingress: { tls: { acme: letsencrypt, email: me@example.org } }
-gitops: { repository: https://git.lan/k8s.git }
-registry: ${registry}
-`;
 
 /** What no public registry has, on its way to the nodes of a rack. */
 describe.skipIf(!canRunLab)("castle's own images and a rack's registry", () => {
@@ -28,17 +18,9 @@ describe.skipIf(!canRunLab)("castle's own images and a rack's registry", () => {
   afterAll(() => registry.close());
 
   async function images(folder: string) {
-    const parsed = parseSpec(rack(`${registry.host}/${folder}`), "castle.yaml");
-    if ("faults" in parsed) throw new Error(JSON.stringify(parsed.faults));
-    const { castle } = parsed;
-    if (castle.hypervisor.kind !== "proxmox") throw new Error("no rack");
+    const { castle, infrastructure } = parseRack(`${registry.host}/${folder}`);
     const { context } = fakeTerminal({ cwd: tmpdir() });
-    const found = await resolveCastleImages(
-      context,
-      castle,
-      createRackInfrastructure(castle, castle.hypervisor, () => new Secret("")),
-      partsStore,
-    );
+    const found = await resolveCastleImages(context, castle, infrastructure, partsStore);
     if (found === undefined) throw new Error("no images");
     return { castle, found };
   }
@@ -49,6 +31,21 @@ describe.skipIf(!canRunLab)("castle's own images and a rack's registry", () => {
     expect((await pushOwnImages(found)).detail).toMatch(/^pushed /);
     expect(await registry.client.digest("tazlab/vip-warden", "v1")).toMatch(/^sha256:/);
     expect(await pushOwnImages(found)).toEqual({ detail: "all there" });
+  });
+
+  it("go over plain HTTP to a registry that --insecure-registry names", async () => {
+    const { url, requests } = await serveOnLoopback((_, response) => response.writeHead(404).end());
+    // A short form of 127.0.0.1, which castle does not treat as the loopback.
+    const host = `127.1:${new URL(url).port}`;
+    const { castle, infrastructure } = parseRack(`${host}/tazlab`);
+    const ask = async (insecureRegistries: string[]) => {
+      const { context } = fakeTerminal({ cwd: tmpdir(), insecureRegistries });
+      const found = await resolveCastleImages(context, castle, infrastructure, partsStore);
+      return found?.registry.digest("tazlab/vip-warden", "v1");
+    };
+    await expect(ask([])).rejects.toMatchObject({ code: "image/registry-unreachable" });
+    await ask([host]);
+    expect(requests.map((request) => request.url)).toEqual(["/v2/tazlab/vip-warden/manifests/v1"]);
   });
 
   it("are refused by name where the registry does not answer", async () => {

@@ -142,6 +142,10 @@ sites:
     aloneShape.parse(JSON.parse(await alone("publish", "-o", "json", ...args)));
 
   it("brings a release to every pod, pulled with the pull secret, and proves it", async () => {
+    // The lab reaches no public registry, so the site has a lock with castle's own base, which --lock renews.
+    await site.write({
+      "castle.lock": `layout: 1\nbase: castle.local/nginx-base@sha256:${"1".repeat(64)}\nbuild: none\n`,
+    });
     await alone("publish", "--lock");
     await site.commit({});
     await site.git("push", "-q");

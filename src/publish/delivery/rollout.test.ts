@@ -74,6 +74,7 @@ describe("a rollout", () => {
   async function watch(
     answers: {
       readonly deployments: readonly (StubResponse | ReturnType<typeof deployment>)[];
+      readonly events?: readonly object[];
       readonly replicasets?: readonly object[];
       readonly pods?: readonly (readonly object[])[];
     },
@@ -84,6 +85,7 @@ describe("a rollout", () => {
       if (path.includes("/gitrepositories/")) {
         return { body: { ...sync.source, status: { artifact: { revision: `main@sha1:${REVISION}` } } } };
       }
+      if (path.includes("/events?")) return { body: { items: answers.events ?? [] } };
       if (path.includes("/replicasets?")) return { body: { items: answers.replicasets ?? [] } };
       if (path.includes("/pods?")) return { body: { items: at(answers.pods ?? [[]], look - 1) } };
       if (!path.includes("/deployments")) return undefined;
@@ -154,6 +156,25 @@ describe("a rollout", () => {
       code: "publish/rollout",
       message: expect.stringContaining("ProgressDeadlineExceeded"),
     });
+  });
+
+  it.each([
+    ["Pulling", "rolled out"],
+    ["FailedMount", "publish/rollout"],
+  ])("that misses its deadline after the event %s: %s", async (reason, outcome) => {
+    const missed = deployment({ conditions: [late("2026-01-01T00:10:00Z")] });
+    const creating = pod({ ready: false, waiting: "ContainerCreating" });
+    const watching = watch({
+      deployments: [deployment(), missed, missed, done],
+      pods: [[creating], [creating], [pod({ ready: false })], [pod()]],
+      events: [{ reason }],
+    });
+    expect(
+      await watching.then(
+        () => "rolled out",
+        ({ code }: { code: string }) => code,
+      ),
+    ).toBe(outcome);
   });
 
   it("does not wait for staging, which runs the same image beside it", async () => {

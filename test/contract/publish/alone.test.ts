@@ -12,7 +12,7 @@ import { PartsStore } from "../../../src/lab/parts/store.ts";
 import { GitRemote } from "../../fixtures/git-remote.ts";
 import { canRunLab, partsStore } from "../../fixtures/parts.ts";
 import { openRegistry, type TestRegistry } from "../../fixtures/registry.ts";
-import { writeFakeBase } from "../../fixtures/site-base.ts";
+import { mirrorOfficialBase, writeFakeBase } from "../../fixtures/site-base.ts";
 import { SiteSource } from "../../fixtures/site-source.ts";
 import { ClusterWorld, SOURCE } from "./cluster-world.ts";
 import { MANIFEST, manifest } from "./world.ts";
@@ -33,7 +33,7 @@ describe.skipIf(!canRunLab)("castle publish without a castle", () => {
     const { KUBECONFIG: _, ...rest } = env;
     const options = {
       cwd: folder,
-      env: { ...rest, XDG_CONFIG_HOME: folder, ...more },
+      env: { ...rest, XDG_CONFIG_HOME: folder, CASTLE_MIRROR: registry.endpoint, ...more },
       extendEnv: false,
       reject: false,
       stdin: "ignore",
@@ -53,6 +53,7 @@ describe.skipIf(!canRunLab)("castle publish without a castle", () => {
       Dockerfile: "FROM scratch\n",
     });
     folder = await mkdtemp(join(tmpdir(), "castle-alone-"));
+    await mirrorOfficialBase(registry.client, folder);
     const [login, known] = [join(folder, "login"), join(folder, "known")];
     await writeFile(login, "ci:token\nauthor:other\n");
     server = await serveGit({ host: "127.0.0.1", port: 0, login, repositories: remote.folder });
@@ -117,7 +118,13 @@ sites:
     const [staged, key] = [await parts.objects.stage(), await parts.key("nginx-base")];
     const theirs = await writeFakeBase(staged);
     await parts.objects.put(staged, { name: "nginx-base", version: "bookworm", key, origin: "built" });
-    const plan = await castleWith({ CASTLE_PARTS: root }, "publish", "--plan", "-o", "json");
+    const plan = await castleWith(
+      { CASTLE_PARTS: root, CASTLE_MIRROR: `${registry.endpoint}/empty` },
+      "publish",
+      "--plan",
+      "-o",
+      "json",
+    );
     expect(plan.exitCode).toBe(0);
     const { digest, same }: { digest?: string; same?: boolean } = JSON.parse(plan.stdout);
     const live = await remote.git("show", `main:${MANIFEST}`);

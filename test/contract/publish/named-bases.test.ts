@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { writeImageLayout, type ImageRuntime } from "../../../src/image/image-layout.ts";
 import { pullImage } from "../../../src/image/image-pull.ts";
 import { pushImage } from "../../../src/image/image-push.ts";
+import { writeSiteImage } from "../../../src/image/site-image.ts";
 import { writeLayer } from "../../../src/image/layer-writer.ts";
 import { buildRelease } from "../../../src/publish/build-release.ts";
 import { readBaseImage } from "../../../src/publish/pack/base-image.ts";
@@ -86,6 +87,25 @@ describe.skipIf(!canRunLab)("a site on a named base", () => {
     await pullImage(registry.client, { repository, reference, architecture, folder: target });
     return target;
   }
+
+  it("serves the placeholder instead of its own page", async () => {
+    const parts = join(import.meta.dirname, "../../../parts");
+    const layout = join(folder, "placeholder");
+    await writeSiteImage({
+      base: await pulled("nginxinc/for-placeholder", { user: "101", ports: [8080] }, 8080),
+      configuration: join(parts, "nginx"),
+      pages: join(parts, "placeholder"),
+      release: "placeholder-v1",
+      folder: layout,
+    });
+    const pod = await SitePod.start(layout);
+    try {
+      expect((await pod.get("/healthz")).body).toBe("placeholder-v1");
+      expect((await pod.get("/")).body).toContain("castle");
+    } finally {
+      await pod.stop();
+    }
+  });
 
   async function released(repository: string, base: string): Promise<PackedRelease> {
     const { digest } = await readBaseImage(base);

@@ -154,3 +154,60 @@ it.each([
   );
   expect({ ...expected, outcome, defined: isDefined() }).toEqual(expected);
 });
+
+const slowPull = {
+  reason: "HealthCheckFailed",
+  message: "",
+  component: "sites",
+  event: "Pulling",
+  pulledAt: 400,
+  readyAt: 450,
+};
+
+it.each([
+  ["a slow pull", {}, "ready"],
+  [
+    "a slow pull of a webhook",
+    { reason: "ReconciliationFailed", message: "failed calling webhook", component: "cert-manager" },
+    "ready",
+  ],
+  ["an endless pull", { pulledAt: Infinity, readyAt: Infinity }, "kubernetes/timed-out"],
+  ["a pod that is not ready after its pull", { pulledAt: 100 }, "kubernetes/not-ready"],
+  ["a missing volume", { event: "FailedMount" }, "kubernetes/not-ready"],
+  ["a pull of another component", { component: "traefik" }, "kubernetes/not-ready"],
+  ["a broken manifest during a pull", { reason: "BuildFailed" }, "kubernetes/not-ready"],
+])("Flux reports a failure with %s", async (_name, change, outcome) => {
+  const { reason, message, component, event, pulledAt, readyAt } = { ...slowPull, ...change };
+  condition = () => ({ status: "True", message: "" });
+  const advance = useManualClock();
+  let seconds = 0;
+  const list = (path: string) => {
+    if (path.includes("/gitrepositories")) return [source("flux-system")];
+    if (path.includes("/events")) return [{ reason: event }];
+    if (path.includes("/pods")) {
+      const state = seconds < pulledAt ? { waiting: { reason: "ContainerCreating" } } : {};
+      const metadata = {
+        name: "web",
+        namespace: "blog",
+        labels: { "app.kubernetes.io/component": component },
+      };
+      return [{ metadata, status: { containerStatuses: [{ name: "web", image: "web:v1", state }] } }];
+    }
+    if (!path.includes("/kustomizations")) return [];
+    seconds += 10;
+    advance(10_000);
+    return [kustomization("sites", seconds >= readyAt, { status: "False", reason, message })];
+  };
+  const slow = await StubApi.open((_, path) => ({ body: { items: list(path) } }));
+  onTestFinished(() => slow.close());
+  const watcher = new FluxWatcher(slow.api, signal, { interval: 1 });
+  const waiting = waitForKustomizations({ signal, timeout: 600_000, report: () => undefined }, watcher, [
+    "sites",
+  ]);
+  expect(
+    await waiting.then(
+      () => "ready",
+      ({ code }: { code: string }) => code,
+    ),
+  ).toBe(outcome);
+});
