@@ -5,7 +5,14 @@ import { type WaitListener, guestsAtRest } from "./guests-at-rest.ts";
 import { imageVolumes } from "./image.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { ownershipTag } from "./ownership.ts";
-import { bridgePath, holdsAny, missingPrivileges, pveumLines, requirements } from "./privileges.ts";
+import {
+  bridgePath,
+  holdsAny,
+  missingPrivileges,
+  pveumLines,
+  type Requirement,
+  requirements,
+} from "./privileges.ts";
 import type { Permissions, StorageResponse } from "./proxmox-responses.ts";
 import type { Guest, ProxmoxClient } from "./proxmox-client.ts";
 
@@ -20,7 +27,7 @@ const GIB = 1024 ** 3;
 /** GiB that a machine writes in its first hours: all that storages need which allocate space as it is used. */
 const FIRST_USE_GIB = 6;
 /** Bytes that a Talos image takes, also one with large extensions. */
-const IMAGE_SPACE = GIB;
+export const IMAGE_SPACE = GIB;
 
 interface HypervisorQuery {
   readonly client: ProxmoxClient;
@@ -107,10 +114,12 @@ function visibleParts(castle: Castle, connection: ProxmoxConnection, permissions
 
 /** @throws CastleError infra/preflight with every fault in its details, if there is one */
 export function assertNoFaults(faults: readonly PreflightFault[]): void {
-  const [first] = faults;
-  if (first === undefined) return;
+  if (faults.length > 0) throw preflightError(faults);
+}
+
+export function preflightError(faults: readonly PreflightFault[]): CastleError {
   const lines = faults.map((fault) => `- ${fault.message}\n  ${fault.hint.replaceAll("\n", "\n  ")}`);
-  throw new CastleError("infra/preflight", {
+  return new CastleError("infra/preflight", {
     message: `the hypervisor is not ready (${faults.length} ${faults.length === 1 ? "fault" : "faults"}):\n${lines.join("\n")}\nNothing has been changed`,
     hint: "correct these and run the same command again",
     details: { faults },
@@ -142,8 +151,16 @@ function privilegeFaults(
   permissions: Permissions,
 ): readonly PreflightFault[] {
   const missing = missingPrivileges(permissions, requirements(castle, connection));
+  return describeMissingPrivileges(connection, permissions, missing);
+}
+
+export function describeMissingPrivileges(
+  { token }: Pick<ProxmoxConnection, "token">,
+  permissions: Permissions,
+  missing: readonly Requirement[],
+): readonly PreflightFault[] {
   if (missing.length === 0) return [];
-  const tokenId = connection.token.reveal().replace(/=.*$/s, "");
+  const tokenId = token.reveal().replace(/=.*$/s, "");
   const privileges = [...new Set(missing.flatMap((requirement) => requirement.privileges))].sort();
   const lacks =
     Object.keys(permissions).length === 0 ? "has no privileges yet" : `lacks ${privileges.join(", ")}`;
@@ -246,7 +263,14 @@ function ownershipFaults(castle: Castle, machines: readonly Guest[]): readonly P
 }
 
 /** Types of storages that a file can be downloaded to. */
-const FILE_STORAGES: ReadonlySet<string> = new Set(["btrfs", "cephfs", "cifs", "dir", "glusterfs", "nfs"]);
+export const FILE_STORAGES: ReadonlySet<string> = new Set([
+  "btrfs",
+  "cephfs",
+  "cifs",
+  "dir",
+  "glusterfs",
+  "nfs",
+]);
 
 /** Storages that take a disk's whole size when it is made. */
 function isThick({ type }: StorageResponse): boolean {
@@ -262,6 +286,6 @@ function setContent(storage: StorageResponse, type: string): string {
   return `pvesm set ${storage.storage} --content ${[...contentOf(storage), type].join(",")}`;
 }
 
-function contentOf({ content }: StorageResponse): readonly string[] {
+export function contentOf({ content }: StorageResponse): readonly string[] {
   return content.split(",").filter((type) => type !== "");
 }

@@ -28,10 +28,12 @@ const DISKS = ["Datastore.AllocateSpace", "Datastore.Audit"];
 /** Downloading an image takes AllocateTemplate, deleting it Allocate. */
 const IMAGES = ["Datastore.Allocate", "Datastore.AllocateTemplate", "Datastore.Audit"];
 const LOCK = ["Pool.Allocate", "Pool.Audit"];
+/** Optional: `castle init` reads the hosts' memory, cores and name servers with it. */
+const INVENTORY = ["Sys.Audit"];
 
 /** The role that castle's token has, on `/`. Every Proxmox VE that castle works with knows these privileges. */
 export const ROLE_PRIVILEGES: readonly string[] = [
-  ...new Set([...MACHINES, ...DISKS, ...IMAGES, ...LOCK, "SDN.Use", "Sys.AccessNetwork"]),
+  ...new Set([...MACHINES, ...DISKS, ...IMAGES, ...LOCK, ...INVENTORY, "SDN.Use", "Sys.AccessNetwork"]),
 ].sort();
 /** What reading from the guest agent takes: since Proxmox VE 9, and before. Neither knows the other's. */
 const GUEST_AGENT = { current: "VM.GuestAgent.Audit", before9: "VM.Monitor" } as const;

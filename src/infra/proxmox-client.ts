@@ -1,6 +1,7 @@
 import { Agent, fetch, type Response } from "undici";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
+import { parseJson } from "../support/json.ts";
 import { poll } from "../support/poll.ts";
 import type { Secret } from "../support/secret.ts";
 import type { ProxmoxConnection } from "./connection.ts";
@@ -44,6 +45,8 @@ export interface Guest extends Machine {
 /** Hosts by name; `offline`: off, or cut off from the others. */
 export type Hosts = ReadonlyMap<string, "online" | "offline">;
 
+export type ApiAccess = Pick<ProxmoxConnection, "endpoint" | "token" | "trust">;
+
 interface PoolChange {
   readonly method: "POST" | "PUT" | "DELETE";
   readonly form?: Readonly<Record<string, string>>;
@@ -53,12 +56,12 @@ interface PoolChange {
 
 /** The few calls of the Proxmox API that preflight, ownership checks and power need; all else is Terraform's. */
 export class ProxmoxClient {
-  readonly #connection: ProxmoxConnection;
+  readonly #connection: ApiAccess;
   readonly #token: Secret;
   readonly #agent: Agent;
 
   /** @throws CastleError infra/token-missing */
-  constructor(connection: ProxmoxConnection) {
+  constructor(connection: ApiAccess) {
     this.#connection = connection;
     this.#token = connection.token;
     const { trust } = connection;
@@ -75,18 +78,18 @@ export class ProxmoxClient {
 
   /** @throws CastleError infra/endpoint-unreachable, infra/token-rejected, infra/certificate-untrusted (all calls) */
   async version(signal?: AbortSignal): Promise<string> {
-    return (await this.#get("version", VersionResponse, signal)).version;
+    return (await this.get("version", VersionResponse, signal)).version;
   }
 
   /** The cluster's members. One that was taken out of it is missing here, while its machines are still listed. */
   async hosts(signal?: AbortSignal): Promise<Hosts> {
-    const hosts = await this.#get("nodes", NodesResponse, signal);
+    const hosts = await this.get("nodes", NodesResponse, signal);
     return new Map(hosts.map(({ node, status }) => [node, status === "offline" ? "offline" : "online"]));
   }
 
   /** Every machine and container that the token may see; the hosts themselves are not queried. */
   async guests(signal?: AbortSignal): Promise<readonly Guest[]> {
-    const rows = await this.#get("cluster/resources?type=vm", GuestsResponse, signal);
+    const rows = await this.get("cluster/resources?type=vm", GuestsResponse, signal);
     return rows.map(({ vmid, node, type, name = "", tags, lock }) => ({
       vmid,
       host: node,
@@ -150,7 +153,7 @@ export class ProxmoxClient {
     if (!response.ok) throw await this.#failure(path, response);
     const task = this.#parse(path, z.string(), await response.json());
     const look = async () => {
-      const status = await this.#get(`nodes/${host}/tasks/${task}/status`, TaskResponse, signal);
+      const status = await this.get(`nodes/${host}/tasks/${task}/status`, TaskResponse, signal);
       return status.status === "stopped" ? (status.exitstatus ?? "no reason given") : undefined;
     };
     const late = () =>
@@ -162,27 +165,27 @@ export class ProxmoxClient {
   }
 
   async storages(host: string, signal?: AbortSignal): Promise<readonly StorageResponse[]> {
-    return await this.#get(`nodes/${host}/storage`, StoragesResponse, signal);
+    return await this.get(`nodes/${host}/storage`, StoragesResponse, signal);
   }
 
   /** The ids of the importable images in a storage, for example `local:import/talos.raw`. */
   async images(host: string, storage: string, signal?: AbortSignal): Promise<readonly string[]> {
     const path = `nodes/${host}/storage/${encodeURIComponent(storage)}/content?content=import`;
-    return (await this.#get(path, VolumesResponse, signal)).map((volume) => volume.volid);
+    return (await this.get(path, VolumesResponse, signal)).map((volume) => volume.volid);
   }
 
   async bridges(host: string, signal?: AbortSignal): Promise<readonly string[]> {
     const path = `nodes/${host}/network?type=any_bridge`;
-    return (await this.#get(path, InterfacesResponse, signal)).map((entry) => entry.iface);
+    return (await this.get(path, InterfacesResponse, signal)).map((entry) => entry.iface);
   }
 
   async permissions(signal?: AbortSignal): Promise<Permissions> {
-    return await this.#get("access/permissions", PermissionsResponse, signal);
+    return await this.get("access/permissions", PermissionsResponse, signal);
   }
 
   /** Comments of all pools that the token may see, by their ids. */
   async pools(signal?: AbortSignal): Promise<ReadonlyMap<string, string>> {
-    const pools = await this.#get("pools", PoolsResponse, signal);
+    const pools = await this.get("pools", PoolsResponse, signal);
     return new Map(pools.map(({ poolid, comment }) => [poolid, comment]));
   }
 
@@ -216,10 +219,12 @@ export class ProxmoxClient {
     await this.#agent.close();
   }
 
-  async #get<T>(path: string, answer: z.ZodType<T>, signal?: AbortSignal): Promise<T> {
+  /** Reads any path of the API. */
+  async get<T>(path: string, answer: z.ZodType<T>, signal?: AbortSignal): Promise<T> {
     const response = await this.#send(path, signal);
     if (!response.ok) throw await this.#failure(path, response);
-    return this.#parse(path, answer, await response.json());
+    // Another web server may answer with HTML.
+    return this.#parse(path, answer, parseJson(await response.text()));
   }
 
   async #find<T>(path: string, answer: z.ZodType<T>, signal?: AbortSignal): Promise<T | undefined> {

@@ -8,7 +8,21 @@ const flag = z
 
 export const VersionResponse = z.object({ version: z.string(), release: z.string().optional() });
 
-export const NodesResponse = z.array(z.object({ node: z.string(), status: z.string().optional() }));
+/** Cores and bytes of memory are listed only for a token with Sys.Audit. */
+export const NodesResponse = z.array(
+  z.object({
+    node: z.string(),
+    status: z.string().optional(),
+    maxcpu: count.optional(),
+    maxmem: count.optional(),
+    mem: count.optional(),
+  }),
+);
+
+export const ClusterStatusResponse = z.array(z.object({ ip: z.string().optional() }));
+
+/** The options of a guest, or a host's DNS settings. */
+export const OptionsResponse = z.record(z.string(), z.unknown());
 
 export const GuestsResponse = z.array(
   z.object({
@@ -51,6 +65,7 @@ export const StoragesResponse = z.array(
     content: z.string().default(""),
     active: flag.optional(),
     enabled: flag.optional(),
+    shared: flag.optional(),
     /** Bytes. */
     avail: count.optional(),
   }),
@@ -60,11 +75,21 @@ export const PoolsResponse = z.array(z.object({ poolid: z.string(), comment: z.s
 
 export const VolumesResponse = z.array(z.object({ volid: z.string() }));
 
-export const InterfacesResponse = z.array(z.object({ iface: z.string(), type: z.string().optional() }));
+export const InterfacesResponse = z.array(
+  z.object({
+    iface: z.string(),
+    type: z.string().optional(),
+    cidr: z.string().optional(),
+    gateway: z.string().optional(),
+    "vlan-raw-device": z.string().optional(),
+    "vlan-id": count.optional(),
+  }),
+);
 
 /** Path to privilege to 1 where it is inherited by what lies below, 0 where it is not. */
 export const PermissionsResponse = z.record(z.string(), z.record(z.string(), count));
 
+export type InterfaceResponse = z.infer<typeof InterfacesResponse>[number];
 export type Permissions = z.infer<typeof PermissionsResponse>;
 export type StorageResponse = z.infer<typeof StoragesResponse>[number];
 

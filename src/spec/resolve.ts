@@ -118,7 +118,7 @@ function resolveNodes(spec: Spec, outline: Outline, { kind, hosts }: Hypervisor)
  * control planes, gets the first worker. A node's host depends on nothing but its own number and the hosts, so
  * that growing one group moves no machine of the other.
  */
-function hostOf(hosts: readonly string[], role: Role, index: number): string {
+export function hostOf<Host>(hosts: readonly Host[], role: Role, index: number): Host {
   const turn = index % hosts.length;
   return known(hosts[role === "controlplane" ? turn : hosts.length - 1 - turn]);
 }

@@ -26,7 +26,7 @@ export const gitopsSection = section({
     /^(?![-/.])(?!.*(?:\.\.|\/\/|@\{))[^\s~^:?*[\\]+(?<![/.])$/,
     "the name of a branch, such as main",
   )
-    .describe("Default: main.")
+    .describe("The branch that Flux follows. Default: main.")
     .optional(),
   ca: rootCertificates
     .describe(

@@ -37,7 +37,9 @@ const issuerKeys = {
     .union([z.literal("letsencrypt"), z.literal("letsencrypt-staging"), webAddress(acmeExpected, "https")], {
       error: acmeExpected,
     })
-    .describe("Lab default: the lab's own ACME server, which also stands in for Let's Encrypt."),
+    .describe(
+      "The certificate authority, by name or as the URL of its ACME directory. Lab default: the lab's own ACME server, which also stands in for Let's Encrypt.",
+    ),
   email: text(/^[^\s@]+@[^\s@]+\.[^\s@]+$/, "an e-mail address such as me@example.org").describe(
     "The contact address for a private authority. It is not sent to Let's Encrypt, which sends no mail. Default: none.",
   ),
@@ -69,6 +71,7 @@ export const ingressSection = section({
       .describe("Use the cert-manager that you have installed yourself. Default: castle brings one."),
   })
     .partial()
+    .describe("Certificates from an ACME authority, through cert-manager. Without it, sites use plain HTTP.")
     .optional(),
   hosts: list(
     text(

@@ -6,8 +6,14 @@ const urlExpected = "an address such as https://blog.example.org/";
 
 const check = z.union(
   [
-    section({ url: text(/^https?:\/\/[^\s/@]+(?:\/\S*)?$/, urlExpected) }),
-    section({ command: text(/\S/, "a command for sh") }),
+    section({
+      url: text(/^https?:\/\/[^\s/@]+(?:\/\S*)?$/, urlExpected).describe(
+        "An address that has to answer with a page. Set either `url` or `command`.",
+      ),
+    }),
+    section({
+      command: text(/\S/, "a command for sh").describe("A command for sh that has to exit with 0."),
+    }),
   ],
   { error: checkExpected },
 );

@@ -4,6 +4,8 @@ import { backupSection } from "./schema-backup.ts";
 import { upgradeSection } from "./schema-upgrade.ts";
 import { rootCertificates } from "./certificate.ts";
 import { addressPattern, cidrPattern, rangePattern } from "./address.ts";
+import type { Role } from "./castle.ts";
+import { DEFAULT_SIZE, LAB_COUNT, type NodeSize } from "./defaults.ts";
 import { ingressSection } from "./schema-ingress.ts";
 import { label, labelPattern, list, section, text, webAddress, wholeNumber } from "./schema-parts.ts";
 import { guessSize, sizePattern } from "./size.ts";
@@ -37,7 +39,10 @@ const size = text(sizePattern, (input) => {
 });
 const version = (example: string) =>
   text(versionPattern, `a full version with the leading v, such as ${example}`);
-const hostLabel = text(labelPattern, "the name of a Proxmox node, such as pve1");
+const hostLabel = text(
+  new RegExp(`^${label.replaceAll("a-z", "A-Za-z")}$`),
+  "the name of a Proxmox node, such as pve1",
+);
 
 const patch = z.record(z.string(), z.unknown(), {
   error: "a strategic merge patch: a mapping in the shape of Talos' machine config",
@@ -62,56 +67,76 @@ const networkSection = section({
   cidr: text(cidrPattern, "a network such as 192.168.1.0/24").describe(
     "The network of the nodes. Lab default: 192.168.1.0/24.",
   ),
-  gateway: address.describe("Lab default: the network's first address."),
-  vip: address.describe("The address of the Kubernetes API, held by one control plane at a time."),
+  gateway: address.describe("The nodes' default gateway. Lab default: the network's first address."),
+  vip: address.describe(
+    "The address of the Kubernetes API, held by one control plane at a time. Lab default: .210.",
+  ),
   vipWarden: z
     .union([z.literal("off"), text(taggedImagePattern, wardenExpected)], { error: wardenExpected })
     .describe(
       "The image of castle's vip-warden, which lets the VIP leave a dead control plane within seconds, or off. Default: the lab's own, or the one that castle pushes to `registry`; off on a rack without a registry.",
     ),
-  dns: list(address, "a list of the name servers' IPv4 addresses").describe("Default: the gateway."),
+  dns: list(address, "a list of the name servers' IPv4 addresses").describe(
+    "The nodes' name servers. Default: the gateway.",
+  ),
   ntp: list(
     text(hostNamePattern, "the name or the IPv4 address of a time server"),
     "a list of time servers",
-  ).describe("Default: Talos' own time server."),
+  ).describe("The nodes' time servers. Default: Talos' own time server."),
   dhcp: text(rangePattern, "FIRST-LAST, such as 192.168.1.100-192.168.1.199").describe(
-    "The router's DHCP range; castle uses no address in it.",
+    "The router's DHCP range, as FIRST-LAST; castle uses no address in it.",
   ),
-  vlan: wholeNumber(1, 4094, "the VLAN's tag").describe("The VLAN tag of the machines' ports."),
+  vlan: wholeNumber(1, 4094, "the VLAN's tag").describe(
+    "The VLAN tag of the machines' ports. Default: untagged.",
+  ),
 }).partial();
 
-function nodeGroup(least: number, most: number, what: string) {
+function nodeGroup(role: Role, least: number, most: number, what: string) {
+  const formatDefault = (key: keyof NodeSize) =>
+    `Default: ${DEFAULT_SIZE.lab[role][key]} in a lab, ${DEFAULT_SIZE.proxmox[role][key]} on a rack.`;
   return section({
     count: wholeNumber(least, most, what).describe(
-      "The number of nodes; their addresses follow each other, beginning with `from`.",
+      `The number of nodes, with consecutive addresses. Lab default: ${LAB_COUNT[role]}.`,
     ),
-    from: address.describe("The first node's address; each further node takes the next one."),
+    from: address.describe(
+      `The first node's address; each further node takes the next one. Lab default: ${role === "worker" ? ".214, or after the control planes" : ".211"}.`,
+    ),
     addresses: list(address, "a list of IPv4 addresses").describe(
       "One address for each node, instead of `count` and `from`.",
     ),
-    cores: wholeNumber(1, 512, "the number of cores"),
-    memory: size.describe("For example 4GiB."),
-    disk: size.describe("The size of the disk, in whole GiB, for example 20GiB."),
+    cores: wholeNumber(1, 512, "the number of cores").describe(
+      `The CPU cores of each node. ${formatDefault("cores")}`,
+    ),
+    memory: size.describe(`The memory of each node, in MiB, GiB or TiB. ${formatDefault("memory")}`),
+    disk: size.describe(`The disk of each node, in whole GiB. ${formatDefault("disk")}`),
   }).partial();
 }
 
 const nodesSection = section({
-  controlPlanes: nodeGroup(1, 7, "an odd number of control planes").describe(
+  controlPlanes: nodeGroup("controlplane", 1, 7, "an odd number of control planes").describe(
     "They run etcd, so their number is odd: with three, the castle survives the loss of one.",
   ),
-  workers: nodeGroup(0, 800, "the number of workers").describe("Default: two in a lab, none on a rack."),
+  workers: nodeGroup("worker", 0, 800, "the number of workers").describe(
+    "The nodes that run your pods. Default: two in a lab, none on a rack.",
+  ),
   patches: z
     .record(z.string(), patches, { error: "a mapping from node name to its list of patches" })
     .describe("Strategic merge patches for single nodes, by node name, for example fortress-worker-1."),
 }).partial();
 
+export const endpointPattern = /^https:\/\/[^\s/@:]+(?::[0-9]{1,5})?\/?$/;
+
 const proxmoxSection = section({
-  endpoint: text(/^https:\/\/[^\s/@:]+(?::[0-9]{1,5})?\/?$/, (input) =>
-    `https://HOST:8006 ${endpointFault(input)}`.trimEnd(),
-  ).describe("The Proxmox API. Its token comes from the environment."),
-  node: hostLabel.describe("The Proxmox node that runs all machines.").optional(),
+  endpoint: text(endpointPattern, (input) => `https://HOST:8006 ${endpointFault(input)}`.trimEnd()).describe(
+    "The Proxmox API, as https://HOST:8006. Its token comes from PROXMOX_VE_API_TOKEN.",
+  ),
+  node: hostLabel
+    .describe("The Proxmox node that runs all machines. Set either `node` or `nodes`.")
+    .optional(),
   nodes: list(hostLabel, "a list of the names of Proxmox nodes")
-    .describe("Several Proxmox nodes: control planes and workers are spread over them.")
+    .describe(
+      "Several Proxmox nodes: control planes are placed from first to last, workers from last to first.",
+    )
     .optional(),
   datastore: text(/^[A-Za-z][-\w.]*$/, "the name of a storage, such as local-lvm")
     .describe("The storage for the machines' disks. Default: local-lvm.")
@@ -123,7 +148,7 @@ const proxmoxSection = section({
     .describe("The storage for the Talos image; its content types must include import. Default: local.")
     .optional(),
   bridge: text(/^[A-Za-z][-\w.]{0,14}$/, "the name of a network bridge, such as vmbr0")
-    .describe("Default: vmbr0.")
+    .describe("The bridge that the machines are attached to. Default: vmbr0.")
     .optional(),
   ca: rootCertificates
     .describe(
@@ -135,7 +160,9 @@ const proxmoxSection = section({
     from: wholeNumber(100, 999_998_000, "the first control plane's VM id").describe(
       "The first control plane's VM id; the first worker's is 100 more. Default: derived from the castle's name.",
     ),
-  }).optional(),
+  })
+    .describe("The machines' ids in Proxmox.")
+    .optional(),
 });
 
 function endpointFault(input: unknown): string {
@@ -155,15 +182,26 @@ const labSection = section({
 }).partial();
 
 const hypervisorSection = z
-  .union([z.literal("lab"), section({ lab: labSection.optional(), proxmox: proxmoxSection.optional() })], {
-    error: "lab, or a section with the key lab or proxmox",
-  })
+  .union(
+    [
+      z.literal("lab"),
+      section({
+        lab: labSection.describe("A lab with settings other than the defaults.").optional(),
+        proxmox: proxmoxSection.describe("Your own Proxmox VE hosts.").optional(),
+      }),
+    ],
+    {
+      error: "lab, or a section with the key lab or proxmox",
+    },
+  )
   .meta({ description: "Where the machines run: a lab on this machine, or a rack that runs Proxmox VE." });
 
 const discoveryExpected = "off or the address of a discovery service, such as https://discovery.talos.dev/";
 
 const talosSection = section({
-  version: version(DEFAULT_TALOS),
+  version: version(DEFAULT_TALOS).describe(
+    `The Talos release. Default: ${DEFAULT_TALOS}; a new lab takes the newest that the host's kernel can boot.`,
+  ),
   discovery: z
     .union([z.literal("off"), webAddress(discoveryExpected)], { error: discoveryExpected })
     .describe("A discovery service, or off. Default: the lab's own, or Talos' public one on a rack."),
@@ -173,6 +211,8 @@ const talosSection = section({
       "the name of an official extension without a tag, such as siderolabs/qemu-guest-agent",
     ),
     "a list of the names of official system extensions",
+  ).describe(
+    "Official system extensions, such as siderolabs/qemu-guest-agent; a lab ignores them. Default: none.",
   ),
   patches: patches.describe("Strategic merge patches of every node's machine config."),
 }).partial();
@@ -184,12 +224,14 @@ const secretsSection = z.union(
     z.literal("file"),
     section({
       infisical: section({
-        project: text(/\S/, "the id of the Infisical project"),
-        environment: text(/\S/, "the slug of the Infisical environment, such as prod"),
+        project: text(/\S/, "the id of the Infisical project").describe("The project's id."),
+        environment: text(/\S/, "the slug of the Infisical environment, such as prod").describe(
+          "The environment's slug, such as prod.",
+        ),
         url: webAddress("an address such as https://infisical.lan")
-          .describe("Default: Infisical's cloud.")
+          .describe("The Infisical server. Default: Infisical's cloud.")
           .optional(),
-      }),
+      }).describe("Keeps the secrets in Infisical."),
     }),
   ],
   { error: "file, or a section with the key infisical" },
@@ -219,7 +261,7 @@ const disksSection = section({
             kms: text(
               /^https?:\/\/[^\s/@:]+(?::[0-9]{1,5})?\/?$/,
               "the address of a KMS, such as https://kms.lan:4443",
-            ),
+            ).describe("The address of the KMS, such as https://kms.lan:4443."),
           }),
         ],
         { error: "static, nodeID, tpm, or a section with the key kms" },
@@ -232,21 +274,29 @@ const disksSection = section({
         "Also encrypt STATE, which contains the machine configuration. Default: false, only /var is encrypted.",
       )
       .optional(),
-  }).optional(),
+  })
+    .describe("Encrypts the nodes' disks. Default: no encryption.")
+    .optional(),
 });
 
 export const siteSection = section({
-  name: text(labelPattern, "lower-case letters, digits and dashes, such as blog"),
-  host: text(siteHostPattern, "a host name such as blog.tazlab.net"),
+  name: text(labelPattern, "lower-case letters, digits and dashes, such as blog").describe(
+    "The site's name in commands and in Kubernetes.",
+  ),
+  host: text(siteHostPattern, "a host name such as blog.tazlab.net").describe(
+    "The host name at which the site is served.",
+  ),
   source: text(/\S/, "the folder of the site's source, such as ../blog-src")
-    .describe("Lab default: the site's name.")
+    .describe("The site's Git working tree, relative to the spec. Lab default: the site's name.")
     .optional(),
   image: text(imagePattern, (input) =>
     typeof input === "string" && /[:@][^/]*$/.test(input)
       ? `no tag and no digest (${input.replace(/[:@][^/]*$/, "")}): every release is tagged with its commit`
       : "the name of an image, such as registry.lan/tazlab/blog",
   )
-    .describe("Lab default: registry.lan/CASTLE/NAME.")
+    .describe(
+      "The image repository for the site's releases, without a tag. Lab default: registry.lan/CASTLE/NAME.",
+    )
     .optional(),
   skipSubmodules: z
     .array(text(/\S/, "the folder of a submodule, such as content/private"), {
@@ -258,17 +308,33 @@ export const siteSection = section({
 
 export const specSchema = section({
   castle: castleName.describe("The castle's name: nodes, machines and state are named after it."),
-  network: networkSection.optional(),
-  nodes: nodesSection.optional(),
+  network: networkSection
+    .describe("The nodes' IPv4 network. A rack requires `cidr`, `gateway` and `vip`.")
+    .optional(),
+  nodes: nodesSection
+    .describe("The machines of the cluster. On a rack their addresses have no default.")
+    .optional(),
   hypervisor: hypervisorSection,
-  talos: talosSection.optional(),
-  kubernetes: section({ version: version(DEFAULT_KUBERNETES) }).optional(),
+  talos: talosSection.describe("The nodes' operating system.").optional(),
+  kubernetes: section({
+    version: version(DEFAULT_KUBERNETES).describe("The Kubernetes release, with the leading v."),
+  })
+    .describe(
+      `Pins Kubernetes. Default: the release that goes with the Talos version, ${DEFAULT_KUBERNETES} for ${DEFAULT_TALOS}.`,
+    )
+    .optional(),
   loadBalancer: section({
     pool: text(rangePattern, "FIRST-LAST, such as 192.168.1.230-192.168.1.239")
-      .describe("The addresses that services of type LoadBalancer get. Lab default: .230 to .239.")
+      .describe(
+        "The addresses that services of type LoadBalancer get, as FIRST-LAST. Lab default: .230 to .239.",
+      )
       .optional(),
-  }).optional(),
-  ingress: ingressSection.optional(),
+  })
+    .describe("Installs MetalLB; needs `gitops`. Default: only in a lab with `gitops`.")
+    .optional(),
+  ingress: ingressSection
+    .describe("Installs Traefik; needs `gitops` and `loadBalancer`. Default: only in a lab with `gitops`.")
+    .optional(),
   gitops: gitopsSection
     .describe(
       "The Git repository that defines everything that runs in the cluster; without it castle only installs the nodes. In a lab it also adds a load balancer, an ingress with certificates and a site.",
@@ -287,10 +353,12 @@ export const specSchema = section({
     .describe("Where backups are kept and for how long; castle health then checks their age.")
     .optional(),
   upgrade: upgradeSection.describe("Your own conditions for castle upgrade.").optional(),
-  monitoring: monitoringSection.optional(),
+  monitoring: monitoringSection.describe("Metrics and alerts; needs `gitops`. Default: none.").optional(),
   sites: z
     .array(siteSection, { error: "a list of sites" })
-    .describe("Default in a lab with gitops: blog, at blog.NAME.lan. An empty list means no sites.")
+    .describe(
+      "The sites for castle publish. Default in a lab with gitops: blog, at blog.NAME.lan. An empty list means no sites.",
+    )
     .optional(),
 });
 

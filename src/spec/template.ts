@@ -1,4 +1,6 @@
+import { stringify } from "yaml";
 import type { HypervisorKind } from "./defaults.ts";
+import type { Spec } from "./schema.ts";
 import { DEFAULT_KUBERNETES, DEFAULT_TALOS } from "./versions.ts";
 
 /**
@@ -6,7 +8,29 @@ import { DEFAULT_KUBERNETES, DEFAULT_TALOS } from "./versions.ts";
  * endpoint are examples that the author has to look at.
  */
 export function renderTemplate(name: string, kind: HypervisorKind): string {
-  return (kind === "lab" ? labTemplate(name) : rackTemplate(name)) + sharedSections(name);
+  return (
+    (kind === "lab" ? labTemplate(name) : rackTemplate(name)) +
+    sharedSections(name, kind, "192.168.1.230-192.168.1.239")
+  );
+}
+
+/** The sections of castle.yaml that depend on a rack. */
+export interface RackSections extends Pick<Spec, "hypervisor" | "network" | "nodes"> {
+  /** Unused addresses to suggest for the load balancer. */
+  readonly pool: string | undefined;
+}
+
+/** The castle.yaml for a rack that castle has read. */
+export function renderRackSpec(name: string, { hypervisor, network, nodes, pool }: RackSections): string {
+  return `# A castle on Proxmox VE. The API token comes from PROXMOX_VE_API_TOKEN.
+castle: ${name}
+
+# Control planes are placed on the hosts from first to last, workers from last to first.
+${stringify({ hypervisor })}
+# The VIP is the address of the Kubernetes API. Keep it and the nodes' addresses outside your DHCP range.
+${stringify({ network })}
+# The nodes of a group have consecutive addresses. Three control planes survive the loss of one.
+${stringify({ nodes })}${sharedSections(name, "proxmox", pool ?? "FIRST-LAST")}`;
 }
 
 function labTemplate(name: string): string {
@@ -80,28 +104,30 @@ nodes:
 `;
 }
 
-function sharedSections(name: string): string {
+function sharedSections(name: string, kind: HypervisorKind, pool: string): string {
+  // A lab pins no version, because the host's kernel decides which Talos can boot.
+  const prefix = kind === "lab" ? "# " : "";
   return `  # Strategic merge patches of one node's Talos machine config.
   # patches:
   #   ${name}-worker-1:
   #     - machine: { nodeLabels: { disk: fast } }
 
-talos:
-  version: ${DEFAULT_TALOS}
+${prefix}talos:
+  ${prefix}version: ${DEFAULT_TALOS}
   # discovery: off # or the address of a discovery service
   # extensions: [siderolabs/qemu-guest-agent]
   # Strategic merge patches of every node's machine config.
   # patches:
   #   - machine: { sysctls: { vm.max_map_count: "262144" } }
 
-kubernetes:
-  version: ${DEFAULT_KUBERNETES}
+${prefix}kubernetes:
+  ${prefix}version: ${DEFAULT_KUBERNETES}
 
 # More of network: dns: [192.168.1.1], ntp: [time.cloudflare.com], vlan: 20.
 
 # What follows is installed once the nodes are Ready. A section that is absent is not installed; a lab with
 # nothing but "gitops: {}" gets a pool, an ingress with certificates and a site along.
-# loadBalancer: { pool: 192.168.1.230-192.168.1.239 }
+# loadBalancer: { pool: ${pool} }
 # ingress: { tls: { acme: letsencrypt } }
 # gitops: { repository: https://git.lan/tazlab-k8s.git, branch: main, path: clusters/${name} }
 # registry: registry.lan/tazlab # where castle puts images of its own for a rack's nodes; a lab serves them itself

@@ -1,40 +1,61 @@
-import { writeFile } from "node:fs/promises";
-import { resolve } from "node:path";
+import { mkdir, writeFile } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import { pathToFileURL } from "node:url";
+import { resolvePaths } from "../../context/context.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { formatFaults } from "../../spec/fault-text.ts";
+import { SCHEMA_FILE } from "../../spec/json-schema.ts";
 import { parseSpec } from "../../spec/parse.ts";
 import { renderTemplate } from "../../spec/template.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
+import { exists } from "../../support/exists.ts";
 import { createCommand } from "../output.ts";
+import type { InitFlags } from "./init-flags.ts";
+import { draftRackSpec } from "./init-rack.ts";
 
-interface InitFlags extends FileFlags, OutputFlags {
-  readonly name: string;
-  readonly proxmox: boolean;
-}
-
-/** @throws CastleError spec/exists, spec/invalid */
-export const writeSpec = createCommand(async ({ cwd }, { file, name, proxmox }: InitFlags) => {
-  const path = resolve(cwd, file);
-  const text = renderTemplate(name, proxmox ? "proxmox" : "lab");
-  const parsed = parseSpec(text, file);
+/** @throws CastleError spec/exists, spec/invalid, command/usage, infra/… */
+export const writeSpec = createCommand(async (context, flags: InitFlags) => {
+  const { file, name, proxmox, endpoint } = flags;
+  const path = resolve(context.cwd, file);
+  const template = renderTemplate(name, proxmox ? "proxmox" : "lab");
+  const parsed = parseSpec(template, file);
   if ("faults" in parsed) {
     throw new CastleError("spec/invalid", {
-      message: formatFaults(parsed.faults, text),
+      message: formatFaults(parsed.faults, template),
       hint: "choose another --name",
       details: { faults: parsed.faults },
     });
   }
-  await writeFile(path, text, { flag: "wx" }).catch((cause: NodeJS.ErrnoException) => {
-    if (cause.code !== "EEXIST") throw cause;
-    throw new CastleError("spec/exists", {
-      message: `${file} exists already and is not overwritten`,
-      hint: "castle validate checks it; -f FILE writes another",
-      cause,
+  if (await exists(path)) throw existsError(file);
+  if (endpoint === undefined && [flags.ca, flags.insecure, flags.bridge, flags.gateway].some(Boolean)) {
+    throw new CastleError("command/usage", {
+      message: "--ca, --insecure, --bridge and --gateway need --endpoint",
+      hint: "add --endpoint with the address of a Proxmox host",
     });
-  });
+  }
+  const { text, summary } =
+    endpoint === undefined
+      ? { text: template, summary: [] }
+      : await draftRackSpec(context, { ...flags, name: parsed.castle.name }, endpoint);
+  const schema = pathToFileURL(join(resolvePaths(context).installation, SCHEMA_FILE)).href;
+  await mkdir(dirname(path), { recursive: true });
+  await writeFile(path, `# yaml-language-server: $schema=${schema}\n${text}`, { flag: "wx" }).catch(
+    (error: NodeJS.ErrnoException) => {
+      throw error.code === "EEXIST" ? existsError(file) : error;
+    },
+  );
   return {
     kind: "SpecWritten",
     data: { file: path },
-    text: `Wrote ${file}. Next: castle validate, castle up`,
+    text: [
+      ...summary,
+      `Wrote ${file}. Next: castle ${endpoint === undefined ? "validate" : "plan"}, castle up`,
+    ].join("\n"),
   };
 });
+
+function existsError(file: string): CastleError {
+  return new CastleError("spec/exists", {
+    message: `${file} exists already and is not overwritten`,
+    hint: "castle validate checks it; -f FILE writes another",
+  });
+}

@@ -1,11 +1,13 @@
 import { buildCommand } from "@stricli/core";
 import { aliases, fileFlag, outputFlag, switchFlag } from "../flags.ts";
 
+const optionalText = { kind: "parsed", parse: String, optional: true } as const;
+
 export const initCommand = buildCommand({
   docs: {
     brief: "Write a commented castle.yaml",
     fullDescription:
-      "Writes a commented castle.yaml for the lab, or with --proxmox for a rack. Never overwrites a file.",
+      "Writes a commented castle.yaml for the lab, or with --proxmox for a rack. With --endpoint and the token in PROXMOX_VE_API_TOKEN, reads the hosts, storages and bridges, and writes a spec that fits them. Never overwrites a file.",
   },
   parameters: {
     flags: {
@@ -13,6 +15,27 @@ export const initCommand = buildCommand({
       ...outputFlag,
       name: { kind: "parsed", parse: String, brief: "The castle's name", default: "fortress" },
       proxmox: switchFlag("For Proxmox hosts instead of the lab"),
+      endpoint: {
+        ...optionalText,
+        placeholder: "URL",
+        brief: "The Proxmox API to read, such as pve1.lan or https://pve1.lan:8006",
+      },
+      ca: {
+        ...optionalText,
+        placeholder: "FILE",
+        brief: "The endpoint's certificate authority: a copy of /etc/pve/pve-root-ca.pem",
+      },
+      insecure: switchFlag("Do not verify the endpoint's certificate"),
+      bridge: {
+        ...optionalText,
+        placeholder: "NAME",
+        brief: "The nodes' bridge; by default the one with the hosts' gateway",
+      },
+      gateway: {
+        ...optionalText,
+        placeholder: "ADDRESS/PREFIX",
+        brief: "The nodes' gateway and network, such as 192.168.1.1/24; by default those of the bridge",
+      },
     },
     aliases,
   },
