@@ -3,6 +3,7 @@ import manifest from "../../package.json" with { type: "json" };
 import { kubeconfigCommand, talosconfigCommand } from "./commands/access.ts";
 import { backupCommand, backupsCommand } from "./commands/backup.ts";
 import { certsCommand } from "./commands/certs.ts";
+import { completionCommand } from "./commands/completion.ts";
 import { dashboardCommand } from "./commands/dashboard.ts";
 import { doctorCommand } from "./commands/doctor.ts";
 import { downCommand } from "./commands/down.ts";
@@ -74,6 +75,7 @@ const root = buildRouteMap<string, CommandLine>({
     render: renderCommand,
     lab: labRoutes,
     parts: partsRoutes,
+    completion: completionCommand,
   },
 });
 

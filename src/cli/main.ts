@@ -9,6 +9,7 @@ import {
   createFileFlagAdder,
   splitWords,
 } from "./command-line.ts";
+import { COMPLETE_COMMAND, completeWords } from "./completion.ts";
 import type { CastleProcess, CommandLine } from "./context.ts";
 import { SHOW_CURSOR } from "./progress/terminal.ts";
 
@@ -47,6 +48,10 @@ export async function main(process: NodeJS.Process): Promise<void> {
     node: process.execPath,
     uid: process.getuid?.() ?? -1,
   };
+  if (argv[0] === COMPLETE_COMMAND) {
+    process.stdout.write(await completeWords(app, argv.slice(1), context));
+    return;
+  }
   await run(app, words, context);
   // stricli's own exit codes are negative; all of them mean a wrong command line.
   if (typeof process.exitCode === "number" && process.exitCode < 0) {
