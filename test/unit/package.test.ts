@@ -1,0 +1,106 @@
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { dirname, join, relative, resolve } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { partsCatalogue } from "../../src/lab/parts/catalogue.ts";
+import { recipeKeys } from "../../src/lab/parts/recipe-key.ts";
+import { run } from "../../src/support/run.ts";
+import { copyCheckout, packCheckout } from "../fixtures/installed-package.ts";
+import { ROOT } from "../select-suites.ts";
+
+const SECRET = "planted private key";
+/** What castle and its operator leave beside a spec. */
+const LEFTOVERS = [
+  ".castle/fortress/talos/fortress-cp-1.yaml",
+  ".castle/fortress/talosconfig",
+  ".castle/fortress/terraform/terraform.tfstate",
+  ".castle/fortress/gitops/README.md",
+  ".castle/ledger.json",
+  ".env",
+  "fortress.secrets.age",
+  "fortress.backups/fortress-1.tar.age",
+  "rendered/talos/fortress-cp-1.yaml",
+  "blog-src/.git/config",
+  "blog-src/castle.lock",
+  "castle.lock",
+  "identity",
+  "kubeconfig",
+  "talosconfig",
+  "secrets.yaml",
+  "secrets.json",
+  "terraform.tfstate",
+  "tls.key",
+  "up.log",
+];
+const PLACES = [
+  ".",
+  "bin",
+  "dist",
+  "docs",
+  "docs/schemas",
+  ...["", "lab", "rack", "blog", "blog/content"].map((name) => `examples/${name}`),
+  ...["", "debian", "nginx", "placeholder", "talos", "talos/instead"].map((name) => `parts/${name}`),
+];
+
+const folder = await mkdtemp(join(tmpdir(), "castle-package-"));
+const [checkout, unpacked] = [join(folder, "checkout"), join(folder, "package")];
+let sources: readonly string[];
+
+function listFiles(root: string): readonly string[] {
+  return readdirSync(root, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => relative(root, join(parentPath, name)));
+}
+
+beforeAll(async () => {
+  sources = await copyCheckout(checkout);
+  const planted = PLACES.flatMap((place) => LEFTOVERS.map((file) => join(place, file)));
+  for (const file of [...planted, "examples/blog-src/content/draft.md", "examples/mine/castle.yaml"]) {
+    await mkdir(dirname(join(checkout, file)), { recursive: true });
+    await writeFile(join(checkout, file), SECRET);
+  }
+  await run("tar", ["-xzf", await packCheckout(checkout)], { cwd: folder });
+});
+afterAll(() => rm(folder, { recursive: true, force: true }));
+
+test("the package holds no state, backup or secret", () => {
+  const packed = listFiles(unpacked);
+  expect(packed).toContain("dist/main.js");
+  expect(packed.filter((file) => readFileSync(join(unpacked, file)).includes(SECRET))).toEqual([]);
+});
+
+test("the package holds the build, parts, examples and docs; `files` of package.json lists them", () => {
+  const built = listFiles(join(checkout, "dist")).filter((file) => !LEFTOVERS.includes(file));
+  const needed = [
+    ...built.map((file) => `dist/${file}`),
+    ...sources.filter((file) => /^(bin|parts|examples|docs)\/|^LICENSE$/.test(file)),
+  ];
+  // npm would install this one as .npmignore.
+  expect(needed.filter((file) => !existsSync(join(unpacked, file)))).toEqual(["examples/blog/.gitignore"]);
+});
+
+test("the package and a checkout use the same parts", async () => {
+  const [packed, own] = await Promise.all(
+    [unpacked, ROOT].map((root) =>
+      recipeKeys({ catalogue: partsCatalogue, modules: join(root, "parts"), architecture: "amd64" }),
+    ),
+  );
+  expect(packed).toEqual(own);
+});
+
+test("the examples and a new spec are valid, and name the package's schema", async () => {
+  const castle = (...args: string[]) => run(join(unpacked, "bin/castle.js"), args, { cwd: folder });
+  await castle("init");
+  for (const spec of [
+    "castle.yaml",
+    "package/examples/lab/castle.yaml",
+    "package/examples/rack/castle.yaml",
+  ]) {
+    expect((await castle("validate", "-f", spec)).stdout).toContain("is valid");
+    const schema = /\$schema=(\S+)/.exec(readFileSync(join(folder, spec), "utf8"))?.[1] ?? "";
+    const url = new URL(schema, `file://${resolve(folder, spec)}`);
+    expect(url.pathname).toContain(unpacked);
+    expect(JSON.parse(readFileSync(url, "utf8"))).toHaveProperty("title", "castle.yaml");
+  }
+});
