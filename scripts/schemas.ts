@@ -4,11 +4,13 @@ import { fileURLToPath } from "node:url";
 import { COMMANDS_PAGE, renderCommandsPage } from "../src/cli/commands-page.ts";
 import { documentKinds, renderDocumentSchema, schemaFile } from "../src/cli/document-schemas.ts";
 import { renderJsonSchema, SCHEMA_FILE } from "../src/spec/json-schema.ts";
+import { REFERENCE_PAGE, renderReferencePage } from "../src/spec/reference-page.ts";
 
 // Regenerates what editors and scripts read of castle; unit tests fail while a file lags behind its source.
 const files = new Map([
   [SCHEMA_FILE, renderJsonSchema()],
   ...documentKinds.map((kind) => [schemaFile(kind), renderDocumentSchema(kind)] as const),
+  [REFERENCE_PAGE, renderReferencePage()],
   [COMMANDS_PAGE, renderCommandsPage()],
 ]);
 

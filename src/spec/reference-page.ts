@@ -1,0 +1,65 @@
+import { z } from "zod";
+import { specSchema } from "./schema.ts";
+
+type Schema = z.core.JSONSchema.JSONSchema;
+
+interface SpecKey {
+  /** For example sites[].host */
+  readonly path: string;
+  readonly schema: Schema;
+  readonly isRequired: boolean;
+}
+
+export const REFERENCE_PAGE = "docs/castle-yaml.md";
+
+const INTRODUCTION = `# castle.yaml
+
+<!-- Generated from src/spec/schema*.ts by npm run schemas. -->
+
+\`castle init\` writes this file and \`castle validate\` checks it. Editors can use its [JSON Schema](schemas/castle.schema.json).
+A rack is a set of Proxmox hosts. A key marked *required* is required wherever its parent is present.
+`;
+
+/** The reference of castle.yaml, with a section for each top-level key. */
+export function renderReferencePage(): string {
+  const sections = listKeys(z.toJSONSchema(specSchema, { io: "input" }), "").map((key) => {
+    const description = (key.schema.description ?? "").replaceAll("|", String.raw`\|`);
+    const type = `${formatType(key.schema)}${key.isRequired ? ", *required*" : ""}`;
+    if (description === "") throw new Error(`${key.path} has no description in the schema`);
+    const row = `| \`${key.path}\` | ${type} | ${description} |\n`;
+    return key.path.includes(".")
+      ? row
+      : `\n## ${key.path}\n\n| key | type | description |\n|---|---|---|\n${row}`;
+  });
+  return INTRODUCTION + sections.join("");
+}
+
+/** All keys below a schema, each before its own keys. */
+function listKeys(parent: Schema, prefix: string): readonly SpecKey[] {
+  const { anyOf = [], properties = {}, required = [], items, additionalProperties } = parent;
+  const hasAlternatives = anyOf.filter(({ type }) => type === "object").length > 1;
+  return [
+    ...anyOf.flatMap((one) => listKeys(hasAlternatives ? { ...one, required: [] } : one, prefix)),
+    ...(isSchema(items) ? listKeys(items, `${prefix}[]`) : []),
+    ...(isSchema(additionalProperties) ? listKeys(additionalProperties, `${prefix}.NAME`) : []),
+    ...Object.entries(properties).flatMap(([name, schema]) => {
+      if (!isSchema(schema)) return [];
+      const path = prefix === "" ? name : `${prefix}.${name}`;
+      return [{ path, schema, isRequired: required.includes(name) }].concat(listKeys(schema, path));
+    }),
+  ];
+}
+
+function formatType(schema: Schema): string {
+  const { anyOf, type, items, minimum, maximum } = schema;
+  const values = schema.const === undefined ? schema.enum : [schema.const];
+  if (values !== undefined) return values.map((value) => `\`${value}\``).join(", ");
+  if (anyOf !== undefined) return [...new Set(anyOf.map(formatType))].join(" or ");
+  if (isSchema(items)) return `list of ${formatType(items)}s`;
+  if (type === "integer") return `${minimum} to ${maximum}`;
+  return type === "object" ? "mapping" : String(type);
+}
+
+function isSchema(value: Schema["items"]): value is Schema {
+  return typeof value === "object" && !Array.isArray(value);
+}
