@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../docs/schemas/castle.schema.json
 #
 # The same fortress on a rack: three Proxmox hosts, one control plane on each, so that any host may be lost.
-# The API token comes from the environment: docs/proxmox.md has the lines that make one, and the certificate's authority
+# The API token comes from the environment: docs/first-cluster.md has the lines that make one, and the certificate's authority
 # goes under hypervisor.proxmox.ca. Every address has to be free in your network.
 castle: fortress
 

@@ -73,8 +73,8 @@ describe("the lines for pveum", () => {
     },
   );
 
-  it("stand in docs/proxmox.md as they are printed", async () => {
-    const page = await readFile(new URL("../../docs/proxmox.md", import.meta.url), "utf8");
+  it("stand in docs/first-cluster.md as they are printed", async () => {
+    const page = await readFile(new URL("../../docs/first-cluster.md", import.meta.url), "utf8");
     expect(page).toContain(`\n${OWN_USER_LINES.join("\n")}\n`);
   });
 

@@ -50,7 +50,7 @@ function certificateHint(why: string): string {
   // There Go reads the keychain and no file.
   const keychain =
     platform === "darwin"
-      ? "; Terraform's provider needs it in the keychain: sudo security add-trusted-cert -d -k /Library/Keychains/System.keychain pve-root-ca.pem"
+      ? "; Terraform's provider needs it in the keychain: security add-trusted-cert -r trustRoot -p ssl -k ~/Library/Keychains/login.keychain-db pve-root-ca.pem"
       : "";
   return `copy the content of ${file} to hypervisor.proxmox.ca in castle.yaml, or copy the file and set NODE_EXTRA_CA_CERTS to its path${keychain}`;
 }

@@ -17,7 +17,8 @@ const INTRODUCTION = `# castle.yaml
 <!-- Generated from src/spec/schema*.ts by npm run schemas. -->
 
 \`castle init\` writes this file and \`castle validate\` checks it. Editors can use its [JSON Schema](schemas/castle.schema.json).
-A rack is a set of Proxmox hosts. A key marked *required* is required wherever its parent is present.
+A rack is a set of Proxmox hosts. A key marked *required* is required wherever its parent is a mapping.
+A lab default does not apply to a rack.
 `;
 
 /** The reference of castle.yaml, with a section for each top-level key. */
