@@ -30,3 +30,5 @@ export function section<Shape extends z.core.$ZodLooseShape>(shape: Shape) {
   const error = `a section with the keys ${Object.keys(shape).join(", ")}`;
   return z.strictObject(shape, { error });
 }
+
+export const yesOrNo = z.boolean({ error: "true or false" });

@@ -2,12 +2,21 @@ import { z } from "zod";
 import { gitopsSection } from "./schema-gitops.ts";
 import { backupSection } from "./schema-backup.ts";
 import { upgradeSection } from "./schema-upgrade.ts";
-import { rootCertificates } from "./certificate.ts";
+import { hypervisorSection } from "./schema-hypervisor.ts";
 import { addressPattern, cidrPattern, rangePattern } from "./address.ts";
 import type { Role } from "./castle.ts";
 import { DEFAULT_SIZE, LAB_COUNT, type NodeSize } from "./defaults.ts";
 import { ingressSection } from "./schema-ingress.ts";
-import { label, labelPattern, list, section, text, webAddress, wholeNumber } from "./schema-parts.ts";
+import {
+  label,
+  labelPattern,
+  list,
+  section,
+  text,
+  webAddress,
+  wholeNumber,
+  yesOrNo,
+} from "./schema-parts.ts";
 import { guessSize, sizePattern } from "./size.ts";
 import { DEFAULT_KUBERNETES, DEFAULT_TALOS, versionPattern } from "./versions.ts";
 
@@ -30,7 +39,6 @@ const taggedImagePattern = new RegExp(
   `${imagePattern.source.slice(0, -1)}(?::[\\w.-]+)?(?:@sha256:[0-9a-f]{64})?$`,
 );
 
-const yesOrNo = z.boolean({ error: "true or false" });
 const address = text(addressPattern, "an IPv4 address such as 192.168.1.210");
 const size = text(sizePattern, (input) => {
   const likely = guessSize(input);
@@ -39,10 +47,6 @@ const size = text(sizePattern, (input) => {
 });
 const version = (example: string) =>
   text(versionPattern, `a full version with the leading v, such as ${example}`);
-const hostLabel = text(
-  new RegExp(`^${label.replaceAll("a-z", "A-Za-z")}$`),
-  "the name of a Proxmox node, such as pve1",
-);
 
 const patch = z.record(z.string(), z.unknown(), {
   error: "a strategic merge patch: a mapping in the shape of Talos' machine config",
@@ -123,78 +127,6 @@ const nodesSection = section({
     .record(z.string(), patches, { error: "a mapping from node name to its list of patches" })
     .describe("Strategic merge patches for single nodes, by node name, for example fortress-worker-1."),
 }).partial();
-
-export const endpointPattern = /^https:\/\/[^\s/@:]+(?::[0-9]{1,5})?\/?$/;
-
-const proxmoxSection = section({
-  endpoint: text(endpointPattern, (input) => `https://HOST:8006 ${endpointFault(input)}`.trimEnd()).describe(
-    "The Proxmox API, as https://HOST:8006. Its token comes from PROXMOX_VE_API_TOKEN.",
-  ),
-  node: hostLabel
-    .describe("The Proxmox node that runs all machines. Set either `node` or `nodes`.")
-    .optional(),
-  nodes: list(hostLabel, "a list of the names of Proxmox nodes")
-    .describe(
-      "Several Proxmox nodes: control planes are placed from first to last, workers from last to first.",
-    )
-    .optional(),
-  datastore: text(/^[A-Za-z][-\w.]*$/, "the name of a storage, such as local-lvm")
-    .describe("The storage for the machines' disks. Default: local-lvm.")
-    .optional(),
-  imageDatastore: text(
-    /^[A-Za-z][-\w.]*$/,
-    "the name of a storage with the content type import, such as local",
-  )
-    .describe("The storage for the Talos image; its content types must include import. Default: local.")
-    .optional(),
-  bridge: text(/^[A-Za-z][-\w.]{0,14}$/, "the name of a network bridge, such as vmbr0")
-    .describe("The bridge that the machines are attached to. Default: vmbr0.")
-    .optional(),
-  ca: rootCertificates
-    .describe(
-      "The authority that signed the endpoint's certificate: the content of /etc/pve/pve-root-ca.pem of a Proxmox host. Default: the authorities that this machine trusts.",
-    )
-    .optional(),
-  insecure: yesOrNo.describe("Accept a certificate that cannot be verified. Default: false.").optional(),
-  vmIds: section({
-    from: wholeNumber(100, 999_998_000, "the first control plane's VM id").describe(
-      "The first control plane's VM id; the first worker's is 100 more. Default: derived from the castle's name.",
-    ),
-  })
-    .describe("The machines' ids in Proxmox.")
-    .optional(),
-});
-
-function endpointFault(input: unknown): string {
-  if (typeof input !== "string") return "";
-  if (input.startsWith("http://")) return "(the token must not travel unencrypted)";
-  if (input.includes("@")) return "without a name or a password: the token comes from the environment";
-  return /^https:\/\/[^/]+\/./.test(input) ? "without a path" : "with nothing around it";
-}
-
-const labSection = section({
-  name: text(labelPattern, "lower-case letters, digits and dashes, such as fortress").describe(
-    "Namespaces, state and control groups are named after it. Default: the castle's name.",
-  ),
-  hosts: list(hostLabel, "a list of names for the lab's Proxmox nodes").describe(
-    "The Proxmox nodes that the lab shows. Default: pve1, pve2, pve3.",
-  ),
-}).partial();
-
-const hypervisorSection = z
-  .union(
-    [
-      z.literal("lab"),
-      section({
-        lab: labSection.describe("A lab with settings other than the defaults.").optional(),
-        proxmox: proxmoxSection.describe("Your own Proxmox VE hosts.").optional(),
-      }),
-    ],
-    {
-      error: "lab, or a section with the key lab or proxmox",
-    },
-  )
-  .meta({ description: "Where the machines run: a lab on this machine, or a rack that runs Proxmox VE." });
 
 const discoveryExpected = "off or the address of a discovery service, such as https://discovery.talos.dev/";
 

@@ -45,6 +45,7 @@ const PLACES = [
 
 const folder = await mkdtemp(join(tmpdir(), "castle-package-"));
 const [checkout, unpacked] = [join(folder, "checkout"), join(folder, "package")];
+const castle = (...args: string[]) => run(join(unpacked, "bin/castle.js"), args, { cwd: folder });
 let sources: readonly string[];
 
 function listFiles(root: string): readonly string[] {
@@ -90,7 +91,6 @@ test("the package and a checkout use the same parts", async () => {
 });
 
 test("the examples and a new spec are valid, and name the package's schema", async () => {
-  const castle = (...args: string[]) => run(join(unpacked, "bin/castle.js"), args, { cwd: folder });
   await castle("init");
   for (const spec of [
     "castle.yaml",

@@ -5,7 +5,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import type { EndpointTrust } from "../../infra/connection.ts";
 import { type Cidr, isUsable, parseCidr } from "../../spec/address.ts";
 import { certificatesIn } from "../../spec/certificate.ts";
-import { endpointPattern } from "../../spec/schema.ts";
+import { endpointPattern } from "../../spec/schema-hypervisor.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 
 const MAX_CA_BYTES = 64 * 1024;
