@@ -96,6 +96,8 @@ function bootId(): Promise<string> {
 async function identifyByPs(pid: number): Promise<ProcessIdentity | undefined> {
   const { stdout } = await run("/bin/ps", ["-o", "stat=,lstart=", "-p", String(pid)], {
     accept: [1],
+    // The format of lstart follows the locale.
+    env: { LC_ALL: "C" },
     timeout: 10_000,
   });
   const [, state = "Z", started = ""] = /^\s*(\S+)\s+(.*)$/.exec(stdout) ?? [];

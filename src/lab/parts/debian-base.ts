@@ -1,7 +1,10 @@
 /** A minimal Debian userland: which packages it is unpacked from and what of them is left out. */
 export interface DebianBase {
   readonly packages: readonly string[];
-  /** Paths below the tree that nothing on a node reads: manuals, translations, tools with libraries of their own. */
+  /**
+   * Paths below the tree that nothing on a node reads: manuals, translations, tools with libraries of their own. They are
+   * written for amd64 and translated for arm64.
+   */
   readonly drop: readonly string[];
 }
 
@@ -148,3 +151,6 @@ export const nodeBase: DebianBase = {
     "usr/lib/x86_64-linux-gnu/tc/q_atm.so",
   ],
 };
+
+/** The shell and tools that the lab adds to Talos' official image. */
+export const busyboxBase: DebianBase = { packages: ["busybox-static"], drop: [] };

@@ -1,19 +1,17 @@
-import { copyFile, mkdir, rm } from "node:fs/promises";
+import { chmod, copyFile, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { type ImageRuntime, writeImageLayout } from "../../image/image-layout.ts";
 import { writeLayer } from "../../image/layer-writer.ts";
 import { treeEntries } from "../../image/tree-entries.ts";
 import { nginxBase } from "./debian-base.ts";
-import { unpackDebian } from "./debian-tree.ts";
+import { type DebianTreeOptions, makeFolders, unpackDebian } from "./debian-tree.ts";
 
-export interface NginxBaseOptions {
+export interface NginxBaseOptions extends DebianTreeOptions {
   /** The layout's folder; empty. */
   readonly folder: string;
   /** Folder of castle's configuration of nginx, `parts/nginx`. */
   readonly configuration: string;
-  readonly downloads: string;
   readonly architecture: ImageRuntime["architecture"];
-  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -21,15 +19,14 @@ export interface NginxBaseOptions {
  * a user of no name, with nothing to write to but /tmp.
  */
 export async function writeNginxBase(options: NginxBaseOptions): Promise<void> {
-  const { folder, configuration, downloads, architecture, signal } = options;
+  const { folder, configuration, architecture, signal } = options;
   const tree = join(folder, "tree");
-  await unpackDebian(nginxBase, { folder: tree, downloads, signal });
-  await mkdir(join(tree, "etc/nginx/conf.d"), { recursive: true });
+  await unpackDebian(nginxBase, { ...options, folder: tree });
+  await makeFolders(tree, ["etc/nginx/conf.d", "srv", "srv/site", "tmp"]);
   for (const path of ["nginx.conf", "castle-headers.conf", "conf.d/default.conf"]) {
     await copyFile(join(configuration, basename(path)), join(tree, "etc/nginx", path));
+    await chmod(join(tree, "etc/nginx", path), 0o644);
   }
-  await mkdir(join(tree, "srv/site"), { recursive: true });
-  await mkdir(join(tree, "tmp"), { recursive: true });
   const layer = await writeLayer(withSharedTmp(treeEntries(tree)), {
     blobs: join(folder, "blobs", "sha256"),
     compression: "none",

@@ -1,8 +1,21 @@
-import { chmod, copyFile, cp, link, mkdir, readdir, symlink, writeFile } from "node:fs/promises";
+import {
+  chmod,
+  copyFile,
+  cp,
+  link,
+  lstat,
+  mkdir,
+  mkdtemp,
+  readdir,
+  rename,
+  rm,
+  symlink,
+  writeFile,
+} from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { DebianTreeOptions } from "./debian-tree.ts";
 import { unpackDebian } from "./debian-tree.ts";
-import { nodeBase } from "./debian-base.ts";
+import { busyboxBase, nodeBase } from "./debian-base.ts";
 
 /** Where the pieces of a node's root file system lie. */
 export interface NodePieces {
@@ -39,20 +52,51 @@ export async function assembleNodeRootfs(pieces: NodePieces, tree: DebianTreeOpt
   for (const [path, target] of links) await symlink(target, at(path));
 }
 
-/** Writes the lab's settings for containerd into a node's root file system. */
-export async function writeRuntimeConfig(
+interface RuntimeConfig {
+  readonly baseRuntimeSpec: string;
+  readonly criConfig?: string | undefined;
+}
+
+const BUSYBOX_PROGRAMS = ["cat", "grep", "ls", "mount", "ps", "sed", "sh", "umount"];
+
+/** Adds the lab's settings, and the programs that its scripts call, to Talos' official image in `tree.folder`. */
+export async function completeOfficialRootfs(config: RuntimeConfig, tree: DebianTreeOptions): Promise<void> {
+  const root = tree.folder;
+  await writeRuntimeConfig(root, config);
+  const folder = await mkdtemp(join(root, "busybox-"));
+  await unpackDebian(busyboxBase, { ...tree, folder });
+  await rename(join(folder, "usr/bin/busybox"), await clearPath(root, "usr/bin/busybox"));
+  await rm(folder, { recursive: true });
+  const taken = new Set(await readdir(join(root, "usr/bin")));
+  for (const name of BUSYBOX_PROGRAMS)
+    if (!taken.has(name)) await symlink("busybox", join(root, "usr/bin", name));
+}
+
+async function writeRuntimeConfig(
   root: string,
-  {
-    baseRuntimeSpec,
-    criConfig,
-  }: { readonly baseRuntimeSpec: string; readonly criConfig?: string | undefined },
+  { baseRuntimeSpec, criConfig }: RuntimeConfig,
 ): Promise<void> {
-  for (const folder of ["etc/cri/conf.d", "system/etc/cri/conf.d"]) {
-    await mkdir(join(root, folder), { recursive: true });
-    await writeFile(join(root, folder, "base-spec.json"), baseRuntimeSpec, { mode: 0o600 });
+  for (const folder of ["etc", "system/etc"]) {
+    await writeFile(await clearPath(root, `${folder}/cri/conf.d/base-spec.json`), baseRuntimeSpec, {
+      mode: 0o600,
+    });
   }
-  if (criConfig !== undefined)
-    await writeFile(join(root, "etc/cri/conf.d/10-lab.part"), criConfig, { mode: 0o644 });
+  if (criConfig === undefined) return;
+  await writeFile(await clearPath(root, "etc/cri/conf.d/10-lab.part"), criConfig, { mode: 0o644 });
+}
+
+/** Makes room for a file without following links, which in an image may lead to the host's files. */
+async function clearPath(root: string, path: string): Promise<string> {
+  let folder = root;
+  for (const name of dirname(path).split("/")) {
+    folder = join(folder, name);
+    const found = await lstat(folder).catch(() => undefined);
+    if (found === undefined) await mkdir(folder);
+    else if (!found.isDirectory())
+      throw new Error(`cannot add /${path} to the image: ${name} is not a folder`);
+  }
+  await rm(join(root, path), { force: true });
+  return join(root, path);
 }
 
 /** What else Talos' init is called as; `reboot` and `sandboxd` from Talos 1.14 on. */

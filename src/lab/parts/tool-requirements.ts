@@ -3,6 +3,7 @@ import { delimiter, join } from "node:path";
 import { env, platform } from "node:process";
 import { CastleError } from "../../errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
+import { listDebianPackages } from "./debian-download.ts";
 import { goRequirement, requiredGoVersion } from "./go-version.ts";
 import { detectHostSystem, formatInstallLine, type HostSystem, installPackages } from "./package-manager.ts";
 import { type Part, pinsFiles } from "./part.ts";
@@ -54,8 +55,8 @@ const tarWith = (decompressor: ToolRequirement) => [
 ];
 const debian = tarWith(tool("xz", "xz-utils"));
 
-/** What unpacking an image's layers needs. */
-export const unpackTools: readonly ToolRequirement[] = tarWith(tool("gzip"));
+/** What unpacking an image's layers and Debian's packages needs. */
+export const unpackTools: readonly ToolRequirement[] = [...tarWith(tool("gzip")), ...debian];
 
 export const gitTool: ToolRequirement = tool("git");
 
@@ -77,13 +78,6 @@ export const labTools: readonly ToolRequirement[] = [
   gitTool,
 ];
 
-const fromDebian: ReadonlySet<string> = new Set([
-  "node-rootfs",
-  "image-base",
-  "ca-certificates",
-  "nginx-base",
-]);
-
 /** What making these parts needs, without doubles. `modules` is the folder `parts/` with the pinned modules. */
 export async function buildTools(
   parts: readonly Part[],
@@ -95,9 +89,9 @@ export async function buildTools(
   };
   const pins = pinsFiles(parts);
   if (pins.size > 0) need(goRequirement(await requiredGoVersion(modules, pins)));
+  if (listDebianPackages(parts).length > 0) need(...debian);
   for (const { source } of parts) {
     if (source.kind === "c") need(gcc, libc);
-    if (fromDebian.has(source.kind)) need(...debian);
     if (source.kind !== "go" || source.cgo !== true) continue;
     need(gcc, libc);
     if (source.tags?.includes("seccomp") === true) need(...seccomp);
