@@ -215,7 +215,7 @@ function openSiteRegistry(
     pull: {
       login: () => findCredentials({ ...image, environment, signal }),
       save,
-      anonymous: new RegistryClient({ endpoint, signal, attempts: MAX_ANONYMOUS_ATTEMPTS }),
+      anonymous: new RegistryClient({ endpoint, environment, signal, attempts: MAX_ANONYMOUS_ATTEMPTS }),
     },
   };
 }

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { env, execPath } from "node:process";
@@ -19,7 +19,7 @@ import { MANIFEST, manifest } from "./world.ts";
 
 const EXECUTABLE = fileURLToPath(new URL("../../../bin/castle.js", import.meta.url));
 
-/** The command as a job of CI runs it: a file with sites alone, no castle, no terminal. */
+/** The command as a job of CI runs it: a file with sites alone, no castle, no terminal, only git on PATH. */
 describe.skipIf(!canRunLab)("castle publish without a castle", () => {
   let registry: TestRegistry;
   let remote: GitRemote;
@@ -33,7 +33,13 @@ describe.skipIf(!canRunLab)("castle publish without a castle", () => {
     const { KUBECONFIG: _, ...rest } = env;
     const options = {
       cwd: folder,
-      env: { ...rest, XDG_CONFIG_HOME: folder, CASTLE_MIRROR: registry.endpoint, ...more },
+      env: {
+        ...rest,
+        PATH: join(folder, "bin"),
+        XDG_CONFIG_HOME: folder,
+        CASTLE_MIRROR: registry.endpoint,
+        ...more,
+      },
       extendEnv: false,
       reject: false,
       stdin: "ignore",
@@ -53,6 +59,8 @@ describe.skipIf(!canRunLab)("castle publish without a castle", () => {
       Dockerfile: "FROM scratch\n",
     });
     folder = await mkdtemp(join(tmpdir(), "castle-alone-"));
+    await mkdir(join(folder, "bin"));
+    await symlink((await execa("sh", ["-c", "command -v git"])).stdout, join(folder, "bin/git"));
     await mirrorOfficialBase(registry.client, folder);
     const [login, known] = [join(folder, "login"), join(folder, "known")];
     await writeFile(login, "ci:token\nauthor:other\n");
