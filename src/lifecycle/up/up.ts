@@ -5,6 +5,7 @@ import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { buildDnsRecords } from "../platform/dns-records.ts";
 import { type PlatformResult, installPlatform } from "../platform/install-platform.ts";
+import { omitMissingImages } from "../platform/missing-images.ts";
 import { type PreparedPlatform, preparePlatform } from "../platform/prepare-platform.ts";
 import { saveCredential } from "../infrastructure/saved-credentials.ts";
 import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
@@ -53,7 +54,7 @@ export function up(run: CastleRun): Promise<UpResult> {
 async function raise(original: CastleRun): Promise<UpResult> {
   const start = performance.now();
   const elapsed = () => Math.round(performance.now() - start);
-  const { run, all, abort } = failFast(original);
+  const { run, all, abort } = failFast(await omitMissingImages(original));
   const { castle, infrastructure, report } = run;
   // An interrupted restore matters only when etcd would be bootstrapped empty.
   await assertNothingUnfinished(run, ({ verb }) => verb === "restore");

@@ -39,7 +39,7 @@ async function checkUrl(url: string, signal: AbortSignal): Promise<string | unde
 
 async function checkCommand(command: string, signal: AbortSignal): Promise<string | undefined> {
   try {
-    await run("sh", ["-c", command], { timeout: CHECK_TIMEOUT_MS, signal });
+    await run("/bin/sh", ["-c", command], { timeout: CHECK_TIMEOUT_MS, signal });
     return undefined;
   } catch (error) {
     if (isFailure(error)) return error.message;

@@ -35,7 +35,7 @@ export const createSource = createCommand(async (context, { file, from }: Source
   const folder = resolve(castleContext.folder, site.source);
   const url = `${git.outside}/sources/${site.name}-src.git`;
   const { username, token } = git.author;
-  const host = createPublishHost(context, []);
+  const host = createPublishHost(context, castle);
   const step = { id: "lab-source", title: `Repository of ${site.name}` };
   const { repository } = await runStep(report, step, async () => {
     const repository = await ensureRepository({
@@ -43,7 +43,7 @@ export const createSource = createCommand(async (context, { file, from }: Source
       from: resolve(cwd, from),
       remote: { url, username, password: new Secret(token) },
       complete: async (workTree) => {
-        await pinSite(host, site.name, workTree);
+        await pinSite(host, workTree);
       },
       environment,
       signal,
