@@ -39,7 +39,7 @@ export async function releaseVolumes(init: number): Promise<void> {
   if (points.length === 0) return;
   // In the machine's pid namespace too: umount reads /proc/self. Lazily: what has not ended yet keeps its own.
   const inside = ["--target", String(init), "--mount", "--pid", "--"];
-  await run("nsenter", [...inside, "umount", "--lazy", ...points]);
+  await run("nsenter", [...inside, "umount", "-l", ...points]);
 }
 
 /** Mount points below the disk in /proc/PID/mountinfo, innermost first. */
