@@ -70,6 +70,7 @@ export const versions = {
   cni: "v1.9.1",
   registry: "v3.0.0",
   proxmoxProvider: "v0.111.1",
+  openTofu: "v1.11.5",
   vipWarden: "v1",
   pause: "1",
 

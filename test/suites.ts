@@ -28,7 +28,7 @@ export const coreSuite: Suite = {
   ],
   covers: ["**"],
   sets: PLATFORM,
-  parts: API_SERVER,
+  parts: [...API_SERVER, "etcdctl"],
 };
 
 const regularSuites: readonly Suite[] = [
@@ -66,7 +66,7 @@ const regularSuites: readonly Suite[] = [
     name: "publish",
     tests: [
       "test/contract/{publish-*,image-registry,own-images,site-image}",
-      "test/contract/publish/{alone,cluster,flux,gitops,named-bases,pull-secret,registry*,rollback}",
+      "test/contract/publish/{alone,cluster,flux,gitops,named-bases,official-base,pull-secret,registry*,rollback}",
     ],
     covers: [
       "src/{publish,image,gitops}/**",
@@ -104,7 +104,7 @@ const regularSuites: readonly Suite[] = [
       "parts/{kubernetes,talos,vip-warden}/**",
     ],
     sets: BARE,
-    parts: ["etcd", "vip-warden"],
+    parts: ["etcd", "etcdctl", "vip-warden"],
   },
   {
     name: "nodes",
@@ -128,7 +128,7 @@ const regularSuites: readonly Suite[] = [
       "src/context/backups.ts",
     ],
     sets: BARE,
-    parts: ["etcd"],
+    parts: ["etcd", "etcdctl"],
   },
   {
     name: "upgrade",
@@ -154,8 +154,21 @@ const regularSuites: readonly Suite[] = [
   },
 ];
 
-/** Load, rare faults, older releases, and a kill at every step. castle builds the parts of older releases itself. */
+/** Other hosts, load, rare faults, older releases, and a kill at every step. castle builds the parts of older releases itself. */
 export const longSuites: readonly Suite[] = [
+  {
+    name: "hosts",
+    tests: ["test/long/hosts-*"],
+    covers: [
+      "src/lab/host-kernel.ts",
+      "src/lab/{machine,parts}/**",
+      "src/cli/{preflight,prerequisites,completion*}.ts",
+      "src/context/{parts,programs}.ts",
+      ".github/**",
+    ],
+    sets: PLATFORM,
+    parts: ["terraform-provider-proxmox"],
+  },
   {
     name: "long-up",
     tests: ["test/long/{faults,kills,machine-api,neighbours}"],

@@ -21,7 +21,7 @@ export async function buildSystem(
   const parts = openParts(context, versions);
   const [path, nodeImages, images] = await Promise.all([
     parts.resolve("node-rootfs"),
-    parts.resolve("node-images"),
+    parts.resolveOptional("node-images"),
     parts.images(),
   ]);
   return { system: { version: versions.talos, path, nodeImages }, images };

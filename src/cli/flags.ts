@@ -34,7 +34,17 @@ export const dryRunFlag = {
 } as const;
 
 export const installToolsFlag = {
-  installTools: switchFlag("Install the Debian packages that a build needs"),
+  installTools: switchFlag("Install missing system packages, and download OpenTofu if there is no Terraform"),
+} as const;
+
+export const insecureRegistryFlag = {
+  insecureRegistry: {
+    kind: "parsed",
+    parse: String,
+    brief: "Registries that use plain HTTP, as HOST[:PORT], separated by commas",
+    placeholder: "HOSTS",
+    optional: true,
+  },
 } as const;
 
 /** @throws Error that stricli shows */
@@ -73,6 +83,7 @@ export const nodeChangeFlags = {
   ...overwriteFlag,
   ...dryRunFlag,
   ...installToolsFlag,
+  ...insecureRegistryFlag,
   ...timeoutFlag,
 } as const;
 
@@ -97,4 +108,8 @@ export interface OutputFlags {
 
 export interface YesFlags {
   readonly yes: boolean;
+}
+
+export interface RegistryFlags {
+  readonly insecureRegistry?: string;
 }

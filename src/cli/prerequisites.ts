@@ -1,110 +1,191 @@
 import type { CastleContext } from "../context/context.ts";
-import { readProxmoxToken } from "../context/infrastructure.ts";
-import { assertRoot } from "../context/lab.ts";
-import { goCacheOptions, hasTalosctl, listRequiredParts, openCastleParts } from "../context/parts.ts";
+import {
+  goCacheOptions,
+  listRequiredParts,
+  openCastleParts,
+  openParts,
+  planRequiredParts,
+  provideParts,
+  readPartsSource,
+} from "../context/parts.ts";
+import { findTerraform, hasTalosctl } from "../context/programs.ts";
 import { CastleError } from "../errors/castle-error.ts";
-import { ensureFirstParts } from "../lab/parts/builder.ts";
+import { assertSpace } from "../lab/parts/build-space.ts";
+import { startPlan } from "../lab/parts/builder.ts";
 import { isNeededFirst } from "../lab/parts/part-sets.ts";
-import type { Part } from "../lab/parts/part.ts";
+import { isOptional } from "../lab/parts/part.ts";
+import type { PartsPlan } from "../lab/parts/plan.ts";
 import type { PartsStore } from "../lab/parts/store.ts";
-import { buildTools, ensureTools, labTools, type ToolRequirement } from "../lab/parts/tool-requirements.ts";
+import {
+  buildTools,
+  describeMissingTools,
+  ensureTools,
+  findMissingTools,
+  gitTool,
+  labTools,
+  type ToolRequirement,
+  unpackTools,
+} from "../lab/parts/tool-requirements.ts";
 import { askYesNo } from "./confirm.ts";
 import type { Context } from "./context.ts";
+import { assertNoProblems, checkKernel, collectProblems, findHostProblems } from "./preflight.ts";
 
 /**
- * Prepares this machine to raise a castle: checks what only the user can provide, then builds missing parts.
+ * Prepares this machine to raise a castle: checks it, then downloads or builds the missing parts.
  * @returns as soon as machines can be raised; `platform` ends when the platform's parts are there as well
- * @throws CastleError lab/not-root, infra/token-missing, parts/tools-missing with every missing program
+ * @throws CastleError that lists every problem, before anything is downloaded or built
  */
 export async function ensurePrerequisites(
-  context: Context & CastleContext,
-  installTools: boolean,
-): Promise<{ readonly platform: Promise<void> }> {
-  if (context.castle.hypervisor.kind === "lab") assertRoot(context);
-  else readProxmoxToken(context);
-  return startCastleParts(context, installTools);
-}
-
-/** Builds the missing parts of a castle. @throws CastleError parts/tools-missing with every missing program */
-export async function ensureCastleParts(
-  context: Context & CastleContext,
-  installTools: boolean,
-): Promise<void> {
-  await (await startCastleParts(context, installTools)).platform;
-}
-
-async function startCastleParts(
   context: Context & CastleContext,
   installTools: boolean,
 ): Promise<{ readonly platform: Promise<void> }> {
   const { castle } = context;
   const isLab = castle.hypervisor.kind === "lab";
   const programs = isLab || (await hasTalosctl(context, castle)) ? [] : ["talosctl"];
-  const store = openCastleParts(context, castle);
-  const names = listRequiredParts(context, castle, programs);
-  return ensurePartsAndTools(context, { store, names, tools: isLab ? labTools : [], installTools });
+  const rackTools = castle.gitops === undefined ? [] : [gitTool];
+  return prepareMachine(context, {
+    store: openCastleParts(context, castle),
+    names: listRequiredParts(context, castle, programs),
+    tools: isLab ? labTools : rackTools,
+    problems: await findHostProblems(context),
+    needsTerraform: true,
+    installTools,
+  });
 }
 
-/** Builds the missing parts of a lab's machines. @throws CastleError parts/tools-missing */
+/** As `ensurePrerequisites`, and waits for all parts. */
+export async function ensureCastleParts(
+  context: Context & CastleContext,
+  installTools: boolean,
+): Promise<void> {
+  await (await ensurePrerequisites(context, installTools)).platform;
+}
+
+/** Prepares this machine to run a lab's machines. */
 export async function ensureLabParts(
   context: Context,
   store: PartsStore,
   installTools: boolean,
 ): Promise<void> {
-  const names = store.defaultParts();
-  await (await ensurePartsAndTools(context, { store, names, tools: labTools, installTools })).platform;
+  const { platform } = await prepareMachine(context, {
+    store,
+    names: store.defaultParts(),
+    tools: labTools,
+    problems: await checkKernel(store.part("node-rootfs").version),
+    needsTerraform: false,
+    installTools,
+  });
+  await platform;
+}
+
+/** Downloads OpenTofu if this machine has no Terraform and the user agrees. @throws CastleError infra/terraform-missing */
+export async function ensureTerraform(context: Context, install: boolean): Promise<void> {
+  const [problem] = await collectProblems(() => findTerraform(context));
+  if (problem === undefined) return;
+  if (!(install || (await askToInstall(context, [problem])))) throw problem;
+  await provideParts(context, openParts(context), ["tofu"]);
 }
 
 interface Prerequisites {
   readonly store: PartsStore;
   readonly names: readonly string[];
   readonly tools: readonly ToolRequirement[];
+  /** Found by earlier checks. */
+  readonly problems: readonly CastleError[];
+  readonly needsTerraform: boolean;
   readonly installTools: boolean;
 }
 
-async function ensurePartsAndTools(
+async function prepareMachine(
   context: Context,
-  { store, names, tools, installTools }: Prerequisites,
+  { store, names, problems, needsTerraform, installTools, ...rest }: Prerequisites,
 ): Promise<{ readonly platform: Promise<void> }> {
-  const missing = await store.missing(names);
-  await assertPartsIntact(store, missing);
-  const needed = [...tools, ...(await buildTools(missing, store.modules))];
-  await installMissingTools(context, installTools, (install) => ensureTools(needed, install));
-  if (missing.length === 0) return { platform: Promise.resolve() };
-  const { report, signal } = context;
+  const { report, signal, env } = context;
+  const [plan, terraform] = await Promise.all([
+    omitUnbuildable(store, names).then((possible) => planRequiredParts(context, store, possible)),
+    collectProblems(() => needsTerraform && findTerraform(context)),
+  ]);
+  const caches = goCacheOptions(context);
+  const mayBuild = readPartsSource(context) !== "download" || plan.unavailable.size === 0;
+  if (mayBuild) warnOfUnavailable(context, plan);
+  const tools = [
+    ...rest.tools,
+    ...(plan.downloads.some(({ source }) => source.kind === "node-rootfs") ? unpackTools : []),
+    ...(mayBuild ? await buildTools(plan.builds, store.modules) : []),
+  ];
+  const missing = await findMissingTools(tools);
+  const installable = [
+    ...(missing.length === 0
+      ? []
+      : [new CastleError("parts/tools-missing", await describeMissingTools(missing))]),
+    ...terraform,
+  ];
+  const others = await collectProblems(
+    () => assertPartsIntact(store, plan),
+    () =>
+      mayBuild
+        ? assertSpace(store, plan, caches)
+        : assertNoProblems([...plan.unavailable.values()].slice(0, 1)),
+  );
+  const canFix = problems.length + others.length === 0 && missing.every((tool) => tool.package !== undefined);
+  if (!canFix || !(installTools || (await askToInstall(context, installable)))) {
+    assertNoProblems([...problems, ...installable, ...others]);
+  }
+  await ensureTools(missing, true);
+  if (terraform.length > 0) await ensureTerraform(context, true);
   const first = names.filter((name) => isNeededFirst(store.part(name)));
-  const options = { report, installTools, signal, ...goCacheOptions(context) };
-  const { whole } = await ensureFirstParts(store, { first, names }, options);
+  const { whole } = await startPlan(store, { plan, first }, { report, signal, env, ...caches });
   return { platform: whole };
 }
 
-/** Reports a modified part instead of building it again, because its owner may want to know the reason. */
-async function assertPartsIntact(store: PartsStore, parts: readonly Part[]): Promise<void> {
-  for (const { name } of parts) {
+/** Leaves out the optional parts that this machine has no Go for. */
+async function omitUnbuildable(store: PartsStore, names: readonly string[]): Promise<readonly string[]> {
+  const isOwn = (name: string) => isOptional(store.part(name)) && store.part(name).source.kind === "image";
+  const tools = await buildTools(await store.missing(names.filter(isOwn)), store.modules);
+  if ((await findMissingTools(tools)).length === 0) return names;
+  return names.filter((name) => !isOptional(store.part(name)));
+}
+
+function warnOfUnavailable({ report }: Context, { unavailable }: PartsPlan): void {
+  const [first] = unavailable.values();
+  if (first === undefined) return;
+  const parts = unavailable.size > 3 ? `${unavailable.size} parts` : [...unavailable.keys()].join(", ");
+  report({
+    type: "warning",
+    message: `castle has to compile ${parts}: ${first.message}`,
+    hint: "to download instead, check the network, or set HTTPS_PROXY or CASTLE_MIRROR",
+  });
+}
+
+/** Reports a modified part instead of replacing it, because its owner may want to know the reason. */
+async function assertPartsIntact(store: PartsStore, { downloads, builds }: PartsPlan): Promise<void> {
+  for (const { name } of [...downloads, ...builds]) {
     await store.resolve(name).catch((error: unknown) => {
       if (!(error instanceof CastleError) || error.code !== "parts/missing") throw error;
     });
   }
 }
 
-/**
- * Runs work that may need missing Debian packages. On a terminal castle offers to install them all and continues;
- * elsewhere only `--install-tools` installs them.
- * @throws CastleError parts/tools-missing
- */
-export async function installMissingTools<T>(
+/** On a terminal, offers to install what these errors report as missing. */
+async function askToInstall(context: Context, errors: readonly CastleError[]): Promise<boolean> {
+  const names = errors.flatMap(({ code, details: { packages } }) => {
+    if (code === "infra/terraform-missing") return ["OpenTofu (into castle's cache)"];
+    return Array.isArray(packages) ? packages.map(String) : [];
+  });
+  if (names.length === 0) return false;
+  return askYesNo(
+    context,
+    [...errors.map(({ message }) => message), `Install ${names.join(", ")}?`].join("\n"),
+  );
+}
+
+/** Installs missing tools with `--install-tools` or after a yes. @throws CastleError parts/tools-missing */
+export async function offerTools(
   context: Context,
+  tools: readonly ToolRequirement[],
   install: boolean,
-  work: (install: boolean) => Promise<T>,
-): Promise<T> {
-  try {
-    return await work(install);
-  } catch (error) {
-    if (install || !(error instanceof CastleError) || error.code !== "parts/tools-missing") throw error;
-    const packages = error.details["packages"];
-    if (!Array.isArray(packages) || packages.length === 0) throw error;
-    const question = `${error.message}\nInstall ${packages.join(", ")} with apt-get?`;
-    if (!(await askYesNo(context, question))) throw error;
-    return await work(true);
-  }
+): Promise<void> {
+  const problems = await collectProblems(() => ensureTools(tools, install));
+  if (!install && (await askToInstall(context, problems))) await ensureTools(tools, true);
+  else assertNoProblems(problems);
 }

@@ -1,5 +1,4 @@
 import { prefetchProvider } from "../infra/provider-install.ts";
-import { locateTerraform } from "../infra/terraform-program.ts";
 import type { CastleRun } from "../lifecycle/castle-run.ts";
 import { type CastleHome, castleHome, withScratchHome } from "../lifecycle/home.ts";
 import type { Infrastructure } from "../lifecycle/infrastructure.ts";
@@ -10,8 +9,14 @@ import { withLocalLock } from "../lifecycle/lock/local-lock.ts";
 import type { CastleContext } from "./context.ts";
 import { findInfrastructure, readProxmoxToken } from "./infrastructure.ts";
 import { openLab } from "./lab.ts";
-import { findTalosctl, openCastleParts, writeTerraformConfig } from "./parts.ts";
-import { loadPlatformInputs, resolveCastleImages, resolveLabPlatformParts } from "./platform-inputs.ts";
+import { openCastleParts, provideManifests } from "./parts.ts";
+import {
+  createImageSources,
+  loadPlatformInputs,
+  resolveCastleImages,
+  resolveLabPlatformParts,
+} from "./platform-inputs.ts";
+import { findTalosctl, findTerraform, writeTerraformConfig } from "./programs.ts";
 import { recordRun } from "./record-run.ts";
 import { openSecretStore } from "./secret-store.ts";
 
@@ -62,10 +67,7 @@ export async function inspectCastle<T>(
   if (infrastructure === undefined) return operation(undefined);
   return withScratchHome(home, async (scratch) => {
     const platform = await loadPlatform(context, overwrite);
-    const terraformConfig =
-      infrastructure.kind === "lab"
-        ? await writeTerraformConfig(scratch, openCastleParts(context, context.castle))
-        : undefined;
+    const terraformConfig = await writeTerraformConfig(context, scratch);
     const run = createRun(context, {
       home: scratch,
       infrastructure: { ...infrastructure, ...(terraformConfig === undefined ? {} : { terraformConfig }) },
@@ -76,21 +78,24 @@ export async function inspectCastle<T>(
   });
 }
 
-function loadPlatform(context: CastleContext, overwrite: boolean | undefined) {
-  if (overwrite === undefined || context.castle.gitops === undefined) return Promise.resolve(undefined);
+async function loadPlatform(context: CastleContext, overwrite: boolean | undefined) {
+  if (overwrite === undefined || context.castle.gitops === undefined) return undefined;
+  await provideManifests(context);
   return loadPlatformInputs(context, overwrite);
 }
 
 function createRun(
-  { castle, report, now, signal }: CastleContext,
+  context: CastleContext,
   opened: Pick<CastleRun, "home" | "infrastructure" | "programs" | "store">,
 ): CastleRun {
-  return { castle, ...opened, report, timeout: DEFAULT_TIMEOUT_MS, now, signal };
+  const { castle, report, now, signal } = context;
+  const imageSources = createImageSources(context, opened.infrastructure);
+  return { castle, ...opened, imageSources, report, timeout: DEFAULT_TIMEOUT_MS, now, signal };
 }
 
 async function findPrograms(context: CastleContext): Promise<CastleRun["programs"]> {
   const [terraform, talosctl] = await Promise.all([
-    locateTerraform(context.signal),
+    findTerraform(context),
     findTalosctl(context, context.castle),
   ]);
   return { terraform, talosctl };
@@ -142,7 +147,7 @@ async function fetchLabProvider(
 ): Promise<void> {
   const { castle, report, signal } = context;
   if (castle.hypervisor.kind !== "lab") return;
-  const cliConfig = await writeTerraformConfig(home, openCastleParts(context, context.castle));
+  const cliConfig = await writeTerraformConfig(context, home);
   await prefetchProvider({ directory: home.terraform, program, cliConfig, report }, signal);
 }
 
@@ -158,14 +163,16 @@ async function openInfrastructure(
       const parts = openCastleParts(context, context.castle);
       const lab = await openLab(context, hypervisor, parts);
       return createLabInfrastructure(castle, hypervisor, lab, {
-        terraformConfig: await writeTerraformConfig(home, parts),
+        terraformConfig: await writeTerraformConfig(context, home),
         ...(isRaising ? { platform: () => resolveLabPlatformParts(castle, parts) } : {}),
       });
     }
     case "proxmox": {
       // Read first, so that a missing token is reported before anything changes.
       const token = readProxmoxToken(context);
-      return createRackInfrastructure(castle, hypervisor, () => token);
+      const terraformConfig = await writeTerraformConfig(context, home);
+      const rack = createRackInfrastructure(castle, hypervisor, () => token);
+      return terraformConfig === undefined ? rack : { ...rack, terraformConfig };
     }
     default:
       return hypervisor satisfies never;

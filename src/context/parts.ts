@@ -1,20 +1,21 @@
 import { join } from "node:path";
-import { ignoreFailure } from "../errors/failure.ts";
+import { CastleError } from "../errors/castle-error.ts";
+import { selectLabVersions } from "../lab/host-kernel.ts";
 import { buildCatalogue } from "../lab/parts/catalogue.ts";
+import { manifestParts } from "../lab/parts/manifest-parts.ts";
 import { allPartSets, partSets } from "../lab/parts/part-sets.ts";
 import type { PartSet } from "../lab/parts/part.ts";
+import { omitUnpackedImages, type PartsPlan, planParts } from "../lab/parts/plan.ts";
 import { rackParts, rackPrograms } from "../lab/parts/rack-parts.ts";
 import { findReleases, listReleases } from "../lab/parts/releases.ts";
 import { PartsStore } from "../lab/parts/store.ts";
-import type { CastleHome } from "../lifecycle/home.ts";
 import type { Castle } from "../spec/castle.ts";
-import { machineArchitecture } from "../support/architecture.ts";
+import { detectHostPlatform, machineArchitecture } from "../support/architecture.ts";
 import { exists } from "../support/exists.ts";
-import { run } from "../support/run.ts";
-import { writeFileAtomic } from "../support/write-file.ts";
 import type { Versions } from "../spec/versions.ts";
 import { versions } from "../versions.ts";
 import { type HostContext, resolvePaths } from "./context.ts";
+import { nodeArchitecture } from "./node-architecture.ts";
 import { readSpecFile } from "./spec-file.ts";
 
 const DEFAULT_SPEC_FILE = "castle.yaml";
@@ -28,10 +29,11 @@ const stores = new WeakMap<HostContext["env"], Map<string, PartsStore>>();
 export function openParts(
   { env, executable }: Pick<HostContext, "env" | "executable">,
   wanted: Versions = versions,
+  architecture = machineArchitecture(),
 ): PartsStore {
   const { parts, installation } = resolvePaths({ env, executable });
   const releases = findReleases(wanted);
-  const key = `${releases.talos} ${releases.kubernetes}`;
+  const key = `${releases.talos} ${releases.kubernetes} ${architecture}`;
   const known = stores.get(env) ?? new Map<string, PartsStore>();
   stores.set(env, known);
   const store =
@@ -41,7 +43,8 @@ export function openParts(
       catalogue: buildCatalogue(releases),
       listOtherCatalogues: () => listReleases().map(buildCatalogue),
       modules: join(installation, "parts"),
-      architecture: machineArchitecture(),
+      architecture,
+      host: detectHostPlatform(),
     });
   known.set(key, store);
   return store;
@@ -50,9 +53,13 @@ export function openParts(
 /** The parts for a castle's versions. */
 export function openCastleParts(
   context: Pick<HostContext, "env" | "executable">,
-  { talos, kubernetes }: Pick<Castle, "talos" | "kubernetes">,
+  castle: Pick<Castle, "talos" | "kubernetes" | "hypervisor">,
 ): PartsStore {
-  return openParts(context, { talos: talos.version, kubernetes: kubernetes.version });
+  return openParts(
+    context,
+    { talos: castle.talos.version, kubernetes: castle.kubernetes.version },
+    nodeArchitecture(castle),
+  );
 }
 
 export interface PartsFlags {
@@ -73,15 +80,21 @@ export interface SelectedParts {
 export async function selectParts(context: HostContext, { file, all }: PartsFlags): Promise<SelectedParts> {
   const found =
     file ?? ((await exists(join(context.cwd, DEFAULT_SPEC_FILE))) ? DEFAULT_SPEC_FILE : undefined);
+  const select = async (store: PartsStore, names: readonly string[]) =>
+    readPartsSource(context) === "build" ? names : await omitUnpackedImages(store, names);
   if (all || found === undefined) {
     const sets = all ? allPartSets : (["machines"] as const);
-    const store = openParts(context);
-    return { store, sets, names: store.defaultParts(sets) };
+    const store = openParts(context, selectLabVersions());
+    return { store, sets, names: await select(store, store.defaultParts(sets)) };
   }
   const { castle } = await readSpecFile(context, found);
   // Independent of PATH: the parts may be meant for another machine.
   const store = openCastleParts(context, castle);
-  return { store, sets: partSets(castle), names: listRequiredParts(context, castle, rackPrograms(castle)) };
+  return {
+    store,
+    sets: partSets(castle),
+    names: await select(store, listRequiredParts(context, castle, rackPrograms(castle))),
+  };
 }
 
 /** For a lab all of its parts; for a rack the few that castle itself needs, and these programs. */
@@ -91,8 +104,17 @@ export function listRequiredParts(
   programs: readonly string[],
 ): readonly string[] {
   const store = openCastleParts(context, castle);
-  if (castle.hypervisor.kind === "lab") return store.defaultParts(partSets(castle));
-  return [...rackParts(castle, store.catalogue), ...programs];
+  if (castle.hypervisor.kind === "lab") {
+    const hasSites = (castle.sites ?? []).length > 0;
+    return store.defaultParts(partSets(castle)).filter((name) => hasSites || name !== "hugo");
+  }
+  const provider = needsProviderPart(context, castle) ? ["proxmox-provider-mirror"] : [];
+  return [...rackParts(castle, store.catalogue), ...provider, ...programs];
+}
+
+/** For a rack, Terraform gets the provider from its own registry, unless downloads go through a mirror. */
+export function needsProviderPart({ env }: Pick<HostContext, "env">, { hypervisor }: Castle): boolean {
+  return hypervisor.kind === "lab" || (env["CASTLE_MIRROR"] ?? "") !== "";
 }
 
 /** The folder for Go's caches from CASTLE_GO_CACHES; castle never deletes it. */
@@ -104,36 +126,92 @@ export function goCacheOptions({ env }: Pick<HostContext, "env">): {
   return caches === undefined || caches === "" ? {} : { caches, keepCaches: true };
 }
 
+/** @throws CastleError command/usage */
+export function readPartsSource({ env }: Pick<HostContext, "env">): "auto" | "build" | "download" {
+  const source = env["CASTLE_PARTS_SOURCE"]?.trim().toLowerCase() ?? "";
+  if (source === "build" || source === "download") return source;
+  if (source === "" || source === "auto") return "auto";
+  throw new CastleError("command/usage", {
+    message: `CASTLE_PARTS_SOURCE is ${JSON.stringify(source)}`,
+    hint: "set it to auto, build or download",
+  });
+}
+
+/** Plans the missing parts as CASTLE_PARTS_SOURCE says. Asks no server if nothing is missing. */
+export async function planRequiredParts(
+  context: HostContext,
+  store: PartsStore,
+  names: readonly string[],
+  source = readPartsSource(context),
+): Promise<PartsPlan> {
+  const { env, signal } = context;
+  const { Downloader } = await import("../lab/parts/downloader.ts");
+  const downloader = new Downloader(store, { env, signal });
+  return planParts(store, names, { downloader, forceBuild: source === "build" });
+}
+
+/** The store's lock refuses a second holder, also in the same process. */
+let lastDownload: Promise<unknown> = Promise.resolve();
+
 /**
- * The talosctl of the castle's version: from PATH if its version matches, otherwise from the parts.
- * @throws CastleError parts/missing
+ * Downloads those of these parts that are missing. Never compiles: a short command must not take half an hour.
+ * @throws CastleError parts/missing, download/…
  */
-export async function findTalosctl(context: HostContext, castle: Castle): Promise<string> {
-  return (await hasTalosctl(context, castle))
-    ? "talosctl"
-    : openCastleParts(context, castle).resolve("talosctl");
+export function provideParts(
+  context: HostContext,
+  store: PartsStore,
+  names: readonly string[],
+): Promise<void> {
+  const download = lastDownload.then(() => downloadMissing(context, store, names));
+  lastDownload = download.catch(() => undefined);
+  return download;
 }
 
-export async function hasTalosctl({ signal }: HostContext, { talos }: Castle): Promise<boolean> {
-  const found = await run("talosctl", ["version", "--client", "--short"], { signal }).catch(ignoreFailure);
-  return found?.stdout.includes(talos.version) === true;
-}
-
-/** kubectl from PATH, otherwise from the parts: it may be one minor version away from the API server. */
-export async function findKubectl(context: HostContext): Promise<string> {
-  const { signal } = context;
-  const onPath = await run("kubectl", ["version", "--client"], { signal }).catch(() => undefined);
-  return onPath === undefined ? openParts(context).resolve("kubectl") : "kubectl";
-}
-
-/** A Terraform CLI configuration that takes the provider from the parts instead of a registry. */
-export async function writeTerraformConfig(home: CastleHome, parts: PartsStore): Promise<string> {
-  const mirror = await parts.resolve("proxmox-provider-mirror");
-  const file = join(home.folder, "terraform.rc");
-  const quoted = JSON.stringify(mirror);
-  await writeFileAtomic(
-    file,
-    `provider_installation {\n  filesystem_mirror {\n    path = ${quoted}\n  }\n}\n`,
+async function downloadMissing(
+  context: HostContext,
+  store: PartsStore,
+  names: readonly string[],
+): Promise<void> {
+  const missing = await store.missing(names.filter((name) => !store.isUnderway(name)));
+  if (missing.length === 0) return;
+  const plan = await planRequiredParts(
+    context,
+    store,
+    missing.map(({ name }) => name),
   );
-  return file;
+  const lacking = missing.find((part) => part.needs.length === 0 && !plan.downloads.includes(part));
+  if (lacking !== undefined) {
+    const { name, version } = lacking;
+    const cause = plan.unavailable.get(name);
+    const fix = name === "tofu" ? "install Terraform or OpenTofu" : `castle parts build ${names.join(" ")}`;
+    throw new CastleError("parts/missing", {
+      message: `${name} ${version} is not in ${store.objects.root}${cause === undefined ? "" : `: ${cause.message}`}`,
+      hint: cause?.hint === undefined ? fix : `${cause.hint}; or ${fix}`,
+    });
+  }
+  const { applyPlan } = await import("../lab/parts/builder.ts");
+  const { report, signal, env } = context;
+  await applyPlan(store, plan, { report, signal, env, keepCaches: true });
+}
+
+/** The path of a part, which is downloaded first if it is missing. @throws CastleError parts/missing, parts/wrong-hash */
+export function provideProgram(
+  context: HostContext,
+  name: string,
+  store = openParts(context),
+): Promise<string> {
+  return store.resolve(name).catch(async (error: unknown) => {
+    if (!(error instanceof CastleError) || error.code !== "parts/missing") throw error;
+    await provideParts(context, store, [name]);
+    return store.resolve(name);
+  });
+}
+
+/** Downloads the upstream manifests that a platform is rendered from. */
+export function provideManifests(context: HostContext): Promise<void> {
+  return provideParts(
+    context,
+    openParts(context),
+    manifestParts.map(({ name }) => name),
+  );
 }

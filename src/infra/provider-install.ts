@@ -1,4 +1,4 @@
-import { access, mkdir } from "node:fs/promises";
+import { access, mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { runStep, type Report } from "../journal/step.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
@@ -16,7 +16,7 @@ const INSTALL_TIMEOUT_MS = 180_000;
 export interface ProviderInstall {
   readonly directory: string;
   readonly program: TerraformProgram;
-  readonly cliConfig?: string;
+  readonly cliConfig?: string | undefined;
   readonly report: Report;
   /** For messages; undefined: there is no hypervisor to speak to yet. */
   readonly endpoint?: string;
@@ -49,6 +49,8 @@ export async function installProvider(
 ): Promise<void> {
   const step = { id: "infra-init", title: "Terraform: fetching the Proxmox provider" };
   await runStep(report, step, async () => {
+    // The parts store has verified this provider, whose hash differs between a download and a build.
+    if (cliConfig !== undefined) await rm(join(directory, ".terraform.lock.hcl"), { force: true });
     try {
       const outcome = await callTerraform({
         program: program.command,

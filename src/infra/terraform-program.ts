@@ -4,7 +4,8 @@ import { run } from "../support/run.ts";
 import { terraformMissingError } from "./terraform-process.ts";
 
 export interface TerraformProgram {
-  readonly command: "terraform" | "tofu";
+  /** `terraform`, `tofu`, or a path. */
+  readonly command: string;
   readonly version: string;
 }
 
@@ -14,21 +15,22 @@ const Version = z.object({ terraform_version: z.string() });
 const OLDEST = [1, 6] as const;
 
 /**
- * The first of terraform and tofu that PATH holds.
+ * The first of terraform and tofu on PATH that is new enough.
  * @throws CastleError infra/terraform-missing
  */
 export async function locateTerraform(signal?: AbortSignal): Promise<TerraformProgram> {
+  let error = terraformMissingError("terraform (or tofu)");
   for (const command of ["terraform", "tofu"] as const) {
     const version = await versionOf(command, signal);
     if (version === undefined) continue;
     const [major = 0, minor = 0] = version.split(".").map(Number);
     if (major > OLDEST[0] || (major === OLDEST[0] && minor >= OLDEST[1])) return { command, version };
-    throw new CastleError("infra/terraform-missing", {
+    error = new CastleError("infra/terraform-missing", {
       message: `${command} ${version} is too old, expected ${OLDEST.join(".")} or newer`,
-      hint: "install a newer Terraform, or OpenTofu",
+      hint: "install a newer Terraform, or let castle download OpenTofu: castle plan --install-tools",
     });
   }
-  throw terraformMissingError("terraform (or tofu)");
+  throw error;
 }
 
 async function versionOf(command: string, signal?: AbortSignal): Promise<string | undefined> {

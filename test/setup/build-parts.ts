@@ -20,6 +20,7 @@ export default async function buildParts({ name, vitest }: TestProject): Promise
       if (event.type === "started") console.log(event.title);
     },
     installTools: true,
+    env: process.env,
     ...goCacheOptions(process),
   });
   // Now, so that no compiler runs beside a cluster.

@@ -5,21 +5,24 @@ import {
   goCacheOptions,
   openParts,
   type PartsFlags,
+  planRequiredParts,
+  readPartsSource,
   type SelectedParts,
   selectParts,
 } from "../../context/parts.ts";
 import { runStep } from "../../journal/step.ts";
 import { exportParts, importParts } from "../../lab/parts/archive.ts";
-import { ensureParts } from "../../lab/parts/builder.ts";
+import { applyPlan } from "../../lab/parts/builder.ts";
 import { findLeftovers, findObjectsInUse, removeLeftovers } from "../../lab/parts/prune.ts";
-import { pullParts } from "../../lab/parts/pull.ts";
+import { planParts } from "../../lab/parts/plan.ts";
+import { buildTools } from "../../lab/parts/tool-requirements.ts";
 import { withStoreLock } from "../../lab/parts/store-lock.ts";
 import type { PartsStore, PartStatus } from "../../lab/parts/store.ts";
 import { formatBytes } from "../../support/format.ts";
 import { confirm } from "../confirm.ts";
 import type { OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
-import { installMissingTools } from "../prerequisites.ts";
+import { offerTools } from "../prerequisites.ts";
 import { formatTable } from "../table.ts";
 
 type ListFlags = PartsFlags & OutputFlags;
@@ -49,26 +52,30 @@ interface BuildFlags extends PartsFlags, OutputFlags {
   readonly keepCaches: boolean;
 }
 
-export const buildParts = createCommand(async (context, flags: BuildFlags) => {
-  const { report, signal } = context;
+export const buildParts = createCommand(async (context, flags: BuildFlags, ...named: readonly string[]) => {
+  const { report, signal, env } = context;
   const { keepCaches } = flags;
   const selected = await selectParts(context, flags);
   const { store } = selected;
-  const caches = goCacheOptions(context);
-  await installMissingTools(context, flags.installTools, (installTools) =>
-    ensureParts(store, selected.names, { report, installTools, keepCaches, ...caches, signal }),
-  );
+  const forceBuild = readPartsSource(context) === "build";
+  const plan = await planParts(store, named.length === 0 ? selected.names : named, { forceBuild });
+  await offerTools(context, await buildTools(plan.builds, store.modules), flags.installTools);
+  await applyPlan(store, plan, { report, signal, env, keepCaches, ...goCacheOptions(context) });
   return formatParts(selected, await store.status());
 });
 
 export const pullOfficial = createCommand(async (context, flags: ListFlags) => {
-  const { report, signal } = context;
-  const { store, sets } = await selectParts(context, flags);
-  const parts = await pullParts(store, { report, sets, signal });
+  const { report, signal, env } = context;
+  const { store, names } = await selectParts(context, flags);
+  const plan = await planRequiredParts(context, store, names, "download");
+  await applyPlan(store, { ...plan, builds: [] }, { report, signal, env });
+  const [error] = plan.unavailable.values();
+  if (error !== undefined) throw error;
+  const parts = plan.downloads.map(({ name }) => name);
   const text =
     parts.length === 0
-      ? "All parts with an official image exist already"
-      : `Pulled ${parts.join(", ")}. Next: castle parts build builds the others`;
+      ? "All parts that can be downloaded are there"
+      : `Pulled ${parts.join(", ")}. Next: castle up`;
   return { kind: "PartsPulled", data: { parts }, text };
 });
 
@@ -156,7 +163,7 @@ function formatParts(
   const verdict =
     missing.length === 0
       ? `All parts for ${joinWords(sets)} are in ${store.objects.root}`
-      : `${counted} missing or broken in ${store.objects.root}. Next: castle parts build`;
+      : `${counted} missing or broken in ${store.objects.root}. Next: castle parts pull, or castle parts build`;
   return {
     kind: "Parts",
     data: { store: store.objects.root, sets, parts },

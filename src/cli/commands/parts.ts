@@ -53,15 +53,19 @@ const buildPartsCommand = buildCommand({
       ),
     },
     aliases,
+    positional: {
+      kind: "array",
+      parameter: { parse: String, brief: "Build only these parts", placeholder: "PART" },
+    },
   },
   loader: async () => (await import("./parts.run.ts")).buildParts,
 });
 
 const pullCommand = buildCommand({
   docs: {
-    brief: "Download official images instead of building them",
+    brief: "Download official images and release binaries instead of building them",
     fullDescription:
-      "For machines that reach the official registries. Downloads what the nodes run, Talos' own image as the nodes' root file system, and talosctl, kubectl, etcdctl, the registry, CoreDNS and pebble. Parts without an official image (runc, the Terraform provider, castle's own) are left to castle parts build.",
+      "Downloads and verifies the missing parts that their makers publish, as castle up does. An interrupted download resumes. Honors HTTPS_PROXY and CASTLE_MIRROR. castle's own parts are left to castle up or castle parts build.",
   },
   parameters: { flags: partsFlags, aliases },
   loader: async () => (await import("./parts.run.ts")).pullOfficial,

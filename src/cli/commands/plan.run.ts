@@ -14,12 +14,19 @@ import {
 import type { Castle } from "../../spec/castle.ts";
 import { notes } from "../../spec/notes.ts";
 import { type SpecWarning, warnings } from "../../spec/warnings.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
+import type { FileFlags, OutputFlags, RegistryFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
+import { ensureTerraform } from "../prerequisites.ts";
 
-export const showPlan = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
+interface PlanFlags extends FileFlags, OutputFlags, RegistryFlags {
+  readonly installTools: boolean;
+}
+
+export const showPlan = createCommand(async (context, { file, installTools }: PlanFlags) => {
   const castleContext = await loadCastle(context, file);
   const { castle, report } = castleContext;
+  // A lab that is not up is planned without Terraform.
+  if (installTools || castle.hypervisor.kind !== "lab") await ensureTerraform(context, installTools);
   return inspectCastle(castleContext, { overwrite: false }, async (run) => {
     if (run === undefined) return formatPlan(castle, planNewCastle(castle), true);
     const step = { id: "plan", title: "Spec compared with hypervisor and nodes" };

@@ -1,5 +1,5 @@
 import { buildCommand } from "@stricli/core";
-import { aliases, fileFlag, outputFlag } from "../flags.ts";
+import { aliases, fileFlag, insecureRegistryFlag, installToolsFlag, outputFlag } from "../flags.ts";
 
 export const planCommand = buildCommand({
   docs: {
@@ -7,6 +7,9 @@ export const planCommand = buildCommand({
     fullDescription:
       "Compares the spec with the hypervisor and the nodes: machines, machine configurations, Talos versions. Also lists what the lab simulates instead of a rack. Starts nothing: for a lab that is not up, everything would be created. Exit code 3 if anything differs.",
   },
-  parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
+  parameters: {
+    flags: { ...fileFlag, ...outputFlag, ...installToolsFlag, ...insecureRegistryFlag },
+    aliases,
+  },
   loader: async () => (await import("./plan.run.ts")).showPlan,
 });

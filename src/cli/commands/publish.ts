@@ -1,17 +1,19 @@
 import { buildCommand } from "@stricli/core";
-import { aliases, fileFlag, outputFlag, sitePositional, switchFlag, timeoutFlag } from "../flags.ts";
+import {
+  aliases,
+  fileFlag,
+  insecureRegistryFlag,
+  outputFlag,
+  sitePositional,
+  switchFlag,
+  timeoutFlag,
+} from "../flags.ts";
 
 const targetFlags = {
   ...fileFlag,
   ...outputFlag,
   ...timeoutFlag,
-  insecureRegistry: {
-    kind: "parsed",
-    parse: String,
-    brief: "Registries that use plain HTTP, as HOST[:PORT], separated by commas",
-    placeholder: "HOSTS",
-    optional: true,
-  },
+  ...insecureRegistryFlag,
 } as const;
 
 export const publishCommand = buildCommand({

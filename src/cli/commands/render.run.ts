@@ -2,8 +2,9 @@ import { chmod, mkdir } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import type { CastleContext } from "../../context/context.ts";
 import { findInfrastructure } from "../../context/infrastructure.ts";
-import { findTalosctl, openCastleParts } from "../../context/parts.ts";
+import { openCastleParts, provideManifests } from "../../context/parts.ts";
 import { resolveManifestFolders } from "../../context/platform-inputs.ts";
+import { findTalosctl } from "../../context/programs.ts";
 import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
@@ -73,6 +74,7 @@ async function renderPlatformFiles(
   });
   if (platform === undefined) return [];
   const { secret } = await readGitAccess({ store: openSecretStore(context) }, platform);
+  await provideManifests(context);
   const manifests = await resolveManifestFolders(openCastleParts(context, castle));
   const { folder } = await renderManifests(castle, manifests, platform, secret !== undefined);
   return [

@@ -2,6 +2,7 @@ import { buildCommand } from "@stricli/core";
 import {
   aliasesWithYes,
   fileFlag,
+  insecureRegistryFlag,
   installToolsFlag,
   outputFlag,
   overwriteFlag,
@@ -28,6 +29,7 @@ export const restoreCommand = buildCommand({
       ...yesFlag,
       ...overwriteFlag,
       ...installToolsFlag,
+      ...insecureRegistryFlag,
       ...timeoutFlag,
       from: placeFlag("Location of the backups (default: backup.to of the spec)"),
       allowOld: switchFlag("Accept an old backup"),

@@ -1,6 +1,6 @@
 import { execa } from "execa";
 import { prepareAccessFile } from "../../context/access.ts";
-import { findKubectl, findTalosctl } from "../../context/parts.ts";
+import { findKubectl, findTalosctl } from "../../context/programs.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { Castle } from "../../spec/castle.ts";
@@ -11,7 +11,7 @@ import { createCommand, type PrintedResult } from "../output.ts";
 export const runKubectl = createCommand(async (context, { file }: FileFlags, ...args: readonly string[]) => {
   const castleContext = await loadCastle(context, file);
   const { path } = await prepareAccessFile(castleContext, "kubeconfig");
-  return runTool(context, await findKubectl(context), args, { KUBECONFIG: path });
+  return runTool(context, await findKubectl(context, castleContext.castle), args, { KUBECONFIG: path });
 });
 
 export const runTalosctl = createCommand(async (context, { file }: FileFlags, ...args: readonly string[]) => {

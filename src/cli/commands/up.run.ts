@@ -9,12 +9,12 @@ import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
 import { warnings as specWarnings } from "../../spec/warnings.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { Context } from "../context.ts";
-import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
+import type { FileFlags, OutputFlags, RegistryFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
 import { ensurePrerequisites } from "../prerequisites.ts";
 
 /** Flags of every operation that raises a castle. */
-export interface RaiseFlags extends FileFlags, OutputFlags {
+export interface RaiseFlags extends FileFlags, OutputFlags, RegistryFlags {
   /** Replace manual changes in castle's folder of the GitOps repository. */
   readonly overwrite: boolean;
   readonly installTools: boolean;

@@ -1,5 +1,13 @@
 import { buildCommand } from "@stricli/core";
-import { aliasesWithYes, fileFlag, installToolsFlag, outputFlag, switchFlag, timeoutFlag } from "../flags.ts";
+import {
+  aliasesWithYes,
+  fileFlag,
+  insecureRegistryFlag,
+  installToolsFlag,
+  outputFlag,
+  switchFlag,
+  timeoutFlag,
+} from "../flags.ts";
 
 export const upCommand = buildCommand({
   docs: {
@@ -13,6 +21,7 @@ export const upCommand = buildCommand({
       ...outputFlag,
       yes: switchFlag("Overwrite manual changes in castle's folder in Git"),
       ...installToolsFlag,
+      ...insecureRegistryFlag,
       ...timeoutFlag,
     },
     aliases: aliasesWithYes,

@@ -5,6 +5,8 @@ import { listRequiredParts, openCastleParts } from "../../context/parts.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
+import { assertBootable } from "../../lab/host-kernel.ts";
+import { isOptional } from "../../lab/parts/part.ts";
 import { asSubsteps } from "../../journal/step.ts";
 import { createBackup } from "../../lifecycle/backup/create-backup.ts";
 import { createThrowawaySpec } from "../../lifecycle/backup/prove-backup.ts";
@@ -71,11 +73,13 @@ export async function explainUnprovable(context: CastleContext): Promise<string 
   const castle = createThrowawaySpec(context.castle);
   try {
     assertLabVersions(castle);
+    assertBootable(castle.talos.version, () => "upgrade with --no-prove");
   } catch (error) {
     if (isFailure(error)) return `that needs a lab on this machine: ${error.message}`;
     throw error;
   }
-  const parts = listRequiredParts(context, castle, []);
-  if ((await openCastleParts(context, castle).missing(parts)).length === 0) return undefined;
+  const store = openCastleParts(context, castle);
+  const parts = listRequiredParts(context, castle, []).filter((name) => !isOptional(store.part(name)));
+  if ((await store.missing(parts)).length === 0) return undefined;
   return "that needs a lab on this machine, whose parts are not built; castle backup --prove builds them";
 }

@@ -61,7 +61,7 @@ async function archiveEntries(store: PartsStore, names: readonly string[]): Prom
   // Files that images share are stored once, as links from one object into another.
   const folders: { name: string; folder: string }[] = [];
   for (const name of names) {
-    await store.resolve(name);
+    await store.resolveOptional(name);
     const found = await store.objects.lookUp(await store.key(name));
     if (found.state !== "whole") continue;
     const { record } = found;
@@ -154,7 +154,7 @@ async function storeParts(store: PartsStore, file: string, folder: string): Prom
     taken.push(name);
   }
   if (taken.length === 0) {
-    throw invalid(file, "none of its parts has this castle's versions: export it with the same castle");
+    throw invalid(file, "none of its parts fits this version of castle on this machine's platform");
   }
   return taken;
 }

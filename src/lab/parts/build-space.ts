@@ -1,8 +1,12 @@
-import { mkdir, statfs } from "node:fs/promises";
+import { statfs } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
+import { exists } from "../../support/exists.ts";
 import { formatBytes } from "../../support/format.ts";
-import { type GoCaches, neededModules } from "./go-caches.ts";
+import { GoCaches, neededModules } from "./go-caches.ts";
 import { type Part, pinsFiles } from "./part.ts";
+import type { PartsPlan } from "./plan.ts";
+import type { PartsStore } from "./store.ts";
 
 const GIB = 1024 ** 3;
 /** Measured: caches and products of a whole build, and what is left to others on the disk. */
@@ -10,6 +14,15 @@ const BYTES_PER_SECOND_OF_BUILD = (15 * GIB) / 1460;
 const RESERVED_BYTES = 2 * GIB;
 /** For sources that are downloaded before their turn. */
 const SOURCES_BYTES = 2 * GIB;
+/** An allowance for a part and the archive that it comes in. */
+const BYTES_PER_DOWNLOAD = GIB / 8;
+
+export interface CacheOptions {
+  /** Keeps the Go caches for the next build (12 GiB), even where space is short. */
+  readonly keepCaches?: boolean;
+  /** Folder of the Go caches; by default inside the store. */
+  readonly caches?: string;
+}
 
 interface BuildLocation {
   /** Folder of the store, which the caches lie in unless the user says otherwise. */
@@ -19,6 +32,24 @@ interface BuildLocation {
   readonly caches: GoCaches;
   /** The user wants to have the caches kept: they are not touched. */
   readonly keepCaches: boolean;
+}
+
+export function locateBuild(
+  { objects: { root }, modules }: PartsStore,
+  options: CacheOptions,
+): BuildLocation {
+  const { caches = join(root, "go"), keepCaches = false } = options;
+  return { root, modules, caches: new GoCaches(caches), keepCaches };
+}
+
+/** Checks the free space for a plan, and changes nothing. @throws CastleError parts/disk-full */
+export async function assertSpace(store: PartsStore, plan: PartsPlan, options: CacheOptions): Promise<void> {
+  const { root, caches, keepCaches } = locateBuild(store, options);
+  // The build checks again, after it has made room in the caches that an interrupted one left.
+  const builds = keepCaches || (await exists(caches.root)) ? [] : plan.builds;
+  const wanted = requiredBytesFor(builds) + plan.downloads.length * BYTES_PER_DOWNLOAD;
+  const free = await freeBytes(root);
+  if (free < wanted) throw spaceError(root, wanted, free);
 }
 
 /**
@@ -48,10 +79,14 @@ export async function assertBuildSpace(parts: readonly Part[], location: BuildLo
   if (missingBytes <= 0) return;
   const wanted = requiredBytesFor(parts);
   const folder = location.keepCaches ? location.caches.root : location.root;
-  throw new CastleError("parts/disk-full", {
-    message: `building the parts takes up to ${formatBytes(wanted)} in ${folder}, and ${formatBytes(wanted - missingBytes)} are free`,
+  throw spaceError(folder, wanted, wanted - missingBytes);
+}
+
+function spaceError(folder: string, wanted: number, free: number): CastleError {
+  return new CastleError("parts/disk-full", {
+    message: `the missing parts take up to ${formatBytes(wanted)} in ${folder}, and ${formatBytes(free)} are free`,
     hint: "free some disk, choose another cache with XDG_CACHE_HOME, or castle parts import FILE",
-    details: { free: wanted - missingBytes, wanted },
+    details: { free, wanted },
   });
 }
 
@@ -88,7 +123,7 @@ function requiredBytesFor(parts: readonly Part[]): number {
 }
 
 async function freeBytes(folder: string): Promise<number> {
-  await mkdir(folder, { recursive: true });
+  if (!(await exists(folder))) return freeBytes(dirname(folder));
   const { bavail, bsize } = await statfs(folder);
   return bavail * bsize;
 }

@@ -1,127 +1,212 @@
 import { rm } from "node:fs/promises";
-import { join } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
-import type { Report } from "../../journal/step.ts";
+import { isFailure } from "../../errors/failure.ts";
+import { asSubsteps, type Report, runStep } from "../../journal/step.ts";
 import { isDiskFull } from "../../support/disk-full.ts";
+import type { Environment } from "../../support/http.ts";
+import { mapLimit } from "../../support/map-limit.ts";
 import { BuildProgress } from "./build-progress.ts";
-import { isFull, freeBuildSpace, assertBuildSpace, hasRoomForSources } from "./build-space.ts";
+import {
+  assertBuildSpace,
+  type CacheOptions,
+  freeBuildSpace,
+  hasRoomForSources,
+  isFull,
+  locateBuild,
+} from "./build-space.ts";
+import { downloadDebianPackages, listDebianPackages } from "./debian-download.ts";
 import { DownloadAhead } from "./download-ahead.ts";
-import { GoCaches } from "./go-caches.ts";
+import { Downloader } from "./downloader.ts";
 import { GoToolchain } from "./go-toolchain.ts";
+import { type BuildContext, makePart } from "./make-part.ts";
+import { isNeededFirst } from "./part-sets.ts";
 import type { Part } from "./part.ts";
-import { makePart, type BuildContext } from "./make-part.ts";
-import type { PartsStore } from "./store.ts";
+import { type PartsPlan, planParts } from "./plan.ts";
 import { withStoreLock } from "./store-lock.ts";
+import type { PartsStore } from "./store.ts";
 import { buildTools, ensureTools } from "./tool-requirements.ts";
 
-export interface BuildOptions {
+export interface BuildOptions extends CacheOptions {
   readonly report: Report;
-  /** Installs Debian packages of missing tools instead of failing. */
-  readonly installTools?: boolean;
-  /** Keeps the Go caches for the next build (12 GiB), even where space is short. */
-  readonly keepCaches?: boolean;
-  /** Folder of the Go caches; by default inside the store. */
-  readonly caches?: string;
+  /** Has the settings of proxies and mirrors. */
+  readonly env?: Environment;
   readonly signal?: AbortSignal | undefined;
-  /** Called when the build begins, and after each part. */
+  /** Called when the work begins, and after each part. */
   readonly onAdvance?: () => void;
 }
 
-/**
- * As `ensureParts`, but is back as soon as the first of these parts are there. Until the others are, too,
- * `PartsStore.resolve` waits for them.
- * @returns the end of the build
- */
-export function ensureFirstParts(
+interface Work extends BuildOptions {
+  readonly env: Environment;
+  readonly signal: AbortSignal;
+  readonly onStored: (part: Part) => void;
+  /** Ends all other work as well. */
+  readonly onError: (error: unknown) => void;
+}
+
+const PARALLEL_DOWNLOADS = 4;
+
+/** Builds those of these parts that are missing, broken or downloaded. @throws CastleError parts/… */
+export async function ensureParts(
   store: PartsStore,
-  { first, names }: { readonly first: readonly string[]; readonly names: readonly string[] },
+  names: readonly string[],
+  { installTools = false, ...options }: BuildOptions & { readonly installTools?: boolean },
+): Promise<void> {
+  const plan = await planParts(store, names, { forceBuild: true });
+  await ensureTools(await buildTools(plan.builds, store.modules), installTools);
+  await applyPlan(store, plan, options);
+}
+
+/**
+ * As `applyPlan`, but returns as soon as the first parts are there. `PartsStore.resolve` waits for the others.
+ * @returns the end of all work
+ */
+export function startPlan(
+  store: PartsStore,
+  { plan, first }: { readonly plan: PartsPlan; readonly first: readonly string[] },
   options: BuildOptions,
 ): Promise<{ readonly whole: Promise<void> }> {
   return new Promise((resolve, reject) => {
     const onAdvance = () => {
       if (!first.some((name) => store.isUnderway(name))) resolve({ whole });
     };
-    const whole = ensureParts(store, names, { ...options, onAdvance });
+    const whole = applyPlan(store, plan, { ...options, onAdvance });
     whole.then(() => resolve({ whole }), reject);
   });
 }
 
 /**
- * Makes sure that these parts are in the store: makes what is missing or broken, in dependency order. Each finished
- * part is kept, so a killed build goes on where it was.
- * @throws CastleError parts/tools-missing, parts/disk-full, parts/build-failed, parts/busy
+ * Downloads and builds at the same time. Each finished part is kept, so the next run continues where this one ended.
+ * @throws CastleError parts/disk-full, parts/build-failed, parts/busy, download/…, image/…
  */
-export async function ensureParts(
+export async function applyPlan(
   store: PartsStore,
-  names: readonly string[],
+  { downloads, builds }: PartsPlan,
   options: BuildOptions,
 ): Promise<void> {
-  if ((await store.missing(names)).length === 0) return;
+  if (downloads.length + builds.length === 0) return;
   await withStoreLock(store.objects.root, async () => {
-    // Checked again: another build may have ended just before this one got the lock.
-    const parts = await store.missing(names);
-    if (parts.length > 0) await build(store, parts, options);
+    await store.objects.clearStaging();
+    const underway = store.announce([...downloads, ...builds]);
+    const failed = new AbortController();
+    const work: Work = {
+      env: {},
+      ...options,
+      signal: AbortSignal.any([failed.signal, options.signal ?? failed.signal]),
+      onStored: ({ name }) => {
+        underway.built(name);
+        if (!failed.signal.aborted) options.onAdvance?.();
+      },
+      onError: (error) => {
+        underway.end(error);
+        failed.abort(error);
+      },
+    };
+    options.onAdvance?.();
+    await Promise.all([
+      download(store, downloads, work).catch(work.onError),
+      build(store, builds, work).catch(work.onError),
+    ]);
+    await store.objects.clearStaging();
+    failed.signal.throwIfAborted();
+    await rm(store.downloads, { recursive: true, force: true });
   });
 }
 
-async function build(store: PartsStore, parts: readonly Part[], options: BuildOptions): Promise<void> {
-  const { root } = store.objects;
-  const { modules } = store;
-  const { signal, keepCaches = false } = options;
-  await ensureTools(await buildTools(parts, modules), options.installTools === true);
-  await store.objects.clearStaging();
-  const caches = new GoCaches(options.caches ?? join(root, "go"));
+async function download(store: PartsStore, parts: readonly Part[], work: Work): Promise<void> {
+  if (parts.length === 0) return;
+  const { env, signal } = work;
+  const downloader = new Downloader(store, { env, signal });
+  const report = asSubsteps("download", work.report);
+  const downloadPart = (part: Part) => {
+    const id = `pull-${part.name}`;
+    const onProgress = (message: string) => report({ type: "progress", id, message });
+    return runStep(report, { id, title: `${part.name} ${part.version}` }, async () => {
+      // Files of a pinned module are the same bytes that a build copies.
+      const origin = part.source.kind === "module-files" ? "built" : "pulled";
+      await store.add(part, origin, (folder) => downloader.download({ part, folder, onProgress }));
+      work.onStored(part);
+      return undefined;
+    }).catch((error: unknown) => work.onError(explainDownloadError(part, error)));
+  };
+  const title = `Download ${parts.length === 1 ? "1 part" : `${parts.length} parts`}`;
+  const ordered = parts.toSorted((one, other) => Number(isNeededFirst(other)) - Number(isNeededFirst(one)));
+  await runStep(work.report, { id: "download", title }, async () => {
+    await mapLimit(ordered, PARALLEL_DOWNLOADS, async (part) => signal.aborted || (await downloadPart(part)));
+    signal.throwIfAborted();
+    return undefined;
+  });
+}
+
+function explainDownloadError({ name, version, source }: Part, cause: unknown): unknown {
+  if (!isFailure(cause)) return cause;
+  const alternative =
+    source.kind === "release" ? "" : "; castle parts build compiles the missing parts instead";
+  return new CastleError(cause.code, {
+    message: `${name} ${version} could not be downloaded: ${cause.message}`,
+    hint: `${cause.hint ?? "run the same command again to resume"}${alternative}`,
+    cause,
+  });
+}
+
+async function build(store: PartsStore, parts: readonly Part[], work: Work): Promise<void> {
+  if (parts.length === 0) return;
+  const { modules, downloads, architecture } = store;
+  const { signal, env, report } = work;
+  const location = locateBuild(store, work);
+  const { caches, keepCaches } = location;
   await caches.clearTemporary();
-  const location = { root, modules, caches, keepCaches };
   await assertBuildSpace(parts, location);
+  const onWarning = (message: string) => report({ type: "warning", message });
+  const debian = { downloads, architecture, env, signal, onWarning };
+  const packages = listDebianPackages(parts);
+  if (packages.length > 0) {
+    await runStep(
+      report,
+      { id: "debian", title: `Download ${packages.length} Debian packages` },
+      async () => {
+        await downloadDebianPackages(packages, debian);
+        return undefined;
+      },
+    );
+  }
   const go = new GoToolchain({ modules, caches, signal });
-  const context = { store, go, downloads: join(root, "downloads"), signal };
   const ahead = new DownloadAhead(go);
-  const progress = new BuildProgress(parts, options.report);
-  const underway = store.announce(parts);
-  options.onAdvance?.();
+  const progress = new BuildProgress(parts, report);
   try {
     for (const [index, part] of parts.entries()) {
-      signal?.throwIfAborted();
+      signal.throwIfAborted();
       const left = parts.slice(index + 1);
       if (await hasRoomForSources([part, ...left], location)) ahead.advance(left);
-      await progress.track(part, () => buildPart(part, context));
-      underway.built(part.name);
-      options.onAdvance?.();
+      await progress.track(part, () => buildPart(part, { store, go, debian, signal }));
+      work.onStored(part);
       // Nothing may write to the caches while space is made in them.
       if (left.length === 0 || !(await hasRoomForSources(left, location))) await ahead.stop();
       await freeBuildSpace(left, location);
     }
   } catch (error) {
-    underway.end(error);
+    work.onError(error);
     await ahead.stop();
     // Most of a full disk is castle's own data; a build that goes on later needs room.
     if (isDiskFull(error) && !keepCaches) await caches.drop();
-    throw error;
-  } finally {
-    await rm(context.downloads, { recursive: true, force: true });
+    return;
   }
   if (!keepCaches) await caches.drop();
   progress.finish();
 }
 
 async function buildPart(part: Part, context: BuildContext): Promise<void> {
-  const { objects } = context.store;
-  const staged = await objects.stage();
+  const { store, signal } = context;
+  const { root } = store.objects;
   try {
-    await makePart(part, staged, context);
-    await objects.put(staged, {
-      name: part.name,
-      version: part.version,
-      key: await context.store.key(part.name),
-      origin: "built",
-    });
+    // A part with downloaded content counts as downloaded, so that a forced build replaces it too.
+    await Promise.all(part.needs.map((need) => store.resolve(need)));
+    const origins = await Promise.all(part.needs.map((need) => store.origin(need)));
+    const origin = origins.includes("pulled") ? "pulled" : "built";
+    await store.add(part, origin, (folder) => makePart(part, folder, context));
   } catch (error) {
-    const full = isDiskFull(error) || (await isFull(objects.root));
-    await rm(staged, { recursive: true, force: true });
     if (error instanceof CastleError && error.code === "command/interrupted") throw error;
-    if (context.signal?.aborted === true) throw error;
-    throw full ? diskFull(part, objects.root, error) : buildFailed(part, error);
+    if (signal?.aborted === true) throw error;
+    throw isDiskFull(error) || (await isFull(root)) ? diskFull(part, root, error) : buildFailed(part, error);
   }
 }
 

@@ -74,7 +74,6 @@ function etcdPrograms(talos: TalosRelease): readonly PartRecipe[] {
       name: "etcdctl",
       version,
       purpose: "Asks etcd from outside Talos",
-      wanted: true,
       source: { ...module, package: "go.etcd.io/etcd/etcdctl/v3" },
     }),
   ];
@@ -93,6 +92,15 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
   const containerdPins = (group: string) => pinned(group, components.containerd, newest.containerd);
   const nodeImages = imageRecipes({ talos, kubernetes });
   return [
+    {
+      name: "tofu",
+      version: versions.openTofu,
+      purpose: "OpenTofu, for a machine without Terraform",
+      set: "machines",
+      needs: [],
+      wanted: false,
+      source: { kind: "release" },
+    },
     program({
       name: "terraform-provider-proxmox",
       version: versions.proxmoxProvider,

@@ -1,6 +1,7 @@
 import { chmod, copyFile, mkdir } from "node:fs/promises";
 import { availableParallelism, totalmem } from "node:os";
 import { dirname, join } from "node:path";
+import type { HostPlatform } from "../../support/architecture.ts";
 import { run } from "../../support/run.ts";
 import type { GoCaches } from "./go-caches.ts";
 import { type PartSource, type PinnedModule, pinsFile } from "./part.ts";
@@ -23,7 +24,8 @@ const PARALLEL_DOWNLOADS = 8;
  * The nodes of a castle may boot on the same processors while its platform is still being built. `run` gives each program
  * a session of its own, and where Linux shares the processors out by sessions, nice alone counts only inside of it.
  */
-const GIVE_WAY = 'echo 10 2>/dev/null >/proc/self/autogroup; exec nice -n 10 go "$@"';
+const GIVE_WAY =
+  'echo 10 2>/dev/null >/proc/self/autogroup; command -v nice >/dev/null && exec nice -n 10 go "$@"; exec go "$@"';
 
 const GIB = 1024 ** 3;
 
@@ -45,11 +47,8 @@ export class GoToolchain {
     this.#options = options;
   }
 
-  /**
-   * @param system GOOS; by default this machine's own
-   * @throws CastleError command/failed with what the compiler said
-   */
-  async build(source: GoSource, folder: string, system?: "linux"): Promise<void> {
+  /** @throws CastleError command/failed with what the compiler said */
+  async build(source: GoSource, folder: string, { os, architecture }: HostPlatform): Promise<void> {
     const flags = [
       ...(await this.#selectSources(source)),
       "-trimpath",
@@ -62,7 +61,8 @@ export class GoToolchain {
       const args = ["build", ...flags, "-o", join(folder, name), path];
       await this.#go(source, args, {
         ...(source.cgo === true ? { CGO_ENABLED: "1" } : {}),
-        ...(system === undefined ? {} : { GOOS: system }),
+        GOOS: os,
+        GOARCH: architecture,
       });
     }
   }
@@ -121,7 +121,7 @@ export class GoToolchain {
   ): Promise<string> {
     const { modules, caches } = this.#options;
     await mkdir(caches.temporary, { recursive: true });
-    const { stdout } = await run("sh", ["-c", GIVE_WAY, "go", ...args], {
+    const { stdout } = await run("/bin/sh", ["-c", GIVE_WAY, "go", ...args], {
       title: ["go", ...args].join(" "),
       cwd: join(modules, pinned.group),
       timeout: BUILD_TIMEOUT_MS,

@@ -6,34 +6,39 @@ import { treeEntries } from "../../image/tree-entries.ts";
 import { mediaTypes } from "../../image/descriptor.ts";
 import { run } from "../../support/run.ts";
 import { imageBase } from "./debian-base.ts";
+import type { DebianDownloadOptions } from "./debian-download.ts";
 import { unpackDebian } from "./debian-tree.ts";
 import type { GoToolchain } from "./go-toolchain.ts";
 import { assembleImage } from "./image-assembly.ts";
 import { writeNginxBase } from "./nginx-base.ts";
 import { assembleNodeRootfs } from "./node-rootfs.ts";
-import { type Part, singleProgram } from "./part.ts";
+import { type Part, runsOnHost, singleProgram } from "./part.ts";
 import type { PartsStore } from "./store.ts";
 import { unpackWheel, type Wheel } from "./wheel.ts";
 
 export interface BuildContext {
   readonly store: PartsStore;
   readonly go: GoToolchain;
-  /** Where Debian packages are kept while parts are made. */
-  readonly downloads: string;
+  readonly debian: DebianDownloadOptions;
   readonly signal?: AbortSignal | undefined;
 }
 
 /** Makes one part in an empty folder; its needs are in the store. */
 export async function makePart(part: Part, folder: string, context: BuildContext): Promise<void> {
-  const { store, go, downloads, signal } = context;
+  const { store, go, debian, signal } = context;
   const { source } = part;
   switch (source.kind) {
     case "go": {
       const { wheel } = source;
       if (wheel !== undefined && (await takeCompiled(part, wheel, folder, context))) return;
-      // A program that is only a piece of others ends in an image, whatever this machine runs.
-      return go.build(source, folder, part.wanted ? undefined : "linux");
+      return go.build(
+        source,
+        folder,
+        runsOnHost(part) ? store.host : { os: "linux", architecture: store.architecture },
+      );
     }
+    case "release":
+      throw new Error("it can only be downloaded");
     case "module-files":
       return go.copyFiles(source, folder);
     case "c": {
@@ -43,7 +48,7 @@ export async function makePart(part: Part, folder: string, context: BuildContext
     }
     case "image-base": {
       const tree = join(folder, "tree");
-      await unpackDebian(imageBase, { folder: tree, downloads, signal });
+      await unpackDebian(imageBase, { ...debian, folder: tree });
       await writeLayer(treeEntries(tree), { blobs: folder, compression: "none", signal });
       await rm(tree, { recursive: true });
       return;
@@ -54,9 +59,8 @@ export async function makePart(part: Part, folder: string, context: BuildContext
       return writeNginxBase({
         folder,
         configuration: join(store.modules, "nginx"),
-        downloads,
+        ...debian,
         architecture: store.architecture,
-        signal,
       });
     case "image": {
       const { recipe } = source;
@@ -88,7 +92,7 @@ export async function makePart(part: Part, folder: string, context: BuildContext
           baseRuntimeSpec: source.baseRuntimeSpec,
           criConfig: source.criConfig,
         },
-        { folder, downloads, signal },
+        { ...debian, folder },
       );
     case "node-images": {
       const images = await Promise.all(
@@ -107,7 +111,7 @@ export async function makePart(part: Part, folder: string, context: BuildContext
         address: source.address,
         version: part.version.slice(1),
         program: await store.resolve(source.program),
-        architecture: store.architecture,
+        platform: `${store.host.os}_${store.host.architecture}`,
       });
   }
 }
@@ -116,17 +120,23 @@ function takeCompiled(
   part: Part,
   wheel: Wheel,
   folder: string,
-  { store: { architecture }, downloads, signal }: BuildContext,
+  { store: { host, downloads }, signal }: BuildContext,
 ): Promise<boolean> {
   const [target, work] = [join(folder, part.name), join(downloads, "wheel")];
-  return unpackWheel(wheel, { version: part.version.slice(1), target, work, architecture, signal });
+  return unpackWheel(wheel, {
+    version: part.version.slice(1),
+    target,
+    work,
+    architecture: host.architecture,
+    signal,
+  });
 }
 
 const BUNDLE = "ca-certificates.crt";
 
-async function makeCertificateBundle(folder: string, { downloads, signal }: BuildContext): Promise<void> {
+async function makeCertificateBundle(folder: string, { debian }: BuildContext): Promise<void> {
   const tree = join(folder, "tree");
-  await unpackDebian({ packages: ["ca-certificates"], drop: [] }, { folder: tree, downloads, signal });
+  await unpackDebian({ packages: ["ca-certificates"], drop: [] }, { ...debian, folder: tree });
   await rename(join(tree, "etc/ssl/certs", BUNDLE), join(folder, BUNDLE));
   await rm(tree, { recursive: true });
 }
@@ -145,7 +155,7 @@ interface ProviderMirror {
   readonly address: string;
   readonly version: string;
   readonly program: string;
-  readonly architecture: string;
+  readonly platform: string;
 }
 
 /** Terraform's unpacked layout, under both registries' names: Terraform and OpenTofu use different ones. */
@@ -154,10 +164,10 @@ async function writeProviderMirror({
   address,
   version,
   program,
-  architecture,
+  platform,
 }: ProviderMirror): Promise<void> {
   for (const registry of ["registry.terraform.io", "registry.opentofu.org"]) {
-    const home = join(folder, registry, address, version, `linux_${architecture}`);
+    const home = join(folder, registry, address, version, platform);
     await mkdir(home, { recursive: true });
     await link(program, join(home, `${basename(program)}_v${version}`));
   }

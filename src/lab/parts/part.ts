@@ -34,6 +34,8 @@ export type PartSource =
       readonly kind: "module-files";
       readonly files: Readonly<Record<string, { readonly module: string; readonly path: string }>>;
     })
+  /** A program that is only downloaded, never built. */
+  | { readonly kind: "release" }
   /** One C file in `parts/`, linked statically. */
   | { readonly kind: "c"; readonly file: string }
   /** The layer that images with a Debian base share, as an OCI blob. */
@@ -89,9 +91,21 @@ export function pinsFiles(parts: readonly Part[]): ReadonlySet<string> {
 }
 
 /** The file of a part with one program; undefined where the part is a folder. */
-export function singleProgram({ source }: Part): string | undefined {
+export function singleProgram({ name, source }: Part): string | undefined {
+  if (source.kind === "release") return name;
   if (source.kind === "c") return source.file.replace(/^.*\//, "").replace(/\.c$/, "");
   if (source.kind !== "go") return undefined;
   const names = Object.keys(source.programs);
   return names.length === 1 ? names[0] : undefined;
+}
+
+/** Whether the part runs on the machine that runs castle. All other programs run on the nodes. */
+export function runsOnHost({ source, wanted }: Part): boolean {
+  if (source.kind === "go") return wanted || source.group === "proxmox-provider";
+  return source.kind === "release" || source.kind === "provider-mirror";
+}
+
+/** Whether a castle works without this part, which cannot be made without Go. */
+export function isOptional({ source }: Part): boolean {
+  return source.kind === "node-images" || (source.kind === "image" && source.recipe.own === true);
 }

@@ -3,13 +3,7 @@ import { partsCatalogue } from "./catalogue.ts";
 import { rackParts, rackPrograms } from "./rack-parts.ts";
 
 const gitops = { repository: "https://git.lan/k8s.git", branch: "main", path: "clusters/fortress" };
-const rendered = [
-  "flux-manifests",
-  "metallb-manifests",
-  "traefik-crds",
-  "cert-manager-manifests",
-  "nginx-base",
-];
+const rendered = ["flux-manifests", "metallb-manifests", "traefik-crds", "cert-manager-manifests"];
 
 it("are none for a rack that ends at its nodes", () => {
   expect(rackParts({}, partsCatalogue)).toEqual([]);

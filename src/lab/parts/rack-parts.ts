@@ -4,7 +4,7 @@ import type { Part } from "./part.ts";
 import { partSets } from "./part-sets.ts";
 
 /**
- * What castle itself works with to raise a platform on a rack: upstream's manifests, what sites' images stand on, and the
+ * What castle itself works with to raise a platform on a rack: upstream's manifests, and the
  * images that no public registry has. All else the nodes pull.
  * @returns names
  */
@@ -13,7 +13,7 @@ export function rackParts(
   catalogue: readonly Part[],
 ): readonly string[] {
   return [
-    ...(castle.gitops === undefined ? [] : [...manifestParts.map(({ name }) => name), "nginx-base"]),
+    ...(castle.gitops === undefined ? [] : manifestParts.map(({ name }) => name)),
     ...(castle.registry === undefined ? [] : ownImageParts(castle, catalogue).map(({ name }) => name)),
   ];
 }

@@ -3,7 +3,8 @@ import { readdir, readFile } from "node:fs/promises";
 import { dirname, join, parse, relative } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
 import { imageBase, nginxBase, nodeBase } from "./debian-base.ts";
-import type { Part } from "./part.ts";
+import { type Part, runsOnHost } from "./part.ts";
+import type { HostPlatform } from "../../support/architecture.ts";
 import { sha256 } from "../../support/sha256.ts";
 
 /** Raise it when the code that assembles parts changes what comes out. */
@@ -13,7 +14,10 @@ export interface RecipeInputs {
   readonly catalogue: readonly Part[];
   /** The folder `parts/` with the pinned modules. */
   readonly modules: string;
+  /** Of the nodes. */
   readonly architecture: "amd64" | "arm64";
+  /** The machine that runs castle; by default Linux on the nodes' architecture. */
+  readonly host?: HostPlatform;
 }
 
 /**
@@ -45,7 +49,7 @@ export async function recipeKeys(inputs: RecipeInputs): Promise<ReadonlyMap<stri
     const { name, version, source } = part;
     const recipe = [
       ASSEMBLY_VERSION,
-      inputs.architecture,
+      namePlatform(part, inputs),
       name,
       version,
       source,
@@ -56,6 +60,13 @@ export async function recipeKeys(inputs: RecipeInputs): Promise<ReadonlyMap<stri
     keys.set(name, sha256(JSON.stringify(recipe)));
   }
   return keys;
+}
+
+function namePlatform(part: Part, { architecture, host }: RecipeInputs): string {
+  // Text files are the same everywhere.
+  if (part.source.kind === "module-files") return "amd64";
+  if (host === undefined || !runsOnHost(part)) return architecture;
+  return host.os === "linux" ? host.architecture : `${host.os}/${host.architecture}`;
 }
 
 function sourceFolder({ source }: Part): string | undefined {

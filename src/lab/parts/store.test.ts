@@ -7,7 +7,8 @@ import { promisify } from "node:util";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import type { StepEvent } from "../../journal/step.ts";
 import { exportParts, importParts } from "./archive.ts";
-import { ensureFirstParts, ensureParts } from "./builder.ts";
+import { ensureParts, startPlan } from "./builder.ts";
+import { planParts } from "./plan.ts";
 import { partsCatalogue } from "./catalogue.ts";
 import type { Part } from "./part.ts";
 import { PartsStore } from "./store.ts";
@@ -109,8 +110,8 @@ describe("a build", () => {
     timeout: 120_000,
   }, async () => {
     const store = open();
-    const names = { first: ["greeter"], names: ["greeter", "mirror"] };
-    const { whole } = await ensureFirstParts(store, names, { report: () => {}, caches, keepCaches: true });
+    const work = { first: ["greeter"], plan: await planParts(store, ["mirror"]) };
+    const { whole } = await startPlan(store, work, { report: () => {}, caches, keepCaches: true });
     expect(store.isUnderway("greeter")).toBe(false);
     expect(await readdir(await store.resolve("mirror"))).toHaveLength(2);
     await whole;
@@ -262,8 +263,8 @@ describe("the catalogue", () => {
     const everything = store.defaultParts(["machines", "platform", "monitoring"]);
     const built = new Set((await store.missing(everything)).map(({ name }) => name));
     const names = partsCatalogue.map(({ name }) => name);
-    // The one that only tests use is in no castle's sets.
-    expect(names.filter((name) => !built.has(name))).toEqual(["promtool"]);
+    // Only machines without Terraform need the first, and only tests the second.
+    expect(names.filter((name) => !built.has(name))).toEqual(["tofu", "promtool"]);
   });
 
   it("makes nothing of the platform for a castle that ends at its nodes", async () => {

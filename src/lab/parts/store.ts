@@ -1,7 +1,8 @@
 import { join } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ObjectStore, type ObjectState, type PartRecord } from "./object-store.ts";
-import { type Part, type PartSet, singleProgram } from "./part.ts";
+import type { HostPlatform } from "../../support/architecture.ts";
+import { isOptional, type Part, type PartSet, singleProgram } from "./part.ts";
 import { type RecipeInputs, recipeKeys } from "./recipe-key.ts";
 
 export interface PartsStoreOptions extends RecipeInputs {
@@ -31,6 +32,9 @@ export class PartsStore {
   readonly catalogue: readonly Part[];
   readonly modules: string;
   readonly architecture: RecipeInputs["architecture"];
+  readonly host: HostPlatform;
+  /** The folder of downloads, which is kept after a failure so that they resume. */
+  readonly downloads: string;
   readonly objects: ObjectStore;
   readonly #keys: Promise<ReadonlyMap<string, string>>;
   readonly #listOtherCatalogues: () => readonly (readonly Part[])[];
@@ -39,13 +43,22 @@ export class PartsStore {
   /** Parts that this process is building: who needs one waits for it. */
   readonly #underway = new Map<string, Promise<void>>();
 
-  constructor({ root, catalogue, modules, architecture, listOtherCatalogues = () => [] }: PartsStoreOptions) {
+  constructor({
+    root,
+    catalogue,
+    modules,
+    architecture,
+    host = { os: "linux", architecture },
+    listOtherCatalogues = () => [],
+  }: PartsStoreOptions) {
     this.catalogue = catalogue;
     this.modules = modules;
     this.architecture = architecture;
+    this.host = host;
+    this.downloads = join(root, "downloads");
     this.objects = new ObjectStore(root);
     this.#listOtherCatalogues = listOtherCatalogues;
-    this.#keys = recipeKeys({ catalogue, modules, architecture });
+    this.#keys = recipeKeys({ catalogue, modules, architecture, host });
     // The error is thrown where the keys are awaited; without this it would be an unhandled rejection as well.
     this.#keys.catch(() => undefined);
   }
@@ -70,9 +83,11 @@ export class PartsStore {
 
   /** The names of all parts of all releases, by key. */
   async knownParts(): Promise<ReadonlyMap<string, string>> {
-    const { modules, architecture } = this;
-    const others = this.#listOtherCatalogues().map((catalogue) =>
-      recipeKeys({ catalogue, modules, architecture }),
+    const { modules, host } = this;
+    // The nodes of a rack are amd64 on every host.
+    const architectures = [...new Set([this.architecture, "amd64"] as const)];
+    const others = this.#listOtherCatalogues().flatMap((catalogue) =>
+      architectures.map((architecture) => recipeKeys({ catalogue, modules, architecture, host })),
     );
     const names = new Map<string, string>();
     for (const keys of await Promise.all([this.#keys, ...others])) {
@@ -104,6 +119,33 @@ export class PartsStore {
     }
     const program = singleProgram(part);
     return program === undefined ? found.folder : join(found.folder, program);
+  }
+
+  /** As `resolve`, but undefined for an optional part that is missing. */
+  async resolveOptional(name: string): Promise<string | undefined> {
+    return this.resolve(name).catch((error: unknown) => {
+      const isMissing = error instanceof CastleError && error.code === "parts/missing";
+      if (isMissing && isOptional(this.part(name))) return undefined;
+      throw error;
+    });
+  }
+
+  /** Undefined: the part is missing or broken. */
+  async origin(name: string): Promise<PartRecord["origin"] | undefined> {
+    const found = await this.#lookUp(name);
+    return found.state === "whole" ? found.record.origin : undefined;
+  }
+
+  /** Stores what `make` writes into an empty folder as this part. Only with the store's lock held. */
+  async add(
+    { name, version }: Part,
+    origin: PartRecord["origin"],
+    make: (folder: string) => Promise<void>,
+  ): Promise<void> {
+    const [key, staged] = [await this.key(name), await this.objects.stage()];
+    await make(staged);
+    await this.objects.put(staged, { name, version, key, origin });
+    this.#whole.delete(key);
   }
 
   isUnderway(name: string): boolean {
@@ -166,7 +208,8 @@ export class PartsStore {
     const images: StoreImage[] = [];
     for (const { name, source, set } of this.catalogue) {
       if (source.kind !== "image" || !sets.includes(set)) continue;
-      const layout = await this.resolve(name);
+      const layout = await this.resolveOptional(name);
+      if (layout === undefined) continue;
       for (const tag of source.recipe.tags) {
         images.push({ repository: source.recipe.repository, tag, layout });
       }

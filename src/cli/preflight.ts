@@ -1,0 +1,86 @@
+import { totalmem } from "node:os";
+import { constrainedMemory } from "node:process";
+import { type CastleContext, labFoldersFor } from "../context/context.ts";
+import { readProxmoxToken } from "../context/infrastructure.ts";
+import { assertLabVersions, assertRoot } from "../context/lab.ts";
+import { CastleError } from "../errors/castle-error.ts";
+import { isFailure } from "../errors/failure.ts";
+import { assertDiskSpace } from "../lab/daemon/disk-space.ts";
+import { findKernelProblems } from "../lab/host-kernel.ts";
+import type { Castle } from "../spec/castle.ts";
+import { exists } from "../support/exists.ts";
+import { formatBytes } from "../support/format.ts";
+
+const MIB = 1024 ** 2;
+/** The least that a lab works with. Its machines take what they use, not what the spec gives them. */
+const MEMORY = { host: 512 * MIB, controlPlane: 640 * MIB, worker: 256 * MIB, platform: 512 * MIB };
+
+/** Why this machine cannot raise the castle, apart from tools and parts. */
+export async function findHostProblems(context: CastleContext): Promise<readonly CastleError[]> {
+  const { castle } = context;
+  if (castle.hypervisor.kind !== "lab") return collectProblems(() => readProxmoxToken(context));
+  const folders = labFoldersFor(context, castle.hypervisor.lab);
+  const isNew = context.uid === 0 && !(await exists(folders.state));
+  return [
+    ...(await collectProblems(
+      () => assertRoot(context),
+      () => assertLabVersions(castle),
+    )),
+    ...(await checkKernel(castle.talos.version)),
+    ...(await collectProblems(
+      () => isNew && assertMemory(castle),
+      () => isNew && assertDiskSpace(folders, "fresh"),
+    )),
+  ];
+}
+
+export async function checkKernel(talos: string): Promise<readonly CastleError[]> {
+  return (await findKernelProblems(talos)).map((problem) => new CastleError("lab/kernel-too-old", problem));
+}
+
+/** @throws CastleError parts/memory */
+export function assertMemory(
+  { nodes, gitops }: Pick<Castle, "nodes" | "gitops">,
+  total = Math.min(totalmem(), constrainedMemory() || Infinity),
+): void {
+  const wanted = nodes.reduce(
+    (sum, { role }) => sum + (role === "worker" ? MEMORY.worker : MEMORY.controlPlane),
+    MEMORY.host + (gitops === undefined ? 0 : MEMORY.platform),
+  );
+  if (total >= wanted) return;
+  throw new CastleError("parts/memory", {
+    message: `This lab needs at least ${formatBytes(wanted)} of memory, and this machine has ${formatBytes(total)}`,
+    hint: "lower the counts under nodes in castle.yaml, or use a machine with more memory",
+  });
+}
+
+/** Runs all checks, and returns what they throw. */
+export async function collectProblems(...checks: readonly (() => unknown)[]): Promise<CastleError[]> {
+  const results = await Promise.allSettled(checks.map(async (check) => await check()));
+  return results.flatMap((result) => {
+    if (result.status === "fulfilled") return [];
+    const error: unknown = result.reason;
+    if (!isFailure(error)) throw error;
+    return [error];
+  });
+}
+
+/** @throws CastleError with the code of the first problem, and every problem with its fix */
+export function assertNoProblems(problems: readonly CastleError[]): void {
+  const [first] = problems;
+  if (first === undefined) return;
+  if (problems.length === 1) throw first;
+  throw new CastleError(first.code, {
+    message: [
+      `This machine is not ready, for ${problems.length} reasons:`,
+      ...problems.map(({ message }, index) => `  ${index + 1}. ${message}`),
+    ].join("\n"),
+    hint: problems
+      .flatMap(({ hint }, index) => (hint === undefined ? [] : `${index + 1}. ${hint}`))
+      .join("\n"),
+    details: {
+      ...first.details,
+      problems: problems.map(({ code, message, hint, details }) => ({ code, message, hint, details })),
+    },
+  });
+}
