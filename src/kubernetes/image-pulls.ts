@@ -19,3 +19,26 @@ export async function hasStartedPull(
   });
   return eventsShape.safeParse(body).data?.items.some(({ reason }) => reason === "Pulling") === true;
 }
+
+const podsShape = z.object({
+  items: z.array(z.object({ metadata: z.object({ namespace: z.string(), name: z.string() }) })),
+});
+
+/** Whether a pod of the cluster's DNS still waits for its image. */
+export async function isPullingNameServer(
+  api: Pick<KubernetesApi, "call">,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const query = new URLSearchParams({
+    labelSelector: "k8s-app=kube-dns",
+    fieldSelector: "status.phase=Pending",
+  });
+  const { body } = await api.call({
+    path: `/api/v1/namespaces/kube-system/pods?${query.toString()}`,
+    signal,
+  });
+  const pods = podsShape.safeParse(body).data?.items ?? [];
+  return (await Promise.all(pods.map(({ metadata }) => hasStartedPull(api, metadata, signal)))).includes(
+    true,
+  );
+}

@@ -211,3 +211,25 @@ it.each([
     ),
   ).toBe(outcome);
 });
+
+it.each([
+  ["Pulling", REVISION],
+  ["FailedScheduling", "kubernetes/not-ready"],
+])("a source finds no name for minutes while CoreDNS has the event %s", async (reason, outcome) => {
+  const advance = useManualClock();
+  let queries = 0;
+  condition = () => {
+    advance(10_000);
+    return { status: ++queries > 20 ? "True" : "False", message: "dial tcp: lookup git.lan" };
+  };
+  const slow = await StubApi.open((_, path) => {
+    if (path.includes("/gitrepositories")) return { body: { items: [source("flux-system")] } };
+    if (path.includes("/events")) return { body: { items: [{ reason }] } };
+    const items = [{ metadata: { namespace: "kube-system", name: "coredns" } }];
+    return path.includes("kube-dns") && queries < 10 ? { body: { items } } : undefined;
+  });
+  onTestFinished(() => slow.close());
+  const watcher = new FluxWatcher(slow.api, signal, { interval: 1 });
+  const waiting = waitForSources({ signal, timeout: 600_000 }, watcher, ["flux-system"], undefined);
+  expect(await waiting.catch(({ code }: { code: string }) => code)).toBe(outcome);
+});

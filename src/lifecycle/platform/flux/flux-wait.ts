@@ -3,6 +3,7 @@ import { ignoreSilentApi } from "../../../errors/failure.ts";
 import { FailureTimer } from "../../../gitops/flux-client.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import type { Verdict } from "../../../kubernetes/conditions.ts";
+import { isPullingNameServer } from "../../../kubernetes/image-pulls.ts";
 import { runStep } from "../../../journal/step.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
 import { SYNC_NAME } from "../../../platform/flux-sync.ts";
@@ -114,10 +115,18 @@ export async function waitForSources(
   names: readonly string[],
   request: string | undefined,
 ): Promise<string> {
+  // Stays true after the pull, because Flux waits longer before each new attempt.
+  let isDnsLate = false;
+  const isPulling = async (failure: string) => {
+    if (!/\blookup\b/.test(failure)) return false;
+    if (await isPullingNameServer(watcher.api, run.signal).catch(ignoreSilentApi)) isDnsLate = true;
+    return isDnsLate;
+  };
   const revisions = await Promise.all(
     names.map((name) =>
       waitForVerdict(run, watcher, {
         object: `GitRepository ${FLUX_NAMESPACE}/${name}`,
+        isPulling,
         read: ({ sources }) => {
           const source = sources.get(name);
           const isDone = request === undefined || isHandled(source?.handled, request);
