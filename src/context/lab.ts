@@ -121,7 +121,7 @@ export async function resolveLabParts(
     parts.resolve("runc"),
     parts.resolve("registry"),
     parts.resolve("coredns"),
-    findNodeImages(parts),
+    parts.resolveOptional("node-images"),
     parts.images(),
   ]);
   return {
@@ -135,14 +135,6 @@ export async function resolveLabParts(
     },
     agent: [...castleCommand(context), "lab", "agent"],
   };
-}
-
-/** Undefined if the part is missing, as on a host without Go. The nodes then pull their images from the lab's registry. */
-export function findNodeImages(parts: PartsStore): Promise<string | undefined> {
-  return parts.resolve("node-images").catch((error: unknown) => {
-    if (error instanceof CastleError && error.code === "parts/missing") return undefined;
-    throw error;
-  });
 }
 
 function castleCommand({ executable, node }: HostContext): [string, ...string[]] {
