@@ -76,3 +76,10 @@ it("pings through the proxy, without login or retry", async () => {
   await expect(client.ping()).rejects.toMatchObject({ code: "image/registry-unreachable" });
   expect(proxy.requests.map(({ url }) => url)).toEqual(Array(2).fill("http://registry.invalid/v2/"));
 });
+
+it("suggests --insecure-registry for a registry without TLS", async () => {
+  const { host } = await serveOnLoopback((_, response) => response.end());
+  await expect(new RegistryClient({ endpoint: `https://${host}` }).ping()).rejects.toMatchObject({
+    hint: `if it uses plain HTTP, add --insecure-registry ${host}`,
+  });
+});

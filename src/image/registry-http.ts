@@ -42,6 +42,8 @@ export interface RegistryRequest {
 type ExchangeOptions = Omit<HttpRequest, "env">;
 
 const PING_TIMEOUT_MS = 8_000;
+/** How a TLS handshake with a plain HTTP server fails. */
+const NOT_TLS = new Set(["EPROTO", "ERR_SSL_WRONG_VERSION_NUMBER", "ERR_SSL_PACKET_LENGTH_TOO_LONG"]);
 const MAX_REDIRECTS = 5;
 const MAX_RENEWALS = 3;
 
@@ -195,9 +197,12 @@ export class RegistryHttp {
   /** An interruption stays what it is. */
   #unreachable(host: string, error: unknown): unknown {
     if (this.#access.signal?.aborted === true) return error;
+    const why = describeNetworkError(error);
     return new CastleError("image/registry-unreachable", {
-      message: `the registry ${host} does not answer: ${describeNetworkError(error)}`,
-      hint: "check the network and the name of the registry",
+      message: `the registry ${host} does not answer: ${why}`,
+      hint: NOT_TLS.has(why)
+        ? `if it uses plain HTTP, add --insecure-registry ${host}`
+        : "check the network and the name of the registry",
       cause: error,
     });
   }
