@@ -1,3 +1,4 @@
+import { setMaxListeners } from "node:events";
 import { readFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
@@ -43,6 +44,8 @@ export class Downloader {
   constructor(store: PartsStore, options: DownloaderOptions) {
     this.#store = store;
     this.#options = options;
+    // Every request listens to it, and all parts are probed at once.
+    setMaxListeners(256, options.signal);
   }
 
   /** Asks for a digest or another small file. @returns why the part cannot be downloaded; undefined if it can */
