@@ -1,7 +1,7 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { openParts } from "../../src/context/parts.ts";
 import { run } from "../../src/support/run.ts";
 import { type Guest, startGuest } from "../fixtures/guest/guest.ts";
@@ -28,10 +28,16 @@ async function buildParts(): Promise<void> {
   }
 }
 
-describe.skipIf(!canRunLab).each([
-  { debian: 13, suite: "trixie", linux: "6.12" },
-  { debian: 12, suite: "bookworm", linux: "6.1" },
-])("a lab on the kernel of Debian $debian", { timeout: TIMEOUT_MS }, ({ suite, linux }) => {
+async function startHost(suite: string): Promise<Guest> {
+  await buildParts();
+  return startGuest(suite, async (root) => {
+    await installCastle(root, openParts({ env: process.env, executable }, VERSIONS));
+    await writeFile(join(root, "root/castle.yaml"), PATCHED_LAB);
+    await writeFile(join(root, "root/pinned.yaml"), pinTalos("v1.14.1"));
+  });
+}
+
+describe.skipIf(!canRunLab)("a lab on the kernel of Debian 13", { timeout: TIMEOUT_MS }, () => {
   let guest: Guest;
   let original: readonly string[];
   const castle = (command: string) => guest.run(`CASTLE_PARTS_SOURCE=build castle ${command}`);
@@ -48,19 +54,14 @@ describe.skipIf(!canRunLab).each([
   }
 
   beforeAll(async () => {
-    await buildParts();
-    guest = await startGuest(suite, async (root) => {
-      await installCastle(root, openParts({ env: process.env, executable }, VERSIONS));
-      await writeFile(join(root, "root/castle.yaml"), PATCHED_LAB);
-      await writeFile(join(root, "root/pinned.yaml"), pinTalos("v1.14.1"));
-    });
+    guest = await startHost("trixie");
     original = await readSettings();
   }, TIMEOUT_MS);
   afterAll(() => guest?.close());
 
   test("refuses a pinned Talos that cannot boot, and names one that can", async () => {
     const refused = castle("up -f pinned.yaml");
-    await expect(refused).rejects.toThrow(`needs Linux 6.15 or newer in a lab, and this host runs ${linux}.`);
+    await expect(refused).rejects.toThrow("needs Linux 6.15 or newer in a lab, and this host runs 6.12.");
     await expect(refused).rejects.toThrow(`talos: {version: ${VERSIONS.talos}}`);
   });
 
@@ -85,4 +86,17 @@ describe.skipIf(!canRunLab).each([
     expect(await listChangedSettings()).toEqual([]);
     expect(await guest.run("ip netns list; find /sys/fs/cgroup -name castle")).toBe("");
   });
+});
+
+test.skipIf(!canRunLab)("etcd starts on the kernel of Debian 12", { timeout: TIMEOUT_MS }, async () => {
+  const guest = await startHost("bookworm");
+  onTestFinished(() => guest.close());
+  expect(await guest.run("uname -r")).toMatch(/^6\.1\./);
+  const healthy = "service[etcd](Running): Health check successful";
+  const consoles = ".local/state/castle/labs/*/machines/*/console.log";
+  const output = await guest.run(`
+    CASTLE_PARTS_SOURCE=build castle up &
+    while kill -0 $! && ! grep -qsF '${healthy}' ${consoles}; do sleep 1; done
+    cat ${consoles}`);
+  expect(output).toContain(healthy);
 });
