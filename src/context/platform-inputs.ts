@@ -1,5 +1,4 @@
 import { join } from "node:path";
-import { CastleError } from "../errors/castle-error.ts";
 import { parseImageName } from "../image/image-name.ts";
 import { openRegistry } from "../image/open-registry.ts";
 import { RegistryClient } from "../image/registry-client.ts";
@@ -84,7 +83,7 @@ export async function resolveCastleImages(
   if (registry === undefined) return undefined;
   const layouts = await Promise.all(
     ownImageParts(castle, parts.catalogue).map(async ({ name, recipe }) => {
-      const layout = await findPart(parts, name);
+      const layout = await parts.resolveOptional(name);
       return layout === undefined ? [] : [[castleImageName(registry, recipe), layout] as const];
     }),
   );
@@ -100,17 +99,10 @@ export function createImageSources(context: CastleContext, infrastructure: Infra
   return {
     hasPart: async (name) => {
       const parts = openCastleParts(context, castle);
-      return parts.isUnderway(name) || (await findPart(parts, name)) !== undefined;
+      return parts.isUnderway(name) || (await parts.resolveOptional(name)) !== undefined;
     },
     openRegistry: () => openCastleRegistry(context, castle, infrastructure),
   };
-}
-
-function findPart(parts: PartsStore, name: string): Promise<string | undefined> {
-  return parts.resolve(name).catch((error: unknown) => {
-    if (error instanceof CastleError && error.code === "parts/missing") return undefined;
-    throw error;
-  });
 }
 
 /** `castle.local/exporter` in the registry of the spec. */

@@ -254,7 +254,7 @@ export function createPublishHost(context: HostContext, castle: Castle | undefin
       castle === undefined
         ? undefined
         : { architecture: nodeArchitecture(castle), isLab: castle.hypervisor.kind === "lab" },
-    provideHugo: async () => (await import("./parts.ts")).openParts(context).resolve("hugo"),
+    provideHugo: async () => (await import("./parts.ts")).provideProgram(context, "hugo"),
     resolvePart: async (name) => {
       const { openCastleParts, openParts } = await import("./parts.ts");
       return (castle === undefined ? openParts(context) : openCastleParts(context, castle)).resolve(name);

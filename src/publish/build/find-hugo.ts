@@ -1,7 +1,7 @@
 import { realpath } from "node:fs/promises";
 import { basename, delimiter, dirname, join } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import { exists } from "../../support/exists.ts";
 import { run } from "../../support/run.ts";
 
@@ -18,7 +18,15 @@ export async function findHugo(
   const program = await findHugoOnPath(PATH);
   const found = await readHugoVersion(program, PATH);
   if (found === version) return program;
-  const own = await part(version);
+  const own = await part(version).catch((cause: unknown) => {
+    if (!isFailure(cause)) throw cause;
+    throw new CastleError("build/hugo-missing", {
+      message: `castle.lock names Hugo ${version}, which is not on PATH and cannot be downloaded: ${cause.message}. Nothing was built or pushed`,
+      hint: `put Hugo ${version} on PATH${cause.hint === undefined ? "" : `, or ${cause.hint}`}`,
+      details: { wanted: version, found },
+      cause,
+    });
+  });
   if (own !== undefined) return own;
   throw new CastleError("build/hugo-missing", {
     message: `castle.lock names Hugo ${version}; ${found === undefined ? "there is none on PATH" : `PATH has ${found}`}, and castle brings another. Nothing was built or pushed`,

@@ -8,6 +8,7 @@ import { parseImageName } from "../../../src/image/image-name.ts";
 import { homeOf } from "../../../src/lifecycle/home.ts";
 import { pushPlaceholder } from "../../../src/lifecycle/platform/prepare-platform.ts";
 import { resolveSiteBase } from "../../../src/publish/build-release.ts";
+import { findHugo } from "../../../src/publish/build/find-hugo.ts";
 import { pinSite } from "../../../src/publish/lock/pin-site.ts";
 import { readBaseImage } from "../../../src/publish/pack/base-image.ts";
 import { versions } from "../../../src/versions.ts";
@@ -92,6 +93,15 @@ describe.skipIf(!canRunLab)("the official base, from a mirror, on a machine with
     const pinning = pinSite(createPublishHost(createContext("mistyped"), castle), folder);
     await expect(pinning).rejects.toThrow(`Cannot pull the base image ${OFFICIAL_BASE}`);
     await expect(pinning).rejects.toMatchObject({ message: expect.not.stringContaining("mistyped") });
+  });
+
+  it("says how to get Hugo if the mirror does not have it", async () => {
+    const { environment, provideHugo } = createPublishHost(createContext(), castle);
+    await expect(findHugo(versions.hugo.slice(1), environment, provideHugo)).rejects.toMatchObject({
+      code: "build/hugo-missing",
+      message: expect.stringContaining(registry.host),
+      hint: expect.stringContaining("on PATH"),
+    });
   });
 
   it("carries the placeholder, which stays when the tag moves", async () => {
