@@ -40,7 +40,7 @@ const PLACES = [
   "docs",
   "docs/schemas",
   ...["", "lab", "rack", "blog", "blog/content"].map((name) => `examples/${name}`),
-  ...["", "debian", "nginx", "placeholder", "talos", "talos/instead"].map((name) => `parts/${name}`),
+  ...["", "nginx", "placeholder", "talos", "talos/instead"].map((name) => `parts/${name}`),
 ];
 
 const folder = await mkdtemp(join(tmpdir(), "castle-package-"));
