@@ -20,6 +20,7 @@ export interface HostKernel {
 }
 
 interface KernelProblem {
+  readonly code: "lab/kernel-too-old" | "lan/kernel-feature-missing";
   readonly message: string;
   readonly hint: string;
 }
@@ -60,6 +61,7 @@ function findVersionProblem(
   const newest = selectLabVersions(kernel);
   const hint = `use a host with Linux ${findOldestLinux(talos)} or newer`;
   return {
+    code: "lab/kernel-too-old",
     message: describeRequiredKernel(talos, kernel),
     hint: canBoot(newest.talos, kernel) ? `${hint}, or ${alternative(newest)}` : hint,
   };
@@ -72,7 +74,7 @@ export function assertBootable(
   kernel = hostKernel,
 ): void {
   const problem = findVersionProblem(talos, alternative, kernel);
-  if (problem !== undefined) throw new CastleError("lab/kernel-too-old", problem);
+  if (problem !== undefined) throw new CastleError(problem.code, problem);
 }
 
 /** Every reason why the kernel cannot run a lab with this version of Talos. Only reads files. */
@@ -83,6 +85,7 @@ export async function findKernelProblems(
   if (kernel.name !== "Linux") {
     return [
       {
+        code: "lan/kernel-feature-missing",
         message: `A lab needs Linux, and this host runs ${kernel.name}`,
         hint: "run the lab in a Linux virtual machine, or use Proxmox: castle init --proxmox",
       },
@@ -106,6 +109,7 @@ async function findControllerProblem({ root }: HostKernel): Promise<KernelProble
   const missing = CONTROLLERS.filter((controller) => !enabled.includes(controller));
   if (missing.length === 0) return undefined;
   return {
+    code: "lan/kernel-feature-missing",
     message: `${CGROUP_ROOT} lacks these cgroup controllers: ${missing.join(", ")}`,
     hint: "enable them on the kernel's command line (remove cgroup_disable=NAME, or add cgroup_enable=NAME) and restart the host",
   };
@@ -129,6 +133,7 @@ async function findModuleProblem({ root, release }: HostKernel): Promise<KernelP
   );
   if (missing.length === 0) return undefined;
   return {
+    code: "lan/kernel-feature-missing",
     message: `Linux ${release} lacks these modules: ${missing.map(({ module }) => module).join(", ")}`,
     hint: "if the kernel was updated, restart the host; otherwise install your distribution's standard kernel with all of its modules",
   };
