@@ -35,7 +35,7 @@ export async function findHostProblems(context: CastleContext): Promise<readonly
 }
 
 export async function checkKernel(talos: string): Promise<readonly CastleError[]> {
-  return (await findKernelProblems(talos)).map((problem) => new CastleError("lab/kernel-too-old", problem));
+  return (await findKernelProblems(talos)).map((problem) => new CastleError(problem.code, problem));
 }
 
 /** @throws CastleError parts/memory */
@@ -77,7 +77,7 @@ export function assertNoProblems(problems: readonly CastleError[]): void {
     ].join("\n"),
     hint: problems
       .flatMap(({ hint }, index) => (hint === undefined ? [] : `${index + 1}. ${hint}`))
-      .join("\n"),
+      .join("\n    "),
     details: {
       ...first.details,
       problems: problems.map(({ code, message, hint, details }) => ({ code, message, hint, details })),
