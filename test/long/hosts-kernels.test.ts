@@ -73,7 +73,12 @@ describe.skipIf(!canRunLab)("a lab on the kernel of Debian 13", { timeout: TIMEO
 
   test("changes only the inotify limit and what its patch asks for", async () => {
     expect(original).toContain("kernel/panic_on_oops:0");
-    expect(await listChangedSettings()).toEqual(["fs/inotify/max_user_instances", "vm/swappiness"]);
+    // The first two are names of the same setting.
+    expect(await listChangedSettings()).toEqual([
+      "fs/inotify/max_user_instances",
+      "user/max_inotify_instances",
+      "vm/swappiness",
+    ]);
   });
 
   test("runs a command outside of the node's top cgroup, with the node's own settings", async () => {
