@@ -73,8 +73,8 @@ mount -o remount,nr_inodes=1m "$0" && "$@" && "$0"/store/objects/*/greeter 2>&1`
       hint: expect.stringContaining("castle parts build"),
       states: ["missing"],
     });
-    // Neither caches nor halves: only where they were made.
-    expect(rest.slice(0, -2)).toEqual(["staging"]);
+    // Neither caches nor unfinished parts are left.
+    expect(rest.slice(0, -2)).toEqual([]);
     expect(JSON.parse(rest.at(-2) ?? "")).toEqual({ code: "", states: ["whole"] });
     expect(rest.at(-1)).toBe("hello");
   });

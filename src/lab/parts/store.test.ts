@@ -101,7 +101,7 @@ describe("a build", () => {
       code: "parts/build-failed",
       message: expect.stringContaining("undefined: nonsense"),
     });
-    expect(await readdir(join(home, "cache/staging"))).toEqual([]);
+    expect(await readdir(join(home, "cache"))).not.toContain("staging");
     await writeGreeter("hello");
     expect(await ensure(open())).toEqual(["part-greeter", "part-mirror", "parts"]);
   });
@@ -164,7 +164,7 @@ describe("the store", () => {
     await mkdir(join(home, "cache/objects", "0".repeat(64)), { recursive: true });
     expect((await store.status()).map(({ state }) => state)).toEqual(["missing", "missing"]);
     await ensure(store);
-    expect(await readdir(join(home, "cache/staging"))).toEqual([]);
+    expect(await readdir(join(home, "cache"))).not.toContain("staging");
     expect(await greeting(store)).toBe("hello v1.0.0");
   });
 
