@@ -138,7 +138,10 @@ describe("the installed package, for an ordinary user with only Node and git", (
   });
 
   test("pins the official nginx, and publishes a site with the downloaded Hugo", async () => {
-    await castle(0, "publish", "--lock");
+    // There is no cluster, so the publication ends with its commit.
+    const spec = await readFile(join(home, "castle.yaml"), "utf8");
+    await writeFile(join(home, "site.yaml"), spec.slice(spec.indexOf("gitops:")));
+    await castle(0, "publish", "--lock", "-f", "site.yaml");
     expect(await readFile(join(home, "blog/castle.lock"), "utf8")).toMatch(/nginx-unprivileged[^]*sha256:/);
     await git("-C", "blog", "init", "-b", "main");
     await git("-C", "blog", "add", ".");
@@ -149,9 +152,6 @@ describe("the installed package, for an ordinary user with only Node and git", (
     await git("-C", "out/gitops", "add", ".");
     await git("-C", "out/gitops", "commit", "-m", "Add the platform");
     await git("-C", "out/gitops", "push", "../../cluster.git", "main");
-    // There is no cluster, so the publication ends with its commit.
-    const spec = await readFile(join(home, "castle.yaml"), "utf8");
-    await writeFile(join(home, "site.yaml"), spec.slice(spec.indexOf("gitops:")));
     await castle(0, "publish", "-f", "site.yaml");
     const { stdout } = await runAsUser("git", "-C", "cluster.git", "show", "main");
     const [, digest = ""] = /^\+.*(sha256:[0-9a-f]{64})/m.exec(stdout) ?? [];

@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
-import { readFile } from "node:fs/promises";
-import { basename, join } from "node:path";
+import { mkdir, readFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { parseImageName } from "../../image/image-name.ts";
@@ -141,6 +141,7 @@ export class Downloader {
         if (from.module !== module) continue;
         const content = files[`${zip.id}/${from.path}`];
         if (content === undefined) throw new Error(`${zip.id} has no file ${from.path}`);
+        await mkdir(dirname(join(download.folder, target)), { recursive: true });
         await writeFileAtomic(join(download.folder, target), content, 0o644);
       }
     }
