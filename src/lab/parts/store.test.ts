@@ -118,6 +118,19 @@ describe("a build", () => {
     expect(store.isUnderway("mirror")).toBe(false);
   });
 
+  it("compiles a program of an image for the nodes, not for the machine that runs castle", async () => {
+    const store = new PartsStore({
+      catalogue: [{ ...greeter, wanted: false }],
+      architecture: "arm64",
+      host: { os: "darwin", architecture: "amd64" },
+      root: join(home, "cache"),
+      modules: join(home, "modules"),
+    });
+    await ensureParts(store, ["greeter"], { report: () => {}, caches, keepCaches: true });
+    const { stdout } = await execute("go", ["version", "-m", await store.resolve("greeter")]);
+    expect(stdout).toMatch(/GOARCH=arm64[^]*GOOS=linux/);
+  });
+
   it("says how much is left", { timeout: 120_000 }, async () => {
     const events: StepEvent[] = [];
     await ensure(open(), events);
