@@ -149,7 +149,10 @@ describe("the installed package, for an ordinary user with only Node and git", (
     await git("-C", "blog", "remote", "add", "origin", "../blog.git");
     await git("-C", "blog", "push", "-u", "origin", "main");
     const manifest = join(home, "out/gitops/clusters/fortress/castle/sites/site-blog.yaml");
-    await writeFile(manifest, (await readFile(manifest, "utf8")).replace("/placeholder:", "/blog:"));
+    await writeFile(
+      manifest,
+      (await readFile(manifest, "utf8")).replace("/placeholder:v1", "/blog:blog-0000000"),
+    );
     await git("-C", "out/gitops", "init", "-b", "main");
     await git("-C", "out/gitops", "add", ".");
     await git("-C", "out/gitops", "commit", "-m", "Add the platform");
