@@ -102,7 +102,7 @@ export async function callTerraform(call: TerraformCall): Promise<TerraformOutco
 export function terraformMissingError(program: string): CastleError {
   return new CastleError("infra/terraform-missing", {
     message: `${program} cannot be found on PATH`,
-    hint: "install Terraform 1.6 or newer, or let castle download OpenTofu: castle plan --install-tools",
+    hint: "install Terraform 1.6 or newer, or pass --install-tools to up or plan to download OpenTofu",
   });
 }
 

@@ -27,7 +27,7 @@ export async function locateTerraform(signal?: AbortSignal): Promise<TerraformPr
     if (major > OLDEST[0] || (major === OLDEST[0] && minor >= OLDEST[1])) return { command, version };
     error = new CastleError("infra/terraform-missing", {
       message: `${command} ${version} is too old, expected ${OLDEST.join(".")} or newer`,
-      hint: "install a newer Terraform, or let castle download OpenTofu: castle plan --install-tools",
+      hint: "install a newer Terraform, or pass --install-tools to up or plan to download OpenTofu",
     });
   }
   throw error;
