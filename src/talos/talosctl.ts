@@ -11,10 +11,13 @@ export interface Talosctl {
   readonly signal?: AbortSignal;
 }
 
+/** Only ends a hang. `gen secrets` searches for RSA primes, so its time varies tenfold on the same processor. */
+const TIMEOUT_MS = 300_000;
+
 /** @throws CastleError talos/render-failed, command/missing, command/timed-out, command/interrupted */
 export async function runTalosctl(tool: Talosctl, args: readonly string[]): Promise<string> {
   try {
-    const options = { timeout: 30_000, ...(tool.signal === undefined ? {} : { signal: tool.signal }) };
+    const options = { timeout: TIMEOUT_MS, ...(tool.signal === undefined ? {} : { signal: tool.signal }) };
     return (await run(tool.path, args, options)).stdout;
   } catch (error) {
     if (!(error instanceof CastleError) || error.code !== "command/failed") throw error;
