@@ -4,6 +4,7 @@ import type { PlanSummary, ResourceChange } from "../../infra/plan-summary.ts";
 import { runStep } from "../../journal/step.ts";
 import { LAB_DIFFERENCES } from "../../lifecycle/infrastructure/lab.ts";
 import type { PlatformPlan } from "../../lifecycle/platform/gitops/plan.ts";
+import { omitMissingImages } from "../../lifecycle/platform/missing-images.ts";
 import {
   type CastlePlan,
   hasChanges,
@@ -27,14 +28,15 @@ export const showPlan = createCommand(async (context, { file, installTools }: Pl
   const { castle, report } = castleContext;
   // A lab that is not up is planned without Terraform.
   if (installTools || castle.hypervisor.kind !== "lab") await ensureTerraform(context, installTools);
-  return inspectCastle(castleContext, { overwrite: false }, async (run) => {
-    if (run === undefined) return formatPlan(castle, planNewCastle(castle), true);
+  return inspectCastle(castleContext, { overwrite: false }, async (opened) => {
+    if (opened === undefined) return formatPlan(castle, planNewCastle(castle), true);
+    const run = await omitMissingImages(opened);
     const step = { id: "plan", title: "Spec compared with hypervisor and nodes" };
     const { plan } = await runStep(report, step, async () => {
       const plan = await planCastle(run);
       return { plan, detail: hasChanges(plan) ? "differs" : "no changes" };
     });
-    return formatPlan(castle, plan, false);
+    return formatPlan(run.castle, plan, false);
   });
 });
 

@@ -11,7 +11,6 @@ import { getVersion } from "../../talos/machine.ts";
 import { queryOwnershipWithRetry } from "../../talos/node-ownership.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { omitMissingImages } from "../platform/missing-images.ts";
 import { getNodeConfig } from "./identity.ts";
 import { findDifferingPaths } from "./config-diff.ts";
 import { type PlatformPlan, planPlatform, planNewPlatform } from "../platform/gitops/plan.ts";
@@ -50,8 +49,7 @@ export interface CastlePlan {
 }
 
 /** The changes that `up` would make. Queries the hypervisor and the nodes, and changes neither. */
-export async function planCastle(original: CastleRun): Promise<CastlePlan> {
-  const run = await omitMissingImages(original);
+export async function planCastle(run: CastleRun): Promise<CastlePlan> {
   const [plan, platform] = await Promise.all([
     planMachines(run),
     run.platform === undefined ? undefined : planPlatform(run, run.platform),
