@@ -4,7 +4,7 @@ import { delimiter, join } from "node:path";
 import { execa } from "execa";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { versions } from "../../src/versions.ts";
-import { CastleCommand } from "../e2e/castle-command.ts";
+import { CastleCommand, EVENTUALLY } from "../e2e/castle-command.ts";
 import { installCondaPackage } from "../fixtures/conda.ts";
 import { SYSTEM_PATH } from "../fixtures/fault-folder.ts";
 import { copyCheckout } from "../fixtures/installed-package.ts";
@@ -59,7 +59,8 @@ test("the first npm start needs neither Go nor Terraform, and ends with the blog
   const [url = ""] = /http:\/\/blog\.localhost:\d+\//.exec(all) ?? [];
   expect((await execa`curl --silent --fail ${url}posts/`).stdout).toContain("/posts/");
   expect(all).toContain("The VIP warden is left out");
-  await castle("health");
+  // Flux applies the commit of the publication to the other components afterwards.
+  await expect.poll(() => castle("health"), EVENTUALLY).toMatchObject({ exitCode: 0 });
   expect(mirror.requests.filter(({ path }) => !mirror.files.has(path))).toEqual([]);
   expect(mirror.tunnels).toEqual([]);
   await castle("down", "--yes");
