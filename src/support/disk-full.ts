@@ -1,4 +1,7 @@
+import { statfs } from "node:fs/promises";
+import { dirname } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
+import { exists } from "./exists.ts";
 
 /** What to do where a disk is full. */
 export const FREE_DISK = "free some disk, then run the same command again";
@@ -17,4 +20,12 @@ const DISK_FULL: ReadonlySet<string> = new Set(["command/disk-full", "parts/disk
 
 function isErrno(code: unknown): boolean {
   return code === "ENOSPC" || code === "EDQUOT";
+}
+
+/** The free space for a folder, which need not exist yet. */
+export async function readFreeBytes(folder: string): Promise<number> {
+  const parent = dirname(folder);
+  if (parent !== folder && !(await exists(folder))) return readFreeBytes(parent);
+  const { bavail, bsize } = await statfs(folder);
+  return bavail * bsize;
 }

@@ -1,5 +1,5 @@
-import { mkdir, statfs } from "node:fs/promises";
 import { CastleError } from "../../errors/castle-error.ts";
+import { readFreeBytes } from "../../support/disk-full.ts";
 import type { LabFolders } from "../folders.ts";
 
 const MIB = 1024 ** 2;
@@ -14,9 +14,7 @@ export async function assertDiskSpace(
   { lab, states }: LabFolders,
   age: keyof typeof REQUIRED_BYTES,
 ): Promise<void> {
-  await mkdir(states, { recursive: true, mode: 0o700 });
-  const { bavail, bsize } = await statfs(states);
-  const free = bavail * bsize;
+  const free = await readFreeBytes(states);
   const wanted = REQUIRED_BYTES[age];
   if (free >= wanted) return;
   throw new CastleError("lab/disk-full", {

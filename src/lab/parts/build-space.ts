@@ -1,6 +1,7 @@
 import { statfs } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
+import { readFreeBytes } from "../../support/disk-full.ts";
 import { exists } from "../../support/exists.ts";
 import { formatBytes } from "../../support/format.ts";
 import { GoCaches, neededModules } from "./go-caches.ts";
@@ -48,7 +49,7 @@ export async function assertSpace(store: PartsStore, plan: PartsPlan, options: C
   // The build checks again, after it has made room in the caches that an interrupted one left.
   const builds = keepCaches || (await exists(caches.root)) ? [] : plan.builds;
   const wanted = requiredBytesFor(builds) + plan.downloads.length * BYTES_PER_DOWNLOAD;
-  const free = await freeBytes(root);
+  const free = await readFreeBytes(root);
   if (free < wanted) throw spaceError(root, wanted, free);
 }
 
@@ -99,7 +100,7 @@ async function missingBytesFor(
   parts: readonly Part[],
   { root, caches, keepCaches }: BuildLocation,
 ): Promise<number> {
-  const free = await freeBytes(keepCaches ? caches.root : root);
+  const free = await readFreeBytes(keepCaches ? caches.root : root);
   return requiredBytesFor(parts) - free;
 }
 
@@ -120,10 +121,4 @@ function requiredBytesFor(parts: readonly Part[]): number {
   if (parts.length === 0) return 0;
   const seconds = parts.reduce((sum, part) => sum + part.seconds, 0);
   return seconds * BYTES_PER_SECOND_OF_BUILD + RESERVED_BYTES;
-}
-
-async function freeBytes(folder: string): Promise<number> {
-  if (!(await exists(folder))) return freeBytes(dirname(folder));
-  const { bavail, bsize } = await statfs(folder);
-  return bavail * bsize;
 }
