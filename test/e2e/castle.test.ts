@@ -1,6 +1,9 @@
+import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { CONTROL_PLANE_COMPONENTS } from "../../src/doctor/control-plane-pods.ts";
+import { cgroupProcesses } from "../../src/lab/machine/cgroup.ts";
+import { labCgroup } from "../../src/lab/machine/names.ts";
 import { run } from "../../src/support/run.ts";
 import { versions } from "../../src/versions.ts";
 import { canRunLab } from "../fixtures/parts.ts";
@@ -98,6 +101,18 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
     expect(health.map((endpoint) => endpoint.health)).toEqual([true, true, true]);
     expect(members.map(({ name }) => name).sort()).toEqual(controlPlanes.map(({ name }) => name));
     expect(members.filter(({ isLearner }) => isLearner === true)).toEqual([]);
+  });
+
+  it("keeps every kubelet from making an oops restart the host", async () => {
+    const mountTables: string[] = [];
+    for (const pid of await cgroupProcesses(labCgroup(castle.name))) {
+      const read = (file: string) => readFile(`/proc/${pid}/${file}`, "utf8").catch(() => "");
+      if ((await read("comm")) === "kubelet\n") mountTables.push(await read("mountinfo"));
+    }
+    // A kubelet's child has the same name until it runs its program, and may have ended since.
+    const kubelets = mountTables.filter((table) => table !== "");
+    expect(kubelets.length).toBeGreaterThanOrEqual(nodes.length);
+    for (const table of kubelets) expect(table).toMatch(/ \/proc\/sys\/kernel\/panic_on_oops .* tmpfs /);
   });
 
   it("has five Ready nodes to the real kubectl", async () => {

@@ -90,6 +90,7 @@ const newProc = { destination: "/proc", type: "proc", source: "proc", options: [
 
 test.each([
   ["/podruntime/kubelet", mount("/proc", ["rbind", "rslave", "nosuid"])],
+  ["podruntime/kubelet", mount("/proc", ["rbind", "rslave", "nosuid"])],
   ["/podruntime/etcd", newProc],
 ])("only the kubelet gets the machine's /proc: %s", async (cgroupsPath, proc) => {
   const linux = { cgroupsPath };

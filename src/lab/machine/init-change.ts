@@ -54,7 +54,8 @@ done`;
 /** Linux lets a pod in a user namespace mount /proc only if the machine has one in which nothing is covered. */
 const UNCOVERED_PROC: Mount = { destination: "/.castle-proc", type: "proc", source: "proc" };
 
-const KUBELET_PROC = String.raw`/"cgroupsPath":"[^"]*\/podruntime\/kubelet"/ s#"type":"proc","source":"proc","options":\[#"type":"bind","source":"/proc","options":["rbind","rslave",#`;
+/** The path of the cgroup is relative in Talos 1.14. */
+const KUBELET_PROC = String.raw`/"cgroupsPath":"([^"]*\/)?podruntime\/kubelet"/ s#"type":"proc","source":"proc","options":\[#"type":"bind","source":"/proc","options":["rbind","rslave",#`;
 const KUBELET_MOUNTS = String.raw`s#("source":"/sys(/fs/cgroup)?","options":\[)"r?bind"(,"r(shared|slave)")?#\1"rbind","rslave"#g`;
 const NO_NEGATIVE_SCORE = String.raw`s/"oomScoreAdj": *-[0-9]+/"oomScoreAdj":0/`;
 
