@@ -113,7 +113,7 @@ function describeSteps(lines: readonly JournalLine[], nodes: readonly string[]):
       });
     } else if (line.type === "finished") {
       const { id, milliseconds, detail = "" } = line;
-      change(id, { state: "done", milliseconds, message: detail });
+      change(id, { state: line.incomplete === true ? "skipped" : "done", milliseconds, message: detail });
     } else if (line.type === "failed") {
       change(line.id, { state: "failed", milliseconds: line.milliseconds, message: line.error });
     }

@@ -22,6 +22,7 @@ export type StepEvent =
       readonly id: string;
       readonly milliseconds: number;
       readonly detail?: string;
+      readonly incomplete?: true;
     }
   | { readonly type: "skipped"; readonly id: string; readonly title: string; readonly reason: string }
   | { readonly type: "failed"; readonly id: string; readonly milliseconds: number; readonly error: string }
@@ -40,11 +41,18 @@ export interface Step {
   readonly title: string;
 }
 
+export interface StepResult {
+  /** For people: "3 created". */
+  readonly detail: string;
+  /** The operation continues, but the step's work was deferred or failed, as `detail` says. It gets no check mark. */
+  readonly incomplete?: boolean;
+}
+
 /**
- * Runs one step of an operation and reports its start, its end and its time. The work may return a `detail` for
- * people ("3 created"); its error is reported and thrown on.
+ * Runs one step of an operation and reports its start, its end and its time. The work may return a `StepResult`;
+ * its error is reported and thrown on.
  */
-export async function runStep<T extends { readonly detail?: string } | undefined>(
+export async function runStep<T extends Partial<StepResult> | undefined>(
   report: Report,
   { id, title }: Step,
   work: () => Promise<T>,
@@ -60,6 +68,7 @@ export async function runStep<T extends { readonly detail?: string } | undefined
       id,
       milliseconds: milliseconds(),
       ...(detail === undefined ? {} : { detail }),
+      ...(result?.incomplete === true ? { incomplete: true } : {}),
     });
     return result;
   } catch (error) {

@@ -113,3 +113,12 @@ test("without colour there is none", () => {
   expect(all()).not.toMatch(/\u001B\[[0-9;]*m/);
   live.stop();
 });
+
+test("an incomplete step stays without a check mark, even if it is a substep", () => {
+  const screen = new Screen();
+  const live = createLiveProgress(screen, { color: false });
+  live.report({ type: "started", id: "a", title: "Machine a", parent: "machines" });
+  live.report({ type: "finished", id: "a", milliseconds: 300, detail: "deferred", incomplete: true });
+  expect(screen.lines).toEqual(["! Machine a: incomplete 0.3s deferred"]);
+  live.stop();
+});

@@ -87,7 +87,7 @@ export function createLiveProgress(output: Output, { color }: { readonly color: 
         case "skipped":
         case "warning": {
           if ("id" in event) running.delete(event.id);
-          const piece = step?.parent !== undefined && event.type === "finished";
+          const piece = step?.parent !== undefined && event.type === "finished" && !event.incomplete;
           draw(piece ? "" : settledLine(event, step?.title ?? "", paint));
           if (running.size === 0) rest();
           return;
@@ -154,7 +154,8 @@ function settledLine(event: Settled, title: string, { green, red, yellow, dim }:
   switch (event.type) {
     case "finished": {
       const detail = event.detail === undefined ? "" : ` ${dim(event.detail)}`;
-      return `${green("✓")} ${title} ${dim(formatElapsed(event.milliseconds))}${detail}\n`;
+      const outcome = event.incomplete ? `${yellow("!")} ${title}: incomplete` : `${green("✓")} ${title}`;
+      return `${outcome} ${dim(formatElapsed(event.milliseconds))}${detail}\n`;
     }
     case "failed":
       return `${red("✗")} ${title} ${dim(formatElapsed(event.milliseconds))}\n`;

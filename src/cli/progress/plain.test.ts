@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { StepEvent } from "../../journal/step.ts";
+import { runStep, type StepEvent } from "../../journal/step.ts";
 import { createPlainProgress } from "./plain.ts";
 
 function printed(...events: readonly StepEvent[]): string {
@@ -41,4 +41,14 @@ test("a long step says once a minute how far it is", () => {
   report({ type: "started", id: "parts", title: "Parts" });
   for (; seconds < 150; seconds += 2) report({ type: "progress", id: "parts", message: `${seconds} s` });
   expect(written).toEqual(["… Parts\n", "  … 60 s\n", "  … 120 s\n"]);
+});
+
+test("a step whose work was deferred gets no check mark", async () => {
+  const events: StepEvent[] = [];
+  await runStep(
+    (event) => events.push(event),
+    { id: "machines", title: "Machines" },
+    () => Promise.resolve({ detail: "1 deferred", incomplete: true }),
+  );
+  expect(printed(...events)).toMatch(/^… Machines\n! Machines: incomplete \S+ \(1 deferred\)\n$/);
 });

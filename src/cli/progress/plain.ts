@@ -1,4 +1,4 @@
-import type { Report } from "../../journal/step.ts";
+import type { Report, StepEvent } from "../../journal/step.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { Output } from "../context.ts";
 
@@ -31,10 +31,8 @@ export function createPlainProgress(output: Output, now = () => performance.now(
         if (event.message !== "" && now() - writtenAt >= MAX_SILENCE_MS) write(`  … ${event.message}\n`);
         return;
       case "finished": {
-        const { title, piece } = of(event.id);
-        if (piece && event.milliseconds < MIN_LOGGED_MS) return;
-        const detail = event.detail === undefined ? "" : ` (${event.detail})`;
-        write(`${piece ? "  · " : "✓ "}${title} ${formatElapsed(event.milliseconds)}${detail}\n`);
+        const line = formatFinished(event, of(event.id));
+        if (line !== undefined) write(line);
         return;
       }
       case "skipped":
@@ -50,4 +48,14 @@ export function createPlainProgress(output: Output, now = () => performance.now(
         event satisfies never;
     }
   };
+}
+
+function formatFinished(
+  { milliseconds, detail, incomplete }: Extract<StepEvent, { type: "finished" }>,
+  { title, piece }: StartedStep,
+): string | undefined {
+  const rest = `${formatElapsed(milliseconds)}${detail === undefined ? "" : ` (${detail})`}\n`;
+  if (incomplete) return `! ${title}: incomplete ${rest}`;
+  if (!piece) return `✓ ${title} ${rest}`;
+  return milliseconds < MIN_LOGGED_MS ? undefined : `  · ${title} ${rest}`;
 }

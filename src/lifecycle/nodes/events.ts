@@ -116,7 +116,8 @@ function formatJournalLine(line: JournalLine, title: string): string | undefined
       return line.parent === undefined ? title : undefined;
     case "finished": {
       const detail = line.detail === undefined ? "" : ` (${line.detail})`;
-      return `${title}: done in ${(line.milliseconds / 1000).toFixed(1)}s${detail}`;
+      const outcome = line.incomplete === true ? "incomplete after" : "done in";
+      return `${title}: ${outcome} ${(line.milliseconds / 1000).toFixed(1)}s${detail}`;
     }
     case "failed":
       return `${title}: failed, ${line.error}`;
