@@ -70,6 +70,28 @@ function parseMilliseconds(text: string): number {
   throw new SyntaxError(`${text} is not a whole number of seconds above 0`);
 }
 
+/** For operations that drain and restart nodes. */
+export const ignoreBudgetsFlag = {
+  ignoreBudgets: {
+    kind: "parsed",
+    parse: parseBudget,
+    variadic: ",",
+    brief:
+      "Stop the pods of these PodDisruptionBudgets if they block a drain, as NAMESPACE/NAME, separated by commas",
+    placeholder: "BUDGETS",
+    optional: true,
+  },
+} as const;
+
+function parseBudget(text: string): string {
+  if (/^[a-z\d-]{1,63}\/[^\s/]{1,253}$/.test(text)) return text;
+  throw new SyntaxError("name each budget as NAMESPACE/NAME, such as shop/db-primary");
+}
+
+export interface BudgetFlags {
+  readonly ignoreBudgets?: readonly string[];
+}
+
 /** For operations that wipe nodes: permission to wipe them does not include permission to discard commits. */
 export const overwriteFlag = {
   overwrite: switchFlag("Overwrite manual changes in castle's folder of the GitOps repository"),

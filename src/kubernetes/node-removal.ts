@@ -42,6 +42,8 @@ export interface DrainOptions {
   readonly signal?: AbortSignal | undefined;
   /** Undefined: the pods of all namespaces. */
   readonly namespace?: string;
+  /** Called when only pods are left whose eviction is refused. @returns those to delete anyway, as namespace/name */
+  readonly selectOverridden?: (refused: readonly string[]) => Promise<readonly string[]>;
 }
 
 /**
@@ -53,7 +55,7 @@ export interface DrainOptions {
 export async function drain(
   api: KubernetesApi,
   node: string,
-  { timeout, signal, namespace }: DrainOptions,
+  { timeout, signal, namespace, selectOverridden }: DrainOptions,
 ): Promise<readonly string[]> {
   let left: readonly Pod[] = [];
   await tryPoll(
@@ -62,12 +64,20 @@ export async function drain(
       left = pods.filter(({ metadata }) => namespace === undefined || metadata.namespace === namespace);
       if (left.length === 0) return true;
       const staying = left.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
-      await Promise.all(staying.map((pod) => evict(api, pod, signal)));
+      const evicted = await Promise.all(staying.map((pod) => evict(api, pod, signal)));
+      if (staying.length < left.length || evicted.includes(true)) return undefined;
+      const overridden = (await selectOverridden?.(left.map(formatId))) ?? [];
+      for (const pod of left) if (overridden.includes(formatId(pod))) await deletePod(api, pod, signal);
       return undefined;
     },
     { interval: POLL_INTERVAL_MS, timeout, signal },
   );
-  return left.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
+  return left.map(formatId);
+}
+
+/** namespace/name */
+export function formatId({ metadata }: Pick<Pod, "metadata">): string {
+  return `${metadata.namespace}/${metadata.name}`;
 }
 
 /** @returns false: there was none */
@@ -97,14 +107,26 @@ export function isMovable({ metadata, status }: Pod): boolean {
   return !stays && !done && annotations["kubernetes.io/config.mirror"] === undefined;
 }
 
-/** 429: a disruption budget does not allow it now; the next poll tries again. */
-async function evict(api: KubernetesApi, { metadata }: Pod, signal: AbortSignal | undefined): Promise<void> {
+/** @returns false: a disruption budget does not allow it now (429), or the pod has several budgets (500) */
+async function evict(
+  api: KubernetesApi,
+  { metadata }: Pod,
+  signal: AbortSignal | undefined,
+): Promise<boolean> {
   const { name, namespace } = metadata;
   const body = { apiVersion: "policy/v1", kind: "Eviction", metadata: { name, namespace } };
   const path = `/api/v1/namespaces/${namespace}/pods/${name}/eviction`;
   const { status } = await api.call({ method: "POST", path, body, signal });
-  if (status < 300 || status === 404 || status === 409 || status === 429 || status >= 500) return;
+  if (status < 300 || status === 404 || status === 409) return true;
+  if (status === 429 || status >= 500) return false;
   throw unexpectedStatusError(`evict ${namespace}/${name}`, status);
+}
+
+/** Bypasses disruption budgets, but keeps the pod's grace period. */
+async function deletePod(api: KubernetesApi, pod: Pod, signal: AbortSignal | undefined): Promise<void> {
+  const path = `/api/v1/namespaces/${pod.metadata.namespace}/pods/${pod.metadata.name}`;
+  const { status } = await api.call({ method: "DELETE", path, signal });
+  if (status >= 300 && status !== 404) throw unexpectedStatusError(`delete ${formatId(pod)}`, status);
 }
 
 function unexpectedStatusError(what: string, status: number): CastleError {

@@ -26,6 +26,8 @@ export interface CastleRun {
   readonly imageSources?: ImageSources | undefined;
   /** An etcd snapshot to start from instead of an empty etcd; only for a restore. */
   readonly snapshot?: Uint8Array | undefined;
+  /** NAMESPACE/NAME of the PodDisruptionBudgets that a drain may override. */
+  readonly ignoredBudgets?: readonly string[] | undefined;
   readonly report: Report;
   /**
    * Milliseconds that one wait for the castle may take: for a machine to boot and answer, for etcd to have its voters,

@@ -28,6 +28,7 @@ interface RehearsalOptions {
   readonly until: string | undefined;
   /** The worker that the upgrade adds: the twin has it from the beginning. */
   readonly spare: CastleNode | undefined;
+  readonly ignoredBudgets: readonly string[] | undefined;
   /** Milliseconds. */
   readonly timeout: number;
 }
@@ -38,7 +39,7 @@ interface RehearsalOptions {
  */
 export async function rehearseOnTwin(
   context: Context & CastleContext,
-  { plan, until, spare, timeout }: RehearsalOptions,
+  { plan, until, spare, ignoredBudgets, timeout }: RehearsalOptions,
 ): Promise<Rehearsal> {
   assertRoot(context);
   assertBootable(findReleases(plan.targets).talos, () => "upgrade without --rehearse");
@@ -73,19 +74,26 @@ export async function rehearseOnTwin(
         async () => {
           const lab = await openLabRegistry(run.infrastructure, castle.network, signal);
           const lost = await supplyImages(run, images, { source, lab });
-          return { lost, detail: `${images.length} images` };
+          return { lost, incomplete: lost.length > 0, detail: `${images.length} images` };
         },
       );
-      const found = await rehearseUpgrade(run, {
-        backup,
-        targets: findReleases(plan.targets),
-        until,
-        tools: createUpgradeTools(twin, undefined),
-      });
+      const found = await rehearseUpgrade(
+        { ...run, ignoredBudgets },
+        {
+          backup,
+          targets: findReleases(plan.targets),
+          until,
+          tools: createUpgradeTools(twin, undefined),
+        },
+      );
       return { ...found, findings: [...lost, ...found.findings] };
     });
     const { findings, objects } = rehearsal;
-    return { ...rehearsal, detail: `${objects} objects, ${findings.length} findings` };
+    return {
+      ...rehearsal,
+      incomplete: findings.length > 0,
+      detail: `${objects} objects, ${findings.length} findings`,
+    };
   });
 }
 

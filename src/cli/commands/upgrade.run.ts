@@ -21,13 +21,13 @@ import { withVersions } from "../../lifecycle/upgrade/versions-edit.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { Context } from "../context.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
+import type { BudgetFlags, FileFlags, OutputFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
 import { createBackupTools } from "./upgrade-backup.ts";
 import { rehearseOnTwin } from "./upgrade-rehearsal.ts";
 import { createUpgradeTools } from "./upgrade-tools.ts";
 
-interface UpgradeFlags extends FileFlags, OutputFlags {
+interface UpgradeFlags extends BudgetFlags, FileFlags, OutputFlags {
   readonly dryRun: boolean;
   readonly talos?: string;
   readonly kubernetes?: string;
@@ -43,7 +43,7 @@ interface UpgradeFlags extends FileFlags, OutputFlags {
 }
 
 export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) => {
-  const { file, dryRun, talos, kubernetes, until, surge, timeout } = flags;
+  const { file, dryRun, talos, kubernetes, until, surge, timeout, ignoreBudgets: ignoredBudgets } = flags;
   const { report, warnings } = collectWarnings(context.report);
   const castleContext = await loadCastle({ ...context, report }, file);
   const { castle, path, text } = castleContext;
@@ -58,7 +58,7 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
   const explainUnproved = ({ running }: UpgradePlan) =>
     backupTools.explainUnproved({ castle: withVersions(castle, running) });
   const source = { path, text, file };
-  const inspect = () => inspectUpgrade(castleContext, { wanted, surge, source, dryRun });
+  const inspect = () => inspectUpgrade(castleContext, { ...flags, wanted, source });
   const state = async (found: Inspection): Promise<Preparation> => ({
     ...found,
     unproved: await explainUnproved(found.plan),
@@ -78,20 +78,29 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
         text: plan.steps.length === 0 ? lines : `${lines}\nNo twin was raised: mend this first.`,
       };
     }
-    rehearsal = await rehearseOnTwin(castleContext, { plan, until, timeout, spare: found.spare });
+    rehearsal = await rehearseOnTwin(castleContext, {
+      plan,
+      until,
+      timeout,
+      spare: found.spare,
+      ignoredBudgets,
+    });
     if (!flags.yes || rehearsal.findings.length > 0) {
       return formatRehearsal(castle.name, { ...(await state(found)), plan, rehearsal, warnings });
     }
   }
   const start = performance.now();
   const plan = await changeCastle(castleContext, { verb: "upgrade", timeout }, (run) =>
-    upgrade(run, {
-      wanted,
-      until,
-      surge,
-      source,
-      tools: createUpgradeTools(castleContext, backupTools),
-    }),
+    upgrade(
+      { ...run, ignoredBudgets },
+      {
+        wanted,
+        until,
+        surge,
+        source,
+        tools: createUpgradeTools(castleContext, backupTools),
+      },
+    ),
   );
   const { data } = formatPlan(castle.name, plan, {
     obstacles: [],
@@ -125,7 +134,8 @@ async function inspectUpgrade(
     surge,
     source,
     dryRun,
-  }: Pick<UpgradeOptions, "wanted" | "source"> & Pick<UpgradeFlags, "surge" | "dryRun">,
+    ignoreBudgets: ignoredBudgets,
+  }: Pick<UpgradeOptions, "wanted" | "source"> & UpgradeFlags,
 ): Promise<Inspection> {
   return inspectCastle(context, {}, async (run) => {
     if (run === undefined) throw new Error("the lab was running a moment ago");
@@ -138,7 +148,11 @@ async function inspectUpgrade(
       const failing = await (dryRun ? readFailing() : settle(run, readFailing));
       const isDraining = steps.some(({ product }) => product === "talos");
       const spare = surge && isDraining ? (await planSpare(run, source)).node : undefined;
-      return { plan, spare, obstacles: await findObstacles(run, access, { steps, surge, failing }) };
+      return {
+        plan,
+        spare,
+        obstacles: await findObstacles({ ...run, ignoredBudgets }, access, { steps, surge, failing }),
+      };
     });
   });
 }
@@ -182,14 +196,17 @@ async function undoLastStep(
     };
   }
   const nodes = await changeCastle(context, { verb: "upgrade", timeout }, (run) =>
-    undoUpgrade(run, {
-      source: { path, text, file },
-      tools: {
-        findFailingChecks: (now, clients) => findFailingChecks(now, clients, env),
-        renderInstallers,
-        updateImage,
+    undoUpgrade(
+      { ...run, ignoredBudgets: flags.ignoreBudgets },
+      {
+        source: { path, text, file },
+        tools: {
+          findFailingChecks: (now, clients) => findFailingChecks(now, clients, env),
+          renderInstallers,
+          updateImage,
+        },
       },
-    }),
+    ),
   );
   return {
     kind: "CastleUpgradeUndone",

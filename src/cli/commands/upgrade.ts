@@ -1,6 +1,14 @@
 import { buildCommand } from "@stricli/core";
 import { versionPattern } from "../../spec/versions.ts";
-import { aliases, dryRunFlag, fileFlag, outputFlag, switchFlag, timeoutFlag } from "../flags.ts";
+import {
+  aliases,
+  dryRunFlag,
+  fileFlag,
+  ignoreBudgetsFlag,
+  outputFlag,
+  switchFlag,
+  timeoutFlag,
+} from "../flags.ts";
 
 /** @throws SyntaxError that stricli shows */
 function parseVersion(text: string): string {
@@ -42,6 +50,7 @@ export const upgradeCommand = buildCommand({
       ),
       yes: switchFlag("With --rehearse: upgrade the castle itself if nothing went wrong on the twin"),
       noProve: switchFlag("Do not restore the backup into a throwaway castle first, which takes minutes"),
+      ...ignoreBudgetsFlag,
       ...timeoutFlag,
     },
     aliases,

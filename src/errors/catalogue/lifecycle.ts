@@ -30,6 +30,10 @@ export const lifecycleErrors = {
     exit: 3,
     meaning: "Something would stop the upgrade halfway, so it did not start.",
   },
+  "lifecycle/drain-blocked": {
+    exit: 4,
+    meaning: "Pods did not leave a cordoned node, so it was not restarted.",
+  },
   "lifecycle/upgrade-failed": {
     exit: 4,
     meaning: "After an upgrade, a component or a node does not get ready.",

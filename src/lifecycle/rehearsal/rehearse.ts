@@ -82,7 +82,11 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
       const workloads = await settleWorkloads(api, { ...waiting, expected });
       const after = { content, refused, workloads };
       const findings = [...unserved, ...compareStates(before, after)];
-      return { findings, detail: findings.length === 0 ? "as before" : `${findings.length} findings` };
+      return {
+        findings,
+        incomplete: findings.length > 0,
+        detail: findings.length === 0 ? "as before" : `${findings.length} findings`,
+      };
     });
     return {
       findings: [...failures, ...found.findings],

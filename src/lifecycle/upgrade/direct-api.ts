@@ -1,8 +1,15 @@
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { withServer } from "../../kubernetes/kubeconfig.ts";
 import type { CastleNode } from "../../spec/castle.ts";
-import { API_PORT } from "../../spec/control-planes.ts";
+import { API_PORT, controlPlanes } from "../../spec/control-planes.ts";
 import type { CastleRun } from "../castle-run.ts";
+
+/** The API through the control planes that stay while this node restarts; through the node if there is no other. */
+export function openApiWithout(run: CastleRun, { name }: CastleNode): Promise<KubernetesApi> {
+  const planes = controlPlanes(run.castle);
+  const others = planes.filter((plane) => plane.name !== name);
+  return openDirectApi(run, others.length === 0 ? planes : others);
+}
 
 /**
  * The API through these control planes' own addresses, the first that accepts: never through the VIP, whose holder may

@@ -16,7 +16,7 @@ import { findMember, readEtcdMembership } from "../infrastructure/etcd/membershi
 import { findBarePods } from "./bare-pods.ts";
 import { CONTROL_PLANE_COMPONENTS } from "./components.ts";
 import { findRemovedApis } from "./deprecated-apis.ts";
-import { findBlockingBudgets } from "./disruption-budgets.ts";
+import { findBlockingBudgets } from "../drain/disruption-budgets.ts";
 import { findRequiredProblems } from "./health.ts";
 import type { UpgradeStep } from "./path.ts";
 import { findRemovedArguments } from "./removals.ts";
@@ -158,7 +158,7 @@ async function findIgnoredKernelArgs(
 }
 
 async function findDrainProblems(
-  { castle, signal }: CastleRun,
+  { castle, signal, ignoredBudgets: ignored = [] }: CastleRun,
   access: Access,
   { steps, surge }: Omit<Preflight, "failing">,
 ): Promise<readonly Finding[]> {
@@ -166,7 +166,7 @@ async function findDrainProblems(
   if (drained.size === 0) return [];
   const api = requireApi(castle.name, access.api);
   return [
-    ...(await findBlockingBudgets(api, { drained, surge, signal })),
+    ...(await findBlockingBudgets(api, { drained, surge, ignored, signal })),
     ...(await findBarePods(api, signal)),
   ];
 }

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { readResource } from "../../kubernetes/read-resource.ts";
-import { patchNode } from "./cordon.ts";
+import { patchNode } from "../drain/cordon.ts";
 
 /** On each node that the last step of Talos has changed: its Talos before and after. A replaced node has neither. */
 const BEFORE = "castle.dev/talos-before";

@@ -1,19 +1,16 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import type { Castle, CastleNode } from "../../spec/castle.ts";
-import { controlPlanes } from "../../spec/control-planes.ts";
+import type { CastleNode } from "../../spec/castle.ts";
 import { poll } from "../../support/poll.ts";
 import { getVersion } from "../../talos/machine.ts";
 import { machineState } from "../../talos/stage.ts";
 import { readBootId } from "../../talos/upgrade.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import type { PowerControl } from "../infrastructure/power-control.ts";
-import { drainIngressFirst } from "../nodes/drain.ts";
-import { cordonForUpgrade, uncordonUpgraded } from "./cordon.ts";
-import { openDirectApi } from "./direct-api.ts";
+import { withDrainedNode } from "../drain/drain-node.ts";
+import { openApiWithout } from "./direct-api.ts";
 
 export interface RestartContext {
   readonly run: CastleRun;
@@ -43,41 +40,16 @@ export async function restartNode(
   const { run, clients } = context;
   const { signal } = run;
   const before = await readBootId(await clients.trusted(node), { signal });
-  const api = await openDirectApi(run, listOtherPlanes(run.castle, node));
-  const uncordon = () => uncordonUpgraded(api, node.name, signal);
+  const api = await openApiWithout(run, node);
   try {
-    // All of its pods start elsewhere at once, and a busy API server may leave a call unanswered.
-    await withApiRetry(run, () => drainNode(run, api, node));
-    await assertAllowed();
-    await begin(api);
-    await waitForRestart(context, node, { before, to });
-    await withApiRetry(run, uncordon);
-  } catch (error) {
-    // An interrupted upgrade leaves that to the next one, because the node may be restarting.
-    if (isFailure(error)) await uncordon().catch(ignoreFailure);
-    throw error;
+    await withDrainedNode(run, api, node.name, async () => {
+      await assertAllowed();
+      await begin(api);
+      await waitForRestart(context, node, { before, to });
+    });
   } finally {
     api.close();
   }
-}
-
-/** Those that stay while this node is away; the node itself if there is no other. */
-function listOtherPlanes(castle: Castle, { name }: CastleNode): readonly CastleNode[] {
-  const planes = controlPlanes(castle);
-  const others = planes.filter((plane) => plane.name !== name);
-  return others.length === 0 ? planes : others;
-}
-
-async function drainNode(run: CastleRun, api: KubernetesApi, { name }: CastleNode): Promise<void> {
-  const { signal, timeout } = run;
-  await cordonForUpgrade(api, name, signal);
-  const left = await drainIngressFirst(api, name, { timeout, signal });
-  if (left.length === 0) return;
-  throw new CastleError("lifecycle/upgrade-failed", {
-    message: `${name} could not be drained: ${left.join(", ")} stayed for more than ${timeout / 1000} s. It goes on with its old Talos`,
-    hint: "a disruption budget or a missing place elsewhere holds them; castle upgrade goes on from here",
-    details: { node: name, pods: left },
-  });
 }
 
 /** A node that hangs on its way down or up gets one more start: Talos then boots the new system, or the old one. */

@@ -9,7 +9,7 @@ import type { CastleRun } from "../castle-run.ts";
 import { readEtcdMembership } from "../infrastructure/etcd/membership.ts";
 import { assertInterruptible } from "../infrastructure/etcd/quorum-guard.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
-import { listCordoned, uncordonUpgraded } from "./cordon.ts";
+import { listCordoned, uncordonNode } from "../drain/cordon.ts";
 import type { UpgradeStep } from "./path.ts";
 import { assertNotPaused } from "./pause.ts";
 import { recordPreviousSystem } from "./previous-systems.ts";
@@ -131,7 +131,7 @@ export async function releaseNodes(
   for (const node of run.castle.nodes.filter(({ name }) => names.includes(name))) {
     await runStep(run.report, { id: `release-${node.name}`, title: `${node.name}: goes on` }, async () => {
       await waitForSystem({ run, clients }, node, { before: undefined, to: undefined });
-      await uncordonUpgraded(api, node.name, run.signal);
+      await uncordonNode(api, node.name, run.signal);
       return undefined;
     });
   }

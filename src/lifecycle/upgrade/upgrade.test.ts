@@ -164,7 +164,7 @@ test("nothing is touched where something stands in the way", async () => {
     (thrown: unknown) => thrown,
   );
   expect(error).toMatchObject({ code: "lifecycle/upgrade-blocked" });
-  expect(String(error)).toContain("PodDisruptionBudget blog/web: it never allows");
+  expect(String(error)).not.toContain("PodDisruptionBudget");
   expect(String(error)).toContain("Pod blog/shell: no controller makes it anew");
   expect(String(error)).toContain(
     "kube-scheduler on fortress-cp-1: it is started with feature gate SizeMemory",

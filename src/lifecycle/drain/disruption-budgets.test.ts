@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { labels as ownLabels } from "../../platform/labels.ts";
 import { findBlockingBudgets } from "./disruption-budgets.ts";
 
 const PLANE = "node-role.kubernetes.io/control-plane";
@@ -17,12 +18,19 @@ const usual = {
   others: [],
   drained: ["cp-1", "worker-1"],
   surge: false,
+  labels: ownLabels("sites", "web"),
+  ignored: [],
 };
 
 function find(changes: object) {
-  const { status, selector, namespace, spec, others, drained, surge } = { ...usual, ...changes };
+  const { status, selector, namespace, spec, others, drained, surge, labels, ignored } = {
+    ...usual,
+    ...changes,
+  };
   const lists: Record<string, unknown> = {
-    poddisruptionbudgets: [{ metadata: { name: "web", namespace: "blog" }, spec: { selector }, status }],
+    poddisruptionbudgets: [
+      { metadata: { name: "web", namespace: "blog", labels }, spec: { selector }, status },
+    ],
     nodes: [node("cp-1", PLANE), node("worker-1"), ...others],
     pods: ["a", "b"].map((name) => ({
       metadata: { name, namespace, labels: { app: "web" } },
@@ -37,7 +45,7 @@ function find(changes: object) {
         body: { items: lists[path.replace(/.*\//, "")] },
       }),
     },
-    { drained: new Set(drained), surge, signal: new AbortController().signal },
+    { drained: new Set(drained), surge, ignored, signal: new AbortController().signal },
   );
 }
 
@@ -46,7 +54,6 @@ const expression = (operator: string, ...values: string[]) => ({
 });
 
 test.each([
-  ["allows no eviction", { status: { expectedPods: 2, desiredHealthy: 2 }, surge: true }, "one more replica"],
   ["has its pods on the only worker", {}, "--surge"],
   ["finds them by values", expression("In", "web"), "--surge"],
   ["finds them by a key", expression("Exists"), "--surge"],
@@ -68,6 +75,8 @@ test.each([
     "the second worker is cordoned just now",
     { others: [node("worker-2", "node.kubernetes.io/unschedulable")] },
   ],
+  ["the user overrides it", { ignored: ["blog/web"] }],
+  ["an operator may release it", { labels: {}, status: { expectedPods: 2, desiredHealthy: 2 } }],
   ["a spare worker is added", { surge: true }],
   ["its pods may run on control planes", { spec: { tolerations: [{ key: PLANE, effect: "NoSchedule" }] } }],
   ["its pods may run anywhere", { spec: { tolerations: [{ operator: "Exists" }] } }],

@@ -3,19 +3,30 @@ import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { readIfExists, readResource } from "../../kubernetes/read-resource.ts";
 
-/** Set on a node that castle has cordoned for an upgrade, so that nodes which their owner has cordoned stay so. */
+/** Marks the nodes that castle has cordoned for any restart, so that it uncordons no others. */
 const MARK = "castle.dev/upgrade";
 
 const nodeShape = z.object({
   metadata: z.object({ name: z.string(), annotations: z.record(z.string(), z.string()).optional() }),
   spec: z.object({ unschedulable: z.boolean().optional() }),
+  status: z
+    .object({ conditions: z.array(z.object({ type: z.string(), status: z.string() })).default([]) })
+    .prefault({}),
 });
 
-/** Keeps new pods away from a node, until `uncordonUpgraded`. */
-export async function cordonForUpgrade(api: KubernetesApi, name: string, signal: AbortSignal): Promise<void> {
+/** Keeps new pods away from a node, until `uncordonNode`. */
+export async function cordonNode(
+  api: KubernetesApi,
+  name: string,
+  signal: AbortSignal,
+): Promise<{ readonly isReady: boolean }> {
   const node = await readIfExists(api, { path: `/api/v1/nodes/${name}`, shape: nodeShape, signal });
-  if (node === undefined || node.spec.unschedulable === true) return;
-  await patchNode(api, name, { annotations: { [MARK]: "true" }, spec: { unschedulable: true } }, signal);
+  if (node === undefined) return { isReady: false };
+  if (node.spec.unschedulable !== true)
+    await patchNode(api, name, { annotations: { [MARK]: "true" }, spec: { unschedulable: true } }, signal);
+  return {
+    isReady: node.status.conditions.some(({ type, status }) => type === "Ready" && status === "True"),
+  };
 }
 
 /** Names of the nodes that castle has cordoned, also in an earlier run. */
@@ -28,7 +39,7 @@ export async function listCordoned(api: KubernetesApi, signal: AbortSignal): Pro
 }
 
 /** Lets pods onto a node again, if castle itself has cordoned it. */
-export async function uncordonUpgraded(api: KubernetesApi, name: string, signal: AbortSignal): Promise<void> {
+export async function uncordonNode(api: KubernetesApi, name: string, signal: AbortSignal): Promise<void> {
   if ((await listCordoned(api, signal)).includes(name))
     await patchNode(api, name, { annotations: { [MARK]: null }, spec: { unschedulable: null } }, signal);
 }

@@ -1,0 +1,201 @@
+import { z } from "zod";
+import type { Finding } from "../../doctor/finding.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { formatId, isMovable, podsShape } from "../../kubernetes/node-removal.ts";
+import { readResource } from "../../kubernetes/read-resource.ts";
+
+const labelsShape = z.record(z.string(), z.string()).default({});
+const count = z.number().default(0);
+const budgetShape = z.object({
+  metadata: z.object({ name: z.string(), namespace: z.string(), labels: labelsShape }),
+  spec: z
+    .object({
+      selector: z
+        .object({
+          matchLabels: labelsShape,
+          matchExpressions: z
+            .array(
+              z.object({ key: z.string(), operator: z.string(), values: z.array(z.string()).default([]) }),
+            )
+            .default([]),
+        })
+        .optional(),
+    })
+    .default({}),
+  status: z.object({ currentHealthy: count, desiredHealthy: count, expectedPods: count }).prefault({}),
+});
+const taintShape = z.object({
+  key: z.string().default(""),
+  value: z.string().default(""),
+  effect: z.string().default(""),
+});
+const nodeShape = z.object({
+  metadata: z.object({ name: z.string(), labels: labelsShape }),
+  spec: z.object({ taints: z.array(taintShape).default([]) }).prefault({}),
+});
+const { element: movableShape } = podsShape.shape.items;
+const podShape = movableShape.extend({
+  metadata: movableShape.shape.metadata.extend({ labels: labelsShape }),
+  spec: z
+    .object({
+      nodeName: z.string().optional(),
+      nodeSelector: labelsShape,
+      tolerations: z.array(taintShape.extend({ operator: z.string().default("Equal") })).default([]),
+    })
+    .prefault({}),
+});
+type Budget = z.infer<typeof budgetShape>;
+type Node = z.infer<typeof nodeShape>;
+type Pod = z.infer<typeof podShape>;
+
+interface Drains {
+  /** Names of the nodes that are drained, one at a time. */
+  readonly drained: ReadonlySet<string>;
+  /** Whether a spare worker is added before. */
+  readonly surge: boolean;
+  /** NAMESPACE/NAME of the budgets that the user overrides. */
+  readonly ignored: readonly string[];
+  readonly signal: AbortSignal;
+}
+
+/**
+ * castle's own budgets that a drain cannot keep, because no other node takes their pods. Other budgets cannot be judged
+ * in advance: an operator may release them when the node is cordoned.
+ */
+export async function findBlockingBudgets(
+  api: Pick<KubernetesApi, "call">,
+  { drained, surge, ignored, signal }: Drains,
+): Promise<readonly Finding[]> {
+  const { budgets, nodes, pods } = await readBudgets(api, signal);
+  const stranded = pods.filter((pod) => !(surge && fitsSpare(pod)) && isStranded(pod, nodes));
+  return budgets.flatMap((budget): readonly Finding[] => {
+    const id = formatId(budget);
+    if (!isOwn(budget) || ignored.includes(id)) return [];
+    for (const node of drained) {
+      const lost = stranded.filter((pod) => pod.spec.nodeName === node && covers(budget, pod));
+      if (canLose(budget, lost)) continue;
+      const { desiredHealthy, expectedPods } = budget.status;
+      const remedy = lost.every(fitsSpare)
+        ? "castle upgrade --surge adds a worker for the time of the upgrade"
+        : "give another node the labels of the pods' nodeSelector";
+      return [
+        {
+          severity: "critical",
+          object: `PodDisruptionBudget ${id}`,
+          message: `it requires ${desiredHealthy} of its ${expectedPods} pods, and no other node takes the ${lost.length} on ${node}`,
+          fix: `${remedy}; --ignore-budgets ${id} accepts the downtime`,
+        },
+      ];
+    }
+    return [];
+  });
+}
+
+/** A budget that covers pods of a node. */
+export interface NodeBudget {
+  /** NAMESPACE/NAME, like the pods. */
+  readonly id: string;
+  readonly pods: readonly string[];
+  readonly state: string;
+  /** It is castle's own, and waiting does not help: no other node takes its pods, or none of them is healthy. */
+  readonly isFutile: boolean;
+}
+
+/** The budgets of the pods that a drain has yet to evict. Longhorn's come last, because other pods need its volumes. */
+export async function listNodeBudgets(
+  api: Pick<KubernetesApi, "call">,
+  node: string,
+  signal: AbortSignal,
+): Promise<readonly NodeBudget[]> {
+  const { budgets, nodes, pods } = await readBudgets(api, signal, node);
+  return budgets
+    .toSorted((one, other) => Number(isStorage(one)) - Number(isStorage(other)))
+    .flatMap((budget) => {
+      const covered = pods.filter((pod) => covers(budget, pod));
+      if (covered.length === 0) return [];
+      const { currentHealthy, desiredHealthy } = budget.status;
+      return {
+        id: formatId(budget),
+        pods: covered.map(formatId),
+        state: `${currentHealthy} healthy, ${desiredHealthy} required`,
+        isFutile: isOwn(budget) && (currentHealthy === 0 || covered.every((pod) => isStranded(pod, nodes))),
+      };
+    });
+}
+
+/** @param node whose pods are read; by default those of all nodes */
+async function readBudgets(api: Pick<KubernetesApi, "call">, signal: AbortSignal, node?: string) {
+  const list = async <T>(path: string, item: z.ZodType<T>) =>
+    (await readResource(api, { path, shape: z.object({ items: z.array(item) }), signal })).items;
+  const [budgets, nodes, pods] = await Promise.all([
+    list("/apis/policy/v1/poddisruptionbudgets", budgetShape),
+    list("/api/v1/nodes", nodeShape),
+    list(`/api/v1/pods${node === undefined ? "" : `?fieldSelector=spec.nodeName%3D${node}`}`, podShape),
+  ]);
+  return {
+    budgets,
+    nodes,
+    pods: pods.filter((pod) => isMovable(pod) && pod.metadata.deletionTimestamp === undefined),
+  };
+}
+
+function isOwn({ metadata }: Budget): boolean {
+  return metadata.labels["app.kubernetes.io/part-of"] === "castle";
+}
+
+function isStorage({ spec }: Budget): boolean {
+  return spec.selector?.matchLabels["longhorn.io/component"] !== undefined;
+}
+
+function isStranded(pod: Pod, nodes: readonly Node[]): boolean {
+  return !nodes.some((node) => node.metadata.name !== pod.spec.nodeName && fits(pod, node));
+}
+
+function canLose({ status: { expectedPods, desiredHealthy } }: Budget, lost: readonly Pod[]): boolean {
+  return lost.length === 0 || expectedPods === 0 || expectedPods - lost.length >= desiredHealthy;
+}
+
+function covers({ metadata, spec: { selector } }: Budget, { metadata: { namespace, labels } }: Pod): boolean {
+  if (selector === undefined || namespace !== metadata.namespace) return false;
+  return (
+    hasLabels(labels, selector.matchLabels) &&
+    selector.matchExpressions.every(({ key, operator, values }) => {
+      if (operator === "Exists" || operator === "DoesNotExist")
+        return key in labels === (operator === "Exists");
+      return values.some((value) => labels[key] === value) === (operator === "In");
+    })
+  );
+}
+
+/** Kubernetes' own taints tell a node's state at the moment, such as a drain that was interrupted. */
+const PASSING_TAINT = /^node\.kubernetes\.io\//;
+
+/** By taints and nodeSelector alone: what else the scheduler weighs, a rehearsal finds. */
+function fits({ spec: { nodeSelector, tolerations } }: Pod, { metadata, spec }: Node): boolean {
+  const barring = spec.taints.filter(
+    ({ key, effect }) => effect !== "PreferNoSchedule" && !PASSING_TAINT.test(key),
+  );
+  return (
+    hasLabels(metadata.labels, nodeSelector) &&
+    barring.every((taint) =>
+      tolerations.some(
+        ({ key, operator, value, effect }) =>
+          ["", taint.key].includes(key) &&
+          ["", taint.effect].includes(effect) &&
+          (operator !== "Equal" || value === taint.value),
+      ),
+    )
+  );
+}
+
+/** Its labels are not known before it is there, but for its name. */
+function fitsSpare({ spec }: Pod): boolean {
+  return !("kubernetes.io/hostname" in spec.nodeSelector);
+}
+
+function hasLabels(
+  labels: Readonly<Record<string, string>>,
+  wanted: Readonly<Record<string, string>>,
+): boolean {
+  return Object.entries(wanted).every(([key, value]) => labels[key] === value);
+}

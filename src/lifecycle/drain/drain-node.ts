@@ -1,0 +1,85 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { withApiRetry } from "../infrastructure/cluster-access.ts";
+import { drainIngressFirst } from "../nodes/drain.ts";
+import { cordonNode, uncordonNode } from "./cordon.ts";
+import { listNodeBudgets, type NodeBudget } from "./disruption-budgets.ts";
+
+type DrainRun = Pick<CastleRun, "signal" | "timeout" | "report" | "ignoredBudgets">;
+
+/**
+ * Cordons and drains a node, runs the work, and uncordons the node, also after a failure. After an interruption the node
+ * may be restarting, so it stays cordoned: the next run finds it with `listCordoned`.
+ * @throws CastleError lifecycle/drain-blocked before the work begins
+ */
+export async function withDrainedNode(
+  run: DrainRun,
+  api: KubernetesApi,
+  name: string,
+  work: () => Promise<void>,
+): Promise<void> {
+  const uncordon = () => uncordonNode(api, name, run.signal);
+  try {
+    // All of its pods start elsewhere at once, and a busy API server may leave a call unanswered.
+    await withApiRetry(run, () => drainNode(run, api, name));
+    await work();
+  } catch (error) {
+    if (isFailure(error)) await uncordon().catch(ignoreFailure);
+    throw error;
+  }
+  await withApiRetry(run, uncordon);
+}
+
+/**
+ * A budget that allows no eviction now may allow one later. CloudNativePG moves its primary away from a cordoned node.
+ * Longhorn deletes its budget when the node is cordoned and the pods that use its volumes have ended.
+ */
+async function drainNode(run: DrainRun, api: KubernetesApi, name: string): Promise<void> {
+  const { signal, timeout, report, ignoredBudgets = [] } = run;
+  const { isReady } = await cordonNode(api, name, signal);
+  if (!isReady) {
+    report({ type: "warning", message: `${name} is not Ready, so it is not drained` });
+    return;
+  }
+  const selectOverridden = async (refused: readonly string[]) => {
+    const budgets = await listNodeBudgets(api, name, signal);
+    const kept = budgets.filter(({ id, isFutile }) => !isFutile && !ignoredBudgets.includes(id));
+    for (const { id, pods: covered } of budgets) {
+      const pods = covered.filter(
+        (pod) => refused.includes(pod) && !kept.some((one) => one.pods.includes(pod)),
+      );
+      if (pods.length === 0) continue;
+      const message = `Stopping ${pods.join(", ")} despite PodDisruptionBudget ${id}: the workload may be unavailable until ${name} is back`;
+      report({ type: "warning", message });
+      return pods;
+    }
+    return [];
+  };
+  const left = await drainIngressFirst(api, name, { timeout, signal, selectOverridden });
+  if (left.length > 0) throw blockedError(run, name, left, await listNodeBudgets(api, name, signal));
+}
+
+function blockedError(
+  { timeout, ignoredBudgets = [] }: DrainRun,
+  node: string,
+  pods: readonly string[],
+  budgets: readonly NodeBudget[],
+): CastleError {
+  const ids = budgets.map(({ id }) => id);
+  const lines = pods.map((pod) => {
+    const reasons = budgets
+      .filter((budget) => budget.pods.includes(pod))
+      .map(({ id, state }) => `PodDisruptionBudget ${id} allows no eviction (${state})`);
+    return `  ${pod}: ${reasons.join("; ") || "it has not terminated"}`;
+  });
+  return new CastleError("lifecycle/drain-blocked", {
+    message: `${node} was not restarted, because these pods were still on it after ${timeout / 1000} s:\n${lines.join("\n")}`,
+    hint:
+      ids.length === 0
+        ? "check the pods' finalizers and grace periods, then run the same command again, if necessary with a longer --timeout"
+        : `run a replica on another node, or wait longer with --timeout; to accept the downtime, run the same command with --ignore-budgets ${[...new Set([...ignoredBudgets, ...ids])].join(",")}`,
+    details: { node, pods, budgets: ids },
+  });
+}
