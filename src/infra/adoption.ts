@@ -9,7 +9,7 @@ import { imageVolumes } from "./image.ts";
 import { ownershipTag } from "./ownership.ts";
 import type { Machine, ProxmoxClient } from "./proxmox-client.ts";
 import { sortedJson } from "./sorted-json.ts";
-import { insertMachines, type StateMachine, type StateResource } from "./state-file.ts";
+import { prepareState, type StateMachine, type StateResource } from "./state-file.ts";
 
 const FILE = "imports.tf.json";
 
@@ -19,8 +19,7 @@ export interface Orphan {
   /** The import id that the provider understands. */
   readonly id: string;
   readonly title: string;
-  /** Of a machine that counts on a guest agent. */
-  readonly withAgent?: StateMachine;
+  readonly machine?: StateMachine;
 }
 
 /**
@@ -61,7 +60,7 @@ export async function findOrphans(
   );
   const adopted = nodes.flatMap((node) => {
     const machine = ours.get(node.vmid);
-    return machine === undefined ? [] : [{ node, machine }];
+    return machine === undefined ? [] : [orphan(node.name, machine)];
   });
   return [
     ...images.flat().map(({ host, volume }) => ({
@@ -69,12 +68,7 @@ export async function findOrphans(
       id: `${host}/${volume}`,
       title: `Talos image on ${host}`,
     })),
-    ...(await Promise.all(
-      adopted.map(async ({ node, machine }) => ({
-        ...orphan(node.name, machine),
-        ...((await client.hasAgent(machine.host, machine.vmid, signal)) ? { withAgent: machine } : {}),
-      })),
-    )),
+    ...adopted,
   ];
 }
 
@@ -98,20 +92,21 @@ function orphan(node: string, machine: Machine): Orphan {
     address: machineAddress(node),
     id: `${machine.host}/${machine.vmid}`,
     title: `machine ${node} (VM ${machine.vmid} on ${machine.host})`,
+    machine: { ...machine, name: node },
   };
 }
 
 /**
- * Import blocks beside main.tf.json; without orphans the file goes. Machines with a guest agent go straight into the
- * state: an import would wait a quarter of an hour for one that is silent, as each is before Talos is configured.
+ * Writes import blocks for images beside main.tf.json; without any, the file is removed. Machines go straight into the
+ * state: an import would wait 15 minutes for a silent guest agent.
  */
 export async function writeImports(directory: string, orphans: readonly Orphan[]): Promise<void> {
   const path = join(directory, FILE);
-  const machines = orphans.flatMap(({ address, withAgent }) =>
-    withAgent === undefined ? [] : [{ address, machine: withAgent }],
+  const machines = orphans.flatMap(({ address, machine }) =>
+    machine === undefined ? [] : [{ address, machine }],
   );
-  if (machines.length > 0) await insertMachines(directory, machines);
-  const imports = orphans.filter(({ withAgent }) => withAgent === undefined);
+  if (machines.length > 0) await prepareState(directory, machines);
+  const imports = orphans.filter(({ machine }) => machine === undefined);
   if (imports.length === 0) return await rm(path, { force: true });
   const blocks = imports.map(({ address, id }) => ({ to: address, id }));
   await writeFileAtomic(path, sortedJson({ import: blocks }));

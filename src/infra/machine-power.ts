@@ -1,7 +1,7 @@
 import { CastleError } from "../errors/castle-error.ts";
 import { ignoreFailure } from "../errors/failure.ts";
 import { tryPoll } from "../support/poll.ts";
-import type { Machine, ProxmoxClient } from "./proxmox-client.ts";
+import { isSuccess, type Machine, type ProxmoxClient } from "./proxmox-client.ts";
 
 /** `unknown`: its host does not answer. */
 export type MachinePower = "running" | "stopped" | "missing" | "unknown";
@@ -87,11 +87,6 @@ export async function shutDown(
   throw new CastleError("infra/api-failed", {
     message: `VM ${vmid} on ${machine.host} could not be stopped: ${ended}`,
   });
-}
-
-/** A task that ended with warnings has done its work. */
-function isSuccess(exitStatus: string): boolean {
-  return exitStatus === "OK" || /^WARNINGS: \d+$/.test(exitStatus);
 }
 
 async function findMachine(

@@ -1,3 +1,4 @@
+import { CastleError } from "../errors/castle-error.ts";
 import type { CastleNode } from "../spec/castle.ts";
 
 /** The tag that says "this machine belongs to that castle": castle never changes or deletes a machine without it. */
@@ -13,4 +14,23 @@ export function machineTags(castle: string, node: CastleNode): readonly string[]
 /** Proxmox hands tags out as one string, separated by semicolons (and takes commas and spaces too). */
 export function parseTags(tags: string | undefined): readonly string[] {
   return (tags ?? "").split(/[;, ]+/).filter((tag) => tag !== "");
+}
+
+/** @throws CastleError infra/foreign-machine */
+export function assertOwned(
+  castle: string,
+  {
+    vmid,
+    name,
+    host,
+    tags,
+  }: Pick<CastleNode, "vmid" | "name" | "host"> & { readonly tags: readonly string[] },
+): void {
+  const tag = ownershipTag(castle);
+  if (tags.includes(tag)) return;
+  throw new CastleError("infra/foreign-machine", {
+    message: `VM ${vmid} (${name}) on ${host} does not carry the tag ${tag}: castle leaves it alone`,
+    hint: `if it belongs to this castle, give it the tag: qm set ${vmid} --tags ${tag}`,
+    details: { vmid, name, host, tags },
+  });
 }

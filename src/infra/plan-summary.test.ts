@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { IMAGE_TYPE, MACHINE_TYPE as VM } from "./address.ts";
-import { describePlan, summarize } from "./plan-summary.ts";
+import { describeChange, describePlan, summarize } from "./plan-summary.ts";
 
 function machine(name: string, change: Record<string, unknown>, role = "controlplane"): object {
   const before = { name, vm_id: 100, node_name: "pve1", tags: ["castle", role], memory: [{ dedicated: 1 }] };
@@ -29,30 +29,13 @@ describe("summarize", () => {
     expect(summary).toMatchObject({ clean: true, updates: [], creates: [] });
   });
 
-  it("names the changed attributes and whether they restart the machine", () => {
-    const after = {
-      name: "cp-1",
-      vm_id: 100,
-      node_name: "pve1",
-      tags: ["castle", "controlplane"],
-      memory: [],
-    };
-    const { updates } = summarize(plan(machine("cp-1", { actions: ["update"], after })));
-    expect(updates).toEqual([
-      {
-        address: `${VM}.cp-1`,
-        title: "machine cp-1",
-        attributes: ["memory"],
-        restarts: true,
-        machine: { name: "cp-1", vmid: 100, host: "pve1" },
-      },
-    ]);
-  });
-
-  it("does not take a change of tags for a restart", () => {
-    const after = { name: "cp-1", vm_id: 100, node_name: "pve1", tags: ["x"], memory: [{ dedicated: 1 }] };
-    const { updates } = summarize(plan(machine("cp-1", { actions: ["update"], after })));
-    expect(updates[0]).toMatchObject({ attributes: ["tags"], restarts: false });
+  it("refuses any update of a machine, and names no computed attribute", () => {
+    const before = { name: "cp-1", vm_id: 100, node_name: "pve1", novelty: 1, ipv4_addresses: [] };
+    const after = { ...before, novelty: 2, ipv4_addresses: undefined };
+    const change = { actions: ["update"], before, after, after_unknown: { ipv4_addresses: true } };
+    const { updates, refusal } = summarize(plan(machine("cp-1", change)));
+    expect(refusal).toContain("update cp-1 (novelty):");
+    expect(updates.map(describeChange)).toEqual(["novelty 1 → 2"]);
   });
 
   it.each([

@@ -25,11 +25,18 @@ const PlanDocument = z.object({
     .default([]),
 });
 
+export interface ValueChange {
+  readonly name: string;
+  readonly from: string;
+  readonly to: string;
+}
+
 export interface ResourceChange {
   readonly address: string;
   readonly title: string;
   /** Names of the provider's attributes that differ, of a replacement those that force it; sorted; of a creation none. */
   readonly attributes: readonly string[];
+  readonly values: readonly ValueChange[];
   /** The machine has to be stopped and started for it. */
   readonly restarts: boolean;
   /** The machine as Proxmox has it now. */
@@ -38,6 +45,7 @@ export interface ResourceChange {
 
 export interface PlanSummary {
   readonly creates: readonly ResourceChange[];
+  /** A running machine can have two entries: one that restarts it, and one that does not. */
   readonly updates: readonly ResourceChange[];
   readonly replaces: readonly ResourceChange[];
   readonly destroys: readonly ResourceChange[];
@@ -45,7 +53,9 @@ export interface PlanSummary {
   readonly adopts: readonly ResourceChange[];
   /** Nothing would change. */
   readonly clean: boolean;
-  /** Why this plan must not be applied: it would destroy or recreate a machine. */
+  /** Differences from the spec that applying the plan leaves as they are. */
+  readonly conflicts?: readonly string[];
+  /** Why this plan must not be applied, for example because it would destroy a machine. */
   readonly refusal?: string;
 }
 
@@ -60,45 +70,15 @@ export const EMPTY_PLAN: PlanSummary = {
 
 /** The summary of a plan that only creates, for which Terraform's messages say enough. */
 export function summarizeCreation(addresses: readonly string[]): PlanSummary {
-  const creates = [...addresses]
-    .sort()
-    .map((address) => ({ address, title: titleOf(address), attributes: [], restarts: false }));
-  return { ...EMPTY_PLAN, creates, clean: false };
+  return { ...EMPTY_PLAN, creates: listResources(addresses), clean: false };
 }
 
-/** The summary with changes that only wait for a restart; one that Terraform changes as well is listed once. */
-export function withPending(summary: PlanSummary, pending: readonly ResourceChange[]): PlanSummary {
-  const replaced = new Set([...summary.replaces, ...summary.destroys].map(({ address }) => address));
-  const waiting = new Map(
-    pending.filter(({ address }) => !replaced.has(address)).map((change) => [change.address, change]),
-  );
-  if (waiting.size === 0) return summary;
-  const merged = summary.updates.map((change) => {
-    const also = waiting.get(change.address);
-    if (also === undefined) return change;
-    waiting.delete(change.address);
-    const attributes = [...new Set([...change.attributes, ...also.attributes])].sort();
-    return { ...change, attributes, restarts: true };
-  });
-  const updates = [...merged, ...waiting.values()].sort((a, b) => (a.address < b.address ? -1 : 1));
-  return { ...summary, updates, clean: false };
+/** The entries for resources that are created or adopted. */
+export function listResources(addresses: readonly string[]): readonly ResourceChange[] {
+  return addresses
+    .toSorted()
+    .map((address) => ({ address, title: titleOf(address), attributes: [], values: [], restarts: false }));
 }
-
-/** Changes to these the provider makes with the machine off (or Proxmox applies them at the next start). */
-const RESTARTING = new Set([
-  "acpi",
-  "agent",
-  "bios",
-  "boot_order",
-  "cpu",
-  "initialization",
-  "keyboard_layout",
-  "machine",
-  "memory",
-  "operating_system",
-  "scsi_hardware",
-  "tablet_device",
-]);
 
 /** Reads a plan as `terraform show -json` prints it. */
 export function summarize(document: string): PlanSummary {
@@ -112,40 +92,48 @@ export function summarize(document: string): PlanSummary {
     }))
     .sort((a, b) => (a.row.address < b.row.address ? -1 : 1));
   const pick = (action: Action) => rows.filter((row) => row.action === action).map(({ row }) => row);
-  const destructive = rows.filter(
-    ({ action, row }) => isMachine(row.address) && (action === "replace" || action === "destroy"),
-  );
   const summary = {
     creates: pick("create"),
-    updates: pick("update"),
+    // An update of an image changes only Terraform's state.
+    updates: pick("update").filter(isMachine),
     replaces: pick("replace"),
     destroys: pick("destroy"),
     adopts: rows.filter(({ adopts }) => adopts).map(({ row }) => row),
     clean: rows.every(({ action, adopts }) => action === "nothing" && !adopts),
   };
-  return destructive.length === 0 ? summary : { ...summary, refusal: describeRefusal(destructive) };
+  const refusal = describeRefusal(summary);
+  return refusal === undefined ? summary : { ...summary, refusal };
 }
 
-/** In a few words for people. Machines are counted apart from the hosts' images of Talos. */
-export function describePlan({ creates, updates, replaces, destroys, adopts, clean }: PlanSummary): string {
-  if (clean) return "no changes";
+/** For example "memory 4096 → 8192, cores 2 → 4". */
+export function describeChange({ values }: ResourceChange): string {
+  return values.map(({ name, from, to }) => `${name} ${from} → ${to}`).join(", ");
+}
+
+/** What applying the plan does, and what it leaves for a restart. Machines are counted apart from Talos images. */
+export function describePlan({ creates, updates, replaces, destroys, adopts }: PlanSummary): string {
+  const immediate = updates.filter(({ restarts }) => !restarts);
   const byVerb = {
     created: creates,
-    changed: updates,
+    changed: immediate.filter(({ attributes }) => attributes.some((attribute) => attribute !== "started")),
+    started: immediate.filter(({ attributes }) => attributes.includes("started")),
     replaced: replaces,
     deleted: destroys,
     "taken over": adopts,
+    "waiting for a restart": updates.filter(({ restarts }) => restarts),
   };
   const counts = Object.entries(byVerb).map(([verb, changes]) => {
-    const machines = changes.filter(({ address }) => isMachine(address)).length;
+    const machines = changes.filter(isMachine).length;
     return { verb, machines, images: changes.length - machines };
   });
-  return [
-    ...counts.flatMap(({ verb, machines }) => (machines === 0 ? [] : [`${machines} ${verb}`])),
-    ...counts.flatMap(({ verb, images }) =>
-      images === 0 ? [] : [`${images} Talos image${images === 1 ? "" : "s"} ${verb}`],
-    ),
-  ].join(", ");
+  return (
+    [
+      ...counts.flatMap(({ verb, machines }) => (machines === 0 ? [] : [`${machines} ${verb}`])),
+      ...counts.flatMap(({ verb, images }) =>
+        images === 0 ? [] : [`${images} Talos image${images === 1 ? "" : "s"} ${verb}`],
+      ),
+    ].join(", ") || "no changes"
+  );
 }
 
 type Action = "create" | "update" | "replace" | "destroy" | "nothing";
@@ -160,12 +148,17 @@ type Change = z.infer<typeof PlanDocument>["resource_changes"][number]["change"]
 
 function resourceChange(address: string, change: Change): ResourceChange {
   const attributes = actionOf(change.actions) === "create" ? [] : changedAttributes(change);
-  const machine = isMachine(address) ? machineOf(change.before) : undefined;
+  const machine = isMachine({ address }) ? machineOf(change.before) : undefined;
   return {
     address,
     title: titleOf(address),
     attributes,
-    restarts: attributes.some((attribute) => RESTARTING.has(attribute)),
+    values: attributes.map((name) => ({
+      name,
+      from: formatValue(change.before?.[name]),
+      to: formatValue(change.after?.[name]),
+    })),
+    restarts: false,
     ...(machine === undefined ? {} : { machine }),
   };
 }
@@ -178,8 +171,12 @@ function changedAttributes(change: Change): readonly string[] {
   if (!before || !after) return [];
   const keys = new Set([...Object.keys(before), ...Object.keys(after)]);
   const known = [...keys].filter((key) => !isDeepStrictEqual(before[key] ?? null, after[key] ?? null));
-  const computed = Object.entries(unknown ?? {}).filter(([, value]) => value === true);
-  return [...new Set([...known, ...computed.map(([key]) => key)])].sort();
+  return known.filter((key) => unknown?.[key] !== true).sort();
+}
+
+function formatValue(value: unknown): string {
+  if (value === undefined || value === null) return "none";
+  return typeof value === "string" ? value : JSON.stringify(value);
 }
 
 const MachineValues = z.object({ name: z.string().nullish(), vm_id: z.number(), node_name: z.string() });
@@ -190,14 +187,19 @@ function machineOf(values: Change["before"]): ResourceChange["machine"] {
   return { name: parsed.data.name ?? "", vmid: parsed.data.vm_id, host: parsed.data.node_name };
 }
 
-function isMachine(address: string): boolean {
+export function isMachine({ address }: Pick<ResourceChange, "address">): boolean {
   return address.startsWith(`${MACHINE_TYPE}.`);
 }
 
-function describeRefusal(destructive: readonly { action: Action; row: ResourceChange }[]): string {
-  const list = destructive.map(({ action, row }) => {
-    const because = row.attributes.length === 0 ? "" : ` (${row.attributes.join(", ")})`;
-    return `${action} ${row.machine?.name ?? row.title}${because}`;
-  });
-  return `the plan would ${list.join(" and ")}: castle up deletes no machine, and makes none anew`;
+/** Terraform may create and adopt machines. A plan in which it does anything else to one is refused. */
+export function describeRefusal({ updates, replaces, destroys }: PlanSummary): string | undefined {
+  const list = Object.entries({ update: updates, replace: replaces, destroy: destroys }).flatMap(
+    ([action, changes]) =>
+      changes.filter(isMachine).map(({ machine, title, attributes }) => {
+        const because = attributes.length === 0 ? "" : ` (${attributes.join(", ")})`;
+        return `${action} ${machine?.name ?? title}${because}`;
+      }),
+  );
+  if (list.length === 0) return undefined;
+  return `the plan would ${list.join(" and ")}: castle up lets Terraform only create machines`;
 }

@@ -10,9 +10,9 @@ import {
   GuestsResponse,
   InterfacesResponse,
   MachineConfigResponse,
+  MachineOptionsResponse,
   MachineStatusResponse,
   NodesResponse,
-  PendingResponse,
   type Permissions,
   PermissionsResponse,
   PoolsResponse,
@@ -27,6 +27,8 @@ import { connectionFailure, tokenRejected } from "./proxmox-failure.ts";
 
 /** Milliseconds that one call may take. */
 const CALL_TIMEOUT_MS = 15_000;
+/** Milliseconds that Proxmox may take to grow a disk or to copy it to another storage. */
+const DISK_TIMEOUT_MS = 3_600_000;
 
 export interface Machine {
   readonly vmid: number;
@@ -47,14 +49,22 @@ export type Hosts = ReadonlyMap<string, "online" | "offline">;
 
 export type ApiAccess = Pick<ProxmoxConnection, "endpoint" | "token" | "trust">;
 
-interface PoolChange {
+/** A machine's configuration, by Proxmox' keys. */
+export type MachineOptions = Readonly<Record<string, string>>;
+
+export interface MachineRequest {
+  readonly action: "config" | "resize" | "move_disk";
+  readonly form: Readonly<Record<string, string>>;
+}
+
+interface Change {
   readonly method: "POST" | "PUT" | "DELETE";
   readonly form?: Readonly<Record<string, string>>;
   readonly signal: AbortSignal | undefined;
   readonly already: RegExp;
 }
 
-/** The few calls of the Proxmox API that preflight, ownership checks and power need; all else is Terraform's. */
+/** The calls of the Proxmox API that castle makes itself. Terraform creates and deletes machines and images. */
 export class ProxmoxClient {
   readonly #connection: ApiAccess;
   readonly #token: Secret;
@@ -115,11 +125,29 @@ export class ProxmoxClient {
     return this.#find(`nodes/${host}/qemu/${vmid}/status/current`, MachineStatusResponse, signal);
   }
 
-  /** Options of a running machine that its next start changes. */
-  async pendingOptions(host: string, vmid: number, signal?: AbortSignal): Promise<readonly string[]> {
-    const rows = await this.#find(`nodes/${host}/qemu/${vmid}/pending`, PendingResponse, signal);
-    const waiting = (rows ?? []).filter((row) => row.pending !== undefined || row.delete !== undefined);
-    return waiting.map(({ key }) => key);
+  /** @param view `next` includes the changes that are pending until the machine's next start */
+  options(
+    { host, vmid }: Pick<Machine, "host" | "vmid">,
+    view: "current" | "next",
+    signal?: AbortSignal,
+  ): Promise<MachineOptions> {
+    const query = view === "current" ? "?current=1" : "";
+    return this.get(`nodes/${host}/qemu/${vmid}/config${query}`, MachineOptionsResponse, signal);
+  }
+
+  /** Changes a machine's configuration or one of its disks, and waits until that is done. */
+  async changeMachine(
+    machine: Pick<Machine, "host" | "vmid">,
+    { action, form }: MachineRequest,
+    signal?: AbortSignal,
+  ): Promise<void> {
+    const method = action === "move_disk" ? "POST" : "PUT";
+    const ended = await this.#runTask(machine, action, { method, form, timeout: DISK_TIMEOUT_MS, signal });
+    if (isSuccess(ended)) return;
+    throw new CastleError("infra/api-failed", {
+      message: `VM ${machine.vmid} on ${machine.host}: ${action} failed: ${ended}`,
+      hint: "fix the cause or undo the edit of castle.yaml, then run castle up again",
+    });
   }
 
   /** The machine's own configuration, which is newer than the cluster's list; undefined: it does not exist. */
@@ -142,16 +170,25 @@ export class ProxmoxClient {
    * @returns its exit status: `OK`, `WARNINGS: n`, or why it failed
    */
   async changePower(
-    { host, vmid }: Pick<Machine, "host" | "vmid">,
+    machine: Pick<Machine, "host" | "vmid">,
     action: "start" | "shutdown" | "stop",
     { timeout, signal }: { readonly timeout: number; readonly signal?: AbortSignal | undefined },
   ): Promise<string> {
-    const path = `nodes/${host}/qemu/${vmid}/status/${action}`;
     // A stop's timeout has another meaning, and is not needed.
     const form = action === "stop" ? {} : { timeout: String(Math.ceil(timeout / 1000)) };
-    const response = await this.#send(path, signal, "POST", form);
+    return await this.#runTask(machine, `status/${action}`, { method: "POST", form, timeout, signal });
+  }
+
+  async #runTask(
+    { host, vmid }: Pick<Machine, "host" | "vmid">,
+    action: string,
+    { method, form, timeout, signal }: Omit<Change, "already"> & { readonly timeout: number },
+  ): Promise<string> {
+    const path = `nodes/${host}/qemu/${vmid}/${action}`;
+    const response = await this.#send(path, signal, method, form);
     if (!response.ok) throw await this.#failure(path, response);
-    const task = this.#parse(path, z.string(), await response.json());
+    const task = this.#parse(path, z.string().nullable(), await response.json());
+    if (task === null) return "OK";
     const look = async () => {
       const status = await this.get(`nodes/${host}/tasks/${task}/status`, TaskResponse, signal);
       return status.status === "stopped" ? (status.exitstatus ?? "no reason given") : undefined;
@@ -238,7 +275,7 @@ export class ProxmoxClient {
   }
 
   /** @returns `already`: it was refused with a message that says that it has been done */
-  async #change(path: string, { method, form, signal, already }: PoolChange): Promise<"done" | "already"> {
+  async #change(path: string, { method, form, signal, already }: Change): Promise<"done" | "already"> {
     const response = await this.#send(path, signal, method, form);
     if (response.ok) return "done";
     const failure = await this.#failure(path, response);
@@ -288,5 +325,23 @@ export class ProxmoxClient {
     const message =
       `${endpoint} answered ${path} with ${response.status} ${response.statusText} ${text}`.trimEnd();
     return new CastleError("infra/api-failed", { message, details });
+  }
+}
+
+/** A task that ended with warnings has done its work. */
+export function isSuccess(exitStatus: string): boolean {
+  return exitStatus === "OK" || /^WARNINGS: \d+$/.test(exitStatus);
+}
+
+/** Opens a client for the time of one piece of work. */
+export async function withProxmox<T>(
+  access: ApiAccess,
+  use: (client: ProxmoxClient) => Promise<T>,
+): Promise<T> {
+  const client = new ProxmoxClient(access);
+  try {
+    return await use(client);
+  } finally {
+    await client.close();
   }
 }

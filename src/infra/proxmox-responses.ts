@@ -53,10 +53,7 @@ export const MachineConfigResponse = z.object({
   agent: z.string().optional(),
 });
 
-/** Options with their value now; `pending` and `delete` say what the next start makes of them. */
-export const PendingResponse = z.array(
-  z.object({ key: z.string(), pending: z.unknown().optional(), delete: z.unknown().optional() }),
-);
+export const MachineOptionsResponse = z.record(z.string(), z.coerce.string());
 
 export const StoragesResponse = z.array(
   z.object({

@@ -23,7 +23,7 @@ describe("readState", () => {
     expect(await readState(directory)).toEqual([]);
   });
 
-  it("reads machines, images and the mark of a half-made one", async () => {
+  it("reads machines and images", async () => {
     const machine = { id: "101", vm_id: 101, node_name: "pve1", name: "cp-1" };
     const image = { id: "local:import/talos.raw", node_name: "pve1" };
     const resources = [
@@ -34,13 +34,11 @@ describe("readState", () => {
     expect(await readState(directory)).toEqual([
       {
         address: "proxmox_virtual_environment_vm.cp-1",
-        tainted: true,
         id: "101",
         machine: { vmid: 101, host: "pve1", name: "cp-1" },
       },
       {
         address: "proxmox_download_file.talos-pve1",
-        tainted: false,
         id: "local:import/talos.raw",
         image: "pve1/local:import/talos.raw",
       },

@@ -1,10 +1,16 @@
 import { randomUUID } from "node:crypto";
 import { chmod, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
 import { IMAGE_TYPE, MACHINE_TYPE } from "./address.ts";
+
+const Instance = z.looseObject({
+  status: z.string().optional(),
+  attributes: z.record(z.string(), z.unknown()).nullish(),
+});
 
 /** The parts of Terraform's state format 4 that castle reads; OpenTofu writes the same. */
 const StateFile = z.object({
@@ -15,12 +21,7 @@ const StateFile = z.object({
         mode: z.string(),
         type: z.string(),
         name: z.string(),
-        instances: z.array(
-          z.object({
-            status: z.string().optional(),
-            attributes: z.record(z.string(), z.unknown()).nullish(),
-          }),
-        ),
+        instances: z.array(Instance),
       }),
     )
     .default([]),
@@ -40,8 +41,6 @@ export interface StateMachine {
 
 export interface StateResource {
   readonly address: string;
-  /** Terraform's mark for "creating it failed half-way": it would replace the resource at the next apply. */
-  readonly tainted: boolean;
   /** The provider's id: of a machine its VM id, of an image its volume. */
   readonly id: string;
   readonly machine?: StateMachine;
@@ -65,7 +64,6 @@ export async function readState(directory: string): Promise<readonly StateResour
       resource.mode === "managed"
         ? resource.instances.map((instance) => ({
             address: `${resource.type}.${resource.name}`,
-            tainted: instance.status === "tainted",
             id: z.string().catch("").parse(instance.attributes?.["id"]),
             ...machineOf(resource.type, instance.attributes),
             ...imageOf(resource.type, instance.attributes),
@@ -82,21 +80,21 @@ export async function readState(directory: string): Promise<readonly StateResour
 }
 
 /**
- * Puts machines that exist into the state, as little of each as the provider needs to read all else, and with no wait
- * for the guest agent. Call it while no Terraform works in the folder.
+ * Adds existing machines to the state, with as little as the provider needs to read the rest, and prepares every machine
+ * in it for the provider. Call it while no Terraform works in the folder.
  */
-export async function insertMachines(
+export async function prepareState(
   directory: string,
-  machines: readonly { readonly address: string; readonly machine: StateMachine }[],
+  machines: readonly { readonly address: string; readonly machine: StateMachine }[] = [],
 ): Promise<void> {
   const path = join(directory, "terraform.tfstate");
   const text = await readFile(path, "utf8").catch((error: unknown) => {
-    if (isMissing(error)) return undefined;
+    if (isMissing(error)) return "";
     throw error;
   });
-  const state = WritableState.parse(text === undefined ? {} : JSON.parse(text));
+  const state = WritableState.parse(text === "" ? {} : JSON.parse(text));
   const provider = await providerAddress(directory);
-  const added = machines.map(({ address, machine: { vmid, host } }) => ({
+  const added = machines.map(({ address, machine: { vmid, host, name } }) => ({
     mode: "managed",
     type: MACHINE_TYPE,
     name: address.slice(MACHINE_TYPE.length + 1),
@@ -104,18 +102,32 @@ export async function insertMachines(
     instances: [
       {
         schema_version: 0,
-        attributes: {
-          id: String(vmid),
-          vm_id: vmid,
-          node_name: host,
-          agent: [{ enabled: true, timeout: "15m", trim: false, type: "virtio", wait_for_ip: [NO_WAIT] }],
-        },
+        attributes: { id: String(vmid), vm_id: vmid, node_name: host, name },
         sensitive_attributes: [],
       },
     ],
   }));
-  const content = { ...state, serial: state.serial + 1, resources: [...state.resources, ...added] };
+  const resources = [...state.resources, ...added].map((resource) =>
+    resource.type === MACHINE_TYPE
+      ? { ...resource, instances: resource.instances.map(prepareMachine) }
+      : resource,
+  );
+  if (isDeepStrictEqual(resources, state.resources)) return;
+  const content = { ...state, serial: state.serial + 1, resources };
   await writeFileAtomic(path, `${JSON.stringify(content, undefined, 2)}\n`);
+}
+
+/**
+ * The provider takes its options for reading and deleting from the state, which no update brings in line with the
+ * configuration. Without them it waits 15 minutes for a silent guest agent, and for a shutdown before it deletes.
+ * The status goes too: Terraform would replace a machine whose creation was interrupted, and castle completes it.
+ */
+function prepareMachine({
+  status: _status,
+  ...instance
+}: z.infer<typeof Instance>): z.infer<typeof Instance> {
+  const agent = [{ enabled: true, timeout: "15m", trim: false, type: "virtio", wait_for_ip: [NO_WAIT] }];
+  return { ...instance, attributes: { ...instance.attributes, agent, stop_on_destroy: true } };
 }
 
 const NO_WAIT = { disabled: true, ipv4: false, ipv6: false };
@@ -126,7 +138,7 @@ const WritableState = z.looseObject({
   serial: z.number().default(0),
   lineage: z.string().default(() => randomUUID()),
   outputs: z.record(z.string(), z.unknown()).default({}),
-  resources: z.array(z.unknown()).default([]),
+  resources: z.array(z.looseObject({ type: z.string(), instances: z.array(Instance) })).default([]),
 });
 
 /** Terraform and OpenTofu load the same provider from different registries; their lock file says from which. */

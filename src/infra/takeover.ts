@@ -10,42 +10,17 @@ import { forgetLines } from "./offline-hosts.ts";
 import { ownershipTag } from "./ownership.ts";
 import type { Hosts, Machine, ProxmoxClient } from "./proxmox-client.ts";
 import { sortedJson } from "./sorted-json.ts";
-import { insertMachines, type StateResource } from "./state-file.ts";
+import { prepareState, type StateResource } from "./state-file.ts";
 
 const FILE = "takeover.tf.json";
 const PREFIX = "taken-";
 
-/** Everything that the provider could want to change on a machine, except how it is destroyed. */
-const MACHINE_ATTRIBUTES = [
-  "acpi",
-  "agent",
-  "bios",
-  "boot_order",
-  "cdrom",
-  "cpu",
-  "description",
-  "disk",
-  "initialization",
-  "keyboard_layout",
-  "machine",
-  "memory",
-  "name",
-  "network_device",
-  "on_boot",
-  "operating_system",
-  "scsi_hardware",
-  "serial_device",
-  "started",
-  "tablet_device",
-  "tags",
-];
-
 /** Terraform deletes only what its state holds, and a destroy heeds no import blocks: this is how things get in there. */
 export interface Takeover {
-  readonly addresses: readonly string[];
   readonly resource: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
+  /** Images. */
   readonly imports: readonly { readonly to: string; readonly id: string }[];
-  /** Machines with a guest agent, which go into the state without an import that would wait for its word. */
+  /** Machines, which go straight into the state. */
   readonly inserted: readonly { readonly address: string; readonly machine: Machine }[];
   /** Machines that are out of reach, because their hosts are off, and what to do about them. */
   readonly unreachable: readonly { readonly machine: Machine; readonly hint: string }[];
@@ -82,19 +57,7 @@ export async function findTakeover(
     .flat()
     .filter(({ host, volid }) => isImageOf(castle.name, volid) && !knownImages.has(`${host}/${volid}`))
     .map((image, index) => ({ ...image, key: `${image.key}-${index}` }));
-  const machineRows = taken.map(({ host, vmid }) => ({
-    type: MACHINE_TYPE,
-    key: `${PREFIX}${vmid}`,
-    id: `${host}/${vmid}`,
-    body: {
-      node_name: host,
-      vm_id: vmid,
-      stop_on_destroy: true,
-      lifecycle: { ignore_changes: MACHINE_ATTRIBUTES },
-    },
-  }));
   const imageRows = left.map(({ host, volid, key }) => ({
-    type: IMAGE_TYPE,
     key,
     id: `${host}/${volid}`,
     body: {
@@ -107,34 +70,17 @@ export async function findTakeover(
       lifecycle: { ignore_changes: ["url", "decompression_algorithm"] },
     },
   }));
-  const rows = [...machineRows, ...imageRows];
-  const agents = await Promise.all(
-    taken.map(async (machine) =>
-      (await client.hasAgent(machine.host, machine.vmid, signal)) ? [machine] : [],
-    ),
-  );
-  const inserted = agents.flat().map((machine) => ({
+  const inserted = taken.map((machine) => ({
     address: `${MACHINE_TYPE}.${PREFIX}${machine.vmid}`,
     machine,
   }));
-  const isInserted = new Set(inserted.map(({ address }) => address));
   return {
     unreachable: ours
       .filter((machine) => !isOnline(machine))
       .map((machine) => ({ machine, hint: stayingHint(hosts, machine) })),
-    addresses: rows.map(({ type, key }) => `${type}.${key}`),
     inserted,
-    imports: rows
-      .map(({ type, key, id }) => ({ to: `${type}.${key}`, id }))
-      .filter(({ to }) => !isInserted.has(to)),
-    resource: {
-      ...(machineRows.length === 0
-        ? {}
-        : { [MACHINE_TYPE]: Object.fromEntries(machineRows.map(({ key, body }) => [key, body])) }),
-      ...(imageRows.length === 0
-        ? {}
-        : { [IMAGE_TYPE]: Object.fromEntries(imageRows.map(({ key, body }) => [key, body])) }),
-    },
+    imports: imageRows.map(({ key, id }) => ({ to: `${IMAGE_TYPE}.${key}`, id })),
+    resource: { [IMAGE_TYPE]: Object.fromEntries(imageRows.map(({ key, body }) => [key, body])) },
   };
 }
 
@@ -149,7 +95,8 @@ export async function writeTakeover(
   directory: string,
   { resource, imports, inserted }: Takeover,
 ): Promise<void> {
-  if (inserted.length > 0) await insertMachines(directory, inserted);
+  await prepareState(directory, inserted);
+  if (imports.length === 0) return;
   await writeFileAtomic(join(directory, FILE), sortedJson({ resource, import: imports }));
 }
 

@@ -1,26 +1,32 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
+import { runStep } from "../journal/step.ts";
 import type { Castle } from "../spec/castle.ts";
 import { controlPlanes } from "../spec/control-planes.ts";
 import { IMAGE_TYPE, machineAddress } from "./address.ts";
 import { findOrphans, listOtherImages, type Orphan, writeImports } from "./adoption.ts";
 import { IMAGE_DOWNLOAD_TIMEOUT_S } from "./image.ts";
-import { ownershipTag } from "./ownership.ts";
+import { updateMachine } from "./machine-changes.ts";
+import { addMachineChanges } from "./machine-plan.ts";
+import type { MachineSpec } from "./machine-settings.ts";
+import { assertOwned } from "./ownership.ts";
 import { assertHostsOnline, findOfflineResources } from "./offline-hosts.ts";
-import { findPendingChanges } from "./pending-changes.ts";
 import {
   summarizeCreation,
+  describeChange,
   EMPTY_PLAN,
+  isMachine,
+  listResources,
   type PlanSummary,
   type ResourceChange,
   summarize,
-  withPending,
 } from "./plan-summary.ts";
-import { ProxmoxClient } from "./proxmox-client.ts";
-import { readState, type StateMachine, type StateResource } from "./state-file.ts";
+import { type ProxmoxClient, withProxmox } from "./proxmox-client.ts";
+import { prepareState, readState, type StateMachine, type StateResource } from "./state-file.ts";
 import { findTakeover, isTaken, removeTakeover, writeTakeover } from "./takeover.ts";
 import { type TerraformOptions, TerraformSession } from "./terraform-session.ts";
+import { hasGuestAgent } from "./virtual-machine.ts";
 
 const PLAN_FILE = "castle.tfplan";
 /** Milliseconds. Beside the download of the Talos image an apply makes machines and waits until they run. */
@@ -33,20 +39,20 @@ const TIMEOUTS = {
 const LOCK = "-lock-timeout=60s";
 
 export interface PlanOptions {
-  /** Addresses of the only resources to plan for; lifecycle restarts machines one at a time with it. */
+  /** Addresses of the only resources to plan for; existing machines are then not compared. */
   readonly targets?: readonly string[];
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * The castle's machines by Terraform: what would change, make it so, take it away. Every call can be interrupted or
- * killed at any moment and repeated.
+ * Plans, creates and deletes the castle's machines. Terraform never updates one: `updateMachine` does, and it never
+ * interrupts a running machine. Every call can be interrupted or killed at any moment and repeated.
  * @throws CastleError infra/*, command/interrupted, command/timed-out
  */
 export class Terraform {
   readonly #options: TerraformOptions;
   readonly #session: TerraformSession;
-  #planned: PlanSummary | undefined;
+  #planned: { readonly summary: PlanSummary; readonly needsTerraform: boolean } | undefined;
 
   constructor(options: TerraformOptions) {
     this.#options = options;
@@ -56,6 +62,7 @@ export class Terraform {
   /** Writes the configuration and fetches the provider; does nothing where that has been done. */
   async init(signal?: AbortSignal): Promise<void> {
     await this.#session.prepare(signal);
+    await prepareState(this.#options.directory);
   }
 
   /**
@@ -68,36 +75,48 @@ export class Terraform {
     await this.#withClient((client) => assertHostsOnline(client, this.#options.castle, { signal }));
     await this.#leaveOfflineHosts(signal);
     await this.#undoTakeover(signal);
-    await this.#untaint(signal);
     await this.#forgetLostImages(signal);
-    const adopted = await this.adopt(signal);
+    const adopts = listResources(await this.#adopt(signal));
+    const resources = await this.#planResources(targets, signal);
+    const state = await readState(this.#options.directory);
+    const specs = targets.length === 0 ? this.#listSpecs() : [];
+    const adopting = { ...resources, adopts, clean: resources.clean && adopts.length === 0 };
+    const summary = await this.#withClient((client) =>
+      addMachineChanges(adopting, specs, { client, state, signal }),
+    );
+    this.#planned = { summary, needsTerraform: !adopting.clean };
+    return summary;
+  }
+
+  async #planResources(targets: readonly string[], signal: AbortSignal | undefined): Promise<PlanSummary> {
     const args = ["plan", "-json", "-input=false", "-detailed-exitcode", `-out=${PLAN_FILE}`, LOCK];
     const outcome = await this.#session.call([...args, ...targets.map((target) => `-target=${target}`)], {
       timeout: TIMEOUTS.plan,
       accept: [2],
       signal,
     });
-    const pending = await this.#withClient((client) =>
-      findPendingChanges(this.#options.castle, client, signal),
-    );
-    if (outcome.exitCode === 0 && adopted.length === 0) {
-      return (this.#planned = withPending(EMPTY_PLAN, pending));
-    }
-    if (adopted.length === 0 && outcome.planned.every(({ action }) => action === "create")) {
+    if (outcome.exitCode === 0) return EMPTY_PLAN;
+    if (outcome.planned.length > 0 && outcome.planned.every(({ action }) => action === "create")) {
       // Saves a start of the provider on the way to a new castle.
-      const creation = summarizeCreation(outcome.planned.map(({ resource }) => resource.addr));
-      return (this.#planned = withPending(creation, pending));
+      return summarizeCreation(outcome.planned.map(({ resource }) => resource.addr));
     }
     const shown = await this.#session.call(["show", "-json", PLAN_FILE], { timeout: TIMEOUTS.short, signal });
-    return (this.#planned = withPending(summarize(shown.text), pending));
+    return summarize(shown.text);
+  }
+
+  /** The guest agent's device is never removed here: a Talos that still has the extension does not boot without it. */
+  #listSpecs(): readonly MachineSpec[] {
+    const { castle, connection } = this.#options;
+    const guestAgent = hasGuestAgent(castle) ? true : undefined;
+    return castle.nodes.map((node) => ({ castle, node, connection, guestAgent }));
   }
 
   /**
-   * Carries out the last plan; makes one if there is none.
+   * Carries out the last plan, except for updates that restart a machine; makes one if there is none.
    * @throws CastleError infra/plan-refused, infra/foreign-machine
    */
   async apply(signal?: AbortSignal): Promise<PlanSummary> {
-    const planned = this.#planned ?? (await this.plan({ signal }));
+    const planned = this.#planned?.summary ?? (await this.plan({ signal }));
     if (planned.refusal !== undefined) {
       throw new CastleError("infra/plan-refused", {
         message: planned.refusal,
@@ -106,14 +125,18 @@ export class Terraform {
       });
     }
     if (planned.clean) return planned;
-    const touched = [...planned.updates, ...planned.replaces, ...planned.destroys, ...planned.adopts];
+    const touched = [...planned.updates, ...planned.replaces, ...planned.destroys];
     await this.#assertOwned(
       touched.flatMap(({ machine }) => (machine === undefined ? [] : [machine])),
       signal,
     );
+    const needsTerraform = this.#planned?.needsTerraform === true;
     // A plan can be applied once: after a failure it is outdated.
     this.#planned = undefined;
-    const { directory } = this.#options;
+    const { directory, report } = this.#options;
+    for (const message of planned.conflicts ?? []) report({ type: "warning", message });
+    await this.#updateMachines(planned, signal);
+    if (!needsTerraform) return planned;
     await this.#session.call(["apply", "-json", "-input=false", LOCK, PLAN_FILE], {
       timeout: TIMEOUTS.apply,
       signal,
@@ -123,19 +146,37 @@ export class Terraform {
     return planned;
   }
 
+  /** A machine that cannot start does not keep the others off. */
+  async #updateMachines({ updates }: PlanSummary, signal: AbortSignal | undefined): Promise<void> {
+    const updating = this.#listSpecs().map(async (spec) => {
+      const change = updates.find(({ machine, restarts }) => !restarts && machine?.vmid === spec.node.vmid);
+      if (change === undefined) return;
+      const step = {
+        id: `infra-update-${spec.node.name}`,
+        title: `${change.title}: ${describeChange(change)}`,
+      };
+      await runStep(this.#options.report, step, async () => {
+        await withProxmox(spec.connection, (client) => updateMachine(client, spec, signal));
+        return undefined;
+      });
+    });
+    await Promise.allSettled(updating);
+    await Promise.all(updating);
+  }
+
   /**
    * Prepares that the next plan takes over what is ours and not in the state: after a lost state, or a kill between
    * creating a machine and saving it.
-   * @returns the titles of what was found
+   * @returns the addresses of what was found
    */
-  async adopt(signal?: AbortSignal): Promise<readonly string[]> {
+  async #adopt(signal?: AbortSignal): Promise<readonly string[]> {
     const { directory, report } = this.#options;
     const orphans = await this.#findOrphans(signal);
     await writeImports(directory, orphans);
     for (const { title } of orphans) {
       report({ type: "warning", message: `${title} exists but is not in Terraform's state: taking it over` });
     }
-    return orphans.map(({ title }) => title);
+    return orphans.map(({ address }) => address);
   }
 
   /**
@@ -204,16 +245,10 @@ export class Terraform {
     const { directory } = this.#options;
     const orphans = await this.#findOrphans(signal);
     const addresses = new Set(nodes.map((node) => machineAddress(node)));
-    if (!orphans.some(({ address }) => addresses.has(address))) return;
-    // Their images come along: a machine in the plan brings what it is made from, and that would be made again.
-    const lost = orphans.filter(
-      ({ address }) => addresses.has(address) || address.startsWith(`${IMAGE_TYPE}.`),
+    await writeImports(
+      directory,
+      orphans.filter(({ address }) => addresses.has(address)),
     );
-    await writeImports(directory, lost);
-    const targets = lost.map(({ address }) => `-target=${address}`);
-    const adopt = ["apply", "-json", "-input=false", "-auto-approve", LOCK];
-    await this.#session.call([...adopt, ...targets], { timeout: TIMEOUTS.apply, signal });
-    await writeImports(directory, []);
   }
 
   /** Brings what is ours and unknown into the state and changes nothing about it. */
@@ -228,9 +263,9 @@ export class Terraform {
       const message = `VM ${machine.vmid} stays: its host ${machine.host} is offline`;
       this.#options.report({ type: "warning", message, hint });
     }
-    if (takeover.addresses.length === 0) return;
     await writeTakeover(directory, takeover);
-    const targets = takeover.addresses.map((address) => `-target=${address}`);
+    if (takeover.imports.length === 0) return;
+    const targets = takeover.imports.map(({ to }) => `-target=${to}`);
     await this.#session.call(["apply", "-json", "-input=false", "-auto-approve", LOCK, ...targets], {
       timeout: TIMEOUTS.apply,
       signal,
@@ -269,41 +304,20 @@ export class Terraform {
     await this.#forget(taken, signal);
   }
 
-  /**
-   * A creation that was interrupted leaves its mark, and Terraform would throw the machine away and begin again. It is
-   * ours and it exists: what it lacks, an update brings.
-   */
-  async #untaint(signal: AbortSignal | undefined): Promise<void> {
-    for (const { address, tainted, machine } of await readState(this.#options.directory)) {
-      if (!tainted || machine === undefined) continue;
-      await this.#session.call(["untaint", LOCK, address], { timeout: TIMEOUTS.short, signal });
-    }
-  }
-
   async #assertOwned(machines: readonly StateMachine[], signal: AbortSignal | undefined): Promise<void> {
     if (machines.length === 0) return;
-    const tag = ownershipTag(this.#options.castle.name);
     const found = await this.#withClient((client) =>
       Promise.all(machines.map(({ host, vmid }) => client.machine(host, vmid, signal))),
     );
-    const foreign = found.find((machine) => machine !== undefined && !machine.tags.includes(tag));
-    if (foreign === undefined) return;
-    throw new CastleError("infra/foreign-machine", {
-      message: `VM ${foreign.vmid} (${foreign.name}) on ${foreign.host} does not carry the tag ${tag}: castle leaves it alone`,
-      hint: `if it belongs to this castle, give it the tag: qm set ${foreign.vmid} --tags ${tag}`,
-      details: { vmid: foreign.vmid, name: foreign.name, host: foreign.host, tags: foreign.tags },
-    });
+    for (const machine of found) if (machine !== undefined) assertOwned(this.#options.castle.name, machine);
   }
 
-  async #withClient<T>(use: (client: ProxmoxClient) => Promise<T>): Promise<T> {
-    const client = new ProxmoxClient(this.#options.connection);
-    try {
+  #withClient<T>(use: (client: ProxmoxClient) => Promise<T>): Promise<T> {
+    return withProxmox(this.#options.connection, async (client) => {
       // With a wrong token the provider retries for a minute; one cheap call says so at once.
       await client.version();
       return await use(client);
-    } finally {
-      await client.close();
-    }
+    });
   }
 }
 
@@ -312,12 +326,12 @@ export class Terraform {
  * work.
  */
 function refusalHint({ replaces, destroys }: PlanSummary, castle: Castle): string {
-  if (destroys.length > 0) {
+  if (destroys.some(isMachine)) {
     const planes = controlPlanes(castle).length;
     const workers = castle.nodes.length - planes;
     return `put ${namesOf(destroys).join(", ")} back into castle.yaml, then: castle scale --control-planes ${planes} --workers ${workers}`;
   }
-  return `put the old values back into castle.yaml; or, to have it made anew with the new ones: castle replace ${namesOf(replaces)[0] ?? "NODE"}`;
+  return `set the machine's current values in castle.yaml; or, to recreate it with the new ones: castle replace ${namesOf(replaces)[0] ?? "NODE"}`;
 }
 
 function namesOf(changes: readonly ResourceChange[]): readonly string[] {

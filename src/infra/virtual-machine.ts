@@ -4,8 +4,13 @@ import type { ProxmoxConnection } from "./connection.ts";
 import { machineTags } from "./ownership.ts";
 
 const GUEST_AGENT = "siderolabs/qemu-guest-agent";
+/** Talos needs x86-64-v2; the provider's own default, qemu64, lacks it. */
+export const CPU_TYPE = "x86-64-v2-AES";
+export const SCSI_CONTROLLER = "virtio-scsi-pci";
+export const SYSTEM_DISK = "scsi0";
+export const CLOUD_INIT_SLOT = "ide2";
 
-/** One machine as the provider's resource `proxmox_virtual_environment_vm` wants it. */
+/** A new machine as the provider's resource `proxmox_virtual_environment_vm`. `listSettings` covers later changes. */
 export function virtualMachine(
   castle: Castle,
   node: CastleNode,
@@ -24,17 +29,15 @@ export function virtualMachine(
     stop_on_destroy: true,
     operating_system: { type: "l26" },
     // Terraform waits for no address: the extension starts only once castle has configured the machine, after
-    // Terraform. There is no block without an agent: for a disabled one the provider reads nothing back when a machine
-    // is adopted, sees a difference and restarts it.
+    // Terraform.
     ...(hasGuestAgent(castle) ? { agent: { enabled: true, wait_for_ip: { disabled: true } } } : {}),
-    // Talos needs x86-64-v2; the provider's own default, qemu64, lacks it.
-    cpu: { cores: node.cores, sockets: 1, type: "x86-64-v2-AES" },
+    cpu: { cores: node.cores, sockets: 1, type: CPU_TYPE },
     // Without a balloon: kubelet's reckoning and etcd's latency do not survive memory that goes away.
     memory: { dedicated: node.memory, floating: 0 },
-    scsi_hardware: "virtio-scsi-pci",
-    boot_order: ["scsi0"],
+    scsi_hardware: SCSI_CONTROLLER,
+    boot_order: [SYSTEM_DISK],
     disk: {
-      interface: "scsi0",
+      interface: SYSTEM_DISK,
       datastore_id: connection.datastore,
       import_from: `\${${imageAddress(node.host)}.id}`,
       size: node.disk,
@@ -45,21 +48,14 @@ export function virtualMachine(
     network_device: [networkCard(node.mac, connection.bridge, network.vlan)],
     initialization: {
       datastore_id: connection.datastore,
-      interface: "ide2",
+      interface: CLOUD_INIT_SLOT,
       dns: { servers: network.dns },
       ip_config: { ipv4: { address: `${node.address}/${network.prefix}`, gateway: network.gateway } },
     },
-    lifecycle: { ignore_changes: ignoredChanges(castle) },
+    // The provider must never update a machine: it would remove devices that others added, and cut the power.
+    reboot_after_update: false,
+    lifecycle: { ignore_changes: "all" },
   };
-}
-
-/** What a machine is made with and never compared again. */
-function ignoredChanges(castle: Castle): readonly string[] {
-  // Proxmox forgets where a disk came from, and a new Talos version must upgrade machines, not import disks again.
-  // A machine that was migrated, by a person or by high availability, stays where it is.
-  const kept = ["disk[0].import_from", "node_name"];
-  // Exists in the state only, so an adopted machine lacks it; any difference in the agent restarts a machine.
-  return hasGuestAgent(castle) ? [...kept, "agent[0].wait_for_ip"] : kept;
 }
 
 export function hasGuestAgent(castle: Castle): boolean {

@@ -91,7 +91,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
     expect(starts()).toEqual([1, 1, 1, 1, 1]);
   });
 
-  it("updates in place, and says which change restarts the machine", async () => {
+  it("changes memory only once the machine is off", async () => {
     await raise();
     const nodes = castle.nodes.map((node) => (node.vmid === 8104 ? { ...node, memory: 9216 } : node));
     const terraform = rack.terraform({ ...castle, nodes });
@@ -100,16 +100,11 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
       { title: "machine fortress-worker-1", attributes: ["memory"], restarts: true },
     ]);
     await terraform.apply();
+    expect(starts()).toEqual([1, 1, 1, 1, 1]);
+    await rack.lab.task("POST", "nodes/pve1/qemu/8104/status/stop");
+    await terraform.apply();
     expect(rack.lab.driver.machines.get(8104)?.config?.memory).toBe(9216);
     expect(await terraform.plan()).toMatchObject({ clean: true });
-  });
-
-  it("plans for one machine alone", async () => {
-    await raise();
-    const nodes = castle.nodes.map((node) => ({ ...node, memory: node.memory + 1024 }));
-    const targets = ["proxmox_virtual_environment_vm.fortress-cp-2"];
-    const plan = await rack.terraform({ ...castle, nodes }).plan({ targets });
-    expect(plan.updates.map(({ title }) => title)).toEqual(["machine fortress-cp-2"]);
   });
 
   it("leaves machines alone when the Talos version changes", async () => {

@@ -37,12 +37,16 @@ export const infraErrors = {
     exit: 4,
     meaning: "Proxmox does not finish making one of the castle's machines.",
   },
+  "infra/machine-running": { exit: 1, meaning: "A machine was started while castle was changing it." },
   "infra/api-failed": { exit: 1, meaning: "The Proxmox API answered with an error." },
   "infra/foreign-machine": {
     exit: 1,
     meaning: "A machine that would be changed or deleted does not carry the castle's tag.",
   },
-  "infra/plan-refused": { exit: 1, meaning: "The plan would destroy or recreate a machine." },
+  "infra/plan-refused": {
+    exit: 1,
+    meaning: "The plan would destroy or recreate a machine, or shrink its disk.",
+  },
   "infra/preflight": {
     exit: 1,
     meaning: "The hypervisor is not ready for the castle; each fault is listed.",

@@ -1,15 +1,19 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { IMAGE_TYPE, imageAddress, machineAddress } from "../../infra/address.ts";
+import { compareMachine, readMachine, updateStoppedMachine } from "../../infra/machine-changes.ts";
+import type { MachineSpec } from "../../infra/machine-settings.ts";
 import { ownershipTag } from "../../infra/ownership.ts";
 import { assertNoFaults, preflight } from "../../infra/preflight.ts";
-import { type Machine, ProxmoxClient } from "../../infra/proxmox-client.ts";
-import { describePlan, type PlanSummary } from "../../infra/plan-summary.ts";
+import { type Machine, withProxmox } from "../../infra/proxmox-client.ts";
+import { describePlan, type PlanSummary, type ResourceChange } from "../../infra/plan-summary.ts";
 import { registerSchematic, waitForImage } from "../../infra/image-factory.ts";
 import { talosImage } from "../../infra/image.ts";
 import { TALOS_FACTORY } from "../../infra/schematic.ts";
 import { Terraform } from "../../infra/terraform.ts";
-import { asSubsteps, runStep } from "../../journal/step.ts";
+import { hasGuestAgent } from "../../infra/virtual-machine.ts";
+import { asSubsteps, runStep, type StepResult } from "../../journal/step.ts";
+import type { CastleNode } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { MachineStartup } from "./machine-startup.ts";
 
@@ -34,16 +38,16 @@ export function createTerraform(
 }
 
 /**
- * Creates and changes the machines with Terraform. Obstacles are found before anything is created. If a change needs a
- * restart, only missing machines are created here, and `rollChanges` applies the rest, one node at a time.
- * @param secrets resolves once the castle's secrets are saved: no machine is created before
+ * Creates missing machines, starts stopped ones, and makes the changes that interrupt no running machine. Obstacles are
+ * found first. `rollChanges` applies the rest, one node at a time.
+ * @param secrets resolves once the castle's secrets are saved: nothing is created or changed before
  * @param startup records which machines run; undefined: no other step waits for them
  */
 export async function ensureMachines(
   run: CastleRun,
   secrets: Promise<unknown>,
   startup?: MachineStartup,
-): Promise<{ detail: string; plan: PlanSummary }> {
+): Promise<StepResult & { plan: PlanSummary }> {
   const { castle, signal } = run;
   const terraform = createTerraform(run, "machines", (address) => startup?.onApplied(address));
   const checks = checkHypervisor(run);
@@ -59,15 +63,47 @@ export async function ensureMachines(
   );
   await secrets;
   if (plan.refusal === undefined) await prepareImage(run, plan);
-  const restarts = plan.updates.filter((change) => change.restarts);
-  // `apply` throws the refusal, before any part of the plan is rolled out.
-  if (restarts.length === 0 || plan.refusal !== undefined) await terraform.apply(signal);
-  else if (plan.creates.length > 0) {
-    await terraform.plan({ targets: plan.creates.map(({ address }) => address), signal });
-    await terraform.apply(signal);
-  }
+  await terraform.apply(signal);
   startup?.markRunning();
-  return { detail: describePlan(plan), plan };
+  const incomplete = plan.updates.some(({ restarts }) => restarts);
+  return { detail: describePlan(plan), incomplete, plan };
+}
+
+interface ChangeOptions {
+  /** Whether the machine is to have the guest agent's device; by default as the spec says. */
+  readonly guestAgent?: boolean | undefined;
+}
+
+/** The change that the node's machine still needs and for which it has to be off. */
+export async function planMachineChange(
+  run: CastleRun,
+  node: CastleNode,
+  options: ChangeOptions = {},
+): Promise<ResourceChange | undefined> {
+  const spec = specifyMachine(run, node, options);
+  const machine = await withProxmox(spec.connection, (client) => readMachine(client, node.vmid, run.signal));
+  return machine === undefined ? undefined : compareMachine(spec, machine, "disruptive");
+}
+
+/**
+ * Makes that change, and leaves the machine off.
+ * @throws CastleError infra/machine-running, infra/foreign-machine
+ */
+export async function applyMachineChange(
+  run: CastleRun,
+  node: CastleNode,
+  options: ChangeOptions = {},
+): Promise<void> {
+  const spec = specifyMachine(run, node, options);
+  await withProxmox(spec.connection, (client) => updateStoppedMachine(client, spec, run.signal));
+}
+
+function specifyMachine(
+  { castle, infrastructure }: CastleRun,
+  node: CastleNode,
+  { guestAgent = hasGuestAgent(castle) }: ChangeOptions,
+): MachineSpec {
+  return { castle, node, connection: infrastructure.proxmox, guestAgent };
 }
 
 /**
@@ -111,21 +147,21 @@ async function prepareImage(
       signal,
       onProgress: (message) => report({ type: "progress", id, message }),
     });
-    return { detail: built ? "it is there" : "not reached from here: the hosts request it themselves" };
+    return {
+      detail: built ? "it is there" : "not reached from here: the hosts request it themselves",
+      incomplete: !built,
+    };
   });
 }
 
 async function checkHypervisor(run: CastleRun): Promise<void> {
   const { castle, infrastructure, report, signal } = run;
   const onWait = (message: string) => report({ type: "progress", id: "machines", message });
-  const client = new ProxmoxClient(infrastructure.proxmox);
-  try {
+  await withProxmox(infrastructure.proxmox, async (client) => {
     assertNoFaults(await preflight(castle, infrastructure.proxmox, { client, signal, onWait }));
     // Not earlier: the preflight waits for machines that Proxmox is still creating for an earlier run.
     await assertAddressesFree(run, await client.machines(signal));
-  } finally {
-    await client.close();
-  }
+  });
 }
 
 /**

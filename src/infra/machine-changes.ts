@@ -1,0 +1,140 @@
+import { CastleError } from "../errors/castle-error.ts";
+import { machineAddress, titleOf } from "./address.ts";
+import { powerOn } from "./machine-power.ts";
+import { listSettings, type MachineSpec, type Setting } from "./machine-settings.ts";
+import { assertOwned, parseTags } from "./ownership.ts";
+import type { ResourceChange, ValueChange } from "./plan-summary.ts";
+import type { Machine, MachineOptions, ProxmoxClient } from "./proxmox-client.ts";
+
+/** A machine as Proxmox has it now. */
+export interface LiveMachine extends Machine {
+  readonly isRunning: boolean;
+  /** The options that it runs with. */
+  readonly current: MachineOptions;
+  /** The options from its next start on, with pending changes. */
+  readonly next: MachineOptions;
+}
+
+interface Difference extends ValueChange {
+  readonly attribute: string;
+}
+
+const START: Difference = { attribute: "started", name: "power", from: "off", to: "on" };
+
+/** Reads a machine on whichever host it is; undefined: it does not exist. */
+export async function readMachine(
+  client: ProxmoxClient,
+  vmid: number,
+  signal?: AbortSignal,
+): Promise<LiveMachine | undefined> {
+  const machine = (await client.machines(signal)).find((listed) => listed.vmid === vmid);
+  if (machine === undefined) return undefined;
+  const { host } = machine;
+  const [next, current, status] = await Promise.all([
+    client.options(machine, "next", signal),
+    client.options(machine, "current", signal),
+    client.status(host, vmid, signal),
+  ]);
+  const isRunning = status !== "stopped";
+  const [name = "", tags] = [next["name"], parseTags(next["tags"])];
+  return { vmid, host, name, tags, isRunning, next, current: isRunning ? current : next };
+}
+
+/**
+ * Compares a machine with its spec; undefined: nothing differs.
+ * @param scope `immediate`: what `updateMachine` does; `disruptive`: what is written only while the machine is off
+ */
+export function compareMachine(
+  spec: MachineSpec,
+  machine: LiveMachine,
+  scope: "immediate" | "disruptive",
+): ResourceChange | undefined {
+  const { name, vmid, host, isRunning } = machine;
+  const restarts = scope === "disruptive";
+  const differences = listSettings(spec, machine.next)
+    .filter((setting) => (restarts ? setting.isHarmless !== true : canWrite(setting, machine)))
+    .flatMap((setting) => compareSetting(setting, machine));
+  if (!restarts && !isRunning) differences.push(START);
+  if (differences.length === 0) return undefined;
+  const address = machineAddress(spec.node.name);
+  return {
+    address,
+    title: titleOf(address),
+    attributes: [...new Set(differences.map(({ attribute }) => attribute))].sort(),
+    values: differences.map(({ name, from, to }) => ({ name, from, to })),
+    restarts,
+    machine: { name, vmid, host },
+  };
+}
+
+/** Writes the harmless settings of a running machine. A machine that is off gets all settings and is started. */
+export async function updateMachine(
+  client: ProxmoxClient,
+  spec: MachineSpec,
+  signal?: AbortSignal,
+): Promise<void> {
+  const machine = await writeSettings(client, spec, signal);
+  if (!machine.isRunning) await powerOn(client, machine, signal);
+}
+
+/**
+ * Writes all settings of a machine that is off, and leaves it off.
+ * @throws CastleError infra/machine-running
+ */
+export async function updateStoppedMachine(
+  client: ProxmoxClient,
+  spec: MachineSpec,
+  signal?: AbortSignal,
+): Promise<void> {
+  const { isRunning, vmid, host } = await writeSettings(client, spec, signal);
+  if (!isRunning) return;
+  throw new CastleError("infra/machine-running", {
+    message: `${spec.node.name} (VM ${vmid} on ${host}) is running, and its change needs it to be off`,
+    hint: "check whether high availability or another user starts it, then run castle up again",
+    details: { vmid, host },
+  });
+}
+
+/** The only place where castle changes an existing machine. It reads the machine and its power again after each write. */
+async function writeSettings(
+  client: ProxmoxClient,
+  spec: MachineSpec,
+  signal?: AbortSignal,
+): Promise<LiveMachine> {
+  let machine = await readOwnMachine(client, spec, signal);
+  for (const setting of listSettings(spec, machine.next)) {
+    const option = machine.next[setting.key] ?? "";
+    if (setting.read(option) === setting.wanted || !canWrite(setting, machine)) continue;
+    for (const request of setting.write(option)) await client.changeMachine(machine, request, signal);
+    machine = await readOwnMachine(client, spec, signal);
+  }
+  return machine;
+}
+
+async function readOwnMachine(
+  client: ProxmoxClient,
+  { castle, node }: MachineSpec,
+  signal?: AbortSignal,
+): Promise<LiveMachine> {
+  const machine = await readMachine(client, node.vmid, signal);
+  if (machine === undefined) {
+    const message = `${node.name} (VM ${node.vmid}) no longer exists`;
+    throw new CastleError("infra/api-failed", { message, hint: `castle replace ${node.name}` });
+  }
+  assertOwned(castle.name, machine);
+  return machine;
+}
+
+function canWrite({ isHarmless }: Setting, { isRunning }: LiveMachine): boolean {
+  return isHarmless === true || !isRunning;
+}
+
+function compareSetting(
+  { name, key, attribute, wanted, read }: Setting,
+  machine: LiveMachine,
+): readonly Difference[] {
+  const [current, next] = [read(machine.current[key] ?? ""), read(machine.next[key] ?? "")];
+  if (current === wanted && next === wanted) return [];
+  const from = current === wanted ? `${next ?? "none"} (pending)` : (current ?? "none");
+  return [{ attribute, name, from, to: wanted ?? "none" }];
+}

@@ -1,0 +1,62 @@
+import { machineAddress, titleOf } from "./address.ts";
+import { compareMachine, readMachine } from "./machine-changes.ts";
+import { findDiskConflict, type MachineSpec } from "./machine-settings.ts";
+import { describeRefusal, isMachine, type PlanSummary, type ResourceChange } from "./plan-summary.ts";
+import type { ProxmoxClient } from "./proxmox-client.ts";
+import type { StateMachine, StateResource } from "./state-file.ts";
+
+/** Adds the differences of existing machines to Terraform's plan, which ignores them. */
+export async function addMachineChanges(
+  plan: PlanSummary,
+  specs: readonly MachineSpec[],
+  {
+    client,
+    state,
+    signal,
+  }: { client: ProxmoxClient; state: readonly StateResource[]; signal: AbortSignal | undefined },
+): Promise<PlanSummary> {
+  const created = new Set(plan.creates.map(({ address }) => address));
+  const found = await Promise.all(
+    specs.map(async (spec) => {
+      const address = machineAddress(spec.node.name);
+      const known = state.find((resource) => resource.address === address)?.machine;
+      if (known === undefined || created.has(address)) return [];
+      const machine = await readMachine(client, known.vmid, signal);
+      return machine === undefined ? [] : [{ spec, machine }];
+    }),
+  );
+  const kept = found.flat().filter(({ spec, machine }) => machine.vmid === spec.node.vmid);
+  const renumbered = found.flat().filter((each) => !kept.includes(each));
+  const replaces = [...plan.replaces, ...renumbered.map(({ spec, machine }) => planNewId(spec, machine))];
+  const updates = kept
+    .flatMap(({ spec, machine }) => [
+      compareMachine(spec, machine, "immediate"),
+      machine.isRunning ? compareMachine(spec, machine, "disruptive") : undefined,
+    ])
+    .filter((change) => change !== undefined);
+  const conflicts = kept.flatMap(({ spec, machine }) => findDiskConflict(spec.node, machine.next) ?? []);
+  // One machine's disk must not keep another from coming back, for example in the middle of a replacement.
+  const isRepair = plan.creates.some(isMachine) || kept.some(({ machine }) => !machine.isRunning);
+  const refusal =
+    describeRefusal({ ...plan, replaces }) ??
+    (isRepair || conflicts.length === 0 ? undefined : conflicts.join("; "));
+  return {
+    ...plan,
+    updates: [...plan.updates, ...updates],
+    replaces,
+    clean: plan.clean && updates.length === 0 && refusal === undefined,
+    ...(refusal === undefined ? { conflicts } : { refusal }),
+  };
+}
+
+function planNewId({ node }: MachineSpec, { vmid, host }: StateMachine): ResourceChange {
+  const address = machineAddress(node.name);
+  return {
+    address,
+    title: titleOf(address),
+    attributes: ["vm_id"],
+    values: [{ name: "VM id", from: String(vmid), to: String(node.vmid) }],
+    restarts: false,
+    machine: { name: node.name, vmid, host },
+  };
+}

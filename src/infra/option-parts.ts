@@ -1,0 +1,19 @@
+/**
+ * The parts of a Proxmox option such as `local-lvm:vm-100-disk-0,size=20G`, by name.
+ * @param unnamed the name of the part that is written without one
+ */
+export function parseParts(option: string, unnamed = "file"): Map<string, string> {
+  const parts = option.split(",").filter((part) => part !== "");
+  return new Map(parts.map((part) => [/^([^=]+)=/.exec(part)?.[1] ?? unnamed, part.replace(/^[^=]+=/, "")]));
+}
+
+export function formatParts(parts: ReadonlyMap<string, string>): string {
+  return [...parts].map(([name, value]) => `${name}=${value}`).join(",");
+}
+
+/** The size in a disk's option, in GiB. */
+export function readDiskSize(option: string): number {
+  const size = parseParts(option).get("size") ?? "0";
+  const exponent = "KMGT".indexOf(size.slice(-1)) + 1;
+  return Number.parseFloat(size) * 1024 ** (exponent - 3);
+}
