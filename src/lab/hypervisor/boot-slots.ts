@@ -16,7 +16,7 @@ type SystemDisk = VolumeRecord & { readonly talos: string };
 
 /**
  * Stands in for Talos' installer, which does not run in a container. As on a real disk there is room for two systems: an
- * installation replaces the one that does not run, the next start boots it, and the machine goes back by itself if it
+ * installation replaces one of them, the next start boots it, and the machine goes back by itself if it
  * does not get ready. Call all of it within the machine's queue.
  */
 export class BootSlots {
@@ -31,7 +31,8 @@ export class BootSlots {
   }
 
   /**
-   * Installs a Talos beside the one that runs.
+   * Installs a Talos beside the one that the next start would boot. Like GRUB's slots, these flip from the default and not
+   * from what runs: a second installation without a restart overwrites the running system.
    * @throws CastleError lifecycle/upgrade-order, as Talos itself refuses an older minor version and one that is not the next
    */
   async install(vm: VmRecord, talos: string): Promise<void> {
@@ -44,7 +45,8 @@ export class BootSlots {
         hint: "castle upgrade --dry-run shows the steps",
       });
     }
-    await this.#replace(disk, { ...disk, otherSystem: { talos, role: "next" } });
+    const kept = disk.otherSystem?.role === "next" ? disk.otherSystem : disk;
+    await this.#replace(disk, { ...disk, talos: kept.talos, otherSystem: { talos, role: "next" } });
   }
 
   /**

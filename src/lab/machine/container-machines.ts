@@ -1,7 +1,7 @@
 import { exists } from "../../support/exists.ts";
 import { existsSync } from "node:fs";
 import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
 import { poll } from "../../support/poll.ts";
 import { isAlive, type ProcessIdentity, sendSignal } from "../../support/process-identity.ts";
@@ -24,6 +24,7 @@ import { type LabLocation, type MachineNames, machineNames, machinesFolder } fro
 import { connect, disconnect, setCables, unplug } from "./network.ts";
 import { bootFiles, ociSpec } from "./oci-spec.ts";
 import { buildGoEnvironment } from "./go-environment.ts";
+import { buildExtensionFiles } from "./guest-agent.ts";
 import { prepareInit } from "./init-change.ts";
 import { imageMounts } from "./unpacked-images.ts";
 import { type MachineUsage, readUsage } from "./usage.ts";
@@ -206,7 +207,7 @@ export class ContainerMachines implements MachineDriver {
 
   async #prepareBoot(config: MachineConfig, names: MachineNames, system: MachineSystem): Promise<void> {
     await fillDisk(names.disk, system.rootfs, system.images);
-    for (const folder of ["upper/etc", "work", "root"]) {
+    for (const folder of ["work", "root"]) {
       await mkdir(join(names.boot, folder), { recursive: true, mode: 0o755 });
     }
     const environment = buildGoEnvironment(config, this.#host);
@@ -215,13 +216,15 @@ export class ContainerMachines implements MachineDriver {
     const etc = bootFiles(config);
     const files = {
       ...etc,
+      ...buildExtensionFiles(config),
       // Since 1.14 Talos covers /etc, and what is bound into it, with an overlay of the files beneath.
       "upper/etc/hostname": etc.hostname,
       "config.json": JSON.stringify(ociSpec(config, names, this.#host, { ...change, mounts })),
     };
-    await Promise.all(
-      Object.entries(files).map(([file, content]) => writeFile(join(names.boot, file), content)),
-    );
+    for (const [file, content] of Object.entries(files)) {
+      await mkdir(dirname(join(names.boot, file)), { recursive: true, mode: 0o755 });
+      await writeFile(join(names.boot, file), content);
+    }
   }
 
   /** The network card goes first: what is left of a machine must not answer for its addresses. */

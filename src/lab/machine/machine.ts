@@ -11,6 +11,10 @@ export interface MachineConfig {
   readonly memory: number;
   /** Talos version of the image that the boot disk was imported from, for example v1.11.5. */
   readonly image: string;
+  /** Whether that Talos has the guest agent's extension. */
+  readonly guestAgent?: boolean;
+  /** Whether the machine has the guest agent's device. */
+  readonly agentDevice?: boolean;
   readonly nameservers: readonly string[];
 }
 

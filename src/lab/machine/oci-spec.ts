@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { GUEST_AGENT_DEVICE } from "../../talos/guest-agent.ts";
 import { buildGoEnvironment } from "./go-environment.ts";
 import type { MachineHost } from "./host.ts";
 import type { MachineConfig } from "./machine.ts";
@@ -80,7 +81,13 @@ export function ociSpec(
         ...["pid", "ipc", "uts", "mount", "cgroup"].map((type) => ({ type })),
         { type: "network", path: join(NETNS_FOLDER, names.namespace) },
       ],
-      devices: [device("/dev/net/tun", 10, 200), device("/dev/fuse", 10, 229), device("/dev/kmsg", 1, 11)],
+      devices: [
+        device("/dev/net/tun", 10, 200),
+        device("/dev/fuse", 10, 229),
+        device("/dev/kmsg", 1, 11),
+        // The numbers of /dev/null: the device only has to exist.
+        ...(config.agentDevice === true ? [device(GUEST_AGENT_DEVICE, 1, 3)] : []),
+      ],
       maskedPaths: [],
       readonlyPaths: [],
     },
