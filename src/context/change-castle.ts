@@ -19,6 +19,7 @@ import {
 import { findTalosctl, findTerraform, writeTerraformConfig } from "./programs.ts";
 import { recordRun } from "./record-run.ts";
 import { openSecretStore } from "./secret-store.ts";
+import { assertConfigsValid } from "./validate-configs.ts";
 
 interface ChangeOptions {
   readonly verb: string;
@@ -41,11 +42,13 @@ export async function changeCastle<T>(
   operation: (run: CastleRun) => Promise<T>,
 ): Promise<T> {
   const { castle, folder, env } = context;
+  const isRaising = overwrite !== undefined;
+  if (isRaising) await assertConfigsValid(context);
   const home = await castleHome(folder, castle.name);
   return withLocalLock(home.lock, verb, () =>
     recordRun(context, context, verb, async (recorded) => {
       const platform = await loadPlatform(recorded, overwrite);
-      const opened = await openRun(recorded, home, { isRaising: overwrite !== undefined });
+      const opened = await openRun(recorded, home, { isRaising });
       const run = { ...opened, platform, timeout };
       return withCastleLock({ run, verb, environment: env }, operation);
     }),

@@ -16,6 +16,15 @@ export async function findTalosctl(context: HostContext, castle: Castle): Promis
   return provideProgram(context, "talosctl", openCastleParts(context, castle));
 }
 
+/** The same without a download; undefined if this machine has none. */
+export async function findInstalledTalosctl(
+  context: HostContext,
+  castle: Castle,
+): Promise<string | undefined> {
+  if (await hasTalosctl(context, castle)) return "talosctl";
+  return openCastleParts(context, castle).resolve("talosctl").catch(ignoreFailure);
+}
+
 export async function hasTalosctl({ signal }: HostContext, { talos }: Castle): Promise<boolean> {
   const found = await run("talosctl", ["version", "--client", "--short"], { signal }).catch(ignoreFailure);
   return found?.stdout.split(/\s+/).includes(talos.version) === true;

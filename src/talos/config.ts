@@ -1,12 +1,20 @@
-import { readFile, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { stringify } from "yaml";
+import { CastleError } from "../errors/castle-error.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import { Secret } from "../support/secret.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
 import type { NodeEnvironment } from "./node-environment.ts";
 import { buildPatches } from "./patches.ts";
-import { type Talosctl, runTalosctl, withScratchFolder } from "./talosctl.ts";
+import { hidePatchValues } from "./rejections.ts";
+import {
+  type Talosctl,
+  type TalosctlAnswer,
+  runTalosctl,
+  tryTalosctl,
+  withScratchFolder,
+} from "./talosctl.ts";
 import { API_PORT } from "../spec/control-planes.ts";
 import { minorOf } from "../spec/versions.ts";
 
@@ -37,19 +45,7 @@ export async function renderConfigs(
   { bundle, diskKey }: ConfigSecrets,
 ): Promise<CastleConfigs> {
   return await withScratchFolder(tool, async (folder) => {
-    await writeFile(join(folder, "secrets.yaml"), bundle.reveal(), { mode: 0o600 });
-    await runTalosctl(tool, [
-      "gen",
-      "config",
-      castle.name,
-      `https://${castle.network.vip}:${API_PORT}`,
-      `--with-secrets=${join(folder, "secrets.yaml")}`,
-      `--output=${join(folder, "roles")}`,
-      `--talos-version=${configContract(castle.talos.version)}`,
-      `--kubernetes-version=${castle.kubernetes.version.replace(/^v/, "")}`,
-      "--with-docs=false",
-      "--with-examples=false",
-    ]);
+    await generateRoles(tool, castle, bundle, folder);
     const rendered = await Promise.all(
       castle.nodes.map(
         async (node) =>
@@ -61,6 +57,28 @@ export async function renderConfigs(
       talosconfig: new Secret(await readFile(join(folder, "roles", "talosconfig"), "utf8")),
     };
   });
+}
+
+/** Generates the configuration of each role in a scratch folder, for `patchRole`. */
+export async function generateRoles(
+  tool: Talosctl,
+  castle: Castle,
+  bundle: Secret,
+  folder: string,
+): Promise<void> {
+  await writeFile(join(folder, "secrets.yaml"), bundle.reveal(), { mode: 0o600 });
+  await runTalosctl(tool, [
+    "gen",
+    "config",
+    castle.name,
+    `https://${castle.network.vip}:${API_PORT}`,
+    `--with-secrets=${join(folder, "secrets.yaml")}`,
+    `--output=${join(folder, "roles")}`,
+    `--talos-version=${configContract(castle.talos.version)}`,
+    `--kubernetes-version=${castle.kubernetes.version.replace(/^v/, "")}`,
+    "--with-docs=false",
+    "--with-examples=false",
+  ]);
 }
 
 /** Since 1.12, Talos generates documents of new kinds, which the patches of castle and of its users do not reach. */
@@ -91,19 +109,34 @@ interface Rendering {
   readonly diskKey: Secret | undefined;
 }
 
-/** Patches go by file: a user's may hold a secret, and arguments are for everyone to read. */
 async function renderNode(
   { tool, castle, environment, folder, diskKey }: Rendering,
   node: CastleNode,
 ): Promise<Secret> {
-  const files = await Promise.all(
-    buildPatches(castle, node, environment, diskKey).map(async (patch, index) => {
-      const path = join(folder, `${node.name}.patch-${index}.yaml`);
+  const patches = buildPatches(castle, node, environment, diskKey);
+  const { stdout, rejections } = await patchRole(tool, folder, node.role, patches);
+  if (rejections.length === 0) return new Secret(`${stdout}\n`);
+  const reasons = rejections.map((reason) => hidePatchValues(reason, patches));
+  throw new CastleError("talos/render-failed", {
+    message: `talosctl cannot apply the patches of ${node.name}: ${reasons.join("; ")}`,
+    hint: "check talos.patches and nodes.patches in castle.yaml: castle validate",
+  });
+}
+
+/** Patches go by file: a user's may hold a secret, and arguments are for everyone to read. */
+export async function patchRole(
+  tool: Talosctl,
+  folder: string,
+  role: CastleNode["role"],
+  patches: readonly unknown[],
+): Promise<TalosctlAnswer> {
+  const own = await mkdtemp(join(folder, "patches-"));
+  const args = await Promise.all(
+    patches.map(async (patch, index) => {
+      const path = join(own, `${index}.yaml`);
       await writeFile(path, stringify(patch), { mode: 0o600 });
-      return path;
+      return ["--patch", `@${path}`];
     }),
   );
-  const role = join(folder, "roles", `${node.role}.yaml`);
-  const args = files.flatMap((path) => ["--patch", `@${path}`]);
-  return new Secret(`${await runTalosctl(tool, ["machineconfig", "patch", role, ...args])}\n`);
+  return tryTalosctl(tool, ["machineconfig", "patch", join(folder, "roles", `${role}.yaml`), ...args.flat()]);
 }

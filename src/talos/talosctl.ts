@@ -2,6 +2,7 @@ import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import { run } from "../support/run.ts";
+import { parseRejections } from "./rejections.ts";
 
 export interface Talosctl {
   /** Path of the program, or its name if it is on PATH. */
@@ -28,6 +29,23 @@ export async function runTalosctl(tool: Talosctl, args: readonly string[]): Prom
       details: error.details,
     });
   }
+}
+
+export interface TalosctlAnswer {
+  readonly stdout: string;
+  /** Empty if talosctl accepted its input. They may quote values of patches: see `hidePatchValues`. */
+  readonly rejections: readonly string[];
+}
+
+/** Runs talosctl on the user's patches. @throws CastleError command/… */
+export async function tryTalosctl(
+  { path, signal }: Talosctl,
+  args: readonly string[],
+): Promise<TalosctlAnswer> {
+  // Exit code 2 is a panic, which an empty list item can cause.
+  const options = { timeout: TIMEOUT_MS, accept: [1, 2], ...(signal === undefined ? {} : { signal }) };
+  const { exitCode, stdout, stderr } = await run(path, args, options);
+  return { stdout, rejections: exitCode === 0 ? [] : parseRejections(stderr) };
 }
 
 /** Gives `work` a folder of mode 0700 for files that talosctl wants to read or write, and removes it afterwards. */

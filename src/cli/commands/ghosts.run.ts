@@ -3,6 +3,7 @@ import { changeCastle } from "../../context/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { openStatusSources } from "../../context/examination.ts";
 import { loadCastle } from "../../context/spec-file.ts";
+import { assertConfigsValid } from "../../context/validate-configs.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { ExitCode } from "../../errors/exit-code.ts";
 import { formatCure } from "../../ghosts/cure-text.ts";
@@ -78,7 +79,11 @@ async function cureCastleGhosts(
   const { unfinished, missing } = await readLedger(home);
   const isInterrupted = unfinished !== undefined || missing.length > 0;
   const needed = isInterrupted || scan.ghosts.length > 0 || scan.quorum.state !== "holds";
-  if (needed) await confirm(context, yes, describeCures(scan));
+  if (needed) {
+    // A cure may wipe a node and configure it again.
+    await assertConfigsValid(context);
+    await confirm(context, yes, describeCures(scan));
+  }
   const { cured, left, waiting } = needed
     ? await changeCastle(context, { verb: "ghosts", timeout }, (run) => cureGhosts(run, sources))
     : { cured: [], left: [], waiting: [] };

@@ -7,6 +7,7 @@ import { resolveManifestFolders } from "../../context/platform-inputs.ts";
 import { findTalosctl } from "../../context/programs.ts";
 import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
+import { assertConfigsValid } from "../../context/validate-configs.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { render as renderTerraform } from "../../infra/render.ts";
 import { castleHome } from "../../lifecycle/home.ts";
@@ -31,6 +32,7 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
   const castleContext = await loadCastle(context, file);
   const { castle, cwd, signal } = castleContext;
   const infrastructure = await findRenderInfrastructure(castleContext);
+  await assertConfigsValid(castleContext);
   const home = await castleHome(castleContext.folder, castle.name);
   const { configs } = await ensureIdentity({
     castle,

@@ -1,4 +1,5 @@
-import { readSiteFile, readSpecFile } from "../../context/spec-file.ts";
+import { loadCastle, readSiteFile } from "../../context/spec-file.ts";
+import { validateConfigsIfPossible } from "../../context/validate-configs.ts";
 import { warnings } from "../../spec/warnings.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
@@ -16,8 +17,9 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
       ].join("\n"),
     };
   }
-  const { castle } = await readSpecFile(context, file);
-  const specWarnings = warnings(castle);
+  const castleContext = await loadCastle(context, file);
+  const { castle } = castleContext;
+  const specWarnings = [...warnings(castle), ...(await validateConfigsIfPossible(castleContext))];
   const nodes = castle.nodes.map(({ name, role, address, host }) => ({ name, role, address, host }));
   return {
     kind: "Validation",

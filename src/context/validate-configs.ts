@@ -1,0 +1,104 @@
+import { readFile } from "node:fs/promises";
+import { join, relative } from "node:path";
+import { CastleError } from "../errors/castle-error.ts";
+import { schematicId } from "../infra/schematic.ts";
+import { homeOf } from "../lifecycle/home.ts";
+import type { Castle } from "../spec/castle.ts";
+import { readDocument } from "../spec/document.ts";
+import { formatFaults } from "../spec/fault-text.ts";
+import { type Fault, formatPath, withoutCredentials } from "../spec/fault.ts";
+import type { SpecWarning } from "../spec/warnings.ts";
+import { openScratch } from "../support/scratch-folder.ts";
+import { sha256 } from "../support/sha256.ts";
+import { writeFileAtomic } from "../support/write-file.ts";
+import { labEnvironment, type NodeEnvironment, rackEnvironment } from "../talos/node-environment.ts";
+import { type ConfigFault, findConfigFaults, listDistinctConfigs } from "../talos/validate.ts";
+import type { CastleContext } from "./context.ts";
+import { findInstalledTalosctl, findTalosctl } from "./programs.ts";
+
+/**
+ * Has Talos validate the machine configurations, unless it has accepted the same ones before.
+ * @throws CastleError spec/invalid, parts/missing
+ */
+export async function assertConfigsValid(context: CastleContext): Promise<void> {
+  const { castle, folder } = context;
+  const record = join(homeOf(folder, castle.name).folder, "validated");
+  const configs = listDistinctConfigs(castle, predictEnvironment(castle));
+  const digest = sha256(JSON.stringify([castle.talos.version, castle.kubernetes.version, configs]));
+  if ((await readFile(record, "utf8").catch(() => undefined)) === digest) return;
+  await runValidator(context, await findTalosctl(context, castle));
+  await writeFileAtomic(record, digest);
+}
+
+/**
+ * The same for commands that work without talosctl. Downloads and saves nothing.
+ * @returns a warning if the check was left out
+ * @throws CastleError spec/invalid
+ */
+export async function validateConfigsIfPossible(context: CastleContext): Promise<readonly SpecWarning[]> {
+  const talosctl = await findInstalledTalosctl(context, context.castle);
+  if (talosctl !== undefined) {
+    await runValidator(context, talosctl);
+    return [];
+  }
+  return [
+    {
+      id: "configs-not-validated",
+      message: `the machine configurations and their patches were not checked: talosctl ${context.castle.talos.version} is not installed`,
+      hint: "castle parts pull downloads it; castle up checks them before it changes anything",
+    },
+  ];
+}
+
+async function runValidator(context: CastleContext, talosctl: string): Promise<void> {
+  const { castle, signal } = context;
+  const scratch = await openScratch("validate");
+  const tool = { path: talosctl, folder: scratch.path, signal };
+  const found = await findConfigFaults(tool, castle, predictEnvironment(castle)).finally(() =>
+    scratch.remove(),
+  );
+  if (found.length === 0) return;
+  const faults = found
+    .map((fault) => placeFault(context, fault))
+    .toSorted((one, other) => one.line - other.line);
+  throw new CastleError("spec/invalid", {
+    // Without the lines themselves: a patch may contain a password.
+    message: formatFaults(faults, ""),
+    hint: "nothing was changed; correct the file, and check it with castle validate",
+    details: { faults },
+  });
+}
+
+/** The check runs before a lab starts, and does not depend on the ports of its services. */
+function predictEnvironment({ hypervisor, network, talos }: Castle): NodeEnvironment {
+  const gateway = `http://${network.gateway}`;
+  return hypervisor.kind === "lab"
+    ? labEnvironment({ registry: gateway, discovery: gateway })
+    : rackEnvironment({ schematic: schematicId(talos.extensions), version: talos.version });
+}
+
+const HINTS: readonly (readonly [RegExp, string])[] = [
+  [/unknown keys/, "check the spelling and the indentation of this key"],
+  [
+    /only .* on control plane|non-controlplane/,
+    "move it to nodes.patches, under the name of each control plane",
+  ],
+  [
+    /already .*v1alpha1|v1alpha1 config/,
+    "castle generates this setting in the v1alpha1 document: patch it under machine or cluster",
+  ],
+  [/config not found/, "the patch is empty: remove it, or add its settings"],
+];
+
+function placeFault(context: CastleContext, { node, path, reason }: ConfigFault): Fault {
+  const file = relative(context.cwd, context.path);
+  const subject = path.length === 0 ? "the machine configuration" : formatPath(path);
+  const [, hint] = HINTS.find(([words]) => words.test(reason)) ?? [];
+  return {
+    file: file.startsWith("..") ? context.path : file,
+    ...readDocument(context.text).place(path, "key"),
+    path: withoutCredentials(formatPath(path)),
+    message: withoutCredentials(`Talos refuses ${subject} for ${node}: ${reason}`),
+    ...(hint === undefined ? {} : { hint }),
+  };
+}

@@ -1,0 +1,44 @@
+import type { MachinePatch } from "../spec/castle.ts";
+
+/** Keys that say which kind of document a patch is. */
+export const DOCUMENT_KEYS: readonly string[] = ["apiVersion", "kind"];
+
+/** Splits talosctl's error output into reasons, without places in temporary files. They may quote values of patches. */
+export function parseRejections(stderr: string): readonly string[] {
+  // A copy of the unknown part of the patch follows, or a stack trace.
+  const [errors = ""] = stderr.split(/(?<=unknown keys found during decoding):|^\[signal |^goroutine /m);
+  const reasons = errors
+    .split("\n")
+    .filter((line) => !/^WARNING|errors?(?: occurred)?:$/.test(line))
+    .map((line) => line.replace(/^\s*\* |^.*\bline \d+\)?: /, "").trim())
+    .filter((line) => line !== "");
+  return reasons.length === 0 ? ["talosctl gives no reason"] : [...new Set(reasons)];
+}
+
+const HIDDEN = "***";
+
+/** Any value of a patch may be a password. Talos quotes values whole, shortened or escaped. */
+export function hidePatchValues(reason: string, patches: readonly MachinePatch[]): string {
+  const values = patches
+    .flatMap((patch) => Object.entries(patch).filter(([key]) => !DOCUMENT_KEYS.includes(key)))
+    .flatMap(([, value]) => listValues(value))
+    .toSorted((one, other) => other.length - one.length);
+  const unquoted = reason
+    .replace(/`.*`|`.*$/, HIDDEN)
+    .replaceAll(/"((?:[^"\\]|\\.)*)"/g, (quoted, text: string) =>
+      text !== "" && (text.includes("\\") || values.some((value) => value.includes(text))) ? HIDDEN : quoted,
+    );
+  return values.reduce((text, value) => hideWord(text, value), unquoted);
+}
+
+function hideWord(text: string, word: string): string {
+  if (!text.includes(word)) return text;
+  const literal = word.replaceAll(/\W/g, String.raw`\$&`);
+  return text.replaceAll(new RegExp(String.raw`(?<!\w)${literal}(?!\w)`, "g"), HIDDEN);
+}
+
+function listValues(value: unknown): readonly string[] {
+  if (typeof value === "string") return value.split("\n").flatMap((line) => line.match(/\S(?:.*\S)?/) ?? []);
+  if (typeof value !== "object" || value === null) return [];
+  return Object.entries(value).flatMap(([key, child]) => (key === "$patch" ? [] : listValues(child)));
+}

@@ -1,0 +1,158 @@
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { loadCastle } from "../../src/context/spec-file.ts";
+import { assertConfigsValid } from "../../src/context/validate-configs.ts";
+import { changeCastle } from "../../src/context/change-castle.ts";
+import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
+import { partOrSkip } from "../fixtures/parts.ts";
+
+const talosctl = await partOrSkip("talosctl");
+const PASSWORD = "hunter2-Zq8";
+const RACK = `castle: home
+hypervisor: { proxmox: { endpoint: "https://127.0.0.1:1", node: pve, datastore: d, imageDatastore: i, bridge: vmbr0 } }
+network: { cidr: 192.168.1.0/24, gateway: 192.168.1.1, vip: 192.168.1.10 }
+nodes:
+  controlPlanes: { count: 3, from: 192.168.1.11 }
+  workers: { count: 47, from: 192.168.1.20 }
+`;
+const LAB = "castle: home\nhypervisor: { lab: { name: t-validate } }\n";
+const UNKNOWN_KEY = `
+- machine:
+    sysctls: { a: "1" }
+    kubespan: # here
+      enabled: true
+    nodeLabels: { a: b }`;
+
+const withPatches = (patches: string, spec = RACK) =>
+  `${spec}talos:\n  patches:${patches.replaceAll("\n", "\n    ")}\n`;
+
+describe.skipIf(talosctl === undefined)("Talos' validator", () => {
+  let cwd: string;
+  beforeEach(async () => {
+    cwd = await mkdtemp(join(tmpdir(), "castle-validator-"));
+    await Promise.all(["bin", "tmp"].map((name) => mkdir(join(cwd, name))));
+    const recorder = `#!/bin/sh\necho "$*" >> "${cwd}/bin/calls"\nexec "${talosctl}" "$@"\n`;
+    await writeFile(join(cwd, "bin", "talosctl"), recorder, { mode: 0o700 });
+    vi.stubEnv("PATH", `${cwd}/bin:${process.env["PATH"]}`);
+    vi.stubEnv("TMPDIR", join(cwd, "tmp"));
+  });
+  afterEach(async () => {
+    vi.unstubAllEnvs();
+    await rm(cwd, { recursive: true });
+  });
+
+  const readCalls = () => readFile(join(cwd, "bin", "calls"), "utf8");
+  async function run(spec: string, ...words: readonly string[]) {
+    await writeFile(join(cwd, "castle.yaml"), spec);
+    return castle({ cwd }, ...words);
+  }
+  async function load(spec: string) {
+    await writeFile(join(cwd, "castle.yaml"), spec);
+    return loadCastle(fakeTerminal({ cwd }).context, "castle.yaml");
+  }
+
+  it.each([
+    ["talos.patches[0].machine.kubespan", withPatches(UNKNOWN_KEY)],
+    [
+      "auth.pasword",
+      withPatches(
+        `\n- machine: { registries: { config: { r.lan: { auth: { pasword: ${PASSWORD} } } } } } # here`,
+      ),
+    ],
+    [
+      "RegistryAuthConfig",
+      withPatches(`\n- machine:\n    registries: { config: { r.lan: { auth: ${PASSWORD} } } } # here`),
+    ],
+    [
+      "failed to parse IP address",
+      withPatches(`
+- machine:
+    network:
+      interfaces:
+        - interface: eth1
+          addresses:
+            - 10.0.0.1/24
+            - ${PASSWORD} # here`),
+    ],
+    [
+      "under the name of each control plane",
+      withPatches(
+        '\n- machine: { sysctls: { a: "1" } }\n- cluster:\n    etcd: # here\n      extraArgs: { a: b }',
+      ),
+    ],
+    [
+      "patch it under machine or cluster",
+      withPatches("\n- { apiVersion: v1alpha1, kind: HostnameConfig, hostname: x } # here"),
+    ],
+    ['"Nope"', withPatches("\n- apiVersion: v1alpha1 # here\n  kind: Nope\n  name: x")],
+    ["the patch is empty", withPatches("\n- {} # here")],
+    ["interfaces[0]", withPatches("\n- machine:\n    network: { interfaces: [null] } # here")],
+    [
+      "nodes.patches.home-worker-30[0].machine.netwrok for home-worker-30",
+      withPatches(
+        '\n- machine: { sysctls: { a: "1" } }',
+        `${RACK}  patches:\n    home-worker-30:\n      - machine: { netwrok: {} } # here\n`,
+      ),
+    ],
+  ])("points at the line, says %s, and shows no value", async (words, spec) => {
+    const { exit, stdout, stderr } = await run(spec, "validate");
+    const line = spec.split("\n").findIndex((text) => text.endsWith("# here")) + 1;
+    expect(stderr).toContain(words);
+    expect(stderr.match(/castle\.yaml:\d+/g)).toEqual([`castle.yaml:${line}`]);
+    expect(exit).toBe(2);
+    expect(stdout + stderr + (await readCalls())).not.toContain(PASSWORD.slice(0, 6));
+    expect(await readdir(join(cwd, "tmp"))).toEqual([]);
+  });
+
+  it("accepts deprecated keys, new documents, and a fault that a later patch corrects", async () => {
+    const spec = withPatches(`
+- cluster: { network: { dnsDomain: "not a name" } }
+- cluster: { network: { dnsDomain: cluster.local } }
+- machine: { install: { disk: { $patch: delete } }, baseRuntimeSpecOverrides: { hostname: x } }
+- { apiVersion: v1alpha1, kind: RegistryAuthConfig, name: r.lan, username: me, password: ${PASSWORD} }`);
+    expect(await run(`${spec}disks: { encryption: { key: static } }\n`, "validate")).toMatchObject({
+      exit: 0,
+      stderr: "",
+    });
+    expect(await readdir(cwd)).not.toContain(".castle");
+  });
+
+  it("applies the rules for containers only in a lab", async () => {
+    const patch = "\n- machine: { features: { hostDNS: { enabled: false, forwardKubeDNSToHost: false } } }";
+    expect((await run(withPatches(patch), "validate")).exit).toBe(0);
+    expect((await run(withPatches(patch, LAB), "validate")).stderr).toContain("container mode");
+  });
+
+  it("is left out with a warning where talosctl is missing", async () => {
+    vi.stubEnv("PATH", join(cwd, "tmp"));
+    expect(await run(withPatches(UNKNOWN_KEY), "validate")).toMatchObject({
+      exit: 0,
+      stdout: expect.stringContaining("their patches were not checked"),
+    });
+  });
+
+  it("stops render before it creates secrets or files", async () => {
+    const { stderr } = await run(withPatches(UNKNOWN_KEY), "render", "--to", "out");
+    expect(stderr).toContain("machine.kubespan");
+    expect(await readdir(cwd)).toEqual(["bin", "castle.yaml", "tmp"]);
+  });
+
+  it("stops an operation that raises a castle before its lab starts", async () => {
+    const context = await load(withPatches(UNKNOWN_KEY, LAB));
+    await expect(
+      changeCastle(context, { verb: "rebuild", overwrite: false }, async () => {}),
+    ).rejects.toMatchObject({ code: "spec/invalid" });
+    expect(await readdir(cwd)).toEqual(["bin", "castle.yaml", "tmp"]);
+  });
+
+  it("runs twice for 50 nodes, and not again until a configuration changes", async () => {
+    await assertConfigsValid(await load(RACK));
+    const calls = await readCalls();
+    expect(calls.match(/^validate/gm)).toHaveLength(2);
+    await assertConfigsValid(await load(`${RACK}# a comment\n`));
+    expect(await readCalls()).toBe(calls);
+    await expect(assertConfigsValid(await load(withPatches("\n- {}")))).rejects.toThrow("Talos refuses");
+  });
+});
