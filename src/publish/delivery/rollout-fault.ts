@@ -2,6 +2,7 @@ import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { CONTAINER_CREATING, hasStartedPull } from "../../kubernetes/image-pulls.ts";
+import { findFinalRefusals, SCHEDULER_RETRY_MS } from "../../kubernetes/unschedulable.ts";
 import { type Condition, isOwnedBy, isReady, type Pod, type ReplicaSet, type Workload } from "./workload.ts";
 
 /** A reason why a rollout cannot finish by itself. */
@@ -10,6 +11,8 @@ export interface RolloutFault {
   readonly message: string;
   /** The affected pod; undefined if no pod was created. */
   readonly pod?: Pod;
+  /** What to change, where that is known. */
+  readonly fix?: string | undefined;
 }
 
 /** Reasons that do not resolve by themselves. */
@@ -71,6 +74,31 @@ export async function isPulling(
   );
 }
 
+/** A check may list all pods of the cluster. */
+const SCHEDULING_INTERVAL_MS = 1_500;
+
+/** Finds a pod that no node will take, long before the Deployment's progress deadline. */
+export class SchedulingWatcher {
+  #checkedAt = -Infinity;
+  /** When each pod's refusal became final, by uid. */
+  #since = new Map<string, number>();
+
+  async findFault(
+    api: KubernetesApi,
+    pods: readonly Pod[],
+    signal: AbortSignal,
+  ): Promise<RolloutFault | undefined> {
+    const now = performance.now();
+    if (now - this.#checkedAt < SCHEDULING_INTERVAL_MS) return undefined;
+    this.#checkedAt = now;
+    const refusals = await findFinalRefusals(api, pods, signal);
+    const since = ({ metadata }: Pod) => this.#since.get(metadata.uid) ?? now;
+    this.#since = new Map(refusals.map(({ pod }) => [pod.metadata.uid, since(pod)]));
+    const lasting = refusals.find(({ pod }) => now - since(pod) >= SCHEDULER_RETRY_MS);
+    return lasting === undefined ? undefined : { ...lasting, reason: "Unschedulable" };
+  }
+}
+
 export function deadlineFault({ message = "" }: Condition, pods: readonly Pod[]): RolloutFault {
   const pod = pods.find((one) => !isReady(one));
   return { reason: "ProgressDeadlineExceeded", message, ...(pod === undefined ? {} : { pod }) };
@@ -107,11 +135,13 @@ const eventsShape = z.object({
 export async function rolloutError(
   api: KubernetesApi,
   { metadata: { namespace, name } }: Workload,
-  { reason, message, pod }: RolloutFault,
+  { reason, message, pod, fix }: RolloutFault,
   signal: AbortSignal,
 ): Promise<CastleError> {
   const event =
-    pod === undefined ? undefined : await readLastWarning(api, pod, signal).catch(() => undefined);
+    pod === undefined || fix !== undefined
+      ? undefined
+      : await readLastWarning(api, pod, signal).catch(() => undefined);
   const subject =
     pod === undefined ? `Deployment ${namespace}/${name}` : `Pod ${namespace}/${pod.metadata.name}`;
   const text = [...new Set([message, event])].filter((text) => text !== undefined && text !== "").join("; ");
@@ -120,7 +150,7 @@ export async function rolloutError(
     hint:
       pod === undefined
         ? `kubectl -n ${namespace} describe replicasets`
-        : `kubectl -n ${namespace} describe pod ${pod.metadata.name}; castle rollback goes back`,
+        : `${fix ?? `kubectl -n ${namespace} describe pod ${pod.metadata.name}`}; castle rollback goes back`,
     details: {
       reason,
       namespace,

@@ -20,6 +20,7 @@ import {
   isPulling,
   rolloutError,
   type RolloutFault,
+  SchedulingWatcher,
 } from "./rollout-fault.ts";
 import {
   type Condition,
@@ -92,6 +93,8 @@ class RolloutWatcher {
   #isAway = false;
   /** Progress deadlines that were already missed at the first check, by Deployment. */
   readonly #missed = new Map<string, Condition["lastUpdateTime"]>();
+  /** By Deployment. */
+  readonly #scheduling = new Map<string, SchedulingWatcher>();
 
   constructor(delivery: RolloutContext, cluster: DeliveryCluster, expected: ExpectedRollout) {
     this.#delivery = delivery;
@@ -191,7 +194,11 @@ class RolloutWatcher {
       // A slow pull gets the whole timeout.
       this.#missed.set(uid, late.lastUpdateTime);
     }
-    if (!hasProblem(workload, ours)) return undefined;
+    if (!hasProblem(workload, ours)) {
+      const scheduling = this.#scheduling.get(uid) ?? new SchedulingWatcher();
+      this.#scheduling.set(uid, scheduling);
+      return scheduling.findFault(this.#cluster.api, ours, this.#delivery.signal);
+    }
     const newest = await findNewestReplicaSet(this.#cluster.api, workload, this.#delivery.signal);
     if (newest === undefined || !this.#isCurrent(newest.spec.template.spec)) return undefined;
     return findRolloutFault(newest, ours);
