@@ -41,7 +41,7 @@ export async function waitForMaintenance(
       onTimeout: () =>
         new CastleError("talos/unreachable", {
           message: `${client.name} did not reach maintenance mode within ${timeout} ms: ${last}`,
-          hint: "look at the machine's console: castle lab logs NODE, or the hypervisor's own",
+          hint: "look at the machine's console",
         }),
     },
   );

@@ -58,7 +58,7 @@ function checkRegistry(draft: Draft): void {
   );
 }
 
-const NO_DEFAULT = "a rack has no default for it; hypervisor: lab has one";
+const NO_DEFAULT = "a rack has no default for it";
 
 const networkKeys = {
   cidr: "the network that the nodes live in, such as 192.168.1.0/24",
