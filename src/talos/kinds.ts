@@ -97,9 +97,9 @@ export const timeStatuses: Kind<{ synced: boolean; syncDisabled: boolean }> = {
   spec: z.object({ synced: z.boolean(), syncDisabled: z.boolean() }),
 };
 
-/** A node's volumes, by their labels; bytes, 0 or none where it is a folder of another volume. */
-export const volumeStatuses: Kind<{ size?: number | undefined }> = {
+/** A node's volumes, by their labels; a folder of another volume has neither a size in bytes nor a device. */
+export const volumeStatuses: Kind<{ size?: number | undefined; location?: string | undefined }> = {
   namespace: "runtime",
   type: "VolumeStatuses.block.talos.dev",
-  spec: z.object({ size: z.number().optional() }),
+  spec: z.object({ size: z.number().optional(), location: z.string().optional() }),
 };

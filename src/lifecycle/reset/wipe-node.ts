@@ -2,8 +2,10 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { poll } from "../../support/poll.ts";
+import { volumeStatuses } from "../../talos/kinds.ts";
 import { reset as resetMachine } from "../../talos/machine.ts";
 import { queryOwnership, type NodeOwnership } from "../../talos/node-ownership.ts";
+import { listResources } from "../../talos/resources.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import type { PowerControl } from "../infrastructure/power-control.ts";
@@ -16,8 +18,12 @@ export interface WipeContext {
 
 /**
  * The partitions with a castle's data. The boot partitions stay, so that a rack's machine boots into maintenance mode.
+ * Talos wipes in this order. STATE is last, because a node without it counts as empty.
  */
-const PARTITIONS = ["STATE", "EPHEMERAL"] as const;
+const PARTITIONS = ["EPHEMERAL", "STATE"] as const;
+
+/** Folders of EPHEMERAL, unless a VolumeConfig gives them partitions of their own (since Talos 1.14). */
+const SEPARABLE_VOLUMES: ReadonlySet<string> = new Set(["ETCD", "CRI", "KUBELET", "LOG"]);
 
 /** The state of a node before its reset. */
 export type NodeContent = "ours" | "empty" | "no machine";
@@ -77,11 +83,14 @@ export async function wipeNode(context: WipeContext, node: CastleNode): Promise<
   await poll(
     async () => {
       try {
+        const dedicated = (await listResources(client, volumeStatuses, { signal }))
+          .filter(({ id, spec }) => SEPARABLE_VOLUMES.has(id) && spec.location !== undefined)
+          .map(({ id }) => id);
         await resetMachine(client, {
           graceful: false,
           reboot: true,
           // A container's disks are folders without partitions, and the lab wipes all of them.
-          ...(infrastructure.kind === "rack" ? { partitions: PARTITIONS } : {}),
+          ...(infrastructure.kind === "rack" ? { partitions: [...dedicated, ...PARTITIONS] } : {}),
           signal,
         });
         return true;

@@ -1,0 +1,48 @@
+import { expect, it, onTestFinished } from "vitest";
+import { stringify } from "yaml";
+import { fakeCastles, respondWith, streamMessages } from "../../../test/fixtures/talos/fake-castle.ts";
+import { PowerControl } from "../infrastructure/power-control.ts";
+import { wipeNode } from "./wipe-node.ts";
+
+const raise = fakeCastles();
+const partition = (location: string) => ({ phase: "ready", type: "partition", location });
+const directory = { phase: "ready", type: "directory" };
+const common = {
+  META: partition("/dev/sda4"),
+  STATE: partition("/dev/sda5"),
+  EPHEMERAL: partition("/dev/sda6"),
+  "u-data": partition("/dev/sdb9"),
+  "r-ETCD": partition("/dev/sdc1"),
+};
+
+it.each([
+  [[], { ETCD: directory, LOG: directory }],
+  [["ETCD"], { ETCD: partition("/dev/sdb1"), CRI: directory }],
+  [
+    ["CRI", "KUBELET", "LOG"],
+    { CRI: partition("/dev/sdb1"), KUBELET: partition("/dev/sdb2"), LOG: partition("/dev/sdb3") },
+  ],
+  [[], { ETCD: { phase: "failed", type: "partition" } }],
+])("a reset wipes the dedicated system volumes %j, and no user volume", async (dedicated, volumes) => {
+  const requests: unknown[] = [];
+  const { run, clients } = await raise(() => ({
+    machine: {
+      Reset: respondWith((request) => {
+        requests.push(request);
+        return {};
+      }),
+    },
+    resources: {
+      List: streamMessages(() =>
+        Object.entries({ ...common, ...volumes }).map(([id, spec]) => ({
+          resource: { metadata: { id }, spec: { yamlSpec: stringify(spec) } },
+        })),
+      ),
+    },
+  }));
+  const power = new PowerControl(run);
+  onTestFinished(() => power.close());
+  for (const node of run.castle.nodes.slice(0, 1)) await wipeNode({ run, clients, power }, node);
+  const systemPartitionsToWipe = [...dedicated, "EPHEMERAL", "STATE"].map((label) => ({ label, wipe: true }));
+  expect(requests).toMatchObject([{ systemPartitionsToWipe }]);
+});
