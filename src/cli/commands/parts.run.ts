@@ -38,7 +38,11 @@ export const verifyParts = createCommand(async (context, flags: ListFlags) => {
   const step = { id: "verify", title: "Every byte of every part read" };
   const { parts } = await runStep(context.report, step, async () => {
     const parts = await store.status({ full: true });
-    return { parts, detail: `${parts.filter(({ state }) => state === "whole").length} intact` };
+    return {
+      parts,
+      detail: `${parts.filter(({ state }) => state === "whole").length} intact`,
+      incomplete: parts.some(({ state }) => state === "broken"),
+    };
   });
   const wanted = new Set(selected.names);
   const faulty = parts.some(

@@ -46,7 +46,7 @@ export async function proveBackup(original: CastleRun, backup: BackupContents): 
         const { history } = await readEtcd(castle, clients, run.signal);
         const found = compareRestored(before, history);
         const differing = found.missing.length + found.changed.length + found.added.length;
-        return { ...found, detail: `${found.same} the same, ${differing} differ` };
+        return { ...found, detail: `${found.same} the same, ${differing} differ`, incomplete: differing > 0 };
       },
     );
     const served = await runStep(report, { id: "served", title: "The API serves them" }, async () => {
@@ -58,7 +58,11 @@ export async function proveBackup(original: CastleRun, backup: BackupContents): 
           ? undefined
           : (await readEtcd(castle, clients, run.signal)).history.keysAt();
       const found = { ...listed, unseen: listed.unseen.filter((key) => current?.has(key) ?? true) };
-      return { ...found, detail: `${found.objects} objects of ${found.kinds} kinds` };
+      return {
+        ...found,
+        detail: `${found.objects} objects of ${found.kinds} kinds`,
+        incomplete: found.refused.length + found.unseen.length > 0,
+      };
     });
     return { difference, served };
   } finally {

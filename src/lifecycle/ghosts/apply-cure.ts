@@ -1,6 +1,6 @@
 import type { Cure, AssessedGhost } from "../../ghosts/ghost.ts";
 import type { MembershipReport } from "../../ghosts/membership-report.ts";
-import { runStep } from "../../journal/step.ts";
+import { runStep, type StepResult } from "../../journal/step.ts";
 import { deleteNode } from "../../kubernetes/node-removal.ts";
 import { formatQuorum } from "../../quorum/quorum-status.ts";
 import { tryPoll } from "../../support/poll.ts";
@@ -94,7 +94,7 @@ async function forgetNode(
   { clients }: ClusterAccess,
   name: string,
   { discovery }: MembershipReport,
-): Promise<{ detail: string }> {
+): Promise<StepResult> {
   const address = discovery?.find((affiliate) => affiliate.name === name)?.addresses[0] ?? "";
   const outcome = await forgetInDiscovery(run, clients, { name, address });
   const gone = await tryPoll(
@@ -104,7 +104,8 @@ async function forgetNode(
     },
     { interval: 250, timeout: DISCOVERY_TIMEOUT_MS, signal: run.signal },
   );
-  return gone === undefined ? { detail: `${outcome.detail}; within 30 minutes by itself` } : outcome;
+  if (gone === true || outcome.incomplete === true) return outcome;
+  return { detail: `${outcome.detail}; within 30 minutes by itself`, incomplete: true };
 }
 
 /**
@@ -143,7 +144,7 @@ async function wipe(
   run: CastleRun,
   { clients, power }: ClusterAccess,
   node: CastleNode,
-): Promise<{ detail: string }> {
+): Promise<StepResult> {
   const members = await readMembers(run, clients);
   if (members?.some(({ name, learner }) => name === node.name && !learner) === true) {
     return { detail: "it votes already" };

@@ -1,5 +1,6 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
+import type { StepResult } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
@@ -21,9 +22,12 @@ export function forgetInDiscovery(
   run: CastleRun,
   clients: NodeClients,
   node: Pick<CastleNode, "name" | "address">,
-): Promise<{ detail: string }> {
+): Promise<StepResult> {
   return tryForget(run, async (target) => {
-    const known = (await readDiscoveryMembers(run, clients, node.name)) ?? [];
+    const known = await readDiscoveryMembers(run, clients, node.name);
+    if (known === undefined) {
+      throw new CastleError("talos/unreachable", { message: "No other node reports discovery's members" });
+    }
     const own = known.filter(
       ({ spec }) => spec.hostname === node.name || spec.addresses.includes(node.address),
     );
@@ -36,7 +40,7 @@ export function forgetInDiscovery(
  * Removes the whole castle from discovery when its nodes are empty or gone. New nodes with the same secrets would
  * otherwise look for etcd at the old addresses, for half a minute each.
  */
-export function forgetCastle(run: CastleRun): Promise<{ detail: string }> {
+export function forgetCastle(run: CastleRun): Promise<StepResult> {
   return tryForget(run, async (target) => {
     const known = await forgetAll(target);
     return known === 0 ? "it knew no nodes" : `${known} nodes`;
@@ -69,14 +73,14 @@ export async function waitUntilDiscovered<T>(
 async function tryForget(
   run: CastleRun,
   forget: (target: DiscoveryTarget) => Promise<string>,
-): Promise<{ detail: string }> {
+): Promise<StepResult> {
   const target = await discoveryPlace(run);
   if (target === undefined) return { detail: "discovery is off" };
   try {
     return { detail: await forget(target) };
   } catch (error) {
     if (!(error instanceof CastleError)) throw error;
-    return { detail: error.message };
+    return { detail: `${error.message}; the entries expire within 30 minutes`, incomplete: true };
   }
 }
 

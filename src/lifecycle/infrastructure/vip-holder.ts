@@ -1,4 +1,5 @@
 import { isFailure, ignoreFailure } from "../../errors/failure.ts";
+import type { StepResult } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { tryPoll } from "../../support/poll.ts";
@@ -48,17 +49,17 @@ export async function handOverVip(
   run: VipContext,
   clients: NodeClients,
   node: CastleNode,
-): Promise<{ detail: string }> {
+): Promise<StepResult> {
   const { signal } = run;
   if ((await findVipHolder(run, clients))?.name !== node.name) return { detail: "another one has it" };
   try {
     const client = await clients.trusted(node);
     const config = await activeConfig(client, { signal, deadline: ANSWER_TIMEOUT_MS });
-    if (config === undefined) return { detail: "it has no configuration" };
+    if (config === undefined) return { detail: "it has no configuration", incomplete: true };
     await applyConfig(client, withoutVip(config), { mode: "NO_REBOOT", signal });
   } catch (error) {
     if (!isFailure(error)) throw error;
-    return { detail: error.message };
+    return { detail: error.message, incomplete: true };
   }
   const next = await tryPoll(
     async () => {
@@ -67,5 +68,8 @@ export async function handOverVip(
     },
     { interval: 100, timeout: TAKEOVER_TIMEOUT_MS, signal },
   );
-  return { detail: next === undefined ? "not taken over yet" : `${next} has it` };
+  return {
+    detail: next === undefined ? "not taken over yet" : `${next} has it`,
+    incomplete: next === undefined,
+  };
 }

@@ -90,10 +90,13 @@ async function drainNode({ signal }: CastleRun, { api }: ClusterAccess, name: st
   try {
     if (!(await cordon(api, name, signal))) return { detail: "it is not a Node" };
     const left = await drainIngressFirst(api, name, { timeout: DRAIN_TIMEOUT_MS, signal });
-    return { detail: left.length === 0 ? "drained" : `stayed: ${left.join(", ")}` };
+    return {
+      detail: left.length === 0 ? "drained" : `stayed: ${left.join(", ")}`,
+      incomplete: left.length > 0,
+    };
   } catch (error) {
     if (error instanceof CastleError && error.code.startsWith("kubernetes/"))
-      return { detail: error.message };
+      return { detail: error.message, incomplete: true };
     throw error;
   }
 }

@@ -41,14 +41,15 @@ export async function ensurePullAccess(
   const step = { phase: "registry", step: "pull-secret", title: "Pull secret" } as const;
   await run.phase(step, async () => {
     const isOpen = await isPublic(delivery, pull.anonymous, release.digest);
-    if (isOpen === undefined) return { detail: "none: could not check whether the image needs one" };
+    if (isOpen === undefined)
+      return { detail: "none: could not check whether the image needs one", incomplete: true };
     if (isOpen) return { detail: "the image is public" };
     const { credentials, source } = await pull.login();
-    if (credentials === undefined) return { detail: source };
+    if (credentials === undefined) return { detail: source, incomplete: true };
     if ("identityToken" in credentials) {
       const message = `${source} holds an identity token, which no kubelet understands: nodes need a login of their own for ${delivery.site.image}`;
       report({ type: "warning", message });
-      return { detail: "none: the login is an identity token" };
+      return { detail: "none: the login is an identity token", incomplete: true };
     }
     const login = { ...credentials, scope: pullScope(delivery.image) };
     const places = await findPullPlaces(delivery, cluster, live);
@@ -56,7 +57,10 @@ export async function ensurePullAccess(
     await pull.save?.(login);
     const warning = await writePullSecrets(cluster, places, login, delivery.signal);
     if (warning !== undefined) report({ type: "warning", message: warning });
-    return { detail: warning === undefined ? places.map(formatPlace).join(", ") : "not put" };
+    return {
+      detail: warning === undefined ? places.map(formatPlace).join(", ") : "not put",
+      incomplete: warning !== undefined,
+    };
   });
 }
 

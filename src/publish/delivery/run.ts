@@ -1,6 +1,6 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import type { ExitCode } from "../../errors/exit-code.ts";
-import { type Report, runStep } from "../../journal/step.ts";
+import { type Report, runStep, type StepResult } from "../../journal/step.ts";
 
 /** The phases of a publication, with the exit code for an error in each. */
 const PHASE_EXIT = {
@@ -89,7 +89,7 @@ export class DeliveryRun {
   }
 
   /** @throws CastleError with the phase's exit code and what is live */
-  async phase<T extends { readonly detail?: string } | undefined>(
+  async phase<T extends Partial<StepResult> | undefined>(
     { phase, step, title }: PhaseStep,
     work: () => Promise<T>,
   ): Promise<T> {
@@ -102,7 +102,7 @@ export class DeliveryRun {
         phase,
         step,
         milliseconds: took(),
-        outcome: "done",
+        outcome: result?.incomplete === true ? "skipped" : "done",
         ...(detail === undefined ? {} : { detail }),
       });
       return result;

@@ -126,7 +126,7 @@ export async function saveCertificates(run: CastleRun): Promise<void> {
     const hosts = await queryRunningCluster(run, (api, signal) =>
       saveNewCertificates({ api, store, sites, issuer, now: run.now(), roots: infrastructure.roots, signal }),
     );
-    if (hosts === undefined) return { detail: "the cluster does not answer" };
+    if (hosts === undefined) return { detail: "the cluster does not answer", incomplete: true };
     return { detail: hosts.length === 0 ? "none is new" : hosts.join(", ") };
   });
 }

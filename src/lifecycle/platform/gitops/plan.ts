@@ -91,7 +91,7 @@ export async function assertNoHandEdits(
         report({ type: "warning", message, ...(error.hint === undefined ? {} : { hint: error.hint }) });
         return undefined;
       });
-      if (plan === undefined) return { detail: "not known" };
+      if (plan === undefined) return { detail: "not known", incomplete: true };
       if (plan.edits.length === 0) return undefined;
       const url = gitops.repository ?? "the lab's GitOps repository";
       const place = { url, branch: gitops.branch, folder: generatedFolder(gitops) };

@@ -39,7 +39,7 @@ export async function saveManifests(
           type: "warning",
           message: `What was pushed since the last castle up is not saved: ${error.message}`,
         });
-        return { detail: "as the last castle up saw it" };
+        return { detail: "as the last castle up saw it", incomplete: true };
       }
     },
   );
