@@ -6,6 +6,7 @@ const common = {
   metadata: z.object({ name: z.string(), namespace: z.string(), generation: z.number().optional() }),
 };
 const status = {
+  lastHandledReconcileAt: z.string().optional(),
   observedGeneration: z.number().optional(),
   conditions: z.array(conditionShape).optional(),
 };
@@ -20,7 +21,6 @@ export const gitRepositoryShape = z.object({
     .object({
       ...status,
       artifact: z.object({ revision: z.string(), lastUpdateTime: z.string().optional() }).optional(),
-      lastHandledReconcileAt: z.string().optional(),
     })
     .optional(),
 });

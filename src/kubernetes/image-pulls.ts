@@ -4,6 +4,9 @@ import type { KubernetesApi } from "./api.ts";
 /** Why a container waits while its image is pulled, but also while its volumes and network are set up. */
 export const CONTAINER_CREATING = "ContainerCreating";
 
+/** Reasons for a missing image. The kubelet retries after ten seconds, so a first failure may be temporary. */
+export const PULL_ERRORS: ReadonlySet<string> = new Set(["ErrImagePull", "ImagePullBackOff"]);
+
 const eventsShape = z.object({ items: z.array(z.object({ reason: z.string().optional() })) });
 
 /** Whether the kubelet has started to pull an image for the pod, which it does after volumes and network are ready. */

@@ -28,6 +28,8 @@ export interface CastleRun {
   readonly snapshot?: Uint8Array | undefined;
   /** NAMESPACE/NAME of the PodDisruptionBudgets that a drain may override. */
   readonly ignoredBudgets?: readonly string[] | undefined;
+  /** Workloads that cannot start do not fail the run. The caller waits for the cluster's health and reports them. */
+  readonly isRestore?: boolean;
   readonly report: Report;
   /**
    * Milliseconds that one wait for the castle may take: for a machine to boot and answer, for etcd to have its voters,

@@ -1,8 +1,10 @@
 import { CastleError } from "../errors/castle-error.ts";
+import { ignoreFailure } from "../errors/failure.ts";
 import type { Tip } from "../gitops/repository.ts";
 import { readLayoutImage } from "../image/layout-image.ts";
+import { listUnreadyPods, retryFailedPulls } from "../kubernetes/unready-pods.ts";
 import { formatBytes } from "../support/format.ts";
-import type { Delivery, ReleaseName } from "./delivery/delivery.ts";
+import type { Delivery, DeliveryCluster, ReleaseName } from "./delivery/delivery.ts";
 import { assertForward } from "./delivery/live-release.ts";
 import { type ManifestCommit, runCommitPhase } from "./delivery/manifest-commit.ts";
 import { type PreflightResult, runPreflight } from "./delivery/preflight.ts";
@@ -73,6 +75,7 @@ export async function publish(delivery: Delivery, options: PublishOptions): Prom
     return finish(committed, undefined);
   }
   try {
+    if (!committed.pushed) await retryPulls(delivery, cluster, release, committed);
     const proof = await proveRollout(delivery, cluster, run, {
       facts: () => facts,
       committed: { ...committed, release },
@@ -83,6 +86,21 @@ export async function publish(delivery: Delivery, options: PublishOptions): Prom
     if (!options.autoRollback) throw error;
     throw await rollBackFailed(delivery, run, { error, release });
   }
+}
+
+/**
+ * Without a new commit there are no new pods, and the present ones may wait for an image or a login that was missing
+ * until now. Best effort, because the kubeconfig may not allow it: the rollout reports what still fails.
+ */
+async function retryPulls(
+  { signal }: Delivery,
+  { api }: DeliveryCluster,
+  { digest }: ReleaseName,
+  { place }: ManifestCommit,
+): Promise<void> {
+  const pods = (await listUnreadyPods(api, signal, place.object?.namespace).catch(ignoreFailure)) ?? [];
+  const own = pods.filter(({ missingImage }) => missingImage?.endsWith(digest) === true);
+  await retryFailedPulls(api, own, signal).catch(ignoreFailure);
 }
 
 /** The preflight has just read the commit, so there is no need to read it again. */

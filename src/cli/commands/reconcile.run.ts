@@ -27,7 +27,8 @@ export const reconcileCastle = createCommand(async (context, { file, timeout }: 
       hint: "add gitops to castle.yaml, then: castle up",
     });
   }
-  const { revision, components, unaffected } = await applyPushed(castleContext, gitops, timeout);
+  const reconciled = await applyPushed(castleContext, gitops, timeout);
+  const { revision, components, unaffected, applied, suspended } = reconciled;
   const milliseconds = Math.round(performance.now() - start);
   return {
     kind: "Reconciled",
@@ -36,9 +37,11 @@ export const reconcileCastle = createCommand(async (context, { file, timeout }: 
       revision,
       components: [...components],
       unconcerned: [...unaffected],
+      applied: [...applied],
+      suspended: [...suspended],
       milliseconds,
     },
-    text: formatReconciled({ name, revision, components, unaffected }, formatElapsed(milliseconds)),
+    text: formatReconciled({ name, ...reconciled }, formatElapsed(milliseconds)),
   };
 });
 
@@ -64,10 +67,15 @@ async function applyPushed(
 }
 
 function formatReconciled(
-  { name, revision, components, unaffected }: Reconciled & { readonly name: string },
+  { name, revision, components, applied, suspended }: Reconciled & { readonly name: string },
   time: string,
 ): string {
-  if (components.length === 0) return `Castle ${name} has nothing to apply from ${revision} after ${time}`;
-  const all = unaffected.length === 0 ? "" : `, ${unaffected.length} others not affected`;
-  return `Castle ${name} runs ${revision}: ${components.join(", ")} healthy after ${time}${all}`;
+  const again = applied.filter((component) => !components.includes(component));
+  return [
+    components.length === 0
+      ? `Castle ${name} is reconciled after ${time}; ${revision} has nothing new`
+      : `Castle ${name} runs ${revision}: ${components.join(", ")} healthy after ${time}`,
+    ...(again.length === 0 ? [] : [`Applied again to revert any drift: ${again.join(", ")}`]),
+    ...(suspended.length === 0 ? [] : [`Suspended, so not applied: ${suspended.join(", ")}`]),
+  ].join("\n");
 }

@@ -6,23 +6,21 @@ import { readBackups } from "../../backup/stored-backups.ts";
 import { type BackupLocation, findBackup, readBackup } from "../../context/backups.ts";
 import { changeCastle } from "../../context/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
-import { examineCastle } from "../../context/examination.ts";
 import { findInfrastructure } from "../../context/infrastructure.ts";
 import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
-import { judgeHealth } from "../../doctor/health.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
 import { type DataLoss, findDataLoss, restore } from "../../lifecycle/backup/restore.ts";
 import { parseHistory } from "../../lifecycle/backup/read-etcd.ts";
 import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
 import { formatElapsed } from "../../support/format.ts";
-import { tryPoll } from "../../support/poll.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { confirm } from "../confirm.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
-import { createCommand } from "../output.ts";
+import { collectWarnings, createCommand, formatWarnings } from "../output.ts";
 import { ensurePrerequisites } from "../prerequisites.ts";
+import { checkRestoredCastle } from "./restore-health.ts";
 
 interface RestoreFlags extends FileFlags, OutputFlags, YesFlags {
   readonly from?: string;
@@ -66,19 +64,27 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
   );
   const { installTools, overwrite, timeout } = flags;
   await (await ensurePrerequisites(castleContext, installTools)).platform;
-  await changeCastle(castleContext, { verb: "restore", overwrite, timeout }, async (run) => {
+  const { report, warnings } = collectWarnings(castleContext.report);
+  await changeCastle({ ...castleContext, report }, { verb: "restore", overwrite, timeout }, async (run) => {
     await assertNoHandEdits(run);
     await restore(run, contents, location.argument);
   });
-  const healthy = await waitUntilHealthy(castleContext);
+  const { healthy, workloads } = await checkRestoredCastle(castleContext);
   const milliseconds = Math.round(performance.now() - start);
   return {
     kind: "CastleRestored",
-    data: { ...common, dryRun: false, healthy, warnings: [], milliseconds },
+    data: { ...common, dryRun: false, healthy, workloads: [...workloads], warnings, milliseconds },
     text: [
       `Castle ${castle.name} is restored to its state of ${taken}: ${contents.manifest.etcd.objects} objects after ${formatElapsed(milliseconds)}.`,
       ...formatLoss(loss, taken),
       healthy ? "castle health finds no problem" : "Not everything is healthy yet: castle health",
+      ...formatWarnings([
+        ...warnings,
+        ...workloads.map(({ object, message, command }) => ({
+          message: `${object}: ${message}:`,
+          hint: command,
+        })),
+      ]),
     ].join("\n"),
     exit: healthy ? 0 : 3,
   };
@@ -153,26 +159,4 @@ function formatKeys(keys: readonly string[], what: string): readonly string[] {
   return [
     `${keys.length} ${what}: ${keys.slice(0, MAX_SHOWN_NAMES).join(", ")}${keys.length > MAX_SHOWN_NAMES ? " …" : ""}.`,
   ];
-}
-
-/** Milliseconds for the system's pods to start. Remaining problems are reported, but the restore has succeeded. */
-const HEALTH_TIMEOUT_MS = 120_000;
-
-async function waitUntilHealthy(context: CastleContext): Promise<boolean> {
-  const { report, signal } = context;
-  const { healthy } = await runStep(report, { id: "health", title: "castle health" }, async () => {
-    const isHealthy = await tryPoll(
-      async () => {
-        const { healthy, checks } = judgeHealth(await examineCastle(context, { thorough: false }));
-        const failing = checks.filter(({ verdict }) => verdict !== "healthy");
-        report({ type: "progress", id: "health", message: failing.map(({ title }) => title).join("; ") });
-        return healthy ? true : undefined;
-      },
-      { interval: 1_000, timeout: HEALTH_TIMEOUT_MS, signal },
-    );
-    return isHealthy === undefined
-      ? { healthy: false, detail: "not healthy yet" }
-      : { healthy: true, detail: "no problem" };
-  });
-  return healthy;
 }

@@ -67,6 +67,12 @@ export const backupDocuments = {
       dryRun: z.boolean().meta({ description: "Nothing was done" }),
       loss,
       healthy: z.boolean().optional().meta({ description: "The result of castle health afterwards" }),
+      workloads: z
+        .array(z.object({ object: z.string(), message: z.string(), command: z.string() }))
+        .optional()
+        .meta({
+          description: "The workloads that did not come back, each with the cause and the command to run",
+        }),
       warnings: z.array(z.object({ message: z.string(), hint: z.string().optional() })),
       milliseconds: z.int().min(0).optional(),
     })

@@ -88,6 +88,12 @@ export const platformDocuments = {
       unconcerned: z
         .array(z.string())
         .meta({ description: "The components that it does not affect; they stay at an earlier revision" }),
+      applied: z
+        .array(z.string())
+        .meta({ description: "The components that Flux applied now, reverting any drift" }),
+      suspended: z
+        .array(z.string())
+        .meta({ description: "The components that were not applied because they are suspended" }),
       milliseconds: z.int().min(0).meta({ description: "Milliseconds" }),
     })
     .meta({ description: "castle reconcile" }),

@@ -36,7 +36,7 @@ export async function restore(
   await saveCertificates(run);
   await markRestoreStarted(run, backup);
   await reset(run);
-  return up({ ...run, snapshot });
+  return up({ ...run, snapshot, isRestore: true });
 }
 
 /**

@@ -19,6 +19,7 @@ import { restorePullSecrets, buildFluxSecrets } from "./cluster-secrets.ts";
 import { fetchDueSources, waitForKustomizations, waitForSources, FluxWatcher } from "./flux/flux-wait.ts";
 import { holdFluxFolder, installFlux } from "./flux/install-flux.ts";
 import type { PreparedPlatform } from "./prepare-platform.ts";
+import { waitAfterRestore } from "./wait-after-restore.ts";
 import { waitForPages } from "./wait-for-pages.ts";
 
 /** Milliseconds from the start of the run to each milestone. */
@@ -43,22 +44,24 @@ export async function installPlatform(
 ): Promise<PlatformResult> {
   const [prepared, kubeconfig] = await Promise.all([preparation, access]);
   const { manifests, endpoints, publication } = prepared;
-  const { castle, report, store, signal } = run;
+  const { castle, report, store, signal, isRestore = false } = run;
   const api = new KubernetesApi(kubeconfig);
   try {
-    const watcher = new FluxWatcher(api, signal, { nodes });
+    const watcher = new FluxWatcher(api, signal, { nodes, tolerated: isRestore ? ["sites"] : [] });
     const certificates = await restoreCertificatesStep(run, api, endpoints);
     const { installed, startComponents } = await runStep(report, { id: "flux", title: "Flux" }, async () => {
       const secrets = [...(await buildFluxSecrets(run, prepared.access)), ...prepared.secrets];
       const sites = (castle.sites ?? []).map(({ name }) => name);
       await withApiRetry(run, () => restorePullSecrets({ sites, store, signal }, api));
+      await withApiRetry(run, () => watcher.retryPulls());
       const flux = await installFlux(run, api, { flux: manifests.flux, secrets }, nodes);
       return { ...flux, detail: flux.installed === 0 ? "stands" : `${flux.installed} objects installed` };
     });
     const source = { id: "source", title: "Repository fetched by Flux" };
     const { detail: revision } = await runStep(report, source, async () => {
       const wasInstalled = installed < manifests.flux.length;
-      if (wasInstalled) await fetchDueSources(run, watcher, manifests.components, publication);
+      if (wasInstalled)
+        await fetchDueSources(run, watcher, manifests.components, { ...publication, isRestored: isRestore });
       return { detail: await waitForSources(run, watcher, manifests.components, undefined) };
     }).catch(async (error: unknown) => {
       // So that Flux goes on by itself once the cause is mended.
@@ -68,8 +71,13 @@ export async function installPlatform(
     await startComponents();
     const done = new AbortController();
     const folder = holdFluxFolder(api, manifests.flux, AbortSignal.any([signal, done.signal]));
-    const components = waitForKustomizations(run, watcher, manifests.components).finally(() => done.abort());
-    const pages = waitForSites(run, watcher, certificates, nodes).then(elapsed);
+    const restored = isRestore
+      ? nodes.then(() => waitAfterRestore(run, watcher, manifests.components))
+      : undefined;
+    const components = (restored ?? waitForKustomizations(run, watcher, manifests.components)).finally(() =>
+      done.abort(),
+    );
+    const pages = waitForSites(run, watcher, certificates, { nodes, restored }).then(elapsed);
     await Promise.all([components, pages, folder]);
     await withApiRetry(run, () => reportOptionalWorkload(run, api));
     const urls = await run.infrastructure.siteUrls(castle.sites ?? [], ingressAddress(castle));
@@ -83,13 +91,17 @@ async function waitForSites(
   run: CastleRun,
   watcher: FluxWatcher,
   authority: AcmeAuthority,
-  nodes: Promise<unknown>,
+  { nodes, restored }: { readonly nodes: Promise<unknown>; readonly restored: Promise<boolean> | undefined },
 ): Promise<void> {
   if (!hasCertificates(run.castle)) return;
+  const pages = { id: "pages", title: "Pages over HTTPS" };
+  if ((await restored) === false) {
+    run.report({ type: "skipped", ...pages, reason: "not every workload runs" });
+    return;
+  }
   await runStep(run.report, { id: "certificates", title: "Certificates" }, () =>
     waitForCertificates(run, watcher, () => saveIssuedCertificates(run, watcher.api, authority)),
   );
-  const pages = { id: "pages", title: "Pages over HTTPS" };
   await runStep(run.report, pages, () => waitForPages(run, watcher, authority, { nodes }));
 }
 

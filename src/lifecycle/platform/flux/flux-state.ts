@@ -38,6 +38,9 @@ export interface FluxComponent {
   readonly isOutdated: boolean;
   /** It was healthy at an older revision, and nothing keeps Flux from applying the new one. */
   readonly isUpdating: boolean;
+  /** The last request that was handled. */
+  readonly handled?: string | undefined;
+  readonly isSuspended?: boolean | undefined;
   /** The name of its GitRepository. */
   readonly source: string;
   readonly verdict: Verdict;
@@ -104,7 +107,11 @@ function assessComponents(
       const source = isOwn ? sources.get(name) : undefined;
       // Other sources never have the castle's revision.
       if (source === undefined) return [];
-      const { lastAppliedRevision: revision, lastAttemptedRevision: attempted } = kustomization.status ?? {};
+      const {
+        lastAppliedRevision: revision,
+        lastAttemptedRevision: attempted,
+        lastHandledReconcileAt: handled,
+      } = kustomization.status ?? {};
       const verdict = assessCondition(kustomization, "Ready");
       // During a retry the Ready condition is Unknown, and only the history shows the failure.
       const lastResult = kustomization.status?.history?.[0]?.lastReconciledStatus ?? SUCCEEDED;
@@ -115,6 +122,8 @@ function assessComponents(
         current: revision !== undefined && revision === source.revision,
         isOutdated: attempted !== undefined && source.revision !== undefined && attempted !== source.revision,
         isUpdating: revision !== undefined && revision !== source.revision && !isBlocked,
+        handled,
+        isSuspended: kustomization.spec.suspend,
         source: name,
         verdict,
       };
@@ -132,6 +141,8 @@ export interface BranchTip {
   readonly commit: string | undefined;
   /** This very run made it. */
   readonly pushed: boolean;
+  /** What the sources report comes from a backup. */
+  readonly isRestored?: boolean;
 }
 
 /** Those of these sources that have to fetch now for Flux to have the branch's tip. */
@@ -140,12 +151,12 @@ export function findDueSources(
   names: readonly string[],
   tip: BranchTip,
 ): readonly string[] {
+  const active = names.filter((name) => sources.get(name)?.isSuspended === false);
   // A failed fetch may succeed now, and Flux waits longer after each failure.
   if (tip.pushed || [...sources.values()].some(({ verdict }) => verdict.kind === "false")) return names;
-  return names.filter((name) => {
-    const source = sources.get(name);
-    return source?.isSuspended === false && revisionCommit(source.revision) !== tip.commit;
-  });
+  return active.filter(
+    (name) => tip.isRestored === true || revisionCommit(sources.get(name)?.revision) !== tip.commit,
+  );
 }
 
 /** Asks Flux to fetch these sources now. @returns the request, for `isHandled` */

@@ -171,6 +171,7 @@ it.each([
     { reason: "ReconciliationFailed", message: "failed calling webhook", component: "cert-manager" },
     "ready",
   ],
+  ["a slow pull of Flux itself", { reason: "ArtifactFailed", component: "flux-system" }, "ready"],
   ["an endless pull", { pulledAt: Infinity, readyAt: Infinity }, "kubernetes/timed-out"],
   ["a pod that is not ready after its pull", { pulledAt: 100 }, "kubernetes/not-ready"],
   ["a missing volume", { event: "FailedMount" }, "kubernetes/not-ready"],
@@ -232,4 +233,44 @@ it.each([
   const watcher = new FluxWatcher(slow.api, signal, { interval: 1 });
   const waiting = waitForSources({ signal, timeout: 600_000 }, watcher, ["flux-system"], undefined);
   expect(await waiting.catch(({ code }: { code: string }) => code)).toBe(outcome);
+});
+
+it.each([
+  [false, "platform/stalled"],
+  [true, "ready"],
+])("an earlier attempt left a failed pull and a missed deadline; retried: %s", async (isRetried, outcome) => {
+  condition = () => ({ status: "True", message: "" });
+  const advance = useManualClock();
+  let [isDeleted, queries] = [false, 0];
+  const labels = { "app.kubernetes.io/component": "sites", "app.kubernetes.io/part-of": "castle" };
+  const pod = {
+    metadata: {
+      name: "web",
+      namespace: "blog",
+      labels,
+      ownerReferences: [{ kind: "ReplicaSet", name: "web" }],
+    },
+    status: {
+      containerStatuses: [
+        { name: "web", image: "web:v1", state: { waiting: { reason: "ImagePullBackOff" } } },
+      ],
+    },
+  };
+  const list = (path: string) => {
+    if (path.includes("/gitrepositories")) return [source("flux-system")];
+    if (path.includes("/events")) return [{ reason: "Failed", message: "Failed to pull image", count: 5 }];
+    if (path.includes("/pods")) return isDeleted ? [] : [pod];
+    if (!path.includes("/kustomizations")) return [];
+    advance(5_000);
+    return [kustomization("sites", ++queries > 10, { status: "False", reason: "HealthCheckFailed" })];
+  };
+  const stub = await StubApi.open((method, path) => {
+    isDeleted ||= method === "DELETE";
+    return { body: { items: list(path) } };
+  });
+  onTestFinished(() => stub.close());
+  const watcher = new FluxWatcher(stub.api, signal, { interval: 1 });
+  if (isRetried) await watcher.retryPulls();
+  const waiting = waitForKustomizations({ ...run, report: () => undefined }, watcher, ["sites"]);
+  expect(await waiting.then(() => "ready").catch(({ code }: { code: string }) => code)).toBe(outcome);
 });

@@ -40,22 +40,30 @@ export class FluxWatcher {
   /** As the last query found them. */
   #components: FluxState["components"] = new Map();
 
-  /** @param nodes resolves once every node is Ready; without it they are */
+  /**
+   * @param nodes resolves once every node is Ready; without it they are
+   * @param tolerated components whose stuck pods are no error
+   */
   constructor(
     api: KubernetesApi,
     signal: AbortSignal,
     {
       interval = POLL_INTERVAL_MS,
       nodes,
-    }: { readonly interval?: number; readonly nodes?: Promise<unknown> } = {},
+      tolerated = [],
+    }: {
+      readonly interval?: number;
+      readonly nodes?: Promise<unknown>;
+      readonly tolerated?: readonly string[];
+    } = {},
   ) {
     this.api = api;
     this.interval = interval;
     this.#signal = signal;
-    // Flux' own pods count in any case: without them it applies nothing.
-    const isOutdated = (name: string) =>
-      name !== SYNC_NAME && this.#components.get(name)?.isOutdated === true;
-    this.#stalls = new StalledWorkloads(api, signal, { nodes, isOutdated });
+    // A newer revision may fix a component's pods. Flux' own count in any case: without them it applies nothing.
+    const isIgnored = (name: string) =>
+      tolerated.includes(name) || (name !== SYNC_NAME && this.#components.get(name)?.isOutdated === true);
+    this.#stalls = new StalledWorkloads(api, signal, { nodes, isIgnored });
   }
 
   /** @throws CastleError platform/stalled if a workload is stuck */
@@ -77,8 +85,16 @@ export class FluxWatcher {
    */
   async isPulling(component: string, failure: string): Promise<boolean> {
     const isOwn = failure.startsWith("HealthCheckFailed");
-    if (!isOwn && !failure.includes("failed calling webhook")) return false;
-    return (await this.#stalls.isPulling(isOwn ? component : undefined).catch(ignoreSilentApi)) ?? true;
+    // While Flux upgrades itself, no source-controller serves the artifacts.
+    const lacksSource = failure.startsWith("ArtifactFailed");
+    if (!isOwn && !lacksSource && !failure.includes("failed calling webhook")) return false;
+    const other = lacksSource ? SYNC_NAME : undefined;
+    return (await this.#stalls.isPulling(isOwn ? component : other).catch(ignoreSilentApi)) ?? true;
+  }
+
+  /** Keeps the failed image pulls of an earlier attempt from failing this one. */
+  retryPulls(): Promise<void> {
+    return this.#stalls.retryPulls();
   }
 
   async #query(): Promise<FluxState> {
@@ -130,10 +146,12 @@ export async function waitForSources(
         read: ({ sources }) => {
           const source = sources.get(name);
           const isDone = request === undefined || isHandled(source?.handled, request);
+          const gracePeriod = source?.isAway === true ? GRACE_PERIOD_MS.sourceAway : GRACE_PERIOD_MS.source;
           return {
             verdict: source?.verdict,
             answer: isDone ? source?.revision : undefined,
-            gracePeriod: source?.isAway === true ? GRACE_PERIOD_MS.sourceAway : GRACE_PERIOD_MS.source,
+            // Until then, a failure is that of an earlier attempt.
+            gracePeriod: isDone ? gracePeriod : undefined,
           };
         },
       }),
@@ -146,11 +164,13 @@ export async function waitForSources(
  * Waits, with one step for each component, until Flux has applied the latest revision and everything in it is healthy.
  * Flux' own Kustomization defines the others. While it is waited for, too, their failures do not count: they may be those
  * of a former definition, such as a folder that has moved.
+ * @param request the request that they must have handled, if any
  */
 export async function waitForKustomizations(
   run: WaitContext & Pick<CastleRun, "report">,
   watcher: FluxWatcher,
   components: readonly string[],
+  request?: string,
 ): Promise<void> {
   await Promise.all(
     components.map((name) =>
@@ -160,12 +180,13 @@ export async function waitForKustomizations(
           isPulling: (failure) => watcher.isPulling(name, failure),
           read: (state) => {
             const found = state.components.get(name);
+            const isDone = request === undefined || isHandled(found?.handled, request);
             const isDefined =
               name === SYNC_NAME || !components.includes(SYNC_NAME) || allReady(state, [SYNC_NAME]);
             return {
               verdict: found?.verdict,
-              answer: found?.current === true ? true : undefined,
-              gracePeriod: isDefined ? GRACE_PERIOD_MS.component : undefined,
+              answer: isDone && found?.current === true ? true : undefined,
+              gracePeriod: isDone && isDefined ? GRACE_PERIOD_MS.component : undefined,
             };
           },
         });

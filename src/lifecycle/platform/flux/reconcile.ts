@@ -8,7 +8,7 @@ import { isAffected } from "../../../platform/affected-components.ts";
 import { componentNames } from "../../../platform/components.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import type { CastleRun } from "../../castle-run.ts";
-import { requestFetch, type FluxComponent, type FluxState } from "./flux-state.ts";
+import { requestFetch, requestReconcile, type FluxComponent, type FluxState } from "./flux-state.ts";
 import { reconcileDependents, waitForKustomizations, waitForSources, FluxWatcher } from "./flux-wait.ts";
 
 export interface Reconciled {
@@ -21,14 +21,18 @@ export interface Reconciled {
    * interval.
    */
   readonly unaffected: readonly string[];
+  /** The components that Flux has applied on request, which reverts manual changes of their objects. */
+  readonly applied: readonly string[];
+  /** The unaffected components that Flux does not apply, because they are suspended. */
+  readonly suspended: readonly string[];
 }
 
 /** Milliseconds between two queries. They are short because the user waits, and it takes only a second or two. */
 const POLL_INTERVAL_MS = 100;
 
 /**
- * Makes Flux fetch a pushed change at once, for the components that it affects, and waits until they run it. If the
- * repository cannot be read from here, all components are reconciled.
+ * Makes Flux fetch a pushed change at once, for the components that it affects, and apply the others again to revert
+ * drift. Waits until they are healthy. If the repository cannot be read from here, all components count as affected.
  */
 export async function reconcile(
   run: Pick<CastleRun, "castle" | "signal" | "timeout" | "report">,
@@ -53,11 +57,22 @@ export async function reconcile(
       const request = await requestFetch(api, sources, new Date(), signal);
       return { detail: await waitForSources(run, watcher, sources, request) };
     });
+    const { components } = await watcher.latest();
+    const suspended = unaffected.filter((name) => components.get(name)?.isSuspended === true);
+    // Definitions take an API server seconds, which a push does not wait for.
+    const deferred: readonly string[] =
+      affected.length === 0 ? [] : componentNames(castle).filter((name) => name.endsWith("-crds"));
+    const applied = [
+      ...affected,
+      ...unaffected.filter((name) => !suspended.includes(name) && !deferred.includes(name)),
+    ];
+    const now = new Date();
+    await Promise.all(applied.map((name) => requestReconcile(api, name, now, signal)));
     const dependents = reconcileDependents(watcher, AbortSignal.any([signal, done.signal]));
-    await waitForKustomizations(run, watcher, affected);
+    await waitForKustomizations(run, watcher, applied, now.toISOString());
     done.abort();
     await dependents;
-    return { revision, components: affected, unaffected };
+    return { revision, components: affected, unaffected, applied, suspended };
   } finally {
     done.abort();
   }

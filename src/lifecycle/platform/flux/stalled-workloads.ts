@@ -2,7 +2,8 @@ import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { conditionShape } from "../../../kubernetes/conditions.ts";
-import { CONTAINER_CREATING, hasStartedPull } from "../../../kubernetes/image-pulls.ts";
+import { CONTAINER_CREATING, hasStartedPull, PULL_ERRORS } from "../../../kubernetes/image-pulls.ts";
+import { listUnreadyPods, retryFailedPulls } from "../../../kubernetes/unready-pods.ts";
 import { findRefusal } from "../../../kubernetes/unschedulable.ts";
 import { COMPONENT_LABEL, OPTIONAL_WORKLOAD } from "../../../platform/labels.ts";
 
@@ -25,8 +26,6 @@ const PERMANENT_ERRORS = new Set([
 ]);
 /** A kubelet that has not caught up with the API gives one of those reasons, too, as after a restore or a power cut. */
 const LATE_KUBELET = /services have not yet been read|failed to sync \w+ cache/;
-/** Reasons for a missing image. The kubelet retries after ten seconds, so a first failure may be temporary. */
-const PULL_ERRORS = new Set(["ErrImagePull", "ImagePullBackOff"]);
 const FAILED_PULL = /^Failed to pull image/;
 
 const metadata = z.object({ name: z.string(), namespace: z.string() });
@@ -46,7 +45,10 @@ const containers = z
 const podsShape = z.object({
   items: z.array(
     z.object({
-      metadata: metadata.extend({ labels: z.record(z.string(), z.string()).default({}) }),
+      metadata: metadata.extend({
+        labels: z.record(z.string(), z.string()).default({}),
+        deletionTimestamp: z.string().optional(),
+      }),
       status: z
         .object({ containerStatuses: containers, conditions: z.array(conditionShape).default([]) })
         .optional(),
@@ -97,7 +99,7 @@ interface CreatedPod {
 
 export interface StallOptions {
   readonly nodes?: Promise<unknown> | undefined;
-  readonly isOutdated?: (component: string) => boolean;
+  readonly isIgnored?: (component: string) => boolean;
   readonly now?: number;
 }
 
@@ -105,9 +107,11 @@ export interface StallOptions {
 export class StalledWorkloads {
   readonly #api: Pick<KubernetesApi, "call">;
   readonly #signal: AbortSignal;
-  readonly #isOutdated: (component: string) => boolean;
+  readonly #isIgnored: (component: string) => boolean;
   readonly #since = new Map<string, number>();
   readonly #creating = new Map<string, CreatedPod>();
+  /** When the failed pulls of a component were retried. */
+  readonly #retriedAt = new Map<string | undefined, number>();
   /** The time of the last check. */
   #checkedAt: number;
   /** Until then a pod may wait for a node. */
@@ -115,17 +119,17 @@ export class StalledWorkloads {
 
   /**
    * @param nodes resolves once every node is Ready
-   * @param isOutdated whether Flux has yet to apply a newer revision of a component, which may be the cure of its pods
+   * @param isIgnored whether a component's pods do not count at the moment
    * @param now milliseconds, as in `assertProgress`
    */
   constructor(
     api: Pick<KubernetesApi, "call">,
     signal: AbortSignal,
-    { nodes = Promise.resolve(), isOutdated = () => false, now = performance.now() }: StallOptions = {},
+    { nodes = Promise.resolve(), isIgnored = () => false, now = performance.now() }: StallOptions = {},
   ) {
     this.#api = api;
     this.#signal = signal;
-    this.#isOutdated = isOutdated;
+    this.#isIgnored = isIgnored;
     this.#checkedAt = now;
     // Whoever raises the nodes reports why they are not ready.
     nodes.then(
@@ -155,11 +159,29 @@ export class StalledWorkloads {
     });
   }
 
+  /** Retries the failed pulls of the platform and of kube-system, whose cause may be fixed by now. */
+  async retryPulls(): Promise<void> {
+    const own = (await listUnreadyPods(this.#api, this.#signal)).filter(
+      ({ namespace, labels }) =>
+        namespace === "kube-system" ||
+        (labels["app.kubernetes.io/part-of"] === "castle" &&
+          labels["app.kubernetes.io/name"] !== OPTIONAL_WORKLOAD),
+    );
+    for (const { labels } of await retryFailedPulls(this.#api, own, this.#signal)) {
+      this.#retriedAt.set(labels[COMPONENT_LABEL], performance.now());
+    }
+  }
+
   /**
    * Whether a pod waits for its image, or has only just received it.
    * @param component undefined: any
    */
   async isPulling(component: string | undefined): Promise<boolean> {
+    // A Deployment reports its missed deadline until the new pods are ready.
+    const isRetrying = [...this.#retriedAt].some(
+      ([name, at]) => name === (component ?? name) && this.#checkedAt - at < START_TIMEOUT_MS,
+    );
+    if (isRetrying) return true;
     for (const pod of this.#creating.values()) {
       if (component !== undefined && pod.component !== component) continue;
       if (this.#checkedAt - pod.seenAt >= START_TIMEOUT_MS) continue;
@@ -171,7 +193,8 @@ export class StalledWorkloads {
   async #pods(): Promise<readonly StalledWorkload[]> {
     const pods = podsShape.parse((await this.#get(`/api/v1/pods?${SELECTOR}`)) ?? { items: [] });
     const items = pods.items.filter(
-      ({ metadata }) => !this.#isOutdated(metadata.labels[COMPONENT_LABEL] ?? ""),
+      ({ metadata }) =>
+        metadata.deletionTimestamp === undefined && !this.#isIgnored(metadata.labels[COMPONENT_LABEL] ?? ""),
     );
     const waiting = items.flatMap(({ metadata, status }) =>
       (status?.containerStatuses ?? []).map(({ state, ...container }) => {

@@ -1,0 +1,52 @@
+import { withKubernetesApi } from "../../context/access.ts";
+import type { CastleContext } from "../../context/context.ts";
+import { examineCastle } from "../../context/examination.ts";
+import { openSecretStore } from "../../context/secret-store.ts";
+import { type CheckResult, judgeHealth } from "../../doctor/health.ts";
+import { runStep } from "../../journal/step.ts";
+import { waitForWorkloads } from "../../kubernetes/unready-workloads.ts";
+import { findMissingWorkloads, type MissingWorkload } from "../../lifecycle/backup/missing-workloads.ts";
+import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { SELF_HEALING_CHECKS } from "../../lifecycle/up/health.ts";
+import { tryPoll } from "../../support/poll.ts";
+
+/** Milliseconds for each wait. Remaining problems are reported, but the restore has succeeded. */
+const SETTLE_TIMEOUT_MS = 120_000;
+
+/** The checks that may fail for as long as a workload cannot start. */
+const WORKLOAD_CHECKS: ReadonlySet<string> = new Set(["workloads", "flux", "releases", "load-balancers"]);
+
+/** Waits for what recovers by itself after a restore, and reports the rest. */
+export function checkRestoredCastle(
+  context: CastleContext,
+): Promise<{ readonly healthy: boolean; readonly workloads: readonly MissingWorkload[] }> {
+  const { report, signal } = context;
+  const wait = { signal, timeout: SETTLE_TIMEOUT_MS };
+  return runStep(report, { id: "health", title: "castle health" }, () =>
+    withKubernetesApi(context, openSecretStore(context), async (api) => {
+      // First the system, because pods keep the status of the backup until their kubelet runs.
+      await waitForChecks(context, (id) => SELF_HEALING_CHECKS.has(id) && !WORKLOAD_CHECKS.has(id));
+      report({ type: "progress", id: "health", message: "waiting for the workloads" });
+      const unready = await withApiRetry(wait, () => waitForWorkloads(api, wait));
+      const healthy = await waitForChecks(context, () => unready.length === 0);
+      const workloads = await withApiRetry(wait, () => findMissingWorkloads(context, api, unready));
+      return { healthy, workloads, incomplete: !healthy, detail: healthy ? "no problem" : "not healthy yet" };
+    }),
+  );
+}
+
+/** @returns whether all checks pass, including those that were not awaited */
+async function waitForChecks(context: CastleContext, isAwaited: (id: string) => boolean): Promise<boolean> {
+  const { report, signal } = context;
+  let failing: readonly CheckResult[] = [];
+  await tryPoll(
+    async () => {
+      const { checks } = judgeHealth(await examineCastle(context, { thorough: false }));
+      failing = checks.filter(({ verdict }) => verdict !== "healthy");
+      report({ type: "progress", id: "health", message: failing.map(({ title }) => title).join("; ") });
+      return failing.some(({ id }) => isAwaited(id)) ? undefined : true;
+    },
+    { interval: 1_000, timeout: SETTLE_TIMEOUT_MS, signal },
+  );
+  return failing.length === 0;
+}

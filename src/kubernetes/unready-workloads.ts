@@ -1,0 +1,105 @@
+import { z } from "zod";
+import { tryPoll } from "../support/poll.ts";
+import type { KubernetesApi } from "./api.ts";
+import { CONTAINER_CREATING, hasStartedPull } from "./image-pulls.ts";
+import { readResource } from "./read-resource.ts";
+import { listUnreadyPods, type UnreadyPod } from "./unready-pods.ts";
+
+export interface UnreadyWorkload {
+  /** Deployment, StatefulSet, DaemonSet or ReplicaSet; Pod if none of these owns the pod. */
+  readonly kind: string;
+  readonly namespace: string;
+  readonly name: string;
+  /** Empty if its pods were not created. */
+  readonly pods: readonly UnreadyPod[];
+}
+
+const POLL_INTERVAL_MS = 2_000;
+/** Milliseconds without progress that end the wait. The kubelet repeats a failed pull after ten seconds. */
+const QUIET_PERIOD_MS = { failedPulls: 15_000, other: 40_000 } as const;
+
+interface WorkloadWait {
+  readonly signal: AbortSignal;
+  /** Milliseconds. */
+  readonly timeout: number;
+  readonly interval?: number;
+  /** Undefined: all. */
+  readonly namespaces?: readonly string[];
+}
+
+/**
+ * Waits for workloads as long as they make progress: pods become ready, or images are being pulled.
+ * @returns those that are still not ready
+ * @throws CastleError kubernetes/…
+ */
+export async function waitForWorkloads(
+  api: Pick<KubernetesApi, "call">,
+  { signal, timeout, interval = POLL_INTERVAL_MS, namespaces }: WorkloadWait,
+): Promise<readonly UnreadyWorkload[]> {
+  let unready: readonly UnreadyWorkload[] = [];
+  // A pod that crashes again and again only repeats earlier states.
+  const seen = new Set<string>();
+  let progressAt = performance.now();
+  await tryPoll(
+    async () => {
+      unready = (await listUnreadyWorkloads(api, signal)).filter(
+        ({ namespace }) => namespaces?.includes(namespace) ?? true,
+      );
+      if (unready.length === 0) return true;
+      const pods = unready.flatMap((workload) => workload.pods);
+      const state = pods.map(({ name }) => name).join();
+      if (!seen.has(state) || (await isAnyPulling(api, pods, signal))) progressAt = performance.now();
+      seen.add(state);
+      const cause = pods.every(({ missingImage }) => missingImage !== undefined) ? "failedPulls" : "other";
+      return performance.now() - progressAt >= QUIET_PERIOD_MS[cause] ? true : undefined;
+    },
+    { interval, timeout, signal },
+  );
+  return unready;
+}
+
+async function isAnyPulling(
+  api: Pick<KubernetesApi, "call">,
+  pods: readonly UnreadyPod[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  for (const pod of pods) {
+    if (pod.reason === CONTAINER_CREATING && (await hasStartedPull(api, pod, signal))) return true;
+  }
+  return false;
+}
+
+const count = z.number().default(0);
+const workloadsShape = z.object({
+  items: z.array(
+    z.object({
+      metadata: z.object({ namespace: z.string(), name: z.string() }),
+      spec: z.object({ replicas: count }),
+      status: z.object({ readyReplicas: count, desiredNumberScheduled: count, numberReady: count }),
+    }),
+  ),
+});
+
+async function listUnreadyWorkloads(
+  api: Pick<KubernetesApi, "call">,
+  signal: AbortSignal,
+): Promise<readonly UnreadyWorkload[]> {
+  const found = new Map<string, UnreadyWorkload>();
+  const add = ({ kind, namespace, name, pods }: UnreadyWorkload) => {
+    const key = `${kind} ${namespace}/${name}`;
+    found.set(key, { kind, namespace, name, pods: [...(found.get(key)?.pods ?? []), ...pods] });
+  };
+  for (const pod of await listUnreadyPods(api, signal)) {
+    add({ kind: "Pod", name: pod.name, ...pod.owner, namespace: pod.namespace, pods: [pod] });
+  }
+  for (const kind of ["Deployment", "StatefulSet", "DaemonSet"]) {
+    const path = `/apis/apps/v1/${kind.toLowerCase()}s`;
+    const { items } = await readResource(api, { path, shape: workloadsShape, signal });
+    for (const { metadata, spec, status } of items) {
+      if (status.readyReplicas < spec.replicas || status.numberReady < status.desiredNumberScheduled) {
+        add({ kind, ...metadata, pods: [] });
+      }
+    }
+  }
+  return [...found.values()];
+}
