@@ -4,7 +4,7 @@ import { dashboardDocuments } from "./documents/dashboard.ts";
 import { doctorDocuments } from "./documents/doctor.ts";
 import { ghostDocuments } from "./documents/ghosts.ts";
 import { labDocuments } from "./documents/lab.ts";
-import { nodeChangeDocuments } from "./documents/moves.ts";
+import { extraDisks, nodeChangeDocuments } from "./documents/moves.ts";
 import { platformDocuments, platformPlan, platformRaised, platformStatus } from "./documents/platform.ts";
 import { publishDocuments } from "./documents/publish.ts";
 import { upgradeDocuments } from "./documents/upgrade.ts";
@@ -22,10 +22,15 @@ const role = z.enum(["controlplane", "worker"]);
 const warning = z.object({ id: z.string().optional(), message: z.string(), hint: z.string().optional() });
 const path = z.string().meta({ description: "Absolute path of a file" });
 
+const values = z
+  .array(z.object({ name: z.string(), from: z.string(), to: z.string() }))
+  .meta({ description: "Each setting that differs, with its old and new value" });
+
 const change = z.object({
   address: z.string().meta({ description: "Terraform's address of the resource" }),
   title: z.string(),
   attributes: z.array(z.string()).meta({ description: "The provider's attributes that differ" }),
+  values,
   restarts: z.boolean().meta({ description: "The change restarts the machine" }),
 });
 
@@ -98,6 +103,9 @@ export const documents = {
         replaces: z.array(change),
         destroys: z.array(change),
         adopts: z.array(change),
+        foreignDevices: z
+          .array(z.object({ node: z.string(), key: z.string(), value: z.string() }))
+          .meta({ description: "Devices that castle did not add and leaves alone, as Proxmox options" }),
         refusal: z.string().optional().meta({ description: "Why castle up will not do this" }),
       }),
       faults: z.array(z.object({ message: z.string(), hint: z.string() })).meta({
@@ -150,7 +158,7 @@ export const documents = {
     })
     .meta({ description: "castle reset: every node is empty" }),
   CastleGone: z
-    .object({ castle: z.string(), machines: z.array(z.string()) })
+    .object({ castle: z.string(), machines: z.array(z.string()), extraDisks })
     .meta({ description: "castle down: the machines that were deleted" }),
   CastleStatus: z
     .object({

@@ -1,4 +1,5 @@
 import { machineAddress, titleOf } from "./address.ts";
+import { listForeignDevices } from "./foreign-devices.ts";
 import { compareMachine, readMachine } from "./machine-changes.ts";
 import { findDiskConflict, type MachineSpec } from "./machine-settings.ts";
 import { describeRefusal, isMachine, type PlanSummary, type ResourceChange } from "./plan-summary.ts";
@@ -44,6 +45,9 @@ export async function addMachineChanges(
     ...plan,
     updates: [...plan.updates, ...updates],
     replaces,
+    foreignDevices: kept.flatMap(({ spec, machine }) =>
+      listForeignDevices(spec, { ...machine.next, ...machine.current }),
+    ),
     clean: plan.clean && updates.length === 0 && refusal === undefined,
     ...(refusal === undefined ? { conflicts } : { refusal }),
   };

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { IMAGE_TYPE, MACHINE_TYPE, titleOf } from "./address.ts";
+import type { ForeignDevice } from "./foreign-devices.ts";
 import type { StateMachine } from "./state-file.ts";
 
 const Values = z.record(z.string(), z.unknown()).nullish();
@@ -51,6 +52,8 @@ export interface PlanSummary {
   readonly destroys: readonly ResourceChange[];
   /** Resources that exist and that Terraform takes over; one that has to be changed as well is in `updates` too. */
   readonly adopts: readonly ResourceChange[];
+  /** They stay as they are, and do not count as a change. */
+  readonly foreignDevices?: readonly ForeignDevice[];
   /** Nothing would change. */
   readonly clean: boolean;
   /** Differences from the spec that applying the plan leaves as they are. */

@@ -211,6 +211,13 @@ export class ProxmoxClient {
     return (await this.get(path, VolumesResponse, signal)).map((volume) => volume.volid);
   }
 
+  /** The ids of the volumes in a storage that a machine owns, attached or not. */
+  async disks({ host, vmid }: Machine, storage: string, signal?: AbortSignal): Promise<readonly string[]> {
+    const path = `nodes/${host}/storage/${encodeURIComponent(storage)}/content?content=images`;
+    const volumes = await this.get(path, VolumesResponse, signal);
+    return volumes.filter((volume) => volume.vmid === vmid).map(({ volid }) => volid);
+  }
+
   async bridges(host: string, signal?: AbortSignal): Promise<readonly string[]> {
     const path = `nodes/${host}/network?type=any_bridge`;
     return (await this.get(path, InterfacesResponse, signal)).map((entry) => entry.iface);

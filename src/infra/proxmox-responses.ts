@@ -70,7 +70,7 @@ export const StoragesResponse = z.array(
 
 export const PoolsResponse = z.array(z.object({ poolid: z.string(), comment: z.string().default("") }));
 
-export const VolumesResponse = z.array(z.object({ volid: z.string() }));
+export const VolumesResponse = z.array(z.object({ volid: z.string(), vmid: count.optional() }));
 
 export const InterfacesResponse = z.array(
   z.object({

@@ -2,7 +2,9 @@ import { changeCastle, inspectCastle } from "../../context/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
 import { loadCastle } from "../../context/spec-file.ts";
+import { describeExtraDisk, type ExtraDisk } from "../../infra/foreign-devices.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { findExtraDisks } from "../../lifecycle/infrastructure/extra-disks.ts";
 import {
   assertAllowed,
   type NodeChangePlan,
@@ -24,6 +26,7 @@ import { formatQuorum } from "../../quorum/quorum-status.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { confirm } from "../confirm.ts";
+import { confirmDeletion } from "../confirm-deletion.ts";
 import type { Context } from "../context.ts";
 import type { YesFlags } from "../flags.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
@@ -140,12 +143,15 @@ async function changeNodes<Target>(
   const { castle, path, text: spec } = castleContext;
   const { target, plan } = await inspectRunningCastle(castleContext, async (run) => {
     const target = await change.resolve(run, { path, text: spec, file: flags.file });
-    return { target, plan: await change.plan(run, target) };
+    const planned = await change.plan(run, target);
+    // These commands delete every existing machine that their plan names.
+    const deleted = castle.nodes.filter((node) => planned.machines.some(({ name }) => name === node.name));
+    return { target, plan: { ...planned, extraDisks: await findExtraDisks(run, deleted) } };
   });
   if (flags.dryRun) return formatNodeChange(castle, verb, plan);
   assertAllowed(plan);
   const loss = change.describeLoss(plan, castle);
-  if (loss !== undefined) await confirm(context, flags.yes, loss);
+  if (loss !== undefined) await confirmDeletion(context, flags.yes, loss, plan.extraDisks);
   const start = performance.now();
   const { result, warnings } = await runUp(castleContext, verb, flags, async (run) => {
     await assertNoHandEdits(run);
@@ -181,10 +187,10 @@ async function inspectRunningCastle<T>(
 function formatNodeChange(
   castle: Castle,
   verb: NodeChange<unknown>["verb"],
-  plan: NodeChangePlan,
+  plan: NodeChangePlan & { readonly extraDisks?: readonly ExtraDisk[] },
   milliseconds?: { readonly ready: number; readonly all: number },
 ): ResultOf<"CastleMove"> {
-  const { edit, machines, votes, lost, occupied, records, notes, allowed } = plan;
+  const { edit, machines, votes, lost, occupied, records, notes, allowed, extraDisks = [] } = plan;
   const done = milliseconds !== undefined;
   const nothing = edit.length === 0 && machines.every(({ change }) => change === "empty already");
   return {
@@ -205,6 +211,7 @@ function formatNodeChange(
         reason,
       })),
       lost,
+      extraDisks,
       occupied,
       records,
       notes,
@@ -219,6 +226,9 @@ function formatNodeChange(
         ].join("\n")
       : [
           nothing ? `castle ${verb} would change nothing` : `castle ${verb} would, on castle ${castle.name}:`,
+          ...extraDisks.map(
+            (disk) => `  ! destroy the disk ${describeExtraDisk(disk)}, which castle did not add`,
+          ),
           ...planLines(plan),
         ].join("\n"),
     exit: done || (nothing && allowed) ? 0 : 3,

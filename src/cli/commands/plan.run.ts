@@ -1,6 +1,6 @@
 import { inspectCastle } from "../../context/change-castle.ts";
 import { loadCastle } from "../../context/spec-file.ts";
-import type { PlanSummary, ResourceChange } from "../../infra/plan-summary.ts";
+import { describeChange, type PlanSummary, type ResourceChange } from "../../infra/plan-summary.ts";
 import { runStep } from "../../journal/step.ts";
 import { LAB_DIFFERENCES } from "../../lifecycle/infrastructure/lab.ts";
 import type { PlatformPlan } from "../../lifecycle/platform/gitops/plan.ts";
@@ -42,7 +42,7 @@ export const showPlan = createCommand(async (context, { file, installTools }: Pl
 
 function formatPlan(castle: Castle, plan: CastlePlan, labMissing: boolean): ResultOf<"CastlePlan"> {
   const { machines, faults, nodes, platform } = plan;
-  const { creates, updates, replaces, destroys, adopts, refusal } = machines;
+  const { creates, updates, replaces, destroys, adopts, refusal, foreignDevices = [] } = machines;
   const lab = castle.hypervisor.kind === "lab" ? castle.hypervisor.lab : undefined;
   const standIns = lab === undefined ? [] : LAB_DIFFERENCES;
   const specWarnings = warnings(castle);
@@ -61,6 +61,7 @@ function formatPlan(castle: Castle, plan: CastlePlan, labMissing: boolean): Resu
         replaces: replaces.map(toResourceData),
         destroys: destroys.map(toResourceData),
         adopts: adopts.map(toResourceData),
+        foreignDevices,
         ...(refusal === undefined ? {} : { refusal }),
       },
       faults,
@@ -86,8 +87,8 @@ function formatPlan(castle: Castle, plan: CastlePlan, labMissing: boolean): Resu
   };
 }
 
-function toResourceData({ address, title, attributes, restarts }: ResourceChange) {
-  return { address, title, attributes, restarts };
+function toResourceData({ address, title, attributes, values, restarts }: ResourceChange) {
+  return { address, title, attributes, values, restarts };
 }
 
 function machineLines({
@@ -97,18 +98,27 @@ function machineLines({
   destroys,
   adopts,
   refusal,
+  conflicts = [],
+  foreignDevices = [],
 }: PlanSummary): readonly string[] {
   return [
     ...adopts.map(({ title }) => `  = ${title} exists and would be adopted`),
     ...creates.map(({ title }) => `  + ${title} would be created`),
     ...updates.map(
-      ({ title, attributes, restarts }) =>
-        `  ~ ${title}: ${attributes.join(", ")}${restarts ? ", with a restart" : ""}`,
+      (change) => `  ~ ${change.title}: ${describeChange(change)}, ${describeRestart(change.restarts)}`,
     ),
-    ...replaces.map(({ title, attributes }) => `  ± ${title} would be recreated: ${attributes.join(", ")}`),
+    ...replaces.map((change) => `  ± ${change.title} would be recreated: ${describeChange(change)}`),
     ...destroys.map(({ title }) => `  - ${title} would be destroyed`),
     ...(refusal === undefined ? [] : [`  ✗ castle up would refuse: ${refusal}`]),
+    ...conflicts.map((conflict) => `  ! ${conflict}`),
+    ...foreignDevices.map(
+      ({ node, key, value }) => `  · machine ${node}: ${key} (${value}) is not castle's and stays as it is`,
+    ),
   ];
+}
+
+function describeRestart(restarts: boolean): string {
+  return restarts ? "with a restart" : "without a restart";
 }
 
 function faultLines({ message, hint }: CastlePlan["faults"][number]): readonly string[] {

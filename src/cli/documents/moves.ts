@@ -5,6 +5,16 @@ const quorumStatus = z
   .meta({ description: "Votes in etcd; a tolerance below 0: so many are missing" });
 
 /** JSON documents of `castle replace`, `scale` and `shift`, and of `reset` and `rebuild` with --dry-run. */
+export const extraDisks = z
+  .array(
+    z.object({
+      node: z.string(),
+      volume: z.string(),
+      key: z.string().optional().meta({ description: "The Proxmox option that refers to it, if any" }),
+    }),
+  )
+  .meta({ description: "Disks that castle did not add and that are destroyed with their machines" });
+
 export const nodeChangeDocuments = {
   CastleMove: z
     .object({
@@ -34,6 +44,7 @@ export const nodeChangeDocuments = {
         }),
       ),
       lost: z.array(z.string()).meta({ description: "Persistent volumes whose data is deleted" }),
+      extraDisks,
       occupied: z.array(z.object({ who: z.string(), address: z.string(), occupant: z.string() })),
       records: z.array(z.object({ host: z.string(), address: z.string() })).meta({
         description:

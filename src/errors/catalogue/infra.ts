@@ -38,6 +38,10 @@ export const infraErrors = {
     meaning: "Proxmox does not finish making one of the castle's machines.",
   },
   "infra/machine-running": { exit: 1, meaning: "A machine was started while castle was changing it." },
+  "infra/extra-disks": {
+    exit: 1,
+    meaning: "A machine was not deleted, because it has disks that castle did not add.",
+  },
   "infra/api-failed": { exit: 1, meaning: "The Proxmox API answered with an error." },
   "infra/foreign-machine": {
     exit: 1,

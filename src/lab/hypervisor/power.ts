@@ -1,6 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Exit, MachineDriver } from "../machine/machine.ts";
 import { BootSlots } from "./boot-slots.ts";
+import { assertVolumesExist } from "./config/disk-change.ts";
 import { linkUp, machineConfig } from "./config/machine-config.ts";
 import { nextOptions } from "./config/pending.ts";
 import { KeyedQueue } from "./inventory/keyed-queue.ts";
@@ -85,6 +86,7 @@ export class Power {
       vm.options = nextOptions(vm);
       delete vm.pending;
     }
+    assertVolumesExist({ options: vm.options, volumes: this.#file.state.volumes }, vm.host);
     // An exit that has not been handled yet is reported now, as one of the boot before.
     await this.#driver.state(vm.vmid);
     await this.slots.prepareStart(vm);

@@ -3,6 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Agent, fetch } from "undici";
+import { nextOptions } from "../../../src/lab/hypervisor/config/pending.ts";
 import { type Hypervisor, startHypervisor } from "../../../src/lab/hypervisor/hypervisor.ts";
 import type { HypervisorSettings } from "../../../src/lab/hypervisor/settings.ts";
 import { Secret } from "../../../src/support/secret.ts";
@@ -25,7 +26,7 @@ interface RawReply {
 
 export type Body = Readonly<Record<string, string | number | boolean>>;
 
-type OpenHypervisor = Omit<Hypervisor, "datacenter">;
+type OpenHypervisor = Omit<Hypervisor, "datacenter"> & Partial<Hypervisor>;
 
 /** A hypervisor over machines in memory, in a folder of its own, and a small client for it. */
 export class TestLab {
@@ -181,6 +182,13 @@ export class TestLab {
     const url = "https://factory.talos.dev/image/0/v1.11.5/nocloud-amd64.qcow2";
     const body = { content: "import", filename: imageName(vmid), url };
     return this.task("POST", `nodes/${host}/storage/local/download-url`, body);
+  }
+
+  /** Edits a machine's configuration file, as only root can; null removes an option. */
+  editAsRoot(vmid: number, changes: Readonly<Record<string, string | null>>): void {
+    const vm = this.hypervisor.datacenter?.file.state.vms.get(vmid);
+    if (vm === undefined) throw new Error(`this process has no machine ${vmid}`);
+    vm.options = nextOptions({ options: vm.options, pending: changes });
   }
 
   async status(vmid: number, host = "pve1"): Promise<unknown> {

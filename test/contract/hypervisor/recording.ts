@@ -30,9 +30,9 @@ export interface Recorded {
   readonly taskEnd: string | undefined;
 }
 
-/** Reads test/fixtures/proxmox/answers.jsonl: asked by castle, by the Terraform provider and by a probe. */
-export function readRecording(): readonly Recorded[] {
-  const file = new URL("../../fixtures/proxmox/answers.jsonl", import.meta.url);
+/** Reads a file of test/fixtures/proxmox: asked by castle, by the Terraform provider and by a probe. */
+export function readRecording(name = "answers.jsonl"): readonly Recorded[] {
+  const file = new URL(`../../fixtures/proxmox/${name}`, import.meta.url);
   const lines = readFileSync(file, "utf8").trimEnd().split("\n");
   return lines.map((text, index) => {
     const { method, path, request, status, reason, answer, task } = lineShape.parse(JSON.parse(text));
@@ -40,7 +40,9 @@ export function readRecording(): readonly Recorded[] {
       line: index + 1,
       method,
       path: path.replace("/api2/json/", ""),
-      form: new URLSearchParams(request),
+      form: new URLSearchParams(
+        request.startsWith("{") ? z.record(z.string(), z.string()).parse(JSON.parse(request)) : request,
+      ),
       status,
       reason,
       answer: answer === "" ? undefined : record(JSON.parse(answer)),

@@ -2,8 +2,8 @@ import { randomBytes } from "node:crypto";
 import { type Input, isTrue } from "../api/input.ts";
 import { parameterError } from "../api/api-error.ts";
 import type { ChangeTarget, Configuration } from "./configuration.ts";
-import { isDiskSlot } from "./disk.ts";
-import { changeDisk } from "./disk-change.ts";
+import { isDiskSlot, isUnusedSlot } from "./disk.ts";
+import { changeDisk, trackUnusedDisks } from "./disk-change.ts";
 import { formatCard, parseCard, parseCardAddress } from "./network-card.ts";
 import { isPlainOption, readOption } from "./options.ts";
 
@@ -15,6 +15,7 @@ const CONTROL = new Set([
   "force",
   "node",
   "pool",
+  "revert",
   "skiplock",
   "start",
   "storage",
@@ -37,7 +38,8 @@ export function changeConfiguration(
   const errors: Record<string, string> = {};
   const unknown = removedKeys(input).find((key) => !isKnown(key));
   if (unknown !== undefined) throw parameterError({ delete: `unknown option '${unknown}'` });
-  let after = removeKeys(before, removedKeys(input), target);
+  const kept = Object.entries(before.options).filter(([key]) => !removedKeys(input).includes(key));
+  let after: Configuration = { ...before, options: Object.fromEntries(kept) };
   for (const [key, value] of input) {
     if (CONTROL.has(key)) continue;
     try {
@@ -48,7 +50,7 @@ export function changeConfiguration(
     }
   }
   if (Object.keys(errors).length > 0) throw parameterError(errors);
-  return after;
+  return trackUnusedDisks(before, after, target);
 }
 
 function changeKey(
@@ -61,7 +63,9 @@ function changeKey(
 }
 
 function isKnown(key: string): boolean {
-  return isDiskSlot(key) || isPlainOption(key) || CARD.test(key) || CARD_ADDRESS.test(key);
+  return (
+    isDiskSlot(key) || isUnusedSlot(key) || isPlainOption(key) || CARD.test(key) || CARD_ADDRESS.test(key)
+  );
 }
 
 function readValue(
@@ -86,24 +90,6 @@ function readValue(
 
 function removedKeys(input: Input): readonly string[] {
   return (input.get("delete") ?? "").split(/[,;\s]+/).filter((name) => name !== "");
-}
-
-/** What is not set is not missed. A removed disk takes its volume with it. */
-function removeKeys(
-  before: Configuration,
-  removed: readonly string[],
-  { vmid, host }: ChangeTarget,
-): Configuration {
-  const options = Object.fromEntries(
-    Object.entries(before.options).filter(([key]) => !removed.includes(key)),
-  );
-  const gone = new Set(
-    removed.filter((key) => isDiskSlot(key)).map((key) => before.options[key]?.split(",")[0]),
-  );
-  const volumes = before.volumes.filter(
-    (volume) => !(volume.host === host && volume.vmid === vmid && gone.has(volume.volid)),
-  );
-  return { options, volumes };
 }
 
 /** A card without an address gets one with Proxmox' prefix, as on a real host. */

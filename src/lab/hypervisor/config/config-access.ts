@@ -1,5 +1,6 @@
 import type { Access } from "../api/access.ts";
 import { forbidden } from "../api/access.ts";
+import { ApiError } from "../api/api-error.ts";
 import type { Input } from "../api/input.ts";
 import type { Privilege } from "../api/privilege.ts";
 import { storageOf } from "../inventory/volumes.ts";
@@ -73,7 +74,22 @@ export function assertConfigAccess(
       assertBridgeAccess(access, value);
     }
     if (CLOUD_INIT.test(key)) access.assertAllowsAny(machine, "VM.Config.Cloudinit", "VM.Config.Network");
+    if (/^(hostpci|usb|serial)\d+$/.test(key) && value !== "") {
+      assertDeviceAccess(access, key, value);
+      access.assertAllows(machine, "VM.Config.HWType");
+    }
     if (isDiskSlot(key) && value !== "") assertDiskAccess(access, machine, value, before !== undefined);
+  }
+}
+
+/** A token can add or remove a device of the host only through a mapping. */
+function assertDeviceAccess(access: Access, key: string, value: string): void {
+  const isPci = key.startsWith("hostpci");
+  const mapping = /(?:^|,)mapping=([^,]+)/.exec(value)?.[1];
+  if (mapping !== undefined)
+    access.assertAllows(`/mapping/${isPci ? "pci" : "usb"}/${mapping}`, "Mapping.Use");
+  else if (isPci || !/^(socket|(host=)?spice)\b/.test(value)) {
+    throw new ApiError(500, `only root can set '${key}' config for ${isPci ? "non-mapped" : "real"} devices`);
   }
 }
 
@@ -86,6 +102,12 @@ function assertBridgeAccess(access: Access, card: string): void {
 }
 
 function assertDiskAccess(access: Access, machine: string, text: string, exists: boolean): void {
+  if (/^(file=)?\//.test(text)) {
+    throw new ApiError(
+      500,
+      "Only root can pass arbitrary filesystem paths. at /usr/share/perl5/PVE/Storage.pm line 651.",
+    );
+  }
   const disk = parseDisk(text);
   switch (disk.kind) {
     case "new":

@@ -2,10 +2,13 @@ import type { VolumeRecord } from "../inventory/record.ts";
 import { cloudInitVolume, findVolume, freeDiskName, storageOf, volumePath } from "../inventory/volumes.ts";
 import type { StorageContent, StorageSettings } from "../settings.ts";
 import type { ChangeTarget, Configuration } from "./configuration.ts";
-import { type DiskRequest, formatDisk, parseDisk } from "./disk.ts";
+import { type DiskRequest, formatDisk, isUnusedSlot, mapVolumes, parseDisk } from "./disk.ts";
+
+/** Bytes of the firmware's variables, whatever size was requested. */
+const EFI_DISK_BYTES = 528 * 1024;
 
 /**
- * Puts a disk into a slot: a new volume, one imported from an image, one that the machine already has, a CD.
+ * Puts a disk into a slot: a new volume, one imported from an image, one that exists, whoever owns it, or a CD.
  * @throws RangeError where the text is wrong; Error where the host cannot do what it says.
  */
 export function changeDisk(
@@ -20,12 +23,17 @@ export function changeDisk(
   });
   switch (request.kind) {
     case "new": {
-      const volume = newVolume(before, request, target);
-      return put(formatDisk(volume.volid, request.options, volume.size), [...before.volumes, volume]);
+      const volume = newVolume(
+        before,
+        slot === "efidisk0" ? { ...request, size: EFI_DISK_BYTES } : request,
+        target,
+      );
+      const options = new Map([...request.options].filter(([key]) => key !== "format"));
+      return put(formatDisk(volume.volid, options, volume.size), [...before.volumes, volume]);
     }
     case "volume": {
       const volume = findVolume(before.volumes, target.host, request.volume);
-      if (volume === undefined || volume.vmid !== target.vmid) {
+      if (volume === undefined) {
         throw new Error(`volume '${request.volume}' does not exist`);
       }
       return put(formatDisk(volume.volid, request.options, volume.size));
@@ -42,6 +50,41 @@ export function changeDisk(
     }
     default:
       return request satisfies never;
+  }
+}
+
+/**
+ * Completes a change for the volumes that left or entered a slot. The machine's own volume becomes `unusedN` when it is
+ * detached, and is destroyed when that entry is deleted. Another owner's volume leaves no entry.
+ */
+export function trackUnusedDisks(
+  before: Configuration,
+  after: Configuration,
+  { host, vmid }: ChangeTarget,
+): Configuration {
+  const slots = [...mapVolumes(after.options)];
+  const attached = new Set(slots.flatMap(([slot, volid]) => (isUnusedSlot(slot) ? [] : [volid])));
+  const options = Object.fromEntries(
+    Object.entries(after.options).filter(([key, value]) => !(isUnusedSlot(key) && attached.has(value))),
+  );
+  let { volumes } = after;
+  for (const [slot, volid] of mapVolumes(before.options)) {
+    const volume = findVolume(volumes, host, volid);
+    if (volume?.vmid !== vmid || slots.some(([, kept]) => kept === volid)) continue;
+    let index = 0;
+    while (`unused${index}` in options) index++;
+    if (isUnusedSlot(slot)) volumes = volumes.filter((other) => other !== volume);
+    else options[`unused${index}`] = volid;
+  }
+  return { options, volumes };
+}
+
+/** Proxmox deletes a volume even while it is attached, and the machine's next start fails. */
+export function assertVolumesExist({ options, volumes }: Configuration, host: string): void {
+  for (const [slot, volid] of mapVolumes(options)) {
+    if (isUnusedSlot(slot) || !volid.includes(":") || options[slot]?.includes("media=cdrom") === true)
+      continue;
+    if (findVolume(volumes, host, volid) === undefined) throw new Error(`volume '${volid}' does not exist`);
   }
 }
 

@@ -22,6 +22,17 @@ export function isDiskSlot(key: string): boolean {
   return SLOT.test(key);
 }
 
+/** Proxmox keeps a detached volume of the machine under such a key. */
+export function isUnusedSlot(key: string): boolean {
+  return /^unused\d+$/.test(key);
+}
+
+/** The volumes that a configuration refers to, by slot. */
+export function mapVolumes(options: Readonly<Record<string, string>>): ReadonlyMap<string, string> {
+  const disks = Object.entries(options).filter(([key]) => isDiskSlot(key) || isUnusedSlot(key));
+  return new Map(disks.map(([key, value]) => [key, value.replace(/,.*/, "")]));
+}
+
 /** @throws RangeError with what is wrong. */
 export function parseDisk(text: string): DiskRequest {
   const properties = new Map(parseProperties(text, "file"));

@@ -24,7 +24,7 @@ const LIVE = new Set([
   "tags",
   "vmstatestorage",
 ]);
-const LIVE_NUMBERED = /^(net|ipconfig|usb)\d+$/;
+const LIVE_NUMBERED = /^(net|ipconfig|usb|unused)\d+$/;
 
 type Options = VmRecord["options"];
 type Pending = NonNullable<VmRecord["pending"]>;

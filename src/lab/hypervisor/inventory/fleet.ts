@@ -1,4 +1,5 @@
 import { ApiError } from "../api/api-error.ts";
+import { mapVolumes } from "../config/disk.ts";
 import type { MachineDriver } from "../../machine/machine.ts";
 import type { VmRecord, VolumeRecord } from "./record.ts";
 import type { Container } from "../settings.ts";
@@ -84,14 +85,18 @@ export class Fleet {
     await this.#file.save();
   }
 
-  async remove(vm: VmRecord): Promise<void> {
+  /** Destroys the volumes that have its id and that its configuration refers to, and on request all with its id. */
+  async remove(vm: VmRecord, withUnreferenced = false): Promise<void> {
     vm.lock = "destroy";
     vm.onWanted = false;
     await this.#file.save();
     await this.#driver.destroy(vm.vmid);
     const { state } = this.#file;
     state.vms.delete(vm.vmid);
-    state.volumes = state.volumes.filter((volume) => volume.vmid !== vm.vmid);
+    const referenced = new Set(mapVolumes(vm.options).values());
+    state.volumes = state.volumes.filter(
+      ({ vmid, volid }) => vmid !== vm.vmid || !(withUnreferenced || referenced.has(volid)),
+    );
     await this.#file.save();
   }
 

@@ -1,5 +1,6 @@
 import { sha1 } from "../../../support/sha1.ts";
 import { ApiError } from "../api/api-error.ts";
+import { requiredText } from "../api/input.ts";
 import { type Call, type Route, onMachine } from "../api/route.ts";
 import { changeConfiguration } from "../config/change.ts";
 import { assertConfigAccess } from "../config/config-access.ts";
@@ -17,7 +18,11 @@ export function configRoutes(datacenter: Datacenter): readonly Route[] {
   const find = ({ path }: Call) => fleet.get(path("host"), parseVmId(path("vmid")));
   const wanted = (vm: VmRecord, { input }: Call): Configuration => {
     const { vmid, host } = vm;
-    const before = { options: nextOptions(vm), volumes: file.state.volumes };
+    const reverted = input.get("revert")?.split(",") ?? [];
+    const pending = Object.fromEntries(
+      Object.entries(vm.pending ?? {}).filter(([key]) => !reverted.includes(key)),
+    );
+    const before = { options: nextOptions({ ...vm, pending }), volumes: file.state.volumes };
     return changeConfiguration(before, input, { vmid, host, settings });
   };
   /** The machine that a call may change, checked before its task or its place in the queue begins. */
@@ -27,8 +32,12 @@ export function configRoutes(datacenter: Datacenter): readonly Route[] {
     if (input.size === 0) throw new ApiError(500, "no options specified");
     assertConfigAccess(access, vmid, input, fleet.has(vmid) ? find(call).options : {});
     const vm = fleet.unlocked(path("host"), vmid);
-    // A faulty call is refused, not left to its task.
-    wanted(vm, call);
+    try {
+      wanted(vm, call);
+    } catch (error) {
+      // Faulty parameters are refused at once; if the host cannot do it, the task fails.
+      if (error instanceof ApiError) throw error;
+    }
     return vm;
   };
   const apply = async (vm: VmRecord, call: Call) => {
@@ -44,6 +53,10 @@ export function configRoutes(datacenter: Datacenter): readonly Route[] {
     file.state.volumes = volumes;
     await file.save();
     if (linkUp(vm) !== wasUp) await power.setLink(vm, !wasUp);
+  };
+  const change = (call: Call) => {
+    const vm = checked(call);
+    return power.queue.run(vm.vmid, () => apply(vm, call));
   };
   return [
     {
@@ -61,10 +74,12 @@ export function configRoutes(datacenter: Datacenter): readonly Route[] {
     {
       method: "PUT",
       path: "nodes/:host/qemu/:vmid/config",
-      handle: (call) => {
-        const vm = checked(call);
-        return power.queue.run(vm.vmid, () => apply(vm, call));
-      },
+      handle: change,
+    },
+    {
+      method: "PUT",
+      path: "nodes/:host/qemu/:vmid/unlink",
+      handle: (call) => change({ ...call, input: new Map([["delete", requiredText(call.input, "idlist")]]) }),
     },
     {
       method: "POST",

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { ApiError } from "../api/api-error.ts";
-import { requiredInteger } from "../api/input.ts";
+import { isTrue, requiredInteger } from "../api/input.ts";
 import { type Call, type Route, onMachine } from "../api/route.ts";
 import { changeConfiguration, isStartRequested } from "../config/change.ts";
 import { assertAllocateAccess, assertConfigAccess } from "../config/config-access.ts";
@@ -30,7 +30,7 @@ export function machineRoutes(datacenter: Datacenter): readonly Route[] {
       method: "DELETE",
       path: "nodes/:host/qemu/:vmid",
       permission: onMachine("VM.Allocate"),
-      handle: async ({ path, user }) => {
+      handle: async ({ path, input, user }) => {
         const vm = fleet.get(path("host"), parseVmId(path("vmid")));
         if (vm.options["protection"] === "1") {
           throw new ApiError(500, `can't remove VM ${vm.vmid} - protection mode enabled`);
@@ -39,7 +39,7 @@ export function machineRoutes(datacenter: Datacenter): readonly Route[] {
         const request = { host: vm.host, type: "qmdestroy", id: String(vm.vmid), user };
         return tasks.begin(request, () =>
           power.queue.run(vm.vmid, async () => {
-            if (fleet.has(vm.vmid)) await fleet.remove(vm);
+            if (fleet.has(vm.vmid)) await fleet.remove(vm, isTrue(input.get("destroy-unreferenced-disks")));
           }),
         );
       },

@@ -1,9 +1,12 @@
 import { statfs } from "node:fs/promises";
-import { ApiError } from "../api/api-error.ts";
+import { ApiError, parameterError } from "../api/api-error.ts";
+import { requiredInteger, requiredText } from "../api/input.ts";
 import { type Call, type Route, onStorage } from "../api/route.ts";
 import { findStorage } from "../config/disk-change.ts";
+import { mapVolumes } from "../config/disk.ts";
+import { parseSize } from "../config/size.ts";
 import type { Datacenter } from "../datacenter.ts";
-import type { VolumeRecord } from "../inventory/record.ts";
+import type { VmRecord, VolumeRecord } from "../inventory/record.ts";
 import { findVolume, storageOf, volumePath } from "../inventory/volumes.ts";
 import type { StorageSettings } from "../settings.ts";
 
@@ -55,7 +58,7 @@ export function storageRoutes(datacenter: Datacenter): readonly Route[] {
         const { path, input } = call;
         const { name } = named(call);
         const content = input.get("content");
-        return file.state.volumes
+        return [...file.state.volumes, ...datacenter.fleet.all().flatMap(listCloudInitVolumes)]
           .filter((volume) => volume.host === path("host") && storageOf(volume.volid) === name)
           .filter((volume) => content === undefined || volume.content === content)
           .map(describeVolume);
@@ -76,6 +79,12 @@ export function storageRoutes(datacenter: Datacenter): readonly Route[] {
       },
     },
     {
+      method: "POST",
+      path: "nodes/:host/storage/:storage/content",
+      permission: onStorage("Datastore.AllocateSpace"),
+      handle: (call) => allocate(datacenter, named(call), call),
+    },
+    {
       method: "DELETE",
       path: "nodes/:host/storage/:storage/content/:volume+",
       permission: onStorage("Datastore.Allocate"),
@@ -93,6 +102,56 @@ export function storageRoutes(datacenter: Datacenter): readonly Route[] {
       },
     },
   ];
+}
+
+/** Creates an empty volume. The machine that owns it need not exist. */
+async function allocate(
+  { file }: Datacenter,
+  storage: StorageSettings,
+  { path, input }: Call,
+): Promise<string> {
+  const [host, vmid, filename] = [
+    path("host"),
+    requiredInteger(input, "vmid"),
+    requiredText(input, "filename"),
+  ];
+  const size = parseSize(requiredText(input, "size").replace(/\d$/, "$&K"));
+  if (size === undefined) throw parameterError({ size: "value does not match the regex pattern" });
+  const isFile = storage.type === "dir";
+  if (!(isFile ? /^[\w.-]+\.(raw|qcow2)$/ : new RegExp(`^vm-${vmid}-[\\w.-]+$`)).test(filename)) {
+    throw new ApiError(500, `unable to parse volume filename '${filename}'`);
+  }
+  const name = isFile ? `${vmid}/${filename}` : filename;
+  const volid = `${storage.name}:${name}`;
+  if (findVolume(file.state.volumes, host, volid) !== undefined) {
+    throw new ApiError(500, `disk image '${volumePath(storage, "images", name)}' already exists`);
+  }
+  const created = Math.floor(Date.now() / 1000);
+  file.state.volumes = [
+    ...file.state.volumes,
+    { host, volid, content: "images", format: readFormat(volid), size, vmid, created },
+  ];
+  await file.save();
+  return volid;
+}
+
+/** The lab keeps no record of a cloud-init drive's volume, but a storage lists it. */
+function listCloudInitVolumes({ host, vmid, options }: VmRecord): readonly VolumeRecord[] {
+  return [...mapVolumes(options).values()]
+    .filter((volid) => volid.includes(`vm-${vmid}-cloudinit`))
+    .map((volid) => ({
+      host,
+      volid,
+      content: "images",
+      format: readFormat(volid),
+      size: 4 * 1024 ** 2,
+      vmid,
+      created: 0,
+    }));
+}
+
+function readFormat(volid: string): VolumeRecord["format"] {
+  return volid.endsWith(".qcow2") ? "qcow2" : "raw";
 }
 
 function describeStorage({ name, type, content }: StorageSettings): object {

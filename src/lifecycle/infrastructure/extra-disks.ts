@@ -1,0 +1,45 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { describeExtraDisk, type ExtraDisk, listExtraDisks } from "../../infra/foreign-devices.ts";
+import { ownershipTag } from "../../infra/ownership.ts";
+import { withProxmox } from "../../infra/proxmox-client.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import type { CastleRun } from "../castle-run.ts";
+
+type Sources = Pick<CastleRun, "castle" | "infrastructure" | "report" | "signal">;
+
+/**
+ * The disks that castle did not add and that would be destroyed with the machines.
+ * @param nodes undefined: all machines with the castle's tag
+ */
+export function findExtraDisks(run: Sources, nodes?: readonly CastleNode[]): Promise<readonly ExtraDisk[]> {
+  const { castle, infrastructure, signal } = run;
+  return withProxmox(infrastructure.proxmox, async (client) => {
+    const [hosts, machines] = await Promise.all([client.hosts(signal), client.machines(signal)]);
+    const listings = machines
+      .filter(({ host, tags }) => hosts.get(host) === "online" && tags.includes(ownershipTag(castle.name)))
+      // The spec may already have another VM id for a node.
+      .filter(({ name, vmid }) => nodes?.some((node) => node.vmid === vmid || node.name === name) ?? true)
+      .sort((one, other) => one.vmid - other.vmid)
+      .map((machine) => listExtraDisks(client, machine, run));
+    return (await Promise.all(listings)).flat();
+  });
+}
+
+/**
+ * Guards the deletion of a machine about whose disks the user was not asked.
+ * @param command deletes the machine after asking
+ * @throws CastleError infra/extra-disks
+ */
+export async function assertNoExtraDisks(
+  run: Sources,
+  node: CastleNode,
+  command = `castle replace ${node.name}`,
+): Promise<void> {
+  const extraDisks = await findExtraDisks(run, [node]);
+  if (extraDisks.length === 0) return;
+  throw new CastleError("infra/extra-disks", {
+    message: `${node.name} was not deleted, because that would destroy ${extraDisks.map(describeExtraDisk).join(", ")}`,
+    hint: `reassign the disks to another VM in Proxmox; or, if their data may be lost: ${command}`,
+    details: { extraDisks },
+  });
+}
