@@ -37,7 +37,7 @@ const regularSuites: readonly Suite[] = [
     tests: ["test/contract/{infra*,roll,hypervisor,hypervisor-clone}"],
     covers: [
       "src/{infra,lab/hypervisor}/**",
-      "src/lifecycle/up/rolling-update.ts",
+      "src/lifecycle/up/{rolling-update,change-node,node-*}.ts",
       "parts/proxmox-provider/**",
       "test/fixtures/proxmox/**",
     ],
@@ -107,6 +107,12 @@ const regularSuites: readonly Suite[] = [
     parts: ["etcd", "etcdctl", "vip-warden"],
   },
   {
+    name: "changes",
+    tests: ["test/e2e/changes"],
+    covers: ["src/lifecycle/{up,drain}/**", "src/infra/machine-*"],
+    sets: BARE,
+  },
+  {
     name: "nodes",
     tests: ["test/e2e/{moves,clean-slate}"],
     covers: [
@@ -133,7 +139,7 @@ const regularSuites: readonly Suite[] = [
   {
     name: "upgrade",
     tests: ["test/e2e/upgrade"],
-    covers: ["src/lifecycle/{upgrade,rehearsal}/**", "src/cli/commands/upgrade*", "src/versions.ts"],
+    covers: ["src/lifecycle/{upgrade,drain,rehearsal}/**", "src/cli/commands/upgrade*", "src/versions.ts"],
     sets: BARE,
   },
   {

@@ -21,6 +21,16 @@ export async function readSchematic(
   return extensions.find(({ spec }) => spec.metadata.name === "schematic")?.spec.metadata.version;
 }
 
+/** Whether the running system has an extension. @param name without its vendor, such as qemu-guest-agent */
+export async function hasExtension(
+  client: TalosClient,
+  name: string,
+  settings: CallSettings,
+): Promise<boolean> {
+  const extensions = await listResources(client, extensionStatuses, settings);
+  return extensions.some(({ spec }) => spec.metadata.name === name);
+}
+
 /** Undefined: the image is not from the factory. */
 export function schematicOfImage(image: string): string | undefined {
   return /\/([0-9a-f]{64})[:@]/.exec(image)?.[1];

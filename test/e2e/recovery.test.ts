@@ -64,7 +64,7 @@ describe.skipIf(!canRunLab)("a castle that recovers", () => {
   it("follows its file without a restart", async () => {
     const boots = await bootsOf(castle, nodes);
     await castle.spec(
-      "nodes: { workers: { count: 1, disk: 12GiB } }\ntalos: { patches: [{ machine: { nodeLabels: { castle.test/wing: north } } }] }\n",
+      "nodes: { workers: { count: 1 } }\ntalos: { patches: [{ machine: { nodeLabels: { castle.test/wing: north } } }] }\n",
     );
     expect((await castle.try("plan")).exitCode).toBe(3);
     await castle.run("up");

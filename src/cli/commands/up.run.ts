@@ -9,7 +9,7 @@ import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
 import { warnings as specWarnings } from "../../spec/warnings.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { Context } from "../context.ts";
-import type { FileFlags, OutputFlags, RegistryFlags, YesFlags } from "../flags.ts";
+import type { BudgetFlags, FileFlags, OutputFlags, RegistryFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
 import { ensurePrerequisites } from "../prerequisites.ts";
 
@@ -22,11 +22,12 @@ export interface RaiseFlags extends FileFlags, OutputFlags, RegistryFlags {
   readonly timeout: number;
 }
 
-type UpFlags = Omit<RaiseFlags, "overwrite"> & YesFlags;
+type UpFlags = Omit<RaiseFlags, "overwrite"> & YesFlags & BudgetFlags;
 
-export const raiseCastle = createCommand(async (context, { yes, ...flags }: UpFlags) => {
+export const raiseCastle = createCommand(async (context, { yes, ignoreBudgets, ...flags }: UpFlags) => {
   const castleContext = await loadCastle(context, flags.file);
-  return formatUpResult(castleContext, await runUp(castleContext, "up", { ...flags, overwrite: yes }, up));
+  const raise = (run: CastleRun) => up({ ...run, ignoredBudgets: ignoreBudgets });
+  return formatUpResult(castleContext, await runUp(castleContext, "up", { ...flags, overwrite: yes }, raise));
 });
 
 interface RaisedCastle {

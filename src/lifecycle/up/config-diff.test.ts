@@ -1,5 +1,7 @@
 import { expect, test } from "vitest";
-import { findDifferingPaths } from "./config-diff.ts";
+import { compareConfigs, needsReboot } from "./config-diff.ts";
+
+const findDifferingPaths = (one: string, other: string) => compareConfigs(one, other).map(({ path }) => path);
 
 const active = `
 machine:
@@ -21,7 +23,7 @@ machine:
   expect(findDifferingPaths(active, same)).toEqual([]);
 });
 
-test("paths of what changed, came and went, and no values", () => {
+test("paths of what changed, came and went", () => {
   const wanted = `
 machine:
   token: other-secret
@@ -34,14 +36,55 @@ cluster:
   expect(paths).toEqual([
     "cluster.etcd.subnets",
     "machine.kubelet.extraConfig.httpCheckFrequency",
-    "machine.sysctls",
+    "machine.sysctls.net.ipv4.ip_forward",
     "machine.token",
   ]);
-  expect(paths.join(" ")).not.toContain("secret-");
 });
 
 test("further documents go by kind and name", () => {
   const more = `${active}---\napiVersion: v1alpha1\nkind: WatchdogTimerConfig\ntimeout: 1m\n`;
   expect(findDifferingPaths(active, more)).toEqual(["WatchdogTimerConfig"]);
   expect(findDifferingPaths(more, more.replace("1m", "2m"))).toEqual(["WatchdogTimerConfig.timeout"]);
+});
+
+test("shows the old and the new value", () => {
+  expect(
+    compareConfigs(
+      "machine: {time: {servers: [a]}}",
+      "machine: {time: {servers: [b]}, nodeLabels: {wing: north}}",
+    ),
+  ).toEqual([
+    { path: "machine.nodeLabels.wing", from: "(none)", to: '"north"' },
+    { path: "machine.time.servers", from: '["a"]', to: '["b"]' },
+  ]);
+});
+
+test.each([
+  "machine: {token: s3cr3t}",
+  "machine: {registries: {config: {ghcr.io: {auth: {password: s3cr3t}}}}}",
+  "machine: {registries: {mirrors: {ghcr.io: {endpoints: ['https://me:s3cr3t@mirror.lan']}}}}",
+  "machine: {files: [{path: /var/a, content: s3cr3t}]}",
+  "machine: {env: {https_proxy: s3cr3t}}",
+  "machine: {network: {interfaces: [{wireguard: {privateKey: s3cr3t}}]}}",
+  "cluster: {apiServer: {extraArgs: {oidc-client-secret: s3cr3t}}}",
+  "cluster: {inlineManifests: [{contents: s3cr3t}]}",
+  "machine: {}\n---\nkind: ExtensionServiceConfig\nname: tailscale\nenvironment: [A=s3cr3t]",
+  "machine: {settingOfTheFuture: s3cr3t}",
+])("hides the value of %j", (config) => {
+  const both = [...compareConfigs("machine: {}", config), ...compareConfigs(config, "")];
+  expect(both.length).toBeGreaterThan(1);
+  expect(JSON.stringify(both)).not.toContain("s3cr3t");
+});
+
+test.each([
+  ["machine.network.nameservers", "v1.14.1", false],
+  ["cluster.apiServer.extraArgs.v", "v1.11.5", false],
+  ["machine.registries.config.ghcr.io.auth.password", "v1.14.1", false],
+  ["machine.registries.config.ghcr.io.auth.password", "v1.13.9", true],
+  ["machine.files", "v1.14.1", true],
+  ["cluster.etcd.extraArgs.listen-metrics-urls", "v1.14.1", true],
+  ["machine.settingOfTheFuture", "v1.14.1", true],
+  ["FutureConfig/one", "v1.14.1", true],
+])("%s on %s needs a reboot: %s", (path, talos, expected) => {
+  expect(needsReboot(path, talos)).toBe(expected);
 });

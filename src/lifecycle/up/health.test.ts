@@ -20,6 +20,6 @@ status: { ready: false, unmetConditions: [{ name: staticPods, reason: kube-sched
   const { run, clients } = await raised(() => answers, { nodes });
   await expect(waitForHealthyNodes({ ...run, timeout: 1 }, clients, 2_000)).rejects.toMatchObject({
     code: "lifecycle/timed-out",
-    message: expect.stringContaining("fortress-cp-1 is running (staticPods)"),
+    message: expect.stringMatching(/fortress-cp-1: .*kube-scheduler not ready/),
   });
 });

@@ -1,15 +1,14 @@
-import { CastleError } from "../../errors/castle-error.ts";
-import { apiAnswers } from "../../kubernetes/api-probe.ts";
+import type { StepResult } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
-import { poll, tryPoll } from "../../support/poll.ts";
+import { tryPoll } from "../../support/poll.ts";
 import { type MachineState, ignoreStaticPods, machineState } from "../../talos/stage.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
-import { ignoreFailure, isFailure } from "../../errors/failure.ts";
-import { API_PORT } from "../../spec/control-planes.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
 import { type CheckResult, judgeHealth } from "../../doctor/health.ts";
 import { waitForVoters } from "./etcd-voters.ts";
 import { type ExaminationSources, examineCastle } from "./examine-castle.ts";
+import { waitForChecks } from "./node-health.ts";
 
 /**
  * Waits until every node is healthy and stays so: its machine is ready, and on a control plane the API answers on the
@@ -21,44 +20,8 @@ export async function waitForHealthyNodes(
   clients: NodeClients,
   stablePeriod: number,
 ): Promise<void> {
-  let last = "";
-  let since = performance.now();
-  await poll(
-    async () => {
-      const waiting = await Promise.all(
-        run.castle.nodes.map((node) => describeUnhealthy(run, clients, node)),
-      );
-      last = waiting.filter((reason) => reason !== undefined).join("; ");
-      if (last !== "") since = performance.now();
-      return performance.now() - since >= stablePeriod ? true : undefined;
-    },
-    {
-      interval: 500,
-      timeout: run.timeout,
-      signal: run.signal,
-      onTimeout: () =>
-        new CastleError("lifecycle/timed-out", {
-          message: `The castle was not healthy again within ${run.timeout / 1000} s: ${last}`,
-          hint: "castle status; the nodes not yet changed were left as they are",
-        }),
-    },
-  );
+  await waitForChecks(run, clients, { stablePeriod });
   await waitForVoters(run, clients);
-}
-
-async function describeUnhealthy(
-  run: CastleRun,
-  clients: NodeClients,
-  node: CastleNode,
-): Promise<string | undefined> {
-  try {
-    return (
-      describeUnready(node, await readMachine(run, clients, node)) ?? (await describeSilentApi(run, node))
-    );
-  } catch (error) {
-    if (isFailure(error)) return error.message;
-    throw error;
-  }
 }
 
 /** @throws CastleError talos/… if it does not answer */
@@ -73,18 +36,6 @@ async function readMachine(
 function describeUnready({ name }: CastleNode, { stage, ready, unmet }: MachineState): string | undefined {
   if (stage === "running" && ready) return undefined;
   return `${name} is ${stage}${unmet.length === 0 ? "" : ` (${unmet.map((one) => one.name).join(", ")})`}`;
-}
-
-/** Checked directly, because a node may not know yet that its API server restarts. */
-async function describeSilentApi(
-  { infrastructure, signal }: CastleRun,
-  node: CastleNode,
-): Promise<string | undefined> {
-  if (node.role === "worker") return undefined;
-  const { host, port } = await infrastructure.reach(node.address, API_PORT);
-  return (await apiAnswers(host, port, 2_000, signal))
-    ? undefined
-    : `the API of ${node.name} does not answer`;
 }
 
 /**
@@ -124,7 +75,7 @@ const UNREADY_INTERVAL_MS = 5_000;
 export async function waitUntilHealthy(
   run: Pick<CastleRun, "report">,
   sources: ExaminationSources,
-): Promise<{ detail: string }> {
+): Promise<StepResult> {
   let waiting: readonly CheckResult[] = [];
   let examinedAt = performance.now() - EXAMINATION_INTERVAL_MS;
   const check = async () => {
@@ -151,7 +102,7 @@ export async function waitUntilHealthy(
     message: `The castle is up, but not healthy after ${SETTLE_TIMEOUT_MS / 1000} s: ${reasons(waiting)}`,
     hint: "castle doctor names the cause",
   });
-  return { detail: `${waiting.length} checks are not green` };
+  return { detail: `${waiting.length} checks are not green`, incomplete: true };
 }
 
 /** Empty if all are ready. Machines that do not answer are left to the examination, and so are static pods. */

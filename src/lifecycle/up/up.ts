@@ -1,3 +1,4 @@
+import { machineAddress } from "../../infra/address.ts";
 import { runStep, warnOnFailure } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
@@ -17,11 +18,11 @@ import { ensureMachines } from "../infrastructure/machines.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { restartLateKubelets, startStoppedKubelets, waitForAdmission } from "./kubelets.ts";
 import { FoundControlPlanes, bootstrapOnce } from "./bootstrap.ts";
-import { type ConfigureContext, configureNode } from "./configure-node.ts";
-import { type CastleIdentity, getNodeConfig, ensureIdentity } from "./identity.ts";
+import { uncordonLeftovers } from "./change-node.ts";
+import { configureAll } from "./configure-all.ts";
+import { type CastleIdentity, ensureIdentity } from "./identity.ts";
 import { allNodesReady, waitForApi, fetchKubeconfig } from "./kubernetes.ts";
 import { assertSecretsExist, assertVersionRuns } from "./preconditions.ts";
-import { JoinQueue } from "./join-queue.ts";
 import { failFast } from "./fail-fast.ts";
 import { waitUntilHealthy } from "./health.ts";
 import { waitForVoters } from "./etcd-voters.ts";
@@ -88,15 +89,22 @@ async function raise(original: CastleRun): Promise<UpResult> {
     if (machinesAt > 0 && (await power.state(node)) === "stopped") await power.on(node);
   };
   const found = new FoundControlPlanes(castle);
-  let configuredAt = 0;
-  const configure = async () => {
-    await configureAll(run, identity, clients, { powerOn, startup, onFound: found.add });
-    configuredAt = elapsed();
+  const roll = async (nodes: readonly CastleNode[]) => {
+    if (nodes.length === 0) return;
+    const [{ configs }, opened] = await Promise.all([identity, clients, machines]);
+    const beforeDrain = () => saveKubeconfig(run, opened);
+    await rollChanges({ run, clients: opened, configs: configs.nodes, beforeDrain }, nodes);
   };
-  const configured = configure();
+  const { planes, added } = configureAll(run, identity, clients, {
+    powerOn,
+    startup,
+    onFound: found.add,
+    roll,
+  });
+  const configured = added.then(elapsed);
   const preparation = startPreparation(run, configured);
   try {
-    const bootstrapped = bootstrapEarly(run, { found, configured, clients });
+    const bootstrapped = bootstrapEarly(run, { found, configured: planes, clients });
     await all(machines, configured, bootstrapped, pushImages(run));
     const isEmpty = (await bootstrapped) === "bootstrapped" && run.snapshot === undefined;
     const nodeClients = await clients;
@@ -123,14 +131,15 @@ async function raise(original: CastleRun): Promise<UpResult> {
         await waitForApi(run);
         apiAt = elapsed();
         if (isEmpty) await installManifests(run, nodeClients, await access);
+        else await access.then(() => uncordonLeftovers(run));
         return undefined;
       }),
       nodes,
       ...(platformInstall === undefined ? [] : [platformInstall]),
     );
-    const { plan } = await machines;
-    const { configs } = await identity;
-    await rollChanges({ run, clients: nodeClients, configs: configs.nodes }, plan);
+    // A machine that was waiting for its first configuration may differ from the spec too.
+    const created = new Set((await machines).plan.creates.map(({ address }) => address));
+    await roll((await added).filter(({ name }) => !created.has(machineAddress(name))));
     const platform = await platformInstall;
     await runStep(report, { id: "healthy", title: "castle health is green" }, async () => {
       const environment = run.platform?.environment ?? {};
@@ -140,7 +149,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
     await markCompleted(run);
     return {
       machines: machinesAt,
-      configured: configuredAt,
+      configured: await configured,
       api: apiAt,
       ready: readyAt,
       total: elapsed(),
@@ -162,9 +171,12 @@ async function raise(original: CastleRun): Promise<UpResult> {
 /**
  * Undefined: the castle has no platform. An error ends the run only when the platform is awaited: meanwhile the machines
  * boot, and the user can fix it.
- * @param configured in a lab the nodes get the processors first, and then wait for etcd
+ * @param configured in a lab the nodes get the processors first; a running Flux gets no commit while nodes restart
  */
-function startPreparation(run: CastleRun, configured: Promise<void>): Promise<PreparedPlatform> | undefined {
+function startPreparation(
+  run: CastleRun,
+  configured: Promise<unknown>,
+): Promise<PreparedPlatform> | undefined {
   const { platform, infrastructure, report } = run;
   if (platform === undefined) return undefined;
   const prepare = () => {
@@ -172,7 +184,12 @@ function startPreparation(run: CastleRun, configured: Promise<void>): Promise<Pr
     warnOnFailure(report, preparation);
     return preparation;
   };
-  const prepared = infrastructure.lab === undefined ? prepare() : configured.then(prepare);
+  const prepareInTurn = async () => {
+    if (infrastructure.lab !== undefined || (await run.store.get("kubeconfig")) !== undefined)
+      await configured;
+    return prepare();
+  };
+  const prepared = prepareInTurn();
   // The run reports a node that cannot be configured.
   prepared.catch(() => undefined);
   return prepared;
@@ -212,41 +229,12 @@ function watchNodes(run: CastleRun, clients: NodeClients, access: Secret): Arriv
   return { admission, ready: waitUntilReady() };
 }
 
-async function configureAll(
-  run: CastleRun,
-  identity: Promise<CastleIdentity>,
-  clients: Promise<NodeClients>,
-  { startup, ...hooks }: Pick<ConfigureContext, "powerOn" | "onFound"> & { readonly startup: MachineStartup },
-): Promise<void> {
-  const [{ configs }, opened] = await Promise.all([identity, clients]);
-  const context: ConfigureContext = {
-    run,
-    clients: opened,
-    // In a lab all of them share the processors, and would ask etcd for membership in the same moment.
-    joinQueue: new JoinQueue(run, opened, { isStaggered: run.infrastructure.lab !== undefined }),
-    whenRunning: (node) => startup.whenRunning(node),
-    ...hooks,
-  };
-  await runStep(run.report, { id: "configure", title: "Machine configurations applied" }, async () => {
-    startup.reportProgress();
-    const configured = await Promise.all(
-      run.castle.nodes.map(async (node) => {
-        const outcome = await configureNode(context, node, getNodeConfig({ configs }, node));
-        startup.markConfigured(node.name);
-        return outcome;
-      }),
-    );
-    const fresh = configured.filter((outcome) => outcome === "new").length;
-    return { detail: fresh === 0 ? "all were configured already" : `${fresh} new` };
-  });
-}
-
 /** If all control planes are new, etcd is bootstrapped as soon as the first one is configured. */
 async function bootstrapEarly(
   run: CastleRun,
   parts: {
     readonly found: FoundControlPlanes;
-    readonly configured: Promise<void>;
+    readonly configured: Promise<unknown>;
     readonly clients: Promise<NodeClients>;
   },
 ): Promise<"bootstrapped" | "already-bootstrapped"> {

@@ -1,0 +1,198 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import type { StepResult } from "../../journal/step.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
+import { activeConfig } from "../../talos/active-config.ts";
+import { applyConfig, shutdown } from "../../talos/machine.ts";
+import { getService, restartService } from "../../talos/services.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { listCordoned, uncordonNode } from "../drain/cordon.ts";
+import { withDrainedNode } from "../drain/drain-node.ts";
+import { withApiRetry } from "../infrastructure/cluster-access.ts";
+import { assertInterruptible } from "../infrastructure/etcd/quorum-guard.ts";
+import { applyMachineChange } from "../infrastructure/machines.ts";
+import type { NodeClients } from "../infrastructure/node-clients.ts";
+import { PowerControl } from "../infrastructure/power-control.ts";
+import { openDirectApi } from "../upgrade/direct-api.ts";
+import { compareConfigs } from "./config-diff.ts";
+import type { NodeChange } from "./node-change.ts";
+import { type NodeCheck, readPassedChecks, waitForChecks } from "./node-health.ts";
+
+/** Talos restarts services a moment after it has accepted a change. */
+const STABLE_PERIOD_MS = 4_000;
+/** Milliseconds for Talos to stop its pods and etcd. */
+const SHUTDOWN_TIMEOUT_MS = 180_000;
+
+export interface ChangeContext {
+  readonly run: CastleRun;
+  readonly clients: NodeClients;
+  /** Milliseconds for which the nodes must be as healthy as before; 4 000 by default. */
+  readonly stablePeriod?: number;
+  /** Stores a current kubeconfig. Called only while the Kubernetes API works. */
+  readonly beforeDrain?: () => Promise<unknown>;
+}
+
+/**
+ * Applies a change to one node, and waits until every node passes the checks that it passed before.
+ * @param step the id of the step that shows the progress
+ */
+export async function changeNode(
+  context: ChangeContext,
+  node: CastleNode,
+  change: NodeChange,
+  step: string,
+): Promise<StepResult | undefined> {
+  const { run, clients, stablePeriod = STABLE_PERIOD_MS } = context;
+  const before = await readPassedChecks(run, clients);
+  const passed = ({ name }: CastleNode) => before.get(name) ?? [];
+  const voters = controlPlanes(run.castle).filter((plane) => passed(plane).includes("etcd"));
+  const guard = () => guardQuorum(context, node, voters.length > 0);
+  const outage = await guard();
+  if (outage !== undefined && change.restarts)
+    run.report({ type: "warning", message: `${node.name}: ${outage}` });
+  const verify = async () => {
+    const required = (other: CastleNode): readonly NodeCheck[] =>
+      other.name === node.name ? ["apid", ...passed(other)] : passed(other);
+    const hint = `${node.name} has the change: revert or correct it in the spec and run castle up; castle doctor names the cause`;
+    await waitForChecks(run, clients, { required, stablePeriod, step, hint });
+    await assertApplied(context, node, change);
+  };
+  if (!change.restarts) {
+    await sendConfig(context, node, change);
+    await verify();
+    if (await retryStaticPods(context, node, passed(node))) await verify();
+    return undefined;
+  }
+  run.report({ type: "progress", id: step, message: "draining" });
+  const servers = voters.filter((plane) => passed(plane).includes("api"));
+  return withDrain(context, node, servers, async () => {
+    // The drain may have taken minutes.
+    await guard();
+    await sendConfig(context, node, change);
+    run.report({ type: "progress", id: step, message: "restarting" });
+    await restartMachine(context, node, change);
+    await verify();
+  });
+}
+
+/**
+ * @returns why the API will be unavailable, if it will
+ * @throws CastleError lifecycle/quorum
+ */
+async function guardQuorum(
+  { run, clients }: ChangeContext,
+  node: CastleNode,
+  hadQuorum: boolean,
+): Promise<string | undefined> {
+  if (!hadQuorum && node.role === "controlplane") {
+    // Silence is no proof: the node itself has to report that its etcd does not work.
+    const etcd = await getService(await clients.trusted(node), "etcd", { signal: run.signal });
+    if (etcd?.health !== "healthy") return undefined;
+  }
+  const assessed = await assertInterruptible(run, clients, node, `Restarting what runs on ${node.name}`);
+  return assessed?.verdict === "outage" ? assessed.reason : undefined;
+}
+
+/** @param servers the control planes whose Kubernetes API works */
+async function withDrain(
+  { run, beforeDrain }: ChangeContext,
+  node: CastleNode,
+  servers: readonly CastleNode[],
+  work: () => Promise<void>,
+): Promise<StepResult | undefined> {
+  if (servers.length > 0) await beforeDrain?.();
+  if (servers.length === 0 || (await run.store.get("kubeconfig")) === undefined) {
+    await work();
+    return { detail: "not drained: the Kubernetes API was not available" };
+  }
+  await uncordonLeftovers(run, servers, node);
+  const others = servers.filter(({ name }) => name !== node.name);
+  const api = await openDirectApi(run, others.length === 0 ? servers : others);
+  try {
+    await withDrainedNode(run, api, node.name, work);
+    return undefined;
+  } finally {
+    api.close();
+  }
+}
+
+/** Uncordons the nodes that an interrupted run has cordoned. @param next stays cordoned, because it is drained next */
+export async function uncordonLeftovers(
+  run: CastleRun,
+  servers = controlPlanes(run.castle),
+  next?: CastleNode,
+): Promise<void> {
+  const api = await openDirectApi(run, servers);
+  try {
+    await withApiRetry(run, async () => {
+      for (const name of await listCordoned(api, run.signal))
+        if (name !== next?.name) await uncordonNode(api, name, run.signal);
+    });
+  } finally {
+    api.close();
+  }
+}
+
+/**
+ * Never in Talos' mode AUTO, in which it reboots by itself before 1.14. A staged configuration is not active until the
+ * node has booted, so the run after an interrupted one still sees that the restart is due.
+ */
+async function sendConfig(
+  { run: { report, signal }, clients }: ChangeContext,
+  node: CastleNode,
+  { config, restarts }: NodeChange,
+): Promise<void> {
+  if (config === undefined) return;
+  const mode = restarts ? "STAGED" : "NO_REBOOT";
+  const { warnings } = await applyConfig(await clients.trusted(node), config, { mode, signal });
+  for (const message of warnings) report({ type: "warning", message: `${node.name}: ${message}` });
+}
+
+/** Talos shuts down first, which gives up the VIP and stops etcd. */
+async function restartMachine(
+  { run, clients }: ChangeContext,
+  node: CastleNode,
+  { guestAgent }: NodeChange,
+): Promise<void> {
+  const power = new PowerControl(run);
+  try {
+    const askGuest = async () => shutdown(await clients.trusted(node), { signal: run.signal });
+    if (!(await power.off(node, { askGuest, timeout: SHUTDOWN_TIMEOUT_MS })))
+      run.report({ type: "warning", message: `${node.name} did not shut down in time: its power was cut` });
+    await applyMachineChange(run, node, { guestAgent }).finally(() => power.on(node));
+  } finally {
+    await power.close();
+  }
+}
+
+/**
+ * The kubelet waits up to five minutes before it pulls the image of a failing static pod again, unless it restarts.
+ * @returns whether it was restarted
+ */
+async function retryStaticPods(
+  { clients }: ChangeContext,
+  node: CastleNode,
+  passed: readonly NodeCheck[],
+): Promise<boolean> {
+  if (!passed.includes("api") || !passed.includes("services") || passed.includes("staticPods")) return false;
+  // Without the run's signal: the kubelet stays off if the call is cut short.
+  await restartService(await clients.trusted(node), "kubelet", { deadline: SHUTDOWN_TIMEOUT_MS });
+  return true;
+}
+
+/** An accepted configuration may still not take effect: then the next node must not get it. */
+async function assertApplied(
+  { run: { signal }, clients }: ChangeContext,
+  node: CastleNode,
+  { config }: NodeChange,
+): Promise<void> {
+  if (config === undefined) return;
+  const active = await activeConfig(await clients.trusted(node), { signal });
+  const paths = compareConfigs(active ?? "", config.reveal()).map(({ path }) => path);
+  if (paths.length === 0) return;
+  throw new CastleError("lifecycle/not-applied", {
+    message: `${node.name} accepted its machine configuration but runs another one: ${paths.join(", ")} differ`,
+    hint: `castle talosctl -- -n ${node.name} dmesg shows why; the nodes not yet changed were left as they are`,
+    details: { node: node.name, paths },
+  });
+}

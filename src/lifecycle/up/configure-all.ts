@@ -1,0 +1,67 @@
+import { runStep } from "../../journal/step.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import type { CastleRun } from "../castle-run.ts";
+import type { MachineStartup } from "../infrastructure/machine-startup.ts";
+import type { NodeClients } from "../infrastructure/node-clients.ts";
+import { type ConfigureContext, configureNode } from "./configure-node.ts";
+import { type CastleIdentity, getNodeConfig } from "./identity.ts";
+import { JoinQueue } from "./join-queue.ts";
+
+interface Hooks extends Pick<ConfigureContext, "powerOn" | "onFound"> {
+  readonly startup: MachineStartup;
+  /** Updates nodes that have a configuration already. */
+  readonly roll: (nodes: readonly CastleNode[]) => Promise<void>;
+}
+
+interface Configuration {
+  /** The control planes match the spec. */
+  readonly planes: Promise<unknown>;
+  /** All nodes do. Resolves to those that got their first configuration. */
+  readonly added: Promise<readonly CastleNode[]>;
+}
+
+/**
+ * Configures new nodes and updates the others, before anything waits for health. Control planes do not wait for
+ * workers: a worker's API answers only after a working control plane has signed its certificate.
+ */
+export function configureAll(
+  run: CastleRun,
+  identity: Promise<CastleIdentity>,
+  clients: Promise<NodeClients>,
+  { startup, roll, ...hooks }: Hooks,
+): Configuration {
+  // In a lab all of them share the processors, and would ask etcd for membership in the same moment.
+  const isStaggered = run.infrastructure.lab !== undefined;
+  const queue = clients.then((opened) => new JoinQueue(run, opened, { isStaggered }));
+  const configureRole = async (role: CastleNode["role"], before?: Promise<unknown>) => {
+    const [made, opened, joinQueue] = await Promise.all([identity, clients, queue]);
+    const whenRunning = async (name: string) => {
+      await Promise.allSettled([startup.whenRunning(name), before]);
+    };
+    const context = { run, clients: opened, joinQueue, whenRunning, ...hooks };
+    const nodes = run.castle.nodes.filter((node) => node.role === role);
+    const outcomes = await Promise.all(
+      nodes.map(async (node) => {
+        const outcome = await configureNode(context, node, getNodeConfig(made, node));
+        startup.markConfigured(node.name);
+        return outcome;
+      }),
+    );
+    await before;
+    await roll(nodes.filter((_, index) => outcomes[index] !== "new"));
+    return nodes.filter((_, index) => outcomes[index] === "new");
+  };
+  const planes = configureRole("controlplane");
+  const both = Promise.all([planes, configureRole("worker", planes)]);
+  const report = async () => {
+    await Promise.race([clients, both]);
+    const step = { id: "configure", title: "Machine configurations applied" };
+    const { added } = await runStep(run.report, step, async () => {
+      startup.reportProgress();
+      const nodes = (await both).flat();
+      return { added: nodes, detail: nodes.length === 0 ? "no new nodes" : `${nodes.length} new` };
+    });
+    return added;
+  };
+  return { planes, added: report() };
+}

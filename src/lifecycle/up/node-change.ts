@@ -1,0 +1,91 @@
+import { machineAddress } from "../../infra/address.ts";
+import { type ResourceChange, describeChange } from "../../infra/plan-summary.ts";
+import { hasGuestAgent } from "../../infra/virtual-machine.ts";
+import type { Step } from "../../journal/step.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import type { Secret } from "../../support/secret.ts";
+import { activeConfig } from "../../talos/active-config.ts";
+import { keepComponentVersions } from "../../talos/component-images.ts";
+import { getVersion } from "../../talos/machine.ts";
+import { hasExtension } from "../../talos/schematic.ts";
+import { machineState } from "../../talos/stage.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { planMachineChange } from "../infrastructure/machines.ts";
+import type { NodeClients } from "../infrastructure/node-clients.ts";
+import { type ConfigDifference, compareConfigs, needsReboot } from "./config-diff.ts";
+
+/** What separates a configured node from the spec. `plan` prints it, and `up` applies it. */
+export interface NodeChange {
+  /** The version that the node runs. */
+  readonly talos: string;
+  /** Whether the machine needs the guest agent's device. */
+  readonly guestAgent: boolean;
+  /** What can be changed only while the machine is off. */
+  readonly machine: ResourceChange | undefined;
+  readonly differences: readonly ConfigDifference[];
+  /** The configuration to apply; undefined: there is no difference, or it is deferred. */
+  readonly config: Secret | undefined;
+  /** Why the differences are not applied. */
+  readonly deferred: string | undefined;
+  readonly restarts: boolean;
+}
+
+interface Wanted {
+  /** Undefined: the configuration is not compared. */
+  readonly config?: Secret | undefined;
+  /** Keeps or adds the guest agent's device, whatever the spec and the running system have. */
+  readonly forceGuestAgent?: boolean;
+}
+
+export async function planNodeChange(
+  run: CastleRun,
+  clients: NodeClients,
+  node: CastleNode,
+  { config, forceGuestAgent = false }: Wanted,
+): Promise<NodeChange> {
+  const { castle, signal } = run;
+  const client = await clients.trusted(node);
+  const [{ talos }, active = "", runsAgent, { stage, unmet }] = await Promise.all([
+    getVersion(client, { signal }),
+    activeConfig(client, { signal }),
+    hasExtension(client, "qemu-guest-agent", { signal }),
+    machineState(client, { signal }),
+  ]);
+  // A Talos with the extension does not finish booting without the device.
+  const guestAgent = forceGuestAgent || runsAgent || hasGuestAgent(castle);
+  const machine = await planMachineChange(run, node, { guestAgent });
+  const wanted = config === undefined ? undefined : keepComponentVersions(config, active);
+  const differences = wanted === undefined ? [] : compareConfigs(active, wanted.reveal());
+  const deferred = differences.some(({ path }) => path.startsWith("VolumeConfig"))
+    ? "Talos lays out and encrypts a system volume only when it creates it"
+    : undefined;
+  const applied = deferred === undefined ? differences : [];
+  // Talos gives up on a service that cannot start, and starts it again only with the next boot.
+  const isStuck = stage === "booting" && unmet.some(({ name }) => name === "services");
+  return {
+    talos,
+    guestAgent,
+    machine,
+    differences,
+    config: applied.length === 0 ? undefined : wanted,
+    deferred,
+    restarts: machine !== undefined || applied.some(({ path }) => isStuck || needsReboot(path, talos)),
+  };
+}
+
+const MAX_DIFFERENCES_IN_TITLE = 4;
+
+/** The step that applies the change. */
+export function describeNodeChange({ name }: CastleNode, change: NodeChange): Step {
+  const { machine, config, restarts } = change;
+  const differences = config === undefined ? [] : change.differences;
+  const more = differences.length - MAX_DIFFERENCES_IN_TITLE;
+  const parts = [
+    ...(machine === undefined ? [] : [describeChange(machine)]),
+    ...differences.slice(0, MAX_DIFFERENCES_IN_TITLE).map(({ path, from, to }) => `${path} ${from} → ${to}`),
+    ...(more > 0 ? [`${more} more`] : []),
+    restarts ? "with a restart" : "without a restart",
+  ];
+  const id = restarts ? `restart-${machineAddress(name)}` : `reconfigure-${name}`;
+  return { id, title: `${name}: ${parts.join(", ")}` };
+}

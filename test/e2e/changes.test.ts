@@ -1,0 +1,174 @@
+import { execa } from "execa";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { ProxmoxClient } from "../../src/infra/proxmox-client.ts";
+import { enterNamespace } from "../../src/lab/lan/namespace.ts";
+import { lanNamespace } from "../../src/lab/namespaces.ts";
+import { tryPoll } from "../../src/support/poll.ts";
+import { Secret } from "../../src/support/secret.ts";
+import { canRunLab } from "../fixtures/parts.ts";
+import { CastleCommand } from "./castle-command.ts";
+import { bootsOf, type Node, nodesOf } from "./cluster.ts";
+import { killUp } from "./killed-up.ts";
+import { stopAfterFailure } from "./one-castle.ts";
+
+const PASSWORD = "open-sesame-7";
+const PRIVATE = "registry.lan:5443";
+/** The lab's registry behind a login. */
+const PRIVATE_REGISTRY = `const http = require("http");
+http.createServer((request, response) => {
+  const { method, headers, url } = request;
+  if (headers.authorization !== "Basic " + btoa("nodes:" + process.env.PASSWORD))
+    return response.writeHead(401, { "www-authenticate": 'Basic realm="lab"' }).end();
+  http.request(process.env.REGISTRY + url, { method, headers }, (answer) =>
+    answer.pipe(response.writeHead(answer.statusCode, answer.headers))).on("error", () => response.destroy()).end();
+}).listen(5443);`;
+
+/** Nodes need their name server to pull etcd, and a login to pull the VIP's warden. */
+const mirrors = {
+  "registry.k8s.io": { endpoints: ["http://registry.lan:5000"], skipFallback: true },
+  "castle.local": { endpoints: [`http://${PRIVATE}`], skipFallback: true },
+};
+const login = {
+  machine: { registries: { config: { [PRIVATE]: { auth: { username: "nodes", password: PASSWORD } } } } },
+};
+const file = {
+  machine: { files: [{ op: "create", path: "/var/greeting", content: "hello", permissions: 420 }] },
+};
+
+describe.skipIf(!canRunLab)("a castle whose spec is edited", () => {
+  let castle: CastleCommand;
+  let nodes: readonly Node[];
+  let proxmox: ProxmoxClient;
+  const ended = new AbortController();
+
+  const edit = (patches: readonly object[], { network = {}, workers = {} } = {}) =>
+    castle.spec(`network: ${JSON.stringify(network)}
+nodes: ${JSON.stringify({ workers: { count: 1, ...workers } })}
+talos:
+  patches:
+${[{ machine: { registries: { mirrors } } }, ...patches].map((patch) => `    - ${JSON.stringify(patch)}\n`).join("")}`);
+  const listWardens = () =>
+    castle.kubectl(
+      "-n",
+      "kube-system",
+      "get",
+      "pods",
+      "-l",
+      "app.kubernetes.io/name=vip-warden",
+      "--no-headers",
+    );
+
+  beforeAll(async () => {
+    castle = await CastleCommand.prepare("t-change");
+  });
+  afterAll(async () => {
+    ended.abort();
+    await proxmox?.close();
+    await castle.remove();
+  });
+  stopAfterFailure();
+
+  it("fails with a wrong name server, and starts when that is corrected", async () => {
+    await edit([], { network: { dns: ["192.168.1.53"] } });
+    nodes = await nodesOf(castle);
+    const failed = await castle.try("up", "--timeout", "40s");
+    expect(failed, failed.stderr).toMatchObject({ exitCode: 4 });
+
+    const { api, lan } = (await castle.lab()).descriptor;
+    const trust = { kind: "certificate", pem: api.certificate } as const;
+    proxmox = new ProxmoxClient({ endpoint: api.endpoint, token: new Secret(api.token), trust });
+    const [enter, ...inside] = enterNamespace(lanNamespace(castle.name));
+    const options = { env: { PASSWORD, REGISTRY: lan.registry }, cancelSignal: ended.signal, reject: false };
+    void execa(enter, [...inside, process.execPath, "-e", PRIVATE_REGISTRY], options);
+
+    await edit([]);
+    expect((await castle.try("plan")).stdout).toMatch(/192\.168\.1\.53 → 192\.168\.1\.1\b/);
+    // The last step would wait for the wardens.
+    const { lines, killed } = await killUp(castle, { after: /^… castle health/, delay: 0, signal: "SIGINT" });
+    expect(killed, lines.join("\n")).toBe(true);
+    expect(lines.join("\n")).toContain("✓ All nodes Ready");
+  });
+
+  it("gets a missing registry login although no control plane is healthy without it", async () => {
+    expect(await listWardens()).not.toContain("Running");
+    const boots = await bootsOf(castle, nodes);
+    await edit([login]);
+    expect((await castle.try("plan")).stdout).toContain("(hidden)");
+    await castle.run("up");
+    expect((await listWardens()).match(/Running/g)).toHaveLength(3);
+    expect(await bootsOf(castle, nodes)).toEqual(boots);
+    expect(castle.outputs.join("\n")).not.toContain(PASSWORD);
+  });
+
+  it("changes nothing for a patch that Talos refuses, and points at its line", async () => {
+    await edit([login, { cluster: { etcd: { extraArgs: { "log-level": "warn" } } } }], {
+      workers: { count: 2 },
+    });
+    for (const command of ["validate", "plan", "up"]) {
+      const { exitCode, stdout, stderr } = await castle.try(command);
+      expect({ exitCode, output: stdout + stderr }).toEqual({
+        exitCode: 2,
+        output: expect.stringContaining("castle.yaml:9:"),
+      });
+    }
+    await edit([login]);
+    await castle.run("plan");
+  });
+
+  it("leaves serial ports that were added by hand, and restarts nothing for them", async () => {
+    const boots = await bootsOf(castle, nodes);
+    for (const machine of await proxmox.machines())
+      await proxmox.changeMachine(machine, { action: "config", form: { serial0: "socket" } });
+    expect(await castle.run("plan")).toContain("serial0");
+    await castle.run("up");
+    expect(await bootsOf(castle, nodes)).toEqual(boots);
+  });
+
+  it("restarts one drained node at a time for a file and a larger disk, also if up is killed", async () => {
+    await castle.kubectl("create", "deployment", "idle", "--image=registry.k8s.io/pause:3.10");
+    await castle.kubectl("rollout", "status", "deployment/idle");
+    const pod = await castle.kubectl("get", "pods", "-o", "name");
+    await edit([login, file], { workers: { disk: "12GiB" } });
+    expect((await castle.try("plan")).stdout).toMatch(/→ 12G/);
+    const machines = await proxmox.machines();
+    const stops: string[] = [];
+    let [last, isDone] = ["", false];
+    const record = async () => {
+      const states = await Promise.all(machines.map(({ host, vmid }) => proxmox.status(host, vmid)));
+      const off = machines.flatMap(({ name }, index) => (states[index] === "running" ? [] : [name])).join();
+      if (off !== "" && off !== last) stops.push(off);
+      last = off;
+      return isDone || undefined;
+    };
+    const recording = tryPoll(record, { interval: 100, timeout: Number.POSITIVE_INFINITY });
+    try {
+      const first = castle.start("up");
+      await expect.poll(() => stops.length, { timeout: 240_000 }).toBe(1);
+      first.kill("SIGKILL");
+      await first;
+      await castle.run("up");
+    } finally {
+      isDone = true;
+      await recording;
+    }
+    expect(stops.toSorted()).toEqual(nodes.map(({ name }) => name).toSorted());
+    for (const { address } of nodes)
+      expect(await castle.talosctl("-n", address, "read", "/var/greeting")).toBe("hello");
+    for (const machine of machines)
+      expect(await proxmox.options(machine, "current")).toHaveProperty("serial0");
+    expect(await castle.kubectl("get", "pods", "-o", "name")).not.toContain(pod);
+    expect(await castle.kubectl("get", "nodes")).not.toContain("SchedulingDisabled");
+    await castle.run("plan");
+  });
+
+  it("gives a harmful setting to one node only, and repairs it when the spec is reverted", async () => {
+    const sizes = { workers: { disk: "12GiB" } };
+    await edit([login, file, { cluster: { apiServer: { extraArgs: { "no-such-flag": "1" } } } }], sizes);
+    const failed = await castle.try("up", "--timeout", "30s");
+    expect(failed, failed.stderr).toMatchObject({ exitCode: 4 });
+    await edit([login, file], sizes);
+    expect((await castle.try("plan")).stdout.match(/no-such-flag/g)).toHaveLength(1);
+    await castle.run("up");
+    await castle.run("plan");
+  });
+});
