@@ -274,8 +274,7 @@ export class ProxmoxClient {
   async #find<T>(path: string, answer: z.ZodType<T>, signal?: AbortSignal): Promise<T | undefined> {
     const response = await this.#send(path, signal);
     if (response.ok) return this.#parse(path, answer, await response.json());
-    // 501: the lab of an older castle does not know the path.
-    const missing = [404, 501].includes(response.status) || /does not exist/i.test(response.statusText);
+    const missing = response.status === 404 || /does not exist/i.test(response.statusText);
     const failure = await this.#failure(path, response);
     if (missing || /does not exist/i.test(failure.message)) return undefined;
     throw failure;

@@ -25,7 +25,7 @@ export function tokenRejected(endpoint: string, cause?: unknown): CastleError {
 export function endpointUnreachable(endpoint: string, why: string, cause?: unknown): CastleError {
   return new CastleError("infra/endpoint-unreachable", {
     message: `the Proxmox API at ${endpoint} does not answer: ${why}`,
-    hint: "check hypervisor.proxmox.endpoint and the network; against the lab, run `castle lab status`",
+    hint: "check hypervisor.proxmox.endpoint and the network",
     cause,
   });
 }

@@ -4,8 +4,8 @@ import { Terraform } from "../../src/infra/terraform.ts";
 import { locateTerraform } from "../../src/infra/terraform-program.ts";
 import type { StepEvent } from "../../src/journal/step.ts";
 import type { HypervisorSettings } from "../../src/lab/hypervisor/settings.ts";
-import type { Castle } from "../../src/spec/castle.ts";
-import { TestLab } from "./hypervisor/lab.ts";
+import type { Castle, CastleNode } from "../../src/spec/castle.ts";
+import { type Body, record, TestLab } from "./hypervisor/lab.ts";
 import { writeMirror } from "./hypervisor/terraform.ts";
 
 /** The lab's hypervisor over machines in memory, and the real provider in a file system mirror beside it. */
@@ -46,4 +46,21 @@ export async function startRack(provider: string, settings: Partial<HypervisorSe
         report: (event) => events.push(event),
       }),
   };
+}
+
+/** Edits a machine as its administrator does, through the API. */
+export async function editMachine({ lab }: Rack, { host, vmid }: CastleNode, options: Body): Promise<void> {
+  const { status, reason } = await lab.call("PUT", `nodes/${host}/qemu/${vmid}/config`, options);
+  if (status !== 200) throw new Error(`${JSON.stringify(options)}: ${reason}`);
+}
+
+/** With pending changes. */
+export async function readOptions({ lab }: Rack, { host, vmid }: CastleNode) {
+  return record((await lab.call("GET", `nodes/${host}/qemu/${vmid}/config`)).data);
+}
+
+/** Creates a volume that belongs to a VM id and is attached to nothing. @returns its id */
+export async function createVolume({ lab }: Rack, host: string, vmid: number, name: string): Promise<string> {
+  const body = { vmid, filename: `vm-${vmid}-${name}`, size: "1G" };
+  return String((await lab.call("POST", `nodes/${host}/storage/local-lvm/content`, body)).data);
 }

@@ -2,6 +2,7 @@ import { changeCastle, inspectCastle } from "../../context/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
 import { loadCastle } from "../../context/spec-file.ts";
+import { assertConfigsValid } from "../../context/validate-configs.ts";
 import { describeExtraDisk, type ExtraDisk } from "../../infra/foreign-devices.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { findExtraDisks } from "../../lifecycle/infrastructure/extra-disks.ts";
@@ -17,13 +18,18 @@ import {
 import { getNode, replaceNode } from "../../lifecycle/nodes/replace.ts";
 import { scaleCastle } from "../../lifecycle/nodes/scale.ts";
 import { shiftCastle } from "../../lifecycle/nodes/shift.ts";
-import { planScaleEdit, planShiftEdit, type SpecSource } from "../../lifecycle/nodes/spec-edit.ts";
+import {
+  planScaleEdit,
+  planShiftEdit,
+  type SpecEdit,
+  type SpecSource,
+} from "../../lifecycle/nodes/spec-edit.ts";
 import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
 import { rebuild } from "../../lifecycle/reset/rebuild.ts";
 import { reset } from "../../lifecycle/reset/reset.ts";
 import type { UpResult } from "../../lifecycle/up/up.ts";
 import { formatQuorum } from "../../quorum/quorum-status.ts";
-import type { Castle } from "../../spec/castle.ts";
+import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { confirm } from "../confirm.ts";
 import { confirmDeletion } from "../confirm-deletion.ts";
@@ -134,7 +140,7 @@ interface NodeChange<Target> {
 }
 
 /** Plans a change, then prints the plan, or asks for confirmation and makes the change. */
-async function changeNodes<Target>(
+async function changeNodes<Target extends CastleNode | SpecEdit>(
   context: Context,
   flags: NodeChangeFlags,
   { verb, operation, ...change }: NodeChange<Target>,
@@ -143,6 +149,7 @@ async function changeNodes<Target>(
   const { castle, path, text: spec } = castleContext;
   const { target, plan } = await inspectRunningCastle(castleContext, async (run) => {
     const target = await change.resolve(run, { path, text: spec, file: flags.file });
+    if ("castle" in target) await assertConfigsValid({ ...castleContext, castle: target.castle });
     const planned = await change.plan(run, target);
     // These commands delete every existing machine that their plan names.
     const deleted = castle.nodes.filter((node) => planned.machines.some(({ name }) => name === node.name));

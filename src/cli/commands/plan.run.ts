@@ -1,5 +1,6 @@
 import { inspectCastle } from "../../context/change-castle.ts";
 import { loadCastle } from "../../context/spec-file.ts";
+import { assertConfigsValid, validateConfigsIfPossible } from "../../context/validate-configs.ts";
 import { describeChange, type PlanSummary, type ResourceChange } from "../../infra/plan-summary.ts";
 import { runStep } from "../../journal/step.ts";
 import { LAB_DIFFERENCES } from "../../lifecycle/infrastructure/lab.ts";
@@ -26,26 +27,34 @@ interface PlanFlags extends FileFlags, OutputFlags, RegistryFlags {
 export const showPlan = createCommand(async (context, { file, installTools }: PlanFlags) => {
   const castleContext = await loadCastle(context, file);
   const { castle, report } = castleContext;
+  const isLab = castle.hypervisor.kind === "lab";
   // A lab that is not up is planned without Terraform.
-  if (installTools || castle.hypervisor.kind !== "lab") await ensureTerraform(context, installTools);
+  if (installTools || !isLab) await ensureTerraform(context, installTools);
+  if (!isLab) await assertConfigsValid(castleContext);
+  const unchecked = isLab ? await validateConfigsIfPossible(castleContext) : [];
   return inspectCastle(castleContext, { overwrite: false }, async (opened) => {
-    if (opened === undefined) return formatPlan(castle, planNewCastle(castle), true);
+    if (opened === undefined) return formatPlan(castle, planNewCastle(castle), true, unchecked);
     const run = await omitMissingImages(opened);
     const step = { id: "plan", title: "Spec compared with hypervisor and nodes" };
     const { plan } = await runStep(report, step, async () => {
       const plan = await planCastle(run);
       return { plan, detail: hasChanges(plan) ? "differs" : "no changes" };
     });
-    return formatPlan(run.castle, plan, false);
+    return formatPlan(run.castle, plan, false, unchecked);
   });
 });
 
-function formatPlan(castle: Castle, plan: CastlePlan, labMissing: boolean): ResultOf<"CastlePlan"> {
+function formatPlan(
+  castle: Castle,
+  plan: CastlePlan,
+  labMissing: boolean,
+  unchecked: readonly SpecWarning[],
+): ResultOf<"CastlePlan"> {
   const { machines, faults, nodes, platform } = plan;
   const { creates, updates, replaces, destroys, adopts, refusal, foreignDevices = [] } = machines;
   const lab = castle.hypervisor.kind === "lab" ? castle.hypervisor.lab : undefined;
   const standIns = lab === undefined ? [] : LAB_DIFFERENCES;
-  const specWarnings = warnings(castle);
+  const specWarnings = [...warnings(castle), ...unchecked];
   const specNotes = notes(castle);
   const differs = labMissing || hasChanges(plan);
   return {
