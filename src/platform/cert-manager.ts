@@ -1,13 +1,13 @@
 import { stringify } from "yaml";
 import type { Castle } from "../spec/castle.ts";
 import { sha256 } from "../support/sha256.ts";
+import { checkAtIngress, selectNameServers } from "./challenge-checks.ts";
 import type { Component } from "./component.ts";
 import { slimDefinition } from "./definition.ts";
 import { CERT_MANAGER, clusterIssuer, ISSUER_KIND, listIssuers, siteIssuer } from "./issuers.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
 import { deadNodeTolerations, podSecurity, restrictedContainer, restrictedPod } from "./pod.ts";
-import { ingressAddress } from "./pool.ts";
 import type { PlatformContext, PlatformImages } from "./platform-context.ts";
 import type { SourceObjects } from "./sources.ts";
 import { relabel } from "./upstream.ts";
@@ -113,20 +113,10 @@ function controllerConfig(castle: Castle, images: PlatformImages): object {
     },
     acmeHTTP01Config: { solverImage: images.certManagerAcmesolver },
     // Between two looks whether a challenge can be answered, by HTTP as well.
-    acmeDNS01Config: { checkRetryPeriod: "2s" },
+    acmeDNS01Config: { checkRetryPeriod: "2s", ...selectNameServers(castle) },
     // Let's Encrypt allows five failed challenges of a name an hour; it doubles after each.
     certificateRequestMinimumBackoffDuration: "15m",
   };
-}
-
-/**
- * Before an order the controller asks for the challenge itself. For the castle's own sites it does so at the ingress:
- * many a router leads nobody from inside back to its public address, and the authority comes from outside.
- */
-function checkAtIngress(castle: Castle): { readonly hostAliases?: readonly object[] } {
-  const address = ingressAddress(castle);
-  const hostnames = (castle.sites ?? []).map(({ host }) => host);
-  return address === undefined || hostnames.length === 0 ? {} : { hostAliases: [{ ip: address, hostnames }] };
 }
 
 interface Workload {

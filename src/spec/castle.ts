@@ -36,6 +36,9 @@ interface CertificateSettings extends IssuerSettings {
   readonly issuers?: Readonly<Record<string, IssuerSettings>>;
   /** The user's own cert-manager orders; absent: castle installs one. */
   readonly certManager?: "external";
+  /** Where cert-manager checks DNS challenges: ADDRESS:PORT or an https URL. Empty: at the cluster's DNS. */
+  readonly recursiveNameservers?: readonly string[];
+  readonly recursiveNameserversOnly?: boolean;
 }
 
 export interface IssuerSettings {

@@ -50,7 +50,7 @@ export function resolvePlatform(spec: Spec, { kind, pool }: Outline): Platform {
 
 type Tls = NonNullable<NonNullable<Spec["ingress"]>["tls"]>;
 
-function certificates({ issuers, certManager, ...own }: Tls) {
+function certificates({ issuers, certManager, recursiveNameservers, recursiveNameserversOnly, ...own }: Tls) {
   return {
     ...issuer(own),
     ...(issuers === undefined
@@ -61,6 +61,12 @@ function certificates({ issuers, certManager, ...own }: Tls) {
           ),
         }),
     ...(certManager === undefined ? {} : { certManager }),
+    ...(recursiveNameservers && {
+      recursiveNameservers: recursiveNameservers.map((server) =>
+        server.includes(":") ? server : `${server}:53`,
+      ),
+    }),
+    ...(recursiveNameserversOnly === undefined ? {} : { recursiveNameserversOnly }),
   };
 }
 

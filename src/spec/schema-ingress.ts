@@ -1,6 +1,7 @@
 import { z } from "zod";
+import { parseAddress } from "./address.ts";
 import { rootCertificates } from "./certificate.ts";
-import { label, labelPattern, list, section, text, webAddress } from "./schema-parts.ts";
+import { label, labelPattern, list, section, text, webAddress, yesOrNo } from "./schema-parts.ts";
 
 const acmeExpected = "letsencrypt, letsencrypt-staging or the https address of an ACME directory";
 
@@ -56,6 +57,19 @@ const issuerKeys = {
 
 const issuer = section(issuerKeys).partial().required({ acme: true });
 
+const nameServerExpected = "a name server such as 1.1.1.1, 1.1.1.1:53 or https://1.1.1.1/dns-query";
+const nameServersExpected = "a list of at most 8 name servers";
+const nameServer = text(
+  /^(?:[0-9.]+(?::[1-9][0-9]{0,4})?|https:\/\/[-\w.]+(?::[0-9]{1,5})?\/[-\w./~]{0,200})$/,
+  nameServerExpected,
+).refine(isNameServer, { error: nameServerExpected });
+
+function isNameServer(server: string): boolean {
+  if (server.startsWith("https://")) return URL.canParse(server);
+  const [address = "", port = "53"] = server.split(":");
+  return parseAddress(address) !== undefined && Number(port) <= 65_535;
+}
+
 export const ingressSection = section({
   tls: section({
     ...issuerKeys,
@@ -66,6 +80,15 @@ export const ingressSection = section({
       .describe(
         "Further ClusterIssuers for your own workloads, by name. Their secrets are read from CASTLE_EAB_KEY_NAME and CASTLE_DNS_SECRET_NAME.",
       ),
+    recursiveNameservers: z
+      .array(nameServer, { error: nameServersExpected })
+      .max(8, { error: nameServersExpected })
+      .describe(
+        "The name servers at which cert-manager checks DNS challenges: ADDRESS, ADDRESS:PORT or a URL for DNS over HTTPS. An empty list selects the cluster's DNS. Default: https://1.1.1.1/dns-query on a rack whose DNS providers are all public, otherwise the cluster's DNS.",
+      ),
+    recursiveNameserversOnly: yesOrNo.describe(
+      "Do not query the zone's authoritative servers on port 53. Default: true, except with the cluster's DNS.",
+    ),
     certManager: z
       .literal("external", { error: "external" })
       .describe("Use the cert-manager that you have installed yourself. Default: castle brings one."),

@@ -144,7 +144,7 @@ const talosSection = section({
     ),
     "a list of the names of official system extensions",
   ).describe(
-    "Official system extensions, such as siderolabs/qemu-guest-agent; a lab ignores them. Default: none.",
+    "Official system extensions, such as siderolabs/qemu-guest-agent; a lab simulates only that one, and only if it is listed alone. Default: none.",
   ),
   patches: patches.describe("Strategic merge patches of every node's machine config."),
 }).partial();

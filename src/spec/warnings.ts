@@ -1,3 +1,5 @@
+import { z } from "zod";
+import { hasPublicAuthority, isPrivateName } from "./authority.ts";
 import { controlPlanes } from "./control-planes.ts";
 import type { Castle } from "./castle.ts";
 
@@ -22,6 +24,8 @@ export function warnings(castle: Castle): readonly SpecWarning[] {
     monitoringAlone,
     grafanaInLab,
     encryptionInLab,
+    findKernelArgs,
+    findPrivateNames,
   ]
     .map((look) => look(castle))
     .filter((warning) => warning !== undefined);
@@ -77,6 +81,8 @@ function noDiscovery({ nodes, talos }: Castle): SpecWarning | undefined {
 
 function extensionsInLab({ hypervisor, talos }: Castle): SpecWarning | undefined {
   if (hypervisor.kind !== "lab" || talos.extensions.length === 0) return undefined;
+  // A lab simulates the guest agent if it is the only extension.
+  if (talos.extensions.join() === "siderolabs/qemu-guest-agent") return undefined;
   return {
     id: "extensions-in-lab",
     message: `the lab's machines have no image of their own and run without ${talos.extensions.join(", ")}`,
@@ -134,5 +140,36 @@ function encryptionInLab({ hypervisor, disks }: Castle): SpecWarning | undefined
     message:
       "disks.encryption is left out: the lab's disks are folders, which Talos cannot encrypt; they are written in clear",
     hint: "try it on a rack",
+  };
+}
+
+const kernelArgsPatch = z.object({
+  machine: z.object({ install: z.object({ extraKernelArgs: z.array(z.unknown()).min(1) }) }),
+});
+
+function findKernelArgs({ hypervisor, nodes, talos }: Castle): SpecWarning | undefined {
+  const patches = [talos, ...nodes].flatMap((owner) => owner.patches);
+  if (!patches.some((patch) => kernelArgsPatch.safeParse(patch).success)) return undefined;
+  const reason =
+    hypervisor.kind === "lab"
+      ? "in a lab, whose machines share the host's kernel"
+      : "on an imported image: only Talos' installer reads it, and castle up does not run the installer";
+  return {
+    id: "kernel-args-ignored",
+    message: `machine.install.extraKernelArgs has no effect ${reason}`,
+    hint: "use machine.sysctls, machine.sysfs or machine.kernel.modules where the setting exists there",
+  };
+}
+
+function findPrivateNames(castle: Castle): SpecWarning | undefined {
+  const { sites = [], ingress } = castle;
+  const hosts = [...new Set([...sites.map(({ host }) => host), ...(ingress?.hosts ?? [])])].filter(
+    isPrivateName,
+  );
+  if (hosts.length === 0 || !hasPublicAuthority(castle)) return undefined;
+  return {
+    id: "name-not-public",
+    message: `no public certificate authority can certify ${hosts.join(", ")}: the domain is private or reserved`,
+    hint: "use a domain that you own, or set ingress.tls.acme and ingress.tls.ca to a private authority",
   };
 }

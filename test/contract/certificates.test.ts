@@ -1,30 +1,32 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdtemp, open, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { stringify } from "yaml";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { parse, stringify } from "yaml";
+import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { serverCertificate } from "../../src/lab/hypervisor/certificate.ts";
 import type { KubernetesApi } from "../../src/kubernetes/api.ts";
 import { applyObjects } from "../../src/kubernetes/apply.ts";
+import { ownSecret } from "../../src/kubernetes/castle-secrets.ts";
 import { adoptClusterCertificates } from "../../src/lifecycle/platform/certificates/certificate.ts";
 import { readCertificates } from "../../src/lifecycle/platform/certificates/certificate-state.ts";
 import {
   restoreCertificates,
   saveNewCertificates,
 } from "../../src/lifecycle/platform/certificates/saved-certificates.ts";
+import { waitForCertificates } from "../../src/lifecycle/platform/certificates/wait-for-certificates.ts";
 import { platformComponents } from "../../src/platform/components.ts";
 import { siteIssuer } from "../../src/platform/issuers.ts";
 import { SourceObjects } from "../../src/platform/sources.ts";
 import { encryptedFileStore } from "../../src/secrets/encrypted-file.ts";
 import { ageIdentity } from "../../src/secrets/identity.ts";
-import { parseSpec } from "../../src/spec/parse.ts";
 import { poll } from "../../src/support/poll.ts";
 import { run } from "../../src/support/run.ts";
-import { type ApiServer, freePorts, openApiServer } from "../fixtures/api-server.ts";
+import { type ApiServer, freePorts, openApiServer, start } from "../fixtures/api-server.ts";
+import { serveSplitZone } from "../fixtures/name-servers.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
+import { startPebble } from "../fixtures/pebble.ts";
+import { parseCastle } from "../fixtures/rack-spec.ts";
 import { readPlatformSources } from "../fixtures/read-platform-sources.ts";
 
 const SITE = { name: "blog", host: "blog.tazlab.net" };
@@ -32,6 +34,8 @@ const NAMESPACE = "site-blog";
 
 /** cert-manager's own label: where it has to add that, it may order another certificate. */
 const KNOWN = { "controller.cert-manager.io/fao": "true" };
+
+const ACCOUNT_KEY = Buffer.alloc(32, 1).toString("base64url");
 
 const now = () => new Date();
 
@@ -41,6 +45,11 @@ describe.skipIf(!canRunLab)("certificates that a cluster is given", () => {
   let directory: string;
   let chain: string;
   let key: string;
+  let zone: Awaited<ReturnType<typeof serveSplitZone>>;
+  /** Changes to ingress.tls. */
+  let tlsSettings: object = {};
+  /** The number of `ends` that belong to all tests. */
+  let shared = 0;
   const ends: (() => Promise<void>)[] = [];
   const store = () =>
     encryptedFileStore({
@@ -53,7 +62,12 @@ describe.skipIf(!canRunLab)("certificates that a cluster is given", () => {
 
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), "castle-certificates-"));
-    directory = await pebble();
+    sources = await readPlatformSources();
+    ({ certificate: authority } = await serverCertificate(folder, "IP:127.0.0.1"));
+    zone = await serveSplitZone("tazlab.net", await readFile(join(folder, "tls.pem"), "utf8"));
+    ends.push(zone.close);
+    directory = await pebble("pebble");
+    shared = ends.length;
     // As an authority gives it: named after its host.
     const [certificateFile, keyFile] = [join(folder, "site.pem"), join(folder, "site.key")];
     const subject = [
@@ -67,6 +81,10 @@ describe.skipIf(!canRunLab)("certificates that a cluster is given", () => {
     const pair = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-noenc"];
     await run("openssl", ["req", "-x509", ...pair, "-keyout", keyFile, "-out", certificateFile, ...subject]);
     [chain, key] = await Promise.all([readFile(certificateFile, "utf8"), readFile(keyFile, "utf8")]);
+  });
+  afterEach(async () => {
+    tlsSettings = {};
+    for (const end of ends.splice(shared).toReversed()) await end();
   });
   afterAll(async () => {
     for (const end of ends.toReversed()) await end();
@@ -105,6 +123,94 @@ describe.skipIf(!canRunLab)("certificates that a cluster is given", () => {
     await expect.poll(orders, { timeout: 30_000 }).toBe(1);
   });
 
+  it("are not waited for if the issuer is refused, unless the refusal is from before a correction", async () => {
+    const acme = await pebble("strict", {
+      externalAccountBindingRequired: true,
+      externalAccountMACKeys: { me: ACCOUNT_KEY },
+    });
+    tlsSettings = { acme };
+    const { api, issuer } = await cluster("refused");
+    const giveKey = (secret: string) => {
+      const metadata = { namespace: "cert-manager", name: `${issuer.name}-eab` };
+      return applyObjects(api, [ownSecret(metadata, { secret })]);
+    };
+    await giveKey(Buffer.alloc(32, 2).toString("base64url"));
+    await request(api);
+    for (const [settings, hint] of [
+      [{}, "ingress.tls.eab"],
+      [{ ca: chain }, "ingress.tls.ca"],
+      [{ acme: `${acme}-typo` }, "check acme"],
+      [{ eab: "me" }, "CASTLE_EAB_KEY"],
+    ] as const) {
+      tlsSettings = { acme, ...settings };
+      await applyObjects(
+        api,
+        objects().filter(({ kind }) => kind === "ClusterIssuer"),
+      );
+      await expect(wait(api)).rejects.toMatchObject({
+        code: "platform/certificate-failed",
+        message: expect.stringContaining("cannot order certificates"),
+        hint: expect.stringContaining(hint),
+      });
+    }
+    // The refusal is still there when castle looks, because cert-manager is restarting.
+    await ends.pop()?.();
+    await giveKey(ACCOUNT_KEY);
+    await expect(wait(api, 2_000)).rejects.toThrow("Not every site had its certificate");
+  });
+
+  it("are waited for while the authority is away", async () => {
+    tlsSettings = { acme: `https://127.0.0.1:${(await freePorts(1))[0]}/dir` };
+    const { api } = await cluster("away");
+    await request(api);
+    await expect.poll(() => readMessage(api), { timeout: 60_000 }).toContain("connection refused");
+    await expect(wait(api, 2_000)).rejects.toThrow("Not every site had its certificate");
+  });
+
+  it("stall behind a router that serves the zone, and continue with DNS over HTTPS and the same order", async () => {
+    const dns = { provider: "rfc2136", settings: { nameserver: zone.router } };
+    tlsSettings = { dns, recursiveNameservers: [zone.router], recursiveNameserversOnly: false };
+    const { api, server } = await cluster("router");
+    await request(api);
+    await expect
+      .poll(() => readMessage(api), { timeout: 60_000 })
+      .toContain("Could not determine authoritative");
+    const ordered = await orders();
+    await ends.pop()?.();
+    tlsSettings = { dns, recursiveNameservers: [zone.doh] };
+    await controller("doh", server);
+    // After this check, cert-manager sleeps for a minute.
+    await expect
+      .poll(() => readFile(join(folder, "doh.log"), "utf8"), { timeout: 60_000 })
+      .toContain("waiting DNS record TTL");
+    expect(await orders()).toBe(ordered);
+  });
+
+  async function readMessage(api: KubernetesApi) {
+    return (await readCertificates(api, castle(), { now: now() })).sites[0]?.message;
+  }
+
+  function wait(api: KubernetesApi, timeout = 60_000) {
+    const verdict = { kind: "true", words: "" } as const;
+    const applied = {
+      revision: "0",
+      current: true,
+      isOutdated: false,
+      isUpdating: false,
+      source: "",
+      verdict,
+    };
+    const latest = async () => ({ sources: new Map(), components: new Map([["cert-manager", applied]]) });
+    const context = {
+      castle: castle(),
+      report: () => {},
+      now,
+      signal: new AbortController().signal,
+      timeout,
+    };
+    return waitForCertificates(context, { api, latest }, async () => {});
+  }
+
   /** With cert-manager's definitions, its controller and the issuer. */
   async function cluster(name: string) {
     const server = await openApiServer();
@@ -121,7 +227,7 @@ describe.skipIf(!canRunLab)("certificates that a cluster is given", () => {
     await controller(name, server);
     const issuer = siteIssuer(castle(), undefined);
     if (issuer === undefined) throw new Error("the spec has an issuer");
-    return { api, issuer };
+    return { api, issuer, server };
   }
 
   /** As castle's own ACME controller wrote it until cert-manager came. */
@@ -155,13 +261,11 @@ describe.skipIf(!canRunLab)("certificates that a cluster is given", () => {
   function castle() {
     const text = `castle: fortress
 hypervisor: lab
-ingress: { tls: { acme: "${directory}", ca: ${JSON.stringify(authority)} } }
+ingress: { tls: ${JSON.stringify({ acme: directory, ca: authority, ...tlsSettings })} }
 gitops: { repository: https://git.lan/tazlab-k8s.git }
 sites: [{ name: ${SITE.name}, host: ${SITE.host} }]
 `;
-    const parsed = parseSpec(text, "castle.yaml");
-    if ("faults" in parsed) throw new Error(parsed.faults.map(({ message }) => message).join("; "));
-    return parsed.castle;
+    return parseCastle(text);
   }
 
   function objects() {
@@ -186,9 +290,16 @@ sites: [{ name: ${SITE.name}, host: ${SITE.host} }]
     const access = join(folder, `${name}.kubeconfig`);
     await writeFile(access, kubeconfig.reveal(), { mode: 0o600 });
     const config = join(folder, `${name}.yaml`);
+    const rendered = objects().find(
+      ({ kind, metadata }) => kind === "ConfigMap" && metadata.name === "cert-manager",
+    );
+    const text = z.object({ "config.yaml": z.string() }).parse(rendered?.["data"])["config.yaml"];
     const settings = {
       apiVersion: "controller.config.cert-manager.io/v1alpha1",
       kind: "ControllerConfiguration",
+      ...z.object({ acmeDNS01Config: z.unknown() }).parse(parse(text)),
+      acmeHTTP01Config: { solverNameservers: [zone.router] },
+      logging: { verbosity: 5 },
       kubeConfig: access,
       clusterResourceNamespace: "cert-manager",
       leaderElectionConfig: { enabled: false },
@@ -196,38 +307,18 @@ sites: [{ name: ${SITE.name}, host: ${SITE.host} }]
       healthzListenAddress: `127.0.0.1:${health}`,
     };
     await writeFile(config, stringify(settings));
-    await start(await part("cert-manager"), `${name}.log`, ["controller", `--config=${config}`]);
+    const args = ["controller", `--config=${config}`];
+    const env = { SSL_CERT_FILE: join(folder, "tls.pem") };
+    ends.push(await start(await part("cert-manager"), join(folder, `${name}.log`), args, env));
   }
 
   let authority = "";
   let sources: Awaited<ReturnType<typeof readPlatformSources>> = {};
 
-  async function pebble(): Promise<string> {
-    sources = await readPlatformSources();
-    const [port, management] = await freePorts(2);
-    ({ certificate: authority } = await serverCertificate(folder, "IP:127.0.0.1"));
-    const tls = join(folder, "tls.pem");
-    const settings = {
-      listenAddress: `127.0.0.1:${port}`,
-      managementListenAddress: `127.0.0.1:${management}`,
-      certificate: tls,
-      privateKey: tls,
-      profiles: { default: { description: "90 days", validityPeriod: 90 * 86_400 } },
-    };
-    await writeFile(join(folder, "pebble.json"), JSON.stringify({ pebble: settings }));
-    await start(await part("pebble"), "pebble.log", ["-config", join(folder, "pebble.json")]);
-    return `https://127.0.0.1:${port}/dir`;
-  }
-
-  async function start(program: string, log: string, args: readonly string[]): Promise<void> {
-    const output = await open(join(folder, log), "a", 0o600);
-    const env = { PEBBLE_VA_NOSLEEP: "1", PEBBLE_WFE_NONCEREJECT: "0" };
-    const child: ChildProcess = spawn(program, args, { env, stdio: ["ignore", output.fd, output.fd] });
-    await output.close();
-    ends.push(async () => {
-      child.kill("SIGKILL");
-      if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
-    });
+  async function pebble(name: string, more: object = {}): Promise<string> {
+    const started = await startPebble(folder, name, zone.router, more);
+    ends.push(started.close);
+    return started.directory;
   }
 });
 

@@ -1,5 +1,6 @@
 import { ingressAddress } from "../../platform/pool.ts";
 import { parseAddress, parseCidr } from "../../spec/address.ts";
+import { hasPublicAuthority, isProvedByDns } from "../../spec/authority.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { Disease, DiagnosisBody } from "../disease.ts";
 import type { NameAnswer } from "../examination.ts";
@@ -22,6 +23,10 @@ export const siteName: Disease = {
       const wrong = describeWrongTarget(castle, name);
       if (wrong === undefined) return [];
       const ingress = ingressAddress(castle) ?? "";
+      const outside =
+        hasPublicAuthority(castle) && !isProvedByDns(castle, name.host)
+          ? " in your own network; in public DNS, the certificate authority needs your router's public address"
+          : "";
       return [
         {
           severity: "critical",
@@ -31,7 +36,7 @@ export const siteName: Disease = {
             `name server ${name.server}: ${name.host} ${name.addresses.length === 0 ? "is not known" : `is ${name.addresses.join(", ")}`}`,
             `the ingress is at ${ingress}`,
           ],
-          fix: `an A record: ${name.host} → ${ingress}`,
+          fix: `an A record: ${name.host} → ${ingress}${outside}`,
           command:
             castle.hypervisor.kind === "lab"
               ? "castle up"

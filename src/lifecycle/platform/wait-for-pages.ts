@@ -2,6 +2,7 @@ import { request } from "node:https";
 import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreSilentApi } from "../../errors/failure.ts";
+import type { StepResult } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { reportsReady } from "../../kubernetes/conditions.ts";
 import { readResource } from "../../kubernetes/read-resource.ts";
@@ -64,9 +65,10 @@ export async function waitForPages(
   watcher: PathWatcher,
   { acme }: AcmeAuthority,
   { nodes, pageTimeout = PAGE_TIMEOUT_MS }: PageTiming,
-): Promise<{ detail: string }> {
+): Promise<StepResult> {
   const address = ingressAddress(castle);
-  if (address === undefined) return { detail: "the ingress has no address of its own" };
+  if (address === undefined)
+    return { detail: "not checked: the ingress has no address of its own", incomplete: true };
   const endpoint = await infrastructure.reach(address, HTTPS);
   // If the authority is unknown here, only cert-manager verifies the issuer.
   const { ca, verified } = siteTrust(castle, acme?.roots);

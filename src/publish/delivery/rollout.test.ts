@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it } from "vitest";
+import { useManualClock } from "../../../test/fixtures/manual-clock.ts";
 import { refusal, StubApi, type StubResponse } from "../../../test/fixtures/stub-api.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { ImagePlace } from "../../gitops/edit/image-place.ts";
@@ -74,6 +75,7 @@ describe("a rollout", () => {
   async function watch(
     answers: {
       readonly deployments: readonly (StubResponse | ReturnType<typeof deployment>)[];
+      readonly onLook?: () => void;
       readonly events?: readonly object[];
       readonly replicasets?: readonly object[];
       readonly pods?: readonly (readonly object[])[];
@@ -85,12 +87,15 @@ describe("a rollout", () => {
       if (path.includes("/gitrepositories/")) {
         return { body: { ...sync.source, status: { artifact: { revision: `main@sha1:${REVISION}` } } } };
       }
+      if (path.endsWith("/nodes"))
+        return { body: { items: [{ status: { conditions: [{ type: "Ready", status: "True" }] } }] } };
       if (path.includes("/events?")) return { body: { items: answers.events ?? [] } };
       if (path.includes("/replicasets?")) return { body: { items: answers.replicasets ?? [] } };
       if (path.includes("/pods?")) return { body: { items: at(answers.pods ?? [[]], look - 1) } };
       if (!path.includes("/deployments")) return undefined;
       const answer = at(answers.deployments, look);
       look += 1;
+      answers.onLook?.();
       return "body" in answer ? answer : { body: answer };
     });
     const place: ImagePlace = { file: "blog.yaml", line: 1, kind: "field", name: IMAGE, spans: [], object };
@@ -114,6 +119,15 @@ describe("a rollout", () => {
     const away = [refusal(500, "etcdserver: leader changed"), refusal(429, "too many requests")];
     const rolled = await watch({ deployments: [...away, done], pods: [[pod()]] });
     expect(rolled.map(({ pods }) => pods.length)).toEqual([1]);
+  });
+
+  it("ends before its timeout if no node takes a pod", async () => {
+    const advance = useManualClock();
+    const conditions = [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }];
+    const pods = [[{ ...pod(), status: { conditions } }]];
+    await expect(
+      watch({ deployments: [deployment()], pods, onLook: () => advance(2_000) }),
+    ).rejects.toMatchObject({ details: { reason: "Unschedulable" } });
   });
 
   it("says at once that the kubeconfig may not look", async () => {

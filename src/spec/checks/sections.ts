@@ -8,6 +8,7 @@ export function checkSections(draft: Draft): void {
   checkDuplicates(draft, ["talos", "extensions"]);
   for (const key of ["name", "host", "image"]) checkSites(draft, key);
   checkWildcards(draft);
+  checkNameServers(draft);
   checkDisks(draft);
   checkTpm(draft);
 }
@@ -21,6 +22,19 @@ function checkWildcards(draft: Draft): void {
     message: `ingress.hosts[${index}] is ${hosts[index]}, whose certificate has to be proved by DNS`,
     hint: "say who serves the zone, such as ingress: { tls: { dns: { provider: cloudflare } } }",
   });
+}
+
+function checkNameServers(draft: Draft): void {
+  if (draft.text(["ingress", "tls", "certManager"]) !== "external") return;
+  for (const key of ["recursiveNameservers", "recursiveNameserversOnly"]) {
+    const path = ["ingress", "tls", key];
+    if (!draft.has(path)) continue;
+    draft.fault(path, {
+      message: `${formatPath(path)} has no effect with certManager: external`,
+      hint: "set it in the configuration of your own cert-manager",
+      part: "key",
+    });
+  }
 }
 
 /**

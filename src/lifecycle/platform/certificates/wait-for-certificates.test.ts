@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { parseCastle, RACK_SPEC } from "../../../../test/fixtures/rack-spec.ts";
 import { parseSpec } from "../../../spec/parse.ts";
 import { waitForCertificates } from "./wait-for-certificates.ts";
 
@@ -117,6 +118,18 @@ it("a name without an address is called that, in the authority's words", async (
   await expect(waitForCertificates(run, watcher, nothing)).rejects.toMatchObject({
     code: "platform/host-unreachable",
     hint: expect.stringContaining("A record with 192.168.1.230"),
+  });
+});
+
+it.each([
+  ["", /router's public address and forward port 80 to 192\.168\.1\.230/],
+  [", dns: { provider: cloudflare }", /^castle certs/],
+])("Let's Encrypt is not offered a private address%s", async (dns, hint) => {
+  const rack = parseCastle(`${RACK_SPEC}ingress: { tls: { acme: letsencrypt${dns} } }
+sites: [{ name: a, host: a.tazlab.net, source: a, image: registry.lan/a }]`);
+  const { watcher } = clusterWith([unresolved("2026-01-02T03:03:00Z")], [unresolved("2026-01-02T03:04:00Z")]);
+  await expect(waitForCertificates({ ...run, castle: rack }, watcher, nothing)).rejects.toMatchObject({
+    hint: expect.stringMatching(hint),
   });
 });
 

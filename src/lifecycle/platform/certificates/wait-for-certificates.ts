@@ -2,15 +2,17 @@ import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { readIfExists } from "../../../kubernetes/read-resource.ts";
-import { CERT_MANAGER } from "../../../platform/issuers.ts";
+import { CERT_MANAGER, siteIssuer } from "../../../platform/issuers.ts";
 import { ingressAddress } from "../../../platform/pool.ts";
 import { SITE, siteNamespace } from "../../../platform/site-names.ts";
+import { hasPublicAuthority, isProvedByDns } from "../../../spec/authority.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { poll } from "../../../support/poll.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import type { FluxWatcher } from "../flux/flux-wait.ts";
 import { type CertificateState, readCertificateStates } from "./certificate-state.ts";
 import { IdleOrders } from "./idle-orders.ts";
+import { IssuerWatcher } from "./issuer-watcher.ts";
 
 const POLL_INTERVAL_MS = 300;
 /** Milliseconds for which a host may fail to resolve. */
@@ -39,9 +41,12 @@ export async function waitForCertificates(
   let savedCount = 0;
   const orders = new FailedOrders(({ site }) => orderAgain(watcher.api, siteNamespace(site), signal));
   const idle = new IdleOrders(watcher.api, signal);
+  const issuer = siteIssuer(castle, undefined);
+  const issuers = new IssuerWatcher(watcher.api, signal);
   const check = async () => {
     // Reading Flux' state ends the wait if something is stuck, such as an ingress without an address.
-    const sites = (await watcher.latest()).components.get("sites");
+    const { components } = await watcher.latest();
+    const sites = components.get("sites");
     // Until then the Certificates are those of the spec before, perhaps for another host or from another issuer.
     if (sites?.revision !== undefined && !sites.current) {
       last = "Flux has not applied the sites yet";
@@ -54,6 +59,10 @@ export async function waitForCertificates(
     const valid = states.filter(({ state }) => state === "valid").length;
     if (valid > savedCount) await save();
     savedCount = valid;
+    // Until Flux has applied it, the issuer may be that of an earlier spec.
+    if (issuer !== undefined && valid < states.length && components.get(CERT_MANAGER)?.current === true) {
+      await issuers.assertNotRefused(issuer.name);
+    }
     return { states, refused: await orders.findRefusal(states.filter(({ state }) => state === "failed")) };
   };
   await poll(
@@ -76,7 +85,7 @@ export async function waitForCertificates(
       unknownSince = unknown === undefined ? undefined : (unknownSince ?? performance.now());
       if (unknown === undefined || performance.now() - (unknownSince ?? 0) < UNRESOLVED_TIMEOUT_MS)
         return undefined;
-      throw unresolvedError(castle, unknown.host, unknown.message ?? "");
+      throw lookupError(castle, unknown);
     },
     {
       interval: POLL_INTERVAL_MS,
@@ -86,7 +95,9 @@ export async function waitForCertificates(
       onTimeout: () =>
         new CastleError("platform/certificate-failed", {
           message: `Not every site had its certificate within ${timeout / 1000} s: ${last}`,
-          hint: "castle certs",
+          hint: hosts.some((host) => isProvedByDns(castle, host))
+            ? "castle certs; if a DNS record does not propagate, check ingress.tls.recursiveNameservers"
+            : "castle certs",
         }),
     },
   );
@@ -127,7 +138,7 @@ const UNRESOLVED = /NXDOMAIN|no such host|no valid A/i;
 
 function certificateError(castle: Castle, state: CertificateState): CastleError {
   const { host, error = "", nextTry } = state;
-  if (UNRESOLVED.test(error)) return unresolvedError(castle, host, error);
+  if (UNRESOLVED.test(error) && !isProvedByDns(castle, host)) return unresolvedError(castle, host, error);
   const again = nextTry === undefined ? "" : `; cert-manager tries again at ${nextTry}`;
   const limited = isLimited(state)
     ? "ingress.tls.acme: letsencrypt-staging or another directory orders elsewhere until then; "
@@ -139,11 +150,27 @@ function certificateError(castle: Castle, state: CertificateState): CastleError 
   });
 }
 
+/** The name that cert-manager cannot resolve may be the authority's or the DNS provider's, not the site's. */
+function lookupError(castle: Castle, { host, message = "" }: CertificateState): CastleError {
+  const name = /lookup ([^\s:]+)/.exec(message)?.[1] ?? host;
+  if (name === host) return unresolvedError(castle, host, message);
+  return new CastleError("platform/certificate-failed", {
+    message: `${host} got no certificate, because the cluster cannot resolve ${name}: ${message}`,
+    hint: "check ingress.tls and network.dns in castle.yaml; then run castle up again",
+    details: { host },
+  });
+}
+
 function unresolvedError(castle: Castle, host: string, reason: string): CastleError {
   const address = ingressAddress(castle);
+  const ingress = address ?? "the address of the ingress";
+  // A public authority ignores private addresses, and would report the same error again.
+  const fix = hasPublicAuthority(castle)
+    ? `give ${host} a public A record with your router's public address and forward port 80 to ${ingress}, or prove the name with ingress.tls.dns`
+    : `give ${host} an A record with ${ingress}`;
   return new CastleError("platform/host-unreachable", {
     message: `${host} does not resolve, so no authority can verify that it belongs to this castle: ${reason}`,
-    hint: `give ${host} an A record${address === undefined ? "" : ` with ${address}`}, or the router's address that leads there; castle up continues`,
+    hint: `${fix}; castle up continues`,
     details: { host, address },
   });
 }

@@ -1,0 +1,75 @@
+import { z } from "zod";
+import { CastleError } from "../../../errors/castle-error.ts";
+import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import { conditionShape } from "../../../kubernetes/conditions.ts";
+import { readIfExists } from "../../../kubernetes/read-resource.ts";
+
+const issuerShape = z.object({
+  metadata: z
+    .object({ generation: z.number().optional(), resourceVersion: z.string().optional() })
+    .prefault({}),
+  status: z.object({ conditions: z.array(conditionShape).default([]) }).prefault({}),
+});
+
+/** Failures that waiting does not cure, with what does. After an answer of 4xx, cert-manager does not even retry. */
+const REFUSALS: readonly (readonly [RegExp, string])[] = [
+  [
+    /x509: /,
+    "check the host in ingress.tls.acme, and set ingress.tls.ca to the root certificate of the authority",
+  ],
+  [
+    /external ?account/i,
+    "set ingress.tls.eab to the key id from the authority, and CASTLE_EAB_KEY to its key",
+  ],
+  [/:(?:invalid|unsupported)Contact/, "correct ingress.tls.email"],
+  [/:rateLimited/, "wait for the end of the authority's rate limit"],
+  [
+    /\b4\d\d urn:|HTTP 4\d\d response|v1 endpoint|invalid character/,
+    "check acme, email and eab in ingress.tls, and the key in CASTLE_EAB_KEY",
+  ],
+];
+
+/** Finds out that an issuer will not get an account at its authority. */
+export class IssuerWatcher {
+  readonly #api: Pick<KubernetesApi, "call">;
+  readonly #signal: AbortSignal;
+  #hasRetried = false;
+
+  constructor(api: Pick<KubernetesApi, "call">, signal: AbortSignal) {
+    this.#api = api;
+    this.#signal = signal;
+  }
+
+  /**
+   * The first refusal may date from before its cause was fixed. Removing it makes cert-manager try again, so the next
+   * one is current.
+   * @throws CastleError platform/certificate-failed
+   */
+  async assertNotRefused(name: string): Promise<void> {
+    const signal = this.#signal;
+    const path = `/apis/cert-manager.io/v1/clusterissuers/${name}`;
+    const issuer = await readIfExists(this.#api, { path, shape: issuerShape, signal });
+    if (issuer === undefined) return;
+    const { generation, resourceVersion } = issuer.metadata;
+    const ready = issuer.status.conditions.find(({ type }) => type === "Ready");
+    if (ready?.status !== "False" || ready.observedGeneration !== generation) return;
+    const { message = "" } = ready;
+    const [, fix] = REFUSALS.find(([words]) => words.test(message)) ?? [];
+    if (fix === undefined) return;
+    if (this.#hasRetried) {
+      throw new CastleError("platform/certificate-failed", {
+        message: `The issuer ${name} cannot order certificates: ${message}`,
+        hint: `${fix}; then run castle up again`,
+        details: { issuer: name },
+      });
+    }
+    const { status } = await this.#api.call({
+      method: "PATCH",
+      path: `${path}/status?fieldManager=castle`,
+      contentType: "application/merge-patch+json",
+      body: { metadata: { resourceVersion }, status: { conditions: [] } },
+      signal,
+    });
+    this.#hasRetried = status === 200;
+  }
+}
