@@ -1,5 +1,6 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
 import { findFinalRefusals, findRefusal, SCHEDULER_RETRY_MS } from "../../src/kubernetes/unschedulable.ts";
+import { StalledWorkloads } from "../../src/lifecycle/platform/flux/stalled-workloads.ts";
 import { rolloutError, SchedulingWatcher } from "../../src/publish/delivery/rollout-fault.ts";
 import { listPods, type Workload } from "../../src/publish/delivery/workload.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
@@ -41,7 +42,10 @@ describe.skipIf(!canRunLab)("a pod that the real scheduler refuses", () => {
     await send("PATCH", NODE, { spec: { taints: [] } });
     await place({ name: "old", generateName: "web-aaa-" });
     await send("PATCH", `${PODS}/old/status`, ready("True"));
-    await send("POST", PODS, { metadata: { name: "new", labels: { app: "web" } }, spec: { containers } });
+    await send("POST", PODS, {
+      metadata: { name: "new", labels: { app: "web", "app.kubernetes.io/part-of": "castle" } },
+      spec: { containers },
+    });
     await vi.waitUntil(async () => (await readRefusal())?.includes("Insufficient cpu"), { timeout: 60_000 });
   });
   afterEach(async () => {
@@ -66,6 +70,17 @@ describe.skipIf(!canRunLab)("a pod that the real scheduler refuses", () => {
       message: expect.stringMatching(/Pod default\/new: Unschedulable: .*Insufficient cpu/),
       hint: expect.stringContaining("castle scale"),
     });
+  });
+
+  it("ends the wait for the platform, but not while a node is cordoned", async () => {
+    const stalls = new StalledWorkloads(server.api, signal, { now: 0 });
+    await send("PATCH", NODE, { spec: { unschedulable: true } });
+    for (const now of [2_000, 90_000]) await stalls.assertProgress(now);
+    await send("PATCH", NODE, { spec: { unschedulable: false } });
+    await stalls.assertProgress(100_000);
+    await expect(stalls.assertProgress(100_000 + SCHEDULER_RETRY_MS)).rejects.toThrow(
+      "No node takes Pod default/new",
+    );
   });
 
   const joining = { key: "node.kubernetes.io/not-ready", effect: "NoSchedule" };

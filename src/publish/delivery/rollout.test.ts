@@ -55,7 +55,12 @@ function replicaSet(revision: number, { image = NEW, conditions = [] as object[]
 function pod({ ready = true, of = "r2", waiting = undefined as string | undefined } = {}) {
   const state = waiting === undefined ? {} : { waiting: { reason: waiting } };
   return {
-    metadata: { name: `web-${of}`, namespace: "blog", uid: `p-${of}`, ownerReferences: [{ uid: of }] },
+    metadata: {
+      name: `web-${of}`,
+      namespace: "blog",
+      uid: `p-${of}`,
+      ownerReferences: [{ kind: "ReplicaSet", uid: of }],
+    },
     spec: spec(),
     status: { containerStatuses: [{ name: "web", ready, state }] },
   };

@@ -61,7 +61,7 @@ it("Grafana's pod is not among those that are looked at", async () => {
   expect([...cluster.asked].join("\n")).toContain("app.kubernetes.io/name!=grafana");
 });
 
-it("a pod that no node takes is reported after a minute, once all nodes are ready, with what to change", async () => {
+it("a pod that no node takes is reported once all nodes are ready, with what to change", async () => {
   const condition = {
     type: "PodScheduled",
     status: "False",
@@ -69,8 +69,14 @@ it("a pod that no node takes is reported after a minute, once all nodes are read
     message: "0/1 nodes are available: 1 Insufficient memory. preemption: not helpful for scheduling.",
   };
   const pod = { metadata: { name: "web-1", namespace: "site-blog" }, status: { conditions: [condition] } };
+  const node = { status: { conditions: [{ type: "Ready", status: "True" }] } };
+  const list = (path: string) => (path.endsWith("/nodes") ? [node] : []);
   const call = ({ path }: { readonly path: string }) =>
-    Promise.resolve({ status: 200, body: { items: path.includes("/pods") ? [pod] : [] }, warnings: [] });
+    Promise.resolve({
+      status: 200,
+      body: { items: path.includes("/pods") ? [pod] : list(path) },
+      warnings: [],
+    });
   const raise = new EventEmitter();
   const nodes = once(raise, "ready");
   const { signal } = new AbortController();
@@ -78,8 +84,8 @@ it("a pod that no node takes is reported after a minute, once all nodes are read
   for (const now of [2_000, 90_000]) await stalls.assertProgress(now);
   raise.emit("ready");
   await nodes;
-  for (const now of [100_000, 155_000]) await stalls.assertProgress(now);
-  await expect(stalls.assertProgress(161_000)).rejects.toMatchObject({
+  for (const now of [100_000, 110_000]) await stalls.assertProgress(now);
+  await expect(stalls.assertProgress(116_000)).rejects.toMatchObject({
     code: "platform/stalled",
     message: "No node takes Pod site-blog/web-1: 0/1 nodes are available: 1 Insufficient memory",
     hint: "request less, or add a worker: castle scale --workers N",

@@ -4,13 +4,11 @@ import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { conditionShape } from "../../../kubernetes/conditions.ts";
 import { CONTAINER_CREATING, hasStartedPull, PULL_ERRORS } from "../../../kubernetes/image-pulls.ts";
 import { listUnreadyPods, retryFailedPulls } from "../../../kubernetes/unready-pods.ts";
-import { findRefusal } from "../../../kubernetes/unschedulable.ts";
+import { findFinalRefusals, SCHEDULER_RETRY_MS } from "../../../kubernetes/unschedulable.ts";
 import { COMPONENT_LABEL, OPTIONAL_WORKLOAD } from "../../../platform/labels.ts";
 
 /** Milliseconds for which a problem must last, and between two checks. */
 const STALL_TIMEOUT_MS = 8_000;
-/** Milliseconds for which no node may take a pod: others first have to end on it. */
-const UNSCHEDULABLE_TIMEOUT_MS = 60_000;
 const CHECK_INTERVAL_MS = 1_500;
 /** Milliseconds for a pod to become ready after its image has arrived. */
 const START_TIMEOUT_MS = 90_000;
@@ -224,8 +222,21 @@ export class StalledWorkloads {
         },
       ),
     );
-    const refused = this.#areNodesReady ? items.flatMap(findUnschedulable) : [];
+    const refused = this.#areNodesReady ? await this.#findUnschedulable(items) : [];
     return [...stalls.flat(), ...refused];
+  }
+
+  async #findUnschedulable(pods: z.infer<typeof podsShape>["items"]): Promise<readonly StalledWorkload[]> {
+    return (await findFinalRefusals(this.#api, pods, this.#signal)).map(({ pod, message, fix }) => {
+      const { namespace, name } = pod.metadata;
+      return {
+        key: `Pod ${namespace}/${name}`,
+        message: `No node takes Pod ${namespace}/${name}: ${message}`,
+        hint: fix ?? `castle kubectl -- -n ${namespace} describe pod ${name}`,
+        isSure: true,
+        timeout: SCHEDULER_RETRY_MS,
+      };
+    });
   }
 
   async #failsAgain(namespace: string, pod: string): Promise<boolean> {
@@ -269,21 +280,4 @@ export class StalledWorkloads {
     const { status, body } = await this.#api.call({ path, signal: this.#signal });
     return status === 200 ? body : undefined;
   }
-}
-
-function findUnschedulable({
-  metadata: { namespace, name },
-  status,
-}: z.infer<typeof podsShape>["items"][number]): readonly StalledWorkload[] {
-  const refusal = findRefusal(status?.conditions ?? []);
-  if (refusal === undefined) return [];
-  return [
-    {
-      key: `Pod ${namespace}/${name}`,
-      message: `No node takes Pod ${namespace}/${name}: ${refusal.message}`,
-      hint: refusal.fix ?? `castle kubectl -- -n ${namespace} describe pod ${name}`,
-      isSure: true,
-      timeout: UNSCHEDULABLE_TIMEOUT_MS,
-    },
-  ];
 }
