@@ -125,7 +125,7 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "backup",
-    tests: ["test/contract/backup-snapshot", "test/e2e/backup"],
+    tests: ["test/contract/backup-snapshot", "test/e2e/{backup,restore-platform}"],
     covers: [
       "src/backup/**",
       "src/lifecycle/{backup,lock}/**",
@@ -133,7 +133,7 @@ const regularSuites: readonly Suite[] = [
       "src/cli/throwaway-castle.ts",
       "src/context/backups.ts",
     ],
-    sets: BARE,
+    sets: PLATFORM,
     parts: ["etcd", "etcdctl"],
   },
   {

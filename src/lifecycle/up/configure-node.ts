@@ -7,12 +7,13 @@ import { applyConfig } from "../../talos/machine.ts";
 import { type NodeOwnership, queryOwnership } from "../../talos/node-ownership.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { JoinQueue } from "./join-queue.ts";
+import { describeConsole } from "../infrastructure/console-hint.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 
 export type ConfigureOutcome = "new" | "already-ours";
 
 export interface ConfigureContext {
-  readonly run: Pick<CastleRun, "signal" | "timeout">;
+  readonly run: Pick<CastleRun, "castle" | "signal" | "timeout">;
   readonly clients: NodeClients;
   readonly joinQueue: JoinQueue;
   /** Called once for each answering node, before it is configured. */
@@ -60,7 +61,7 @@ export async function configureNode(
         timeout,
         startAfter: from,
         signal,
-        onTimeout: () => unreachableError(node, last, timeout),
+        onTimeout: () => unreachableError(run, node, last),
       },
     );
   const found = await whenAnswering((found) => Promise.resolve(found));
@@ -107,11 +108,15 @@ function foreignNodeError(node: CastleNode): CastleError {
   });
 }
 
-function unreachableError(node: CastleNode, last: NodeOwnership, timeout: number): CastleError {
+function unreachableError(
+  { castle, timeout }: ConfigureContext["run"],
+  node: CastleNode,
+  last: NodeOwnership,
+): CastleError {
   const reason = last.kind === "silent" ? `: ${last.reason}` : "";
   return new CastleError("talos/unreachable", {
     message: `${node.name} (${node.address}) did not answer within ${timeout / 1000} s${reason}`,
-    hint: `look at its console (castle lab logs ${node.name}, or the hypervisor's own); castle up continues from here, castle replace ${node.name} recreates it`,
+    hint: `${describeConsole(castle, node)}; castle up continues from here, castle replace ${node.name} recreates it`,
     details: { node: node.name, address: node.address },
   });
 }

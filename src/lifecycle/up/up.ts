@@ -1,10 +1,12 @@
 import { machineAddress } from "../../infra/address.ts";
 import { runStep, warnOnFailure } from "../../journal/step.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { buildDnsRecords } from "../platform/dns-records.ts";
+import { FluxWatcher } from "../platform/flux/flux-wait.ts";
 import { type PlatformResult, installPlatform } from "../platform/install-platform.ts";
 import { omitMissingImages } from "../platform/missing-images.ts";
 import { type PreparedPlatform, preparePlatform } from "../platform/prepare-platform.ts";
@@ -12,6 +14,7 @@ import { saveCredential } from "../infrastructure/saved-credentials.ts";
 import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
 import { assertNothingUnfinished, markCompleted } from "../infrastructure/ledger/unfinished.ts";
 import { localKubeconfig, localTalosconfig, lanTalosconfig } from "../infrastructure/client-config.ts";
+import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { PowerControl } from "../infrastructure/power-control.ts";
 import { MachineStartup } from "../infrastructure/machine-startup.ts";
 import { ensureMachines } from "../infrastructure/machines.ts";
@@ -131,7 +134,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
         await waitForApi(run);
         apiAt = elapsed();
         if (isEmpty) await installManifests(run, nodeClients, await access);
-        else await access.then(() => uncordonLeftovers(run));
+        else await resumeCluster(run, await access);
         return undefined;
       }),
       nodes,
@@ -141,11 +144,13 @@ async function raise(original: CastleRun): Promise<UpResult> {
     const created = new Set((await machines).plan.creates.map(({ address }) => address));
     await roll((await added).filter(({ name }) => !created.has(machineAddress(name))));
     const platform = await platformInstall;
-    await runStep(report, { id: "healthy", title: "castle health is green" }, async () => {
-      const environment = run.platform?.environment ?? {};
-      const sources = { ...run, infrastructure: await withRoots(run), clients: nodeClients, environment };
-      return waitUntilHealthy(run, { ...sources, kubeconfig: await access });
-    });
+    // A restore has its own wait, which tolerates workloads that cannot start.
+    if (run.isRestore !== true)
+      await runStep(report, { id: "healthy", title: "castle health is green" }, async () => {
+        const environment = run.platform?.environment ?? {};
+        const sources = { ...run, infrastructure: await withRoots(run), clients: nodeClients, environment };
+        return waitUntilHealthy(run, { ...sources, kubeconfig: await access });
+      });
     await markCompleted(run);
     return {
       machines: machinesAt,
@@ -193,6 +198,15 @@ function startPreparation(
   // The run reports a node that cannot be configured.
   prepared.catch(() => undefined);
   return prepared;
+}
+
+/** Clears what a failed or interrupted run has left: cordons, and pods that wait to pull their image again. */
+async function resumeCluster(run: CastleRun, access: Secret): Promise<void> {
+  await uncordonLeftovers(run);
+  // The installation of the platform retries the pulls itself.
+  if (run.platform !== undefined) return;
+  const api = new KubernetesApi(access);
+  await withApiRetry(run, () => new FluxWatcher(api, run.signal).retryPulls()).finally(() => api.close());
 }
 
 /** A lab creates its certificate authority with the platform, after this run has read the lab's state. */
