@@ -133,8 +133,12 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
     });
   });
 
-  it("stops render before it creates secrets or files", async () => {
-    const { stderr } = await run(withPatches(UNKNOWN_KEY), "render", "--to", "out");
+  it.each([
+    ["render --to out", RACK],
+    ["plan", RACK],
+    ["plan", LAB],
+  ])("stops %s before it creates secrets or files", async (command, spec) => {
+    const { stderr } = await run(withPatches(UNKNOWN_KEY, spec), ...command.split(" "));
     expect(stderr).toContain("machine.kubespan");
     expect(await readdir(cwd)).toEqual(["bin", "castle.yaml", "tmp"]);
   });
