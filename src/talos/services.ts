@@ -70,3 +70,8 @@ export async function startService(
 export function hasEnded({ state }: Pick<MachineService, "state">): boolean {
   return state === "Finished" || state === "Failed";
 }
+
+/** Talos finishes booting when no service is pending, including those of extensions. */
+export function isPending({ state }: MachineService): boolean {
+  return !["Running", "Finished", "Skipped"].includes(state);
+}

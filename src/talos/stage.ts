@@ -1,6 +1,7 @@
 import type { CallSettings, TalosClient } from "./client.ts";
 import { type MachineStage, machineStatuses } from "./kinds.ts";
 import { getResource } from "./resources.ts";
+import { isPending, type MachineService } from "./services.ts";
 
 export interface MachineState {
   readonly stage: MachineStage;
@@ -26,4 +27,13 @@ export function ignoreStaticPods(state: MachineState): MachineState {
   const unmet = state.unmet.filter(({ name }) => name !== STATIC_PODS);
   const waitedForThem = unmet.length < state.unmet.length;
   return { ...state, unmet, ready: state.ready || (waitedForThem && unmet.length === 0) };
+}
+
+/** The stage, and what the machine waits for. Talos does not list a waiting extension among the unmet conditions. */
+export function describeStage({ stage, unmet }: MachineState, services: readonly MachineService[]): string {
+  const waits = [
+    ...unmet.map(({ name, reason }) => `${name} (${reason})`),
+    ...services.filter(isPending).map(({ id, message }) => `service ${id} (${message})`),
+  ];
+  return `it is ${stage}${waits.length === 0 ? "" : ` and waits for ${waits.join(", ")}`}`;
 }

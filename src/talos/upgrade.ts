@@ -9,9 +9,26 @@ const INSTALL_TIMEOUT_MS = 900_000;
 
 const SYSTEM_IMAGES = { driver: "CRI", namespace: "NS_SYSTEM" } as const;
 
+/** For Talos 1.13 and newer. @returns the image's name on the node @throws CastleError talos/… */
+export async function pullSystem(
+  client: TalosClient,
+  image: string,
+  settings: CallSettings,
+): Promise<string> {
+  let imageName = image;
+  const pull = { containerd: SYSTEM_IMAGES, imageRef: image };
+  for await (const { name } of client.stream(calls.pullSystemImage, pull, {
+    deadline: INSTALL_TIMEOUT_MS,
+    ...settings,
+  }))
+    if (name !== "") imageName = name;
+  return imageName;
+}
+
 /**
- * Installs another Talos into the slot that does not run; the node starts it at its next reboot. For Talos 1.13 and
- * newer, which leave everything else to the caller: etcd's quorum, draining, the reboot.
+ * Installs a pulled Talos into the slot that is not the default, and makes that slot the default. So a second call
+ * without a reboot overwrites the running system. For Talos 1.13 and newer, which leave everything else to the caller:
+ * etcd's quorum, draining, the reboot.
  * @throws CastleError talos/call-failed with the installer's last message, talos/…
  */
 export async function installSystem(
@@ -20,12 +37,8 @@ export async function installSystem(
   settings: CallSettings = {},
 ): Promise<void> {
   const patient = { deadline: INSTALL_TIMEOUT_MS, ...settings };
-  let imageName = image;
-  const pull = { containerd: SYSTEM_IMAGES, imageRef: image };
-  for await (const { name } of client.stream(calls.pullSystemImage, pull, patient))
-    if (name !== "") imageName = name;
   let [last, exitCode]: [string, number | undefined] = ["it said nothing", undefined];
-  const install = { containerd: SYSTEM_IMAGES, source: { imageName } };
+  const install = { containerd: SYSTEM_IMAGES, source: { imageName: image } };
   for await (const { progress } of client.stream(calls.installSystem, install, patient)) {
     last = progress?.message ?? last;
     exitCode = progress?.exitCode ?? exitCode;
@@ -34,6 +47,21 @@ export async function installSystem(
   throw new CastleError("talos/call-failed", {
     message: `The installer ${image} on ${client.name} ended with ${exitCode ?? "no exit code"}: ${last.trim()}`,
   });
+}
+
+/**
+ * An installer keeps running when its caller is gone. Talos checks for one before it validates a request, so a request
+ * without an image reveals it and installs nothing.
+ */
+export async function isInstalling(client: TalosClient, settings: CallSettings): Promise<boolean> {
+  try {
+    await installSystem(client, "", settings);
+  } catch (error) {
+    if (!(error instanceof CastleError)) throw error;
+    if (error.code === "talos/not-ready") return true;
+    if (error.code !== "talos/call-failed") throw error;
+  }
+  return false;
 }
 
 /**

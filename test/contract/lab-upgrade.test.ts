@@ -1,6 +1,7 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
+import type { LabControl } from "../../src/lab/daemon/control-client.ts";
 import type { CastleRun } from "../../src/lifecycle/castle-run.ts";
 import { renderInstallers } from "../../src/lifecycle/upgrade/rendered-images.ts";
 import type { Versions } from "../../src/spec/versions.ts";
@@ -75,6 +76,7 @@ async function open() {
       prove: () => Promise.reject(new Error("there is nothing to prove it on")),
     },
     registerExtensions: async () => undefined,
+    syncGuestAgent: () => Promise.reject(new Error("no system has the guest agent")),
     updateImage: async () => undefined,
     replaceNode: () => Promise.reject(new Error("no machine is replaced")),
     scale: () => Promise.reject(new Error("no machine is added")),
@@ -114,6 +116,21 @@ it("a lab's machines get a newer Talos and the old one back, each with its disks
     run.castle.nodes.map(({ name }) => `${name} registry.k8s.io/kube-proxy:v1.34.4`),
   );
   expect([...daemon.driver.machines.values()].map(({ wipes }) => wipes)).toEqual([0, 0, 0, 0]);
+});
+
+it("an upgrade that is killed after an installation and resumed can still be undone", async () => {
+  const { run, tools, source, path, versions } = await open();
+  const lab: LabControl = {
+    call: (operation, ...rest) =>
+      operation === "restart" ? Promise.reject(new Error("killed")) : daemon.control.call(operation, ...rest),
+  };
+  const killed = { ...run, infrastructure: { ...run.infrastructure, lab } };
+  await expect(upgradeCastle(killed, { wanted, source, tools })).rejects.toThrow("killed");
+  await upgradeCastle(run, { wanted, source, tools });
+  expect(new Set(versions())).toEqual(new Set(["v1.12.6"]));
+  const text = await readFile(path, "utf8");
+  await undoUpgrade({ ...run, castle: parse(text) }, { source: { ...source, text }, tools });
+  expect(new Set(versions())).toEqual(new Set(["v1.11.5"]));
 });
 
 it("a machine that does not boot the newer Talos goes back, and no other one is touched", async () => {

@@ -66,12 +66,6 @@ const namespace = {
   kind: "Namespace",
   metadata: { name: "store", labels: { "pod-security.kubernetes.io/enforce": "privileged" } },
 };
-const budget = {
-  apiVersion: "policy/v1",
-  kind: "PodDisruptionBudget",
-  metadata: { name: "cart", namespace: "store" },
-  spec: { minAvailable: 2, selector: { matchLabels: { app: "cart" } } },
-};
 const barePod = {
   apiVersion: "v1",
   kind: "Pod",
@@ -124,7 +118,7 @@ describe.skipIf(!canRunLab)("the rehearsal of a bare castle", () => {
   it("names at once what the castle itself shows", { timeout: HOUR_MS }, async () => {
     await castle.spec(REMOVED);
     await castle.run("up", "--yes");
-    await apply(budget, barePod);
+    await apply(barePod);
     await castle.kubectl("get", "--raw", "/apis/networking.k8s.io/v1beta1/servicecidrs");
     const { obstacles, rehearsal } = await rehearse(castle, 3);
     expect(rehearsal).toBeUndefined();
@@ -133,7 +127,6 @@ describe.skipIf(!canRunLab)("the rehearsal of a bare castle", () => {
         "exit 1",
         "kubelet",
         "kube-apiserver",
-        "PodDisruptionBudget store/cart",
         "Pod store/shell",
         "servicecidrs of networking.k8s.io/v1beta1",
         // Their kernel arguments.
@@ -141,7 +134,7 @@ describe.skipIf(!canRunLab)("the rehearsal of a bare castle", () => {
         "t-rehearsed-worker-1",
       ]),
     );
-    await castle.kubectl("-n", "store", "delete", "pdb/cart", "pod/shell");
+    await castle.kubectl("-n", "store", "delete", "pod/shell");
     await castle.spec(SPEC);
     await castle.run("up", "--yes");
   });

@@ -7,6 +7,7 @@ import { updateImage } from "../../lifecycle/infrastructure/machines.ts";
 import { replaceNode } from "../../lifecycle/nodes/replace.ts";
 import { scaleCastle } from "../../lifecycle/nodes/scale.ts";
 import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
+import { syncGuestAgent } from "../../lifecycle/up/rolling-update.ts";
 import { findFailingChecks } from "../../lifecycle/upgrade/health.ts";
 import { renderImages, renderInstallers } from "../../lifecycle/upgrade/rendered-images.ts";
 import type { UpgradeTools } from "../../lifecycle/upgrade/upgrade.ts";
@@ -26,6 +27,7 @@ export function createUpgradeTools(
       if (infrastructure.kind === "rack") await registerSchematic(castle.talos.extensions, { signal });
     },
     updateImage,
+    syncGuestAgent,
     replaceNode: async (run, node) => replaceNode(await withPlatform(context, run), node),
     scale: async (run, edit) => {
       const scaling = await withPlatform(context, run);

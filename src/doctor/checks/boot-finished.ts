@@ -1,3 +1,4 @@
+import { describeStage } from "../../talos/stage.ts";
 import type { Check } from "../check.ts";
 import { reachableNodes } from "../examination.ts";
 
@@ -6,14 +7,14 @@ export const bootFinished: Check = {
   title: "Every node has finished its boot",
   requires: "nodes",
   judge: (examination) =>
-    reachableNodes(examination).flatMap(({ node, state: { stage, ready, unmet } }) => {
+    reachableNodes(examination).flatMap(({ node, state, services }) => {
+      const { stage, ready } = state;
       if (stage === "running" && ready) return [];
-      const waits = unmet.map(({ name, reason }) => `${name} (${reason})`).join(", ");
       return [
         {
           severity: stage === "running" ? ("warning" as const) : ("critical" as const),
           object: node.name,
-          message: `it is ${stage}${waits === "" ? "" : ` and waits for ${waits}`}`,
+          message: describeStage(state, services),
           fix: `castle events; castle talosctl -- -n ${node.address} dmesg`,
         },
       ];

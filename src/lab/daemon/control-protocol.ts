@@ -123,7 +123,7 @@ const operations = {
   },
   /** Installs a Talos that the lab has beside the one that a machine runs. The machine's next start boots it. */
   install: {
-    request: z.object({ vmid: z.int(), version: z.string() }),
+    request: z.object({ vmid: z.int(), version: z.string(), guestAgent: z.boolean().optional() }),
     answer: z.object({}),
   },
   /** Has a machine shut itself down, pulls the plug after 60 s, and starts it again. */

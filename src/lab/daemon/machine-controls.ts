@@ -21,7 +21,7 @@ export interface MachineControls {
   /** Shuts a machine down like `shutDown`, and starts it again. */
   restart(vmid: number): Promise<void>;
   /** Installs a Talos beside the one that the machine runs; its next start boots it. */
-  install(vmid: number, talos: string): Promise<void>;
+  install(vmid: number, talos: string, guestAgent: boolean): Promise<void>;
   /** Restarts the machine with the other Talos on its disk. @returns its version */
   rollBack(vmid: number): Promise<string>;
   /** Takes all cables of a running machine out, or puts them back; a restart of the machine puts them back too. */
@@ -61,10 +61,10 @@ export function createMachineControls({ file, power }: Datacenter, driver: Machi
       }),
     shutDown: (vmid) => power.queue.run(vmid, () => power.shutdown(find(vmid), SHUTDOWN_TIMEOUT_MS, true)),
     restart: (vmid) => power.queue.run(vmid, () => restart(find(vmid))),
-    install: (vmid, talos) =>
+    install: (vmid, talos, guestAgent) =>
       power.queue.run(vmid, async () => {
         const vm = find(vmid);
-        if (await power.isOn(vmid)) return power.slots.install(vm, talos);
+        if (await power.isOn(vmid)) return power.slots.install(vm, talos, guestAgent);
         throw new CastleError("lab/refused", {
           message: `${vmName(vm)} is off: only a running Talos installs another one`,
           hint: `castle lab power on ${vmName(vm)}`,

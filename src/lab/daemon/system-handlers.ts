@@ -24,7 +24,7 @@ export function createSystemHandlers({
       await file.update((settings) => withSystem(settings, system, images));
       return {};
     },
-    install: async ({ vmid, version }) => {
+    install: async ({ vmid, version, guestAgent = false }) => {
       const versions = listSystems(file.current).map((system) => system.version);
       if (!versions.includes(version)) {
         throw new CastleError("machine/no-image", {
@@ -32,7 +32,7 @@ export function createSystemHandlers({
           hint: "castle upgrade adds what it installs",
         });
       }
-      await controls.install(vmid, version);
+      await controls.install(vmid, version, guestAgent);
       return {};
     },
     restart: async ({ vmid }) => {

@@ -14,6 +14,10 @@ export interface BootSlotsOptions {
 /** A machine's own disk with the Talos that it boots. */
 type SystemDisk = VolumeRecord & { readonly talos: string };
 
+function pickSystem({ talos, guestAgent = false }: Pick<SystemDisk, "talos" | "guestAgent">) {
+  return { talos, guestAgent };
+}
+
 /**
  * Stands in for Talos' installer, which does not run in a container. As on a real disk there is room for two systems: an
  * installation replaces one of them, the next start boots it, and the machine goes back by itself if it
@@ -35,7 +39,7 @@ export class BootSlots {
    * from what runs: a second installation without a restart overwrites the running system.
    * @throws CastleError lifecycle/upgrade-order, as Talos itself refuses an older minor version and one that is not the next
    */
-  async install(vm: VmRecord, talos: string): Promise<void> {
+  async install(vm: VmRecord, talos: string, guestAgent: boolean): Promise<void> {
     const disk = this.#requireDisk(vm);
     const minors = minorOf(talos) - minorOf(disk.talos);
     if (minors < 0 || minors > 1) {
@@ -46,7 +50,11 @@ export class BootSlots {
       });
     }
     const kept = disk.otherSystem?.role === "next" ? disk.otherSystem : disk;
-    await this.#replace(disk, { ...disk, talos: kept.talos, otherSystem: { talos, role: "next" } });
+    await this.#replace(disk, {
+      ...disk,
+      ...pickSystem(kept),
+      otherSystem: { talos, guestAgent, role: "next" },
+    });
   }
 
   /**
@@ -76,12 +84,12 @@ export class BootSlots {
   async prepareStart(vm: VmRecord): Promise<void> {
     const disk = this.#findDisk(vm);
     if (disk?.otherSystem === undefined) return;
-    const { talos, otherSystem: other } = disk;
+    const { otherSystem: other } = disk;
     if (other.role === "next")
       await this.#replace(disk, {
         ...disk,
-        talos: other.talos,
-        otherSystem: { talos, role: "fallback" },
+        ...pickSystem(other),
+        otherSystem: { ...pickSystem(disk), role: "fallback" },
       });
     else if (other.role === "fallback" && (await this.#driver.hasBeenReady(vm.vmid)))
       await this.#replace(disk, { ...disk, otherSystem: { ...other, role: "previous" } });
@@ -99,7 +107,7 @@ export class BootSlots {
     if (disk?.otherSystem?.role !== "fallback") return false;
     const { otherSystem: old, ...rest } = disk;
     this.#log(`VM ${vm.vmid} does not boot Talos ${disk.talos}, and goes back to ${old.talos}`);
-    await this.#replace(disk, { ...rest, talos: old.talos });
+    await this.#replace(disk, { ...rest, ...pickSystem(old) });
     return true;
   }
 

@@ -1,9 +1,10 @@
-import { schematicId } from "../../infra/schematic.ts";
-import { GUEST_AGENT, GUEST_AGENT_DEVICE } from "../../talos/guest-agent.ts";
 import type { MachineConfig } from "./machine.ts";
 
-/** The only schematic that a lab knows. An image of any other one runs without extensions. */
-export const GUEST_AGENT_SCHEMATIC = schematicId([`siderolabs/${GUEST_AGENT}`]);
+const GUEST_AGENT = "qemu-guest-agent";
+export const GUEST_AGENT_DEVICE = "/dev/virtio-ports/org.qemu.guest_agent.0";
+
+/** The schematic with this extension alone. An image of any other one runs without extensions. */
+export const GUEST_AGENT_SCHEMATIC = "ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515";
 
 /** Talos starts it like the real agent, but it only sleeps: the hypervisor answers in its place. */
 const SERVICE = {

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { GUEST_AGENT_DEVICE } from "../../talos/guest-agent.ts";
+import { GUEST_AGENT_DEVICE } from "./guest-agent.ts";
 import { buildGoEnvironment } from "./go-environment.ts";
 import type { MachineHost } from "./host.ts";
 import type { MachineConfig } from "./machine.ts";

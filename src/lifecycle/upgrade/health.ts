@@ -7,6 +7,7 @@ import { localKubeconfig } from "../infrastructure/client-config.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { examineCastle } from "../up/examine-castle.ts";
 import { SELF_HEALING_CHECKS } from "../up/health.ts";
+import { listNodesWithoutDevice } from "./guest-agent.ts";
 import { findFailingUserChecks } from "./user-checks.ts";
 
 /** The id under which the checks of castle.yaml stand beside those of `castle health`. */
@@ -42,8 +43,17 @@ export async function findFailingChecks(
     examineCastle({ ...run, clients, kubeconfig: access, environment }, false),
     findFailingUserChecks(run.castle.upgrade?.checks ?? [], run.signal),
   ]);
-  const failing = judgeHealth(examination).checks.filter(
+  const checks = judgeHealth(examination).checks.filter(
     ({ id, verdict }) => verdict !== "healthy" && (REQUIRED_CHECKS.has(id) || SELF_HEALING_CHECKS.has(id)),
+  );
+  // The upgrade itself gives these nodes their device.
+  const excused = checks.some(({ id }) => id === "boot-finished")
+    ? await listNodesWithoutDevice(run, clients)
+    : [];
+  const isExcused = ({ object }: Finding) => excused.some(({ name }) => name === object);
+  const failing = checks.filter(
+    (check) =>
+      check.id !== "boot-finished" || check.unknown !== undefined || !check.findings.every(isExcused),
   );
   if (findings.length === 0) return failing;
   return [...failing, { id: USER_CHECKS, title: "upgrade.checks", verdict: "findings", findings }];

@@ -36,6 +36,7 @@ it("touches no machine while a member of etcd is away", async () => {
     renderInstallers: async (talos: string) => new Map([["fortress-cp-1", `installer:${talos}`]]),
     powerCycle: () => Promise.reject(new Error("no machine hangs")),
     replaceNode: () => Promise.reject(new Error("no machine is replaced")),
+    syncGuestAgent: () => Promise.reject(new Error("no system has the guest agent")),
     assertHealthy: async () => undefined,
   };
   const from = fortress.talos.version;

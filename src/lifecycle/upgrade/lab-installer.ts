@@ -1,5 +1,6 @@
 import type { LabControl } from "../../lab/daemon/control-client.ts";
 import type { OperationRequest } from "../../lab/daemon/control-protocol.ts";
+import { GUEST_AGENT_SCHEMATIC } from "../../lab/machine/guest-agent.ts";
 import { versionOfImage } from "../../talos/component-images.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
@@ -13,7 +14,7 @@ export type BuildSystem = (versions: Versions) => Promise<OperationRequest<"syst
 
 /** What installs Talos on the castle's nodes. */
 export function createInstaller(
-  run: Pick<CastleRun, "infrastructure" | "signal">,
+  run: Pick<CastleRun, "infrastructure" | "signal" | "timeout">,
   clients: Pick<NodeClients, "trusted">,
 ): TalosInstaller {
   const { lab } = run.infrastructure;
@@ -22,15 +23,20 @@ export function createInstaller(
 
 /** The nodes of a lab are containers, in which Talos does not upgrade itself: the lab's hypervisor does that for them. */
 export function createLabInstaller(lab: LabControl): TalosInstaller {
+  const restart: TalosInstaller["reboot"] = async ({ vmid }) => {
+    await lab.call("restart", { vmid });
+  };
   return {
+    // `addSystems` has given the lab its systems, and the hypervisor runs one operation per machine at a time.
+    pull: (_node, system) => Promise.resolve(system),
+    waitUntilIdle: () => Promise.resolve(),
     install: async ({ vmid }, { image }) => {
       const version = versionOfImage(image);
       if (version === undefined) throw new Error(`${image} names no version`);
-      await lab.call("install", { vmid, version });
+      await lab.call("install", { vmid, version, guestAgent: image.includes(GUEST_AGENT_SCHEMATIC) });
     },
-    restart: async ({ vmid }) => {
-      await lab.call("restart", { vmid });
-    },
+    restart,
+    reboot: restart,
     rollBack: async ({ vmid }) => {
       await lab.call("rollback", { vmid });
     },

@@ -5,6 +5,7 @@ import type { CastleRun } from "../castle-run.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { findKnownBreakages } from "./breakages.ts";
 import type { RunningNode } from "./components.ts";
+import { type DeviceChanges, planDeviceChanges } from "./guest-agent.ts";
 import { createEmptyStep, kubernetesVersions, solvePath, type UpgradeStep } from "./path.ts";
 import { newestRelease, releasesFor } from "./releases.ts";
 import { readRunningNodes } from "./running-versions.ts";
@@ -15,6 +16,7 @@ export interface UpgradePlan {
   readonly running: Versions;
   readonly targets: Versions;
   readonly steps: readonly PlannedStep[];
+  readonly agentDevices: DeviceChanges;
 }
 
 export interface PlannedStep {
@@ -59,7 +61,12 @@ export async function planUpgrade(
       breakages: findKnownBreakages(step.product, step.to),
     }),
   );
-  return { running: findOldest(nodes), targets, steps };
+  const agentDevices = await planDeviceChanges(
+    run,
+    access.clients,
+    steps.map(({ step }) => step),
+  );
+  return { running: findOldest(nodes), targets, steps, agentDevices };
 }
 
 /** The oldest versions of these nodes. */

@@ -3,16 +3,29 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { readResource } from "../../kubernetes/read-resource.ts";
 import { patchNode } from "../drain/cordon.ts";
 
-/** On each node that the last step of Talos has changed: its Talos before and after. A replaced node has neither. */
-const BEFORE = "castle.dev/talos-before";
-const AFTER = "castle.dev/talos-after";
-
-/** The Talos that a node keeps in its other slot. */
+/** The Talos that a node keeps in its other slot. Earlier versions of castle recorded only `before` and `after`. */
 export interface PreviousSystem {
   readonly node: string;
   readonly before: string;
   readonly after: string;
+  /** The schematic before the installation. */
+  readonly schematic: string | undefined;
+  /** The schematic of castle.yaml. With `after`, it identifies the step. */
+  readonly wanted: string | undefined;
+  readonly hadGuestAgent: boolean;
+  /** The boot in which the installation began. */
+  readonly bootId: string | undefined;
 }
+
+/** On each node that the last step of Talos has changed. A replaced node has none. */
+const ANNOTATIONS = {
+  before: "castle.dev/talos-before",
+  after: "castle.dev/talos-after",
+  schematic: "castle.dev/schematic-before",
+  wanted: "castle.dev/schematic-after",
+  hadGuestAgent: "castle.dev/guest-agent-before",
+  bootId: "castle.dev/install-boot-id",
+} as const;
 
 const nodesShape = z.object({
   items: z.array(
@@ -28,24 +41,33 @@ export async function listPreviousSystems(
 ): Promise<readonly PreviousSystem[]> {
   const { items } = await readResource(api, { path: "/api/v1/nodes", shape: nodesShape, signal });
   return items.flatMap(({ metadata: { name, annotations = {} } }) => {
-    const { [BEFORE]: before, [AFTER]: after } = annotations;
-    return before === undefined || after === undefined ? [] : [{ node: name, before, after }];
+    const read = (field: keyof typeof ANNOTATIONS) => annotations[ANNOTATIONS[field]];
+    const [before, after] = [read("before"), read("after")];
+    if (before === undefined || after === undefined) return [];
+    return {
+      node: name,
+      before,
+      after,
+      schematic: read("schematic"),
+      wanted: read("wanted"),
+      hadGuestAgent: read("hadGuestAgent") === "true",
+      bootId: read("bootId"),
+    };
   });
 }
 
-/**
- * Called before a node restarts with another system. Only the last step can be undone: with its first node, those of the
- * step before are forgotten. The same version with other extensions is nothing to go back to.
- */
+/** Called before an installation. Only the last step can be undone, so its first node clears the records of the step before. */
 export async function recordPreviousSystem(
   api: KubernetesApi,
-  { node, before, after }: PreviousSystem,
+  system: PreviousSystem,
   signal: AbortSignal,
 ): Promise<void> {
-  for (const other of await listPreviousSystems(api, signal))
-    if (other.after !== after || before === after) await forgetPreviousSystem(api, other.node, signal);
-  if (before === after) return;
-  await patchNode(api, node, { annotations: { [BEFORE]: before, [AFTER]: after } }, signal);
+  for (const { node, after, wanted } of await listPreviousSystems(api, signal)) {
+    const isSameStep =
+      after === system.after && (wanted === undefined ? system.before !== after : wanted === system.wanted);
+    if (!isSameStep) await forgetPreviousSystem(api, node, signal);
+  }
+  await patchNode(api, system.node, { annotations: toAnnotations({ ...system }) }, signal);
 }
 
 export async function forgetPreviousSystem(
@@ -53,5 +75,11 @@ export async function forgetPreviousSystem(
   node: string,
   signal: AbortSignal,
 ): Promise<void> {
-  await patchNode(api, node, { annotations: { [BEFORE]: null, [AFTER]: null } }, signal);
+  await patchNode(api, node, { annotations: toAnnotations({}) }, signal);
+}
+
+function toAnnotations(fields: Readonly<Record<string, string | boolean | undefined>>) {
+  return Object.fromEntries(
+    Object.entries(ANNOTATIONS).map(([field, key]) => [key, fields[field]?.toString() ?? null]),
+  );
 }

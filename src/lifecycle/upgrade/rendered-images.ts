@@ -7,7 +7,8 @@ import {
 } from "../../talos/component-images.ts";
 import { Secret } from "../../support/secret.ts";
 import { type CastleConfigs, renderConfigs } from "../../talos/config.ts";
-import { labInstaller } from "../../talos/node-environment.ts";
+import { schematicId } from "../../infra/schematic.ts";
+import { GUEST_AGENT_SCHEMATIC } from "../../lab/machine/guest-agent.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { getNodeConfig } from "../up/identity.ts";
 import type { Versions } from "../../spec/versions.ts";
@@ -41,8 +42,11 @@ export async function renderImages(run: CastleRun, kubernetes: string): Promise<
  * @throws CastleError lifecycle/upgrade-blocked if a patch pins another version
  */
 export async function renderInstallers(run: CastleRun, talos: string): Promise<ReadonlyMap<string, string>> {
-  if (run.infrastructure.lab !== undefined)
-    return new Map(run.castle.nodes.map(({ name }) => [name, labInstaller(talos)]));
+  if (run.infrastructure.lab !== undefined) {
+    const wanted = schematicId(run.castle.talos.extensions);
+    const image = `installer/${wanted === GUEST_AGENT_SCHEMATIC ? wanted : schematicId([])}:${talos}`;
+    return new Map(run.castle.nodes.map(({ name }) => [name, image]));
+  }
   const configs = await renderVersions(run, { talos });
   return new Map(
     run.castle.nodes.map(({ name }) => {

@@ -4,7 +4,8 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { poll } from "../../support/poll.ts";
 import { getVersion } from "../../talos/machine.ts";
-import { machineState } from "../../talos/stage.ts";
+import { listServices } from "../../talos/services.ts";
+import { describeStage, machineState } from "../../talos/stage.ts";
 import { readBootId } from "../../talos/upgrade.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
@@ -20,12 +21,12 @@ export interface RestartContext {
 }
 
 interface SystemChange {
-  /** The Talos that has to run afterwards. */
-  readonly to: string;
+  /** The Talos that has to run afterwards; undefined: any. */
+  readonly to: string | undefined;
   /** Called after the node was drained, which takes its time. @throws CastleError if the node must stay after all */
   readonly assertAllowed: () => Promise<void>;
   /** Begins the restart. */
-  readonly begin: (api: KubernetesApi) => Promise<void>;
+  readonly begin: (api: KubernetesApi, bootId: string) => Promise<void>;
 }
 
 /**
@@ -39,12 +40,12 @@ export async function restartNode(
 ): Promise<void> {
   const { run, clients } = context;
   const { signal } = run;
-  const before = await readBootId(await clients.trusted(node), { signal });
   const api = await openApiWithout(run, node);
   try {
     await withDrainedNode(run, api, node.name, async () => {
       await assertAllowed();
-      await begin(api);
+      const before = await readBootId(await clients.trusted(node), { signal });
+      await begin(api, before);
       await waitForRestart(context, node, { before, to });
     });
   } finally {
@@ -103,12 +104,14 @@ export async function waitForSystem(
         const client = await clients.trusted(node);
         const settings = { signal, deadline: ANSWER_TIMEOUT_MS };
         if ((await readBootId(client, settings)) === before) return undefined;
-        const [{ talos }, { stage, ready, unmet }] = await Promise.all([
+        const [{ talos }, state] = await Promise.all([
           getVersion(client, settings),
           machineState(client, settings),
         ]);
-        last = `it is ${stage}, and waits for ${unmet.map(({ name }) => name).join(", ") || "nothing"}`;
-        if (stage !== "running" || !ready) return undefined;
+        if (state.stage !== "running" || !state.ready) {
+          last = describeStage(state, await listServices(client, settings));
+          return undefined;
+        }
         if (to === undefined || talos === to) return true;
         throw wentBackError(node, talos, to);
       } catch (error) {

@@ -8,7 +8,7 @@ import type { NodeClients } from "../infrastructure/node-clients.ts";
 import type { RunningNode } from "./components.ts";
 import type { UpgradeStep } from "./path.ts";
 
-interface SchematicContext {
+export interface SchematicContext {
   readonly run: Pick<CastleRun, "castle" | "signal">;
   readonly clients: Pick<NodeClients, "trusted">;
 }
@@ -19,14 +19,22 @@ interface SchematicChange {
   readonly wanted: string;
 }
 
-async function findChange(
+/** A system that is not from the Image Factory counts as one without extensions. */
+export async function readRunningSchematic(
   { run: { signal }, clients }: SchematicContext,
+  node: CastleNode,
+): Promise<string> {
+  return (await readSchematic(await clients.trusted(node), { signal })) ?? schematicId([]);
+}
+
+async function findChange(
+  context: SchematicContext,
   node: CastleNode,
   image: string,
 ): Promise<SchematicChange | undefined> {
   const wanted = schematicOfImage(image);
   if (wanted === undefined) return undefined;
-  const running = (await readSchematic(await clients.trusted(node), { signal })) ?? schematicId([]);
+  const running = await readRunningSchematic(context, node);
   return running === wanted ? undefined : { running, wanted };
 }
 

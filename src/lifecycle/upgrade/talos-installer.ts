@@ -1,7 +1,15 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { minorOf } from "../../spec/versions.ts";
-import { installSystem, reboot, rollBack, upgradeSystem } from "../../talos/upgrade.ts";
+import { poll } from "../../support/poll.ts";
+import {
+  installSystem,
+  isInstalling,
+  pullSystem,
+  reboot,
+  rollBack,
+  upgradeSystem,
+} from "../../talos/upgrade.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 
@@ -10,10 +18,16 @@ import type { NodeClients } from "../infrastructure/node-clients.ts";
  * does not upgrade: there, the hypervisor swaps the root file system (`lab-installer.ts`).
  */
 export interface TalosInstaller {
-  /** Puts the system beside the running one, as far as that is possible while the node still works. */
+  /** Downloads the system while the node still works. @returns it under the image's name on the node */
+  pull(node: CastleNode, system: InstalledSystem): Promise<InstalledSystem>;
+  /** Puts the system beside the running one, if that is possible without a restart. At most once in each boot. */
   install(node: CastleNode, system: InstalledSystem): Promise<void>;
   /** Begins to restart the drained node with it. */
   restart(node: CastleNode, system: InstalledSystem): Promise<void>;
+  /** Waits for an installation that an earlier run has started. @param from the version that runs */
+  waitUntilIdle(node: CastleNode, from: string): Promise<void>;
+  /** Begins to restart the node with the system in its default slot. */
+  reboot(node: CastleNode): Promise<void>;
   /**
    * Begins to restart the node with the system that it ran before the last upgrade.
    * @throws CastleError lifecycle/upgrade-order if there is none, talos/unreachable
@@ -34,26 +48,42 @@ export function hasSplitUpgrade(from: string): boolean {
   return minorOf(from) >= SPLIT_UPGRADE_MINOR;
 }
 
+/** A restarting node may be gone before it answers. Its next boot shows what became of the request. */
+export function ignoreLostAnswer(error: unknown): void {
+  if (!(error instanceof CastleError) || error.code !== "talos/unreachable") throw error;
+}
+
 /** What runs decides which calls are right, not what it is upgraded to. */
 export function createNodeInstaller(
-  { signal }: Pick<CastleRun, "signal">,
+  { signal, timeout }: Pick<CastleRun, "signal" | "timeout">,
   clients: Pick<NodeClients, "trusted">,
 ): TalosInstaller {
   return {
+    pull: async (node, { from, image }) => ({
+      from,
+      image: hasSplitUpgrade(from) ? await pullSystem(await clients.trusted(node), image, { signal }) : image,
+    }),
     install: async (node, system) => {
       if (hasSplitUpgrade(system.from))
         await installSystem(await clients.trusted(node), system.image, { signal });
     },
     restart: async (node, system) => {
       const client = await clients.trusted(node);
-      try {
-        if (hasSplitUpgrade(system.from)) await reboot(client, { signal });
-        else await upgradeSystem(client, system.image, { signal });
-      } catch (error) {
-        // The node may be gone before its answer is here; its next boot tells what became of the request.
-        if (!(error instanceof CastleError) || error.code !== "talos/unreachable") throw error;
-      }
+      if (hasSplitUpgrade(system.from)) await reboot(client, { signal }).catch(ignoreLostAnswer);
+      else await upgradeSystem(client, system.image, { signal }).catch(ignoreLostAnswer);
     },
+    waitUntilIdle: async (node, from) => {
+      if (!hasSplitUpgrade(from)) return;
+      const client = await clients.trusted(node);
+      const onTimeout = () =>
+        new CastleError("lifecycle/upgrade-failed", {
+          message: `The installer of an earlier run is still running on ${node.name} after ${timeout / 1000} s`,
+          hint: `castle talosctl -- -n ${node.address} dmesg shows its progress; then run the same command again`,
+        });
+      const isIdle = async () => ((await isInstalling(client, { signal })) ? undefined : true);
+      await poll(isIdle, { interval: 1_000, timeout, signal, onTimeout });
+    },
+    reboot: async (node) => reboot(await clients.trusted(node), { signal }).catch(ignoreLostAnswer),
     rollBack: async (node) => {
       try {
         await rollBack(await clients.trusted(node), { signal });

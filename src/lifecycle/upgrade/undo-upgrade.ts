@@ -1,7 +1,9 @@
 import { CastleError } from "../../errors/castle-error.ts";
+import { schematicId } from "../../infra/schematic.ts";
 import { runStep } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { runsKubernetes } from "../../spec/versions.ts";
+import { runsGuestAgent } from "../../talos/guest-agent.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { type ClusterAccess, withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { assertInterruptible } from "../infrastructure/etcd/quorum-guard.ts";
@@ -11,12 +13,15 @@ import { assertStillHealthy } from "./health.ts";
 import { createInstaller } from "./lab-installer.ts";
 import { kubernetesVersions } from "./path.ts";
 import { assertNotPaused, forgetPause } from "./pause.ts";
-import { forgetPreviousSystem, listPreviousSystems } from "./previous-systems.ts";
+import { forgetPreviousSystem, listPreviousSystems, type PreviousSystem } from "./previous-systems.ts";
 import { powerCycle, restartNode } from "./restart-node.ts";
+import { resumeNodes } from "./resume-nodes.ts";
 import { readRunningNodes, requireApi } from "./running-versions.ts";
+import { readRunningSchematic, type SchematicContext } from "./schematics.ts";
 import { withSilencedAlerts } from "./silence-alerts.ts";
+import { ignoreLostAnswer } from "./talos-installer.ts";
 import type { UpgradeTools } from "./upgrade.ts";
-import { recordInstallers, releaseNodes, type TalosContext } from "./upgrade-talos.ts";
+import { recordInstallers, type TalosContext } from "./upgrade-talos.ts";
 import { runWithVersions, writeVersions } from "./versions-edit.ts";
 
 /** A node that goes back to the Talos in its other slot. */
@@ -25,6 +30,8 @@ export interface UndoneNode {
   /** What runs now; the same as `to` if an interrupted run has taken it back, or Talos itself. */
   readonly from: string;
   readonly to: string;
+  /** It gets its earlier extensions back, and so restarts even if the version stays. */
+  readonly extensions?: true;
 }
 
 /**
@@ -40,11 +47,14 @@ export async function planUndo(
     readRunningNodes(run, access),
     listPreviousSystems(requireApi(castle.name, access.api), signal),
   ]);
-  const nodes = running.flatMap(({ name, talos }): readonly UndoneNode[] => {
+  const nodes: UndoneNode[] = [];
+  for (const { name, talos } of running) {
     const kept = previous.find(({ node }) => node === name);
-    const isKept = kept !== undefined && [kept.before, kept.after].includes(talos);
-    return isKept ? [{ name, from: talos, to: kept.before }] : [];
-  });
+    const node = castle.nodes.find((one) => one.name === name);
+    if (node === undefined || kept === undefined || ![kept.before, kept.after].includes(talos)) continue;
+    const extensions = talos === kept.after && (await hasOtherExtensions({ run, ...access }, node, kept));
+    nodes.push({ name, from: talos, to: kept.before, ...(extensions ? { extensions } : {}) });
+  }
   if (nodes.length === 0) {
     throw new CastleError("lifecycle/upgrade-order", {
       message: `No node of castle ${castle.name} has an earlier Talos to go back to: none runs what castle upgrade installed last, or all went back already`,
@@ -60,11 +70,22 @@ export async function planUndo(
   });
 }
 
+async function hasOtherExtensions(
+  context: SchematicContext,
+  node: CastleNode,
+  { schematic }: PreviousSystem,
+): Promise<boolean> {
+  return schematic !== undefined && schematic !== (await readRunningSchematic(context, node));
+}
+
 type UndoContext = Omit<TalosContext, "replaceNode">;
 
 export interface UndoOptions {
   readonly source: SpecSource;
-  readonly tools: Pick<UpgradeTools, "findFailingChecks" | "renderInstallers" | "updateImage">;
+  readonly tools: Pick<
+    UpgradeTools,
+    "findFailingChecks" | "renderInstallers" | "updateImage" | "syncGuestAgent"
+  >;
 }
 
 /**
@@ -82,7 +103,7 @@ export async function undoUpgrade(
   return withClusterAccess(run, async (access) => {
     const { clients } = access;
     const api = requireApi(castle.name, access.api);
-    await releaseNodes(run, { clients, api });
+    await resumeNodes(run, { ...access, api });
     const nodes = await planUndo(run, access);
     const findFailing = () => tools.findFailingChecks(run, clients);
     const before = new Set((await findFailing()).map(({ id }) => id));
@@ -92,17 +113,20 @@ export async function undoUpgrade(
       api,
       installer: createInstaller(run, clients),
       powerCycle: (node: CastleNode) => powerCycle(access.power, node),
+      syncGuestAgent: (node, force) => tools.syncGuestAgent(run, clients, node, force),
       renderInstallers: (talos: string) => tools.renderInstallers(run, talos),
       assertHealthy: () => assertStillHealthy(run, findFailing, before),
     };
-    for (const { name, from, to } of nodes) {
+    const previous = await listPreviousSystems(api, signal);
+    for (const { name, from, to, extensions = false } of nodes) {
       const node = castle.nodes.find((one) => one.name === name);
-      if (node === undefined) throw new Error(`the castle has no node ${name}`);
-      if (from === to) continue;
+      const kept = previous.find((one) => one.node === name);
+      if (node === undefined || kept === undefined) throw new Error(`${name} has no earlier system`);
+      if (from === to && !extensions) continue;
       await assertNotPaused(run.home);
       await runStep(run.report, { id: `undo-${name}`, title: `${name}: Talos ${to} again` }, async () => {
         await withSilencedAlerts(context, node, async () => {
-          await takeBack(context, node, to);
+          await takeBack(context, node, kept);
           await context.assertHealthy();
         });
         return undefined;
@@ -114,23 +138,38 @@ export async function undoUpgrade(
     await writeVersions(source, { talos });
     for (const { name } of nodes) await forgetPreviousSystem(api, name, signal);
     await tools.updateImage(runWithVersions(run, { talos }));
+    if (nodes.some(({ extensions }) => extensions === true)) warnOfExtensions(run, previous);
     return nodes;
   });
 }
 
-async function takeBack(context: UndoContext, node: CastleNode, to: string): Promise<void> {
+/** A schematic's id does not reveal its extensions, so castle cannot write them into castle.yaml. */
+function warnOfExtensions({ castle, report }: CastleRun, previous: readonly PreviousSystem[]): void {
+  if (previous.every(({ schematic }) => schematic === schematicId(castle.talos.extensions))) return;
+  report({
+    type: "warning",
+    message:
+      "The nodes have their earlier extensions again, which differ from talos.extensions in castle.yaml",
+    hint: "revert talos.extensions and run castle up; otherwise the next castle upgrade repeats the change",
+  });
+}
+
+async function takeBack(context: UndoContext, node: CastleNode, kept: PreviousSystem): Promise<void> {
   const { run, clients, installer } = context;
   const assertAllowed = async () => {
     await assertInterruptible(run, clients, node, `Restarting ${node.name} with its earlier Talos`);
   };
   await assertAllowed();
-  const begin = async () => {
-    try {
-      await installer.rollBack(node);
-    } catch (error) {
-      // The node may be gone before its answer is here; its next boot tells what became of the request.
-      if (!(error instanceof CastleError) || error.code !== "talos/unreachable") throw error;
-    }
-  };
-  await restartNode(context, node, { to, assertAllowed, begin });
+  const hasAgent = await runsGuestAgent(await clients.trusted(node), { signal: run.signal });
+  if (kept.hadGuestAgent) await context.syncGuestAgent(node, true);
+  const begin = () => installer.rollBack(node).catch(ignoreLostAnswer);
+  await restartNode(context, node, { to: kept.before, assertAllowed, begin });
+  if (await hasOtherExtensions(context, node, kept)) {
+    throw new CastleError("lifecycle/upgrade-failed", {
+      message: `${node.name} restarted from its other slot, which does not have the earlier extensions`,
+      hint: "revert talos.extensions in castle.yaml, then: castle upgrade",
+      details: { node: node.name },
+    });
+  }
+  if (hasAgent && !kept.hadGuestAgent) await context.syncGuestAgent(node);
 }

@@ -11,7 +11,7 @@ import { readInstallerImage } from "../../talos/component-images.ts";
 import { assertNotPaused, requestPause } from "./pause.ts";
 import { createNodeInstaller } from "./talos-installer.ts";
 import { explainTalosRefusal } from "./talos-rules.ts";
-import { releaseNodes, type TalosContext, upgradeTalos } from "./upgrade-talos.ts";
+import { type TalosContext, upgradeTalos } from "./upgrade-talos.ts";
 
 const raised = fakeCastles();
 const stubs: StubApi[] = [];
@@ -58,9 +58,10 @@ async function open(from: string) {
       nodes.hanging.delete(name);
     },
     replaceNode: async ({ name }, talos) => nodes.calls.push(`${name} new machine with ${talos}`),
+    syncGuestAgent: () => Promise.reject(new Error("no system has the guest agent")),
     assertHealthy: async () => healthy.push(nodes.calls.length),
   };
-  return { nodes, context, reached, healthy, api: stub.api };
+  return { nodes, context, reached, healthy };
 }
 
 const step = (from: string, to: string) =>
@@ -120,7 +121,7 @@ async function openLost() {
 
 test("a node that stays away goes back to the system in its old slot, and the upgrade ends", async () => {
   const { nodes, upgrade, warnings } = await openLost();
-  nodes.onCalled = () => nodes.hanging.clear();
+  nodes.onCalled = (call) => call === "Rollback" && nodes.hanging.clear();
   await expect(upgrade()).rejects.toMatchObject({
     code: "lifecycle/upgrade-failed",
     message: "fortress-cp-2 did not work with Talos v1.13.9, and runs v1.12.6 again",
@@ -168,13 +169,6 @@ test("paused, it stops between two nodes", async () => {
   await expect(upgrade).rejects.toMatchObject({ code: "command/interrupted" });
   expect(nodes.calls).toEqual(["fortress-cp-2 Upgrade v1.13.9"]);
   await expect(assertNotPaused(home)).resolves.toBeUndefined();
-});
-
-test("the next run lets pods onto a node again that an interrupted one has cordoned", async () => {
-  const { nodes, context, api } = await open("v1.12.6");
-  nodes.cordoned.add("fortress-cp-3");
-  await releaseNodes(context.run, { clients: context.clients, api });
-  expect(nodes.cordoned.size).toBe(0);
 });
 
 const well = { started: true, healthy: true };

@@ -1,28 +1,31 @@
 import { CastleError } from "../../errors/castle-error.ts";
+import { schematicId } from "../../infra/schematic.ts";
+import { hasGuestAgent } from "../../infra/virtual-machine.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { readInstallerImage, withInstallerImage } from "../../talos/component-images.ts";
+import { runsGuestAgent } from "../../talos/guest-agent.ts";
 import { applyConfig, getVersion } from "../../talos/machine.ts";
-import type { CastleRun } from "../castle-run.ts";
+import { labInstaller } from "../../talos/node-environment.ts";
 import { readEtcdMembership } from "../infrastructure/etcd/membership.ts";
 import { assertInterruptible } from "../infrastructure/etcd/quorum-guard.ts";
-import type { NodeClients } from "../infrastructure/node-clients.ts";
-import { listCordoned, uncordonNode } from "../drain/cordon.ts";
 import type { UpgradeStep } from "./path.ts";
 import { assertNotPaused } from "./pause.ts";
 import { recordPreviousSystem } from "./previous-systems.ts";
 import { pullAhead } from "./pull-ahead.ts";
 import { type RecoveryContext, recoverNode } from "./recover-node.ts";
-import { isSilentNode, restartNode, waitForSystem } from "./restart-node.ts";
-import { assertSchematic } from "./schematics.ts";
+import { isSilentNode, restartNode } from "./restart-node.ts";
+import { assertSchematic, readRunningSchematic } from "./schematics.ts";
 import { withSilencedAlerts } from "./silence-alerts.ts";
 import { explainTalosRefusal } from "./talos-rules.ts";
 
 export interface TalosContext extends RecoveryContext {
   /** The image that each node installs a version from, by node. */
   readonly renderInstallers: (talos: string) => Promise<ReadonlyMap<string, string>>;
+  /** Adds or removes the guest agent's device. @param force adds it for a system that is about to boot */
+  readonly syncGuestAgent: (node: CastleNode, force?: boolean) => Promise<void>;
   /** Waits until the castle is as healthy as before the upgrade. */
   readonly assertHealthy: () => Promise<unknown>;
 }
@@ -76,10 +79,21 @@ async function upgradeNode(
   const { talos: from } = await getVersion(await clients.trusted(node), { signal });
   const assertAllowed = () => assertUpgradable(context, node, { from, to });
   await assertAllowed();
-  const system = { from, image };
-  await installer.install(node, system);
-  const begin = async (api: KubernetesApi) => {
-    await recordPreviousSystem(api, { node: node.name, before: from, after: to }, signal);
+  const system = await installer.pull(node, { from, image });
+  const schematic = await readRunningSchematic(context, node);
+  const hadGuestAgent = await runsGuestAgent(await clients.trusted(node), { signal });
+  const needsGuestAgent = hasGuestAgent(run.castle);
+  if (hadGuestAgent || needsGuestAgent) await context.syncGuestAgent(node);
+  const begin = async (api: KubernetesApi, bootId: string) => {
+    const wanted = schematicId(run.castle.talos.extensions);
+    // Recorded first: wherever this run is killed, `resumeNodes` prevents a second installation in this boot.
+    await recordPreviousSystem(
+      api,
+      { node: node.name, before: from, after: to, schematic, wanted, hadGuestAgent, bootId },
+      signal,
+    );
+    await installer.install(node, system);
+    await assertAllowed();
     await installer.restart(node, system);
   };
   try {
@@ -89,6 +103,7 @@ async function upgradeNode(
     await recoverNode(context, node, { from, to, reason: error.message });
   }
   await assertSchematic(context, node, image);
+  if (hadGuestAgent && !needsGuestAgent) await context.syncGuestAgent(node);
 }
 
 interface VersionStep {
@@ -120,24 +135,6 @@ async function assertUpgradable(
 }
 
 /**
- * Waits for the nodes that an interrupted upgrade has left cordoned, because they may still be restarting, and lets pods
- * onto them again.
- */
-export async function releaseNodes(
-  run: CastleRun,
-  { clients, api }: { readonly clients: NodeClients; readonly api: KubernetesApi },
-): Promise<void> {
-  const names = await listCordoned(api, run.signal);
-  for (const node of run.castle.nodes.filter(({ name }) => names.includes(name))) {
-    await runStep(run.report, { id: `release-${node.name}`, title: `${node.name}: goes on` }, async () => {
-      await waitForSystem({ run, clients }, node, { before: undefined, to: undefined });
-      await uncordonNode(api, node.name, run.signal);
-      return undefined;
-    });
-  }
-}
-
-/**
  * Has every node's configuration name the image of this Talos, once all of them run it: Talos reads it at an installation
  * only, and `castle up` would change it otherwise.
  */
@@ -150,7 +147,7 @@ export async function recordInstallers(
   for (const node of castle.nodes) {
     const client = await clients.trusted(node);
     const config = await activeConfig(client, { signal });
-    const image = images.get(node.name);
+    const image = run.infrastructure.lab === undefined ? images.get(node.name) : labInstaller(talos);
     if (config === undefined || image === undefined || readInstallerImage(config) === image) continue;
     await applyConfig(client, withInstallerImage(config, image), { mode: "NO_REBOOT", signal });
   }

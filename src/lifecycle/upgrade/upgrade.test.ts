@@ -145,7 +145,7 @@ test("an undo that was interrupted after the restart is completed", async () => 
   const newer = await start();
   const options = { source: newer.source, tools };
   const killed = new AbortController();
-  nodes.onCalled = () => killed.abort();
+  nodes.onCalled = (call) => call === "Rollback" && killed.abort();
   const interrupted = { ...newer.run, signal: killed.signal };
   await expect(undoUpgrade(interrupted, options)).rejects.toMatchObject({ code: "command/interrupted" });
   expect([nodes.calls.length, nodes.cordoned.size]).toEqual([2, 1]);
@@ -156,7 +156,6 @@ test("an undo that was interrupted after the restart is completed", async () => 
 
 test("nothing is touched where something stands in the way", async () => {
   const { nodes, run, source, tools, backups, spec } = await open();
-  nodes.budgets.push({ name: "web", namespace: "blog" });
   nodes.barePods.push({ name: "shell", namespace: "blog" });
   nodes.flags.push("--feature-gates=SizeMemoryBackedVolumes=true");
   const wanted = { talos: "v1.13.9", kubernetes: "v1.35.12" };
@@ -164,7 +163,6 @@ test("nothing is touched where something stands in the way", async () => {
     (thrown: unknown) => thrown,
   );
   expect(error).toMatchObject({ code: "lifecycle/upgrade-blocked" });
-  expect(String(error)).not.toContain("PodDisruptionBudget");
   expect(String(error)).toContain("Pod blog/shell: no controller makes it anew");
   expect(String(error)).toContain(
     "kube-scheduler on fortress-cp-1: it is started with feature gate SizeMemory",

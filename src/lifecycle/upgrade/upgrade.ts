@@ -11,6 +11,7 @@ import { type ClusterAccess, withClusterAccess } from "../infrastructure/cluster
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { assertNothingUnfinished } from "../infrastructure/ledger/unfinished.ts";
 import type { SpecSource } from "../nodes/spec-edit.ts";
+import { listNodesWithoutDevice } from "./guest-agent.ts";
 import { assertStillHealthy, settle } from "./health.ts";
 import { addSystems, type BuildSystem, createInstaller, listVersions } from "./lab-installer.ts";
 import type { UpgradeStep } from "./path.ts";
@@ -19,6 +20,7 @@ import { findOldest, listUnfinishedSteps, planUpgrade, type UpgradePlan } from "
 import { findObstacles, type Preflight } from "./preflight.ts";
 import type { NodeImages } from "./rendered-images.ts";
 import { powerCycle } from "./restart-node.ts";
+import { resumeNodes } from "./resume-nodes.ts";
 import { readRunningNodes, requireApi } from "./running-versions.ts";
 import {
   addSpare,
@@ -31,7 +33,7 @@ import {
 } from "./spare-worker.ts";
 import { syncManifests } from "./sync-manifests.ts";
 import { pullImages, type UpgradeContext, upgradeKubernetes } from "./upgrade-kubernetes.ts";
-import { pullInstallers, releaseNodes, type TalosContext, upgradeTalos } from "./upgrade-talos.ts";
+import { pullInstallers, type TalosContext, upgradeTalos } from "./upgrade-talos.ts";
 import { runWithVersions, writeVersions } from "./versions-edit.ts";
 
 export interface UpgradeOptions {
@@ -66,6 +68,13 @@ export interface UpgradeTools {
   readonly updateImage: (run: CastleRun) => Promise<unknown>;
   /** Makes a node's machine anew, as `castle replace` does, in the versions of the run's castle. */
   readonly replaceNode: (run: CastleRun, node: CastleNode) => Promise<unknown>;
+  /** Adds or removes the guest agent's device with a drained restart, as `castle up` does. */
+  readonly syncGuestAgent: (
+    run: CastleRun,
+    clients: NodeClients,
+    node: CastleNode,
+    force?: boolean,
+  ) => Promise<void>;
   /** Adds or removes nodes, as `castle scale` does. */
   readonly scale: SpareContext["scale"];
   /** Only for a lab. */
@@ -88,7 +97,7 @@ export async function upgradeCastle(run: CastleRun, options: UpgradeOptions): Pr
     const api = requireApi(run.castle.name, access.api);
     const readRunning = async (now: CastleRun) => findOldest(await readRunningNodes(now, access));
     const { clients } = access;
-    await releaseNodes(run, { clients, api });
+    await resumeNodes(run, { ...access, api });
     let start = await settleSpare({ run, source: options.source, scale }, clients, readRunning);
     const planFor = (now: CastleRun) =>
       planUpgrade(now, access, wanted, (talos) => tools.renderInstallers(now, talos));
@@ -213,6 +222,8 @@ async function prepare(
     await pullInstallers(context, steps);
     return pullImages(context, steps);
   });
+  for (const node of await listNodesWithoutDevice(run, clients))
+    await tools.syncGuestAgent(present, clients, node);
   return failing;
 }
 
@@ -232,6 +243,7 @@ async function takeStep(work: UpgradeWork, { run, running }: Progress, step: Upg
     const machines: Omit<TalosContext, keyof FullContext> = {
       installer: createInstaller(run, context.clients),
       assertHealthy: () => assertHealthy(work, run),
+      syncGuestAgent: (node, force) => work.tools.syncGuestAgent(run, context.clients, node, force),
       powerCycle: (node) => powerCycle(work.access.power, node),
       replaceNode: (node, talos) => work.tools.replaceNode(runWithVersions(run, { ...running, talos }), node),
     };

@@ -1,0 +1,96 @@
+import { expect, test } from "vitest";
+import { upgradableCastles } from "../../../test/fixtures/talos/upgradable-castle.ts";
+import { schematicId } from "../../infra/schematic.ts";
+import { undoUpgrade } from "./undo-upgrade.ts";
+import { upgradeCastle } from "./upgrade.ts";
+
+const openCastle = upgradableCastles();
+const NODE = "fortress-cp-1";
+const [OLD, NEW] = ["v1.13.9", "v1.14.1"];
+const AGENT = ["siderolabs/qemu-guest-agent"];
+
+/** One node of a Talos that installs and restarts in separate calls. @param extensions of castle.yaml */
+async function open(running: string[] = [], extensions: string[] = []) {
+  const { nodes, start, tools: usual } = await openCastle(0);
+  nodes.talos.set(NODE, OLD);
+  nodes.schematics.set(NODE, schematicId(running));
+  const renderInstallers = async (_run: unknown, talos: string) =>
+    new Map([[NODE, `factory.talos.dev/installer/${schematicId(extensions)}:${talos}`]]);
+  const tools = { ...usual, renderInstallers };
+  const upgrade = async (talos: string, signal = new AbortController().signal) => {
+    const { run, source } = await start();
+    const castle = { ...run.castle, talos: { ...run.castle.talos, extensions } };
+    return upgradeCastle({ ...run, castle, signal }, { wanted: { talos }, source, tools });
+  };
+  return {
+    nodes,
+    upgrade,
+    undo: async () => {
+      const { run, source } = await start();
+      return undoUpgrade(run, { source, tools });
+    },
+    interruptAfter: async (moment: string) => {
+      const killed = new AbortController();
+      let left = MOMENTS.indexOf(moment);
+      nodes.onCalled = () => left-- === 0 && killed.abort();
+      await expect(upgrade(NEW, killed.signal)).rejects.toMatchObject({ code: "command/interrupted" });
+    },
+    listCalls: () => nodes.calls.map((call) => call.slice(NODE.length + 1)),
+  };
+}
+
+/** Every change that the upgrade of a node makes, in order. */
+const MOMENTS = ["cordon", "record", "installation", "reboot", "uncordon"];
+
+test.each(MOMENTS)(
+  "an upgrade that is resumed after the %s installs once, and can be undone",
+  async (moment) => {
+    const { nodes, upgrade, undo, interruptAfter, listCalls } = await open();
+    await interruptAfter(moment);
+    await upgrade(NEW);
+    expect(nodes.talos.get(NODE)).toBe(NEW);
+    await undo();
+    expect([nodes.talos.get(NODE), nodes.cordoned.size]).toEqual([OLD, 0]);
+    expect(listCalls().filter((call) => call.startsWith("install"))).toHaveLength(1);
+  },
+);
+
+test.each([
+  ["record", ["Reboot"]],
+  ["installation", [`install ${NEW}`, "Reboot", "Rollback"]],
+])("an undo right after the %s leaves the old Talos as the default", async (moment, calls) => {
+  const { nodes, undo, interruptAfter, listCalls } = await open();
+  await interruptAfter(moment);
+  await undo();
+  expect([nodes.talos.get(NODE), nodes.cordoned.size, listCalls()]).toEqual([OLD, 0, calls]);
+});
+
+test("a node is not restarted while the installer of an interrupted run is writing", async () => {
+  const { nodes, upgrade, interruptAfter } = await open();
+  await interruptAfter("installation");
+  nodes.busyAnswers = 1;
+  const busy: boolean[] = [];
+  nodes.onCalled = (call) => call === "Reboot" && busy.push(nodes.busyAnswers >= 0);
+  await upgrade(NEW);
+  expect(busy).toEqual([false]);
+});
+
+test.each([
+  ["added", [], AGENT, ["agent device", `install ${OLD}`, "Reboot", "Rollback", "agent device"]],
+  [
+    "removed",
+    AGENT,
+    [],
+    ["agent device", `install ${OLD}`, "Reboot", "agent device", "agent device forced", "Rollback"],
+  ],
+])(
+  "a guest agent that was %s is undone, and never boots without its device",
+  async (_, before, after, calls) => {
+    const { nodes, upgrade, undo, listCalls } = await open(before, after);
+    await upgrade(OLD);
+    expect(nodes.schematics.get(NODE)).toBe(schematicId(after));
+    expect(await undo()).toEqual([{ name: NODE, from: OLD, to: OLD, extensions: true }]);
+    expect(nodes.schematics.get(NODE)).toBe(schematicId(before));
+    expect(listCalls()).toEqual(calls);
+  },
+);
