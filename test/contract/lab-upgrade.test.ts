@@ -1,7 +1,6 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
-import type { LabControl } from "../../src/lab/daemon/control-client.ts";
 import type { CastleRun } from "../../src/lifecycle/castle-run.ts";
 import { renderInstallers } from "../../src/lifecycle/upgrade/rendered-images.ts";
 import type { Versions } from "../../src/spec/versions.ts";
@@ -11,6 +10,7 @@ import type { Castle, CastleNode } from "../../src/spec/castle.ts";
 import { API_PORT } from "../../src/spec/control-planes.ts";
 import { parseSpec } from "../../src/spec/parse.ts";
 import { readComponentImages } from "../../src/talos/component-images.ts";
+import { killBeforeRestart } from "../fixtures/kill-before-restart.ts";
 import type { Handlers } from "../fixtures/talos/connected.ts";
 import { fakeCastles, respondWith, streamMessages } from "../fixtures/talos/fake-castle.ts";
 import { talosconfig } from "../fixtures/talos/node.ts";
@@ -120,12 +120,7 @@ it("a lab's machines get a newer Talos and the old one back, each with its disks
 
 it("an upgrade that is killed after an installation and resumed can still be undone", async () => {
   const { run, tools, source, path, versions } = await open();
-  const lab: LabControl = {
-    call: (operation, ...rest) =>
-      operation === "restart" ? Promise.reject(new Error("killed")) : daemon.control.call(operation, ...rest),
-  };
-  const killed = { ...run, infrastructure: { ...run.infrastructure, lab } };
-  await expect(upgradeCastle(killed, { wanted, source, tools })).rejects.toThrow("killed");
+  await expect(upgradeCastle(killBeforeRestart(run), { wanted, source, tools })).rejects.toThrow("killed");
   await upgradeCastle(run, { wanted, source, tools });
   expect(new Set(versions())).toEqual(new Set(["v1.12.6"]));
   const text = await readFile(path, "utf8");

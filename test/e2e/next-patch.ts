@@ -9,6 +9,8 @@ import { loadCastle } from "../../src/context/spec-file.ts";
 import { writeConfiguredLayout } from "../../src/image/image-layout.ts";
 import type { Layer } from "../../src/image/layer.ts";
 import { blobFile, readLayoutImage } from "../../src/image/layout-image.ts";
+import type { CastleRun } from "../../src/lifecycle/castle-run.ts";
+import { undoUpgrade } from "../../src/lifecycle/upgrade/undo-upgrade.ts";
 import { upgradeCastle } from "../../src/lifecycle/upgrade/upgrade.ts";
 import type { Versions } from "../../src/spec/versions.ts";
 import { run } from "../../src/support/run.ts";
@@ -20,6 +22,7 @@ import type { CastleCommand } from "./castle-command.ts";
 // Every wait for every node listens to a signal, as in castle's own command line.
 setMaxListeners(1_000);
 
+const FILE = "castle.yaml";
 const HOUR_MS = 3_600_000;
 
 /** The next patch releases after those of new castles. */
@@ -30,17 +33,14 @@ function bump(version: string): string {
 }
 
 /**
- * `castle upgrade` to the next patch releases, whose parts are the present ones with another number: their programs
+ * Prepares `castle upgrade` to the next patch releases, whose parts are the present ones with another number: their programs
  * get it wherever they name their own.
  */
-export async function upgradeToNextPatch(castle: CastleCommand): Promise<void> {
-  const file = "castle.yaml";
-  const env = { ...process.env, ...castle.environment };
-  const { context } = fakeTerminal({ cwd: castle.folder, env, uid: 0, now: () => new Date() });
-  const loaded = await loadCastle(context, file);
+export async function prepareNextPatch(castle: CastleCommand) {
+  const loaded = await loadContext(castle);
   const tools = createUpgradeTools(loaded, createBackupTools(loaded, { noProve: true, timeout: HOUR_MS }));
   const folder = join(castle.folder, "next-patch");
-  const parts = openParts(context);
+  const parts = openParts(loaded);
   const system = await renumberSystem(await parts.resolve("node-rootfs"), join(folder, "system"));
   const present = await parts.images();
   const renumbered = await Promise.all(
@@ -50,13 +50,32 @@ export async function upgradeToNextPatch(castle: CastleCommand): Promise<void> {
     system,
     images: kubernetes === nextPatch.kubernetes ? renumbered : present,
   });
-  await changeCastle(loaded, { verb: "upgrade" }, (opened) =>
-    upgradeCastle(opened, {
-      wanted: nextPatch,
-      source: { path: loaded.path, text: loaded.text, file },
-      tools: { ...tools, buildSystem },
-    }),
-  );
+  const readSource = async () => ({
+    path: loaded.path,
+    text: await readFile(loaded.path, "utf8"),
+    file: FILE,
+  });
+  return {
+    upgrade: (wanted: Partial<Versions>, adapt = (opened: CastleRun) => opened) =>
+      changeCastle(loaded, { verb: "upgrade" }, async (opened) =>
+        upgradeCastle(adapt(opened), {
+          wanted,
+          source: await readSource(),
+          tools: { ...tools, buildSystem },
+        }),
+      ),
+    undo: () =>
+      changeCastle(loaded, { verb: "upgrade" }, async (opened) =>
+        undoUpgrade(opened, { source: await readSource(), tools }),
+      ),
+  };
+}
+
+/** The castle as a command would load it, for calls within the test's process. */
+export function loadContext(castle: CastleCommand) {
+  const env = { ...process.env, ...castle.environment };
+  const { context } = fakeTerminal({ cwd: castle.folder, env, uid: 0, now: () => new Date() });
+  return loadCastle(context, FILE);
 }
 
 async function renumberSystem(present: string, path: string) {

@@ -5,7 +5,7 @@ import { versions } from "../../src/versions.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { CastleCommand } from "./castle-command.ts";
 import { systemsOf, waitForStatus } from "./cluster.ts";
-import { nextPatch, upgradeToNextPatch } from "./next-patch.ts";
+import { nextPatch, prepareNextPatch } from "./next-patch.ts";
 import { stopAfterFailure } from "./one-castle.ts";
 import { testTeardown } from "./test-teardown.ts";
 
@@ -28,7 +28,8 @@ describe.skipIf(!canRunLab)("a castle that is upgraded", () => {
   stopAfterFailure();
 
   it("gets the next patch releases of Talos and Kubernetes, node by node", async () => {
-    await upgradeToNextPatch(castle);
+    const { upgrade } = await prepareNextPatch(castle);
+    await upgrade(nextPatch);
     const { talos, kubernetes } = nextPatch;
     await waitForStatus(castle, ({ healthy }) => healthy, "healthy");
     expect(await systemsOf(castle)).toEqual(Array(4).fill(`Talos (${talos}), ${kubernetes}`));

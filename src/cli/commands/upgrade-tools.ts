@@ -3,9 +3,10 @@ import { loadPlatformInputs } from "../../context/platform-inputs.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { registerSchematic } from "../../infra/image-factory.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { assertNoExtraDisks } from "../../lifecycle/infrastructure/extra-disks.ts";
 import { updateImage } from "../../lifecycle/infrastructure/machines.ts";
 import { replaceNode } from "../../lifecycle/nodes/replace.ts";
-import { scaleCastle } from "../../lifecycle/nodes/scale.ts";
+import { findRemovedNodes, scaleCastle } from "../../lifecycle/nodes/scale.ts";
 import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
 import { syncGuestAgent } from "../../lifecycle/up/rolling-update.ts";
 import { findFailingChecks } from "../../lifecycle/upgrade/health.ts";
@@ -28,8 +29,14 @@ export function createUpgradeTools(
     },
     updateImage,
     syncGuestAgent,
-    replaceNode: async (run, node) => replaceNode(await withPlatform(context, run), node),
+    replaceNode: async (run, node) => {
+      await assertNoExtraDisks(run, node);
+      return replaceNode(await withPlatform(context, run), node);
+    },
     scale: async (run, edit) => {
+      const workers = edit.castle.nodes.filter(({ role }) => role === "worker").length;
+      for (const node of findRemovedNodes(run, edit))
+        await assertNoExtraDisks(run, node, `castle scale --workers ${workers}`);
       const scaling = await withPlatform(context, run);
       await assertNoHandEdits(scaling);
       return scaleCastle(scaling, edit);

@@ -2,16 +2,15 @@ import { changeCastle, inspectCastle } from "../../context/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
 import { loadCastle } from "../../context/spec-file.ts";
+import { assertConfigsValid } from "../../context/validate-configs.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import { homeOf } from "../../lifecycle/home.ts";
 import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
-import { updateImage } from "../../lifecycle/infrastructure/machines.ts";
 import type { Rehearsal } from "../../lifecycle/rehearsal/rehearse.ts";
 import { findFailingChecks, settle } from "../../lifecycle/upgrade/health.ts";
 import { requestPause } from "../../lifecycle/upgrade/pause.ts";
-import { formatProduct } from "../../lifecycle/upgrade/path.ts";
-import { type PlannedStep, planUpgrade, type UpgradePlan } from "../../lifecycle/upgrade/plan.ts";
+import { planUpgrade, type UpgradePlan } from "../../lifecycle/upgrade/plan.ts";
 import { findObstacles } from "../../lifecycle/upgrade/preflight.ts";
 import { renderInstallers } from "../../lifecycle/upgrade/rendered-images.ts";
 import { planSpare } from "../../lifecycle/upgrade/spare-worker.ts";
@@ -24,6 +23,13 @@ import type { Context } from "../context.ts";
 import type { BudgetFlags, FileFlags, OutputFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
 import { createBackupTools } from "./upgrade-backup.ts";
+import {
+  describeRehearsal,
+  formatPlan,
+  formatRehearsal,
+  formatVersions,
+  type Preparation,
+} from "./upgrade-output.ts";
 import { rehearseOnTwin } from "./upgrade-rehearsal.ts";
 import { createUpgradeTools } from "./upgrade-tools.ts";
 
@@ -54,6 +60,7 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
   if (flags.pause) return pauseUpgrade(castleContext);
   await requireInfrastructure(castleContext);
   if (flags.undo) return undoLastStep({ ...castleContext, warnings }, flags);
+  await assertConfigsValid(castleContext);
   const backupTools = createBackupTools(castleContext, flags);
   const explainUnproved = ({ running }: UpgradePlan) =>
     backupTools.explainUnproved({ castle: withVersions(castle, running) });
@@ -166,12 +173,14 @@ async function pauseUpgrade({ castle, folder }: CastleContext): Promise<ResultOf
   };
 }
 
+const EARLIER_EXTENSIONS = ", with its earlier extensions";
+
 /** @throws CastleError command/usage, lifecycle/upgrade-order */
 async function undoLastStep(
-  context: CastleContext & { readonly warnings: readonly Warning[] },
+  context: Context & CastleContext & { readonly warnings: readonly Warning[] },
   { file, dryRun, timeout, ...flags }: UpgradeFlags,
 ): Promise<ResultOf<"CastleUpgradeUndone">> {
-  const { castle, path, text, env, warnings } = context;
+  const { castle, path, text, warnings } = context;
   if (flags.surge || [flags.talos, flags.kubernetes, flags.until].some((flag) => flag !== undefined)) {
     throw new CastleError("command/usage", {
       message:
@@ -189,7 +198,10 @@ async function undoLastStep(
       data: { castle: castle.name, done: false, nodes, warnings: [] },
       text: [
         `castle upgrade --undo would restart these nodes of castle ${castle.name}, one after the other:`,
-        ...nodes.map(({ name, from, to }) => `  ${name}: Talos ${from} → ${to}`),
+        ...nodes.map(
+          ({ name, from, to, extensions }) =>
+            `  ${name}: Talos ${from} → ${to}${extensions ? EARLIER_EXTENSIONS : ""}`,
+        ),
         "Kubernetes stays as it is.",
       ].join("\n"),
       exit: 3,
@@ -200,11 +212,7 @@ async function undoLastStep(
       { ...run, ignoredBudgets: flags.ignoreBudgets },
       {
         source: { path, text, file },
-        tools: {
-          findFailingChecks: (now, clients) => findFailingChecks(now, clients, env),
-          renderInstallers,
-          updateImage,
-        },
+        tools: createUpgradeTools(context, undefined),
       },
     ),
   );
@@ -212,116 +220,13 @@ async function undoLastStep(
     kind: "CastleUpgradeUndone",
     data: { castle: castle.name, done: true, nodes, warnings },
     text: [
-      ...nodes.map(({ name, to }) => `${name} runs Talos ${to} again.`),
+      ...nodes.map(
+        ({ name, to, extensions }) =>
+          `${name} runs Talos ${to} again${extensions ? EARLIER_EXTENSIONS : ""}.`,
+      ),
       "Kubernetes stays as it is.",
       "Next: castle health",
       ...formatWarnings(warnings),
     ].join("\n"),
-  };
-}
-
-function formatVersions({ targets }: UpgradePlan): string {
-  return `Talos ${targets.talos} and Kubernetes ${targets.kubernetes}`;
-}
-
-interface Preparation extends Partial<Pick<Inspection, "spare">> {
-  readonly obstacles: readonly Finding[];
-  /** Why the backup is not proved; undefined: it is. */
-  readonly unproved: string | undefined;
-}
-
-function formatPlan(
-  castle: string,
-  plan: UpgradePlan,
-  { obstacles, unproved, spare }: Preparation,
-): ResultOf<"CastleUpgrade"> {
-  const { targets, steps } = plan;
-  const minutes = steps.reduce((sum, step) => sum + step.minutes, 0);
-  return {
-    kind: "CastleUpgrade",
-    data: {
-      castle,
-      done: false,
-      targets,
-      steps: steps.map(({ step: { id, product, from, to, nodes }, ...estimate }) => ({
-        id,
-        product,
-        from,
-        to,
-        nodes,
-        ...estimate,
-      })),
-      obstacles,
-      ...(spare === undefined ? {} : { spare: spare.name }),
-      ...(steps.length === 0 ? {} : { backup: describeProof(unproved) }),
-      warnings: [],
-    },
-    text:
-      steps.length === 0
-        ? `Castle ${castle} runs ${formatVersions(plan)}: nothing to upgrade`
-        : [
-            `castle upgrade would take castle ${castle} to ${formatVersions(plan)}, in about ${minutes} minutes:`,
-            ...steps.flatMap(stepLines),
-            ...(spare === undefined ? [] : [`${spare.name}, a spare worker, is there meanwhile.`]),
-            unproved === undefined
-              ? "The backup before it is proved in a throwaway castle on this machine."
-              : `The backup before it is not proved: ${unproved}.`,
-            ...(obstacles.length === 0 ? [] : ["It would not start, because of:"]),
-            ...obstacles.flatMap(obstacleLines),
-          ].join("\n"),
-    exit: steps.length === 0 ? 0 : 3,
-  };
-}
-
-function describeProof(unproved: string | undefined) {
-  return unproved === undefined ? { proved: true } : { proved: false, reason: unproved };
-}
-
-function stepLines({ step, minutes, breakages }: PlannedStep): readonly string[] {
-  const { id, product, from, to, nodes } = step;
-  const change = from.every((version) => version === to)
-    ? `${to} with the extensions of castle.yaml`
-    : `${from.join(" and ")} → ${to}`;
-  return [
-    `  ${id}: ${formatProduct(product)} ${change}, about ${minutes} min: ${nodes.join(", ")}`,
-    ...breakages.map((breakage) => `    ! ${breakage}`),
-  ];
-}
-
-function obstacleLines({ object, message, fix }: Finding): readonly string[] {
-  return [`  ✗ ${object}: ${message}`, ...(fix === undefined ? [] : [`    → ${fix}`])];
-}
-
-function describeRehearsal(rehearsal: Rehearsal | undefined) {
-  return rehearsal === undefined ? {} : { rehearsal };
-}
-
-interface Rehearsed extends Preparation {
-  readonly plan: UpgradePlan;
-  readonly rehearsal: Rehearsal;
-  readonly warnings: readonly Warning[];
-}
-
-function formatRehearsal(
-  castle: string,
-  { plan, rehearsal, warnings, ...preparation }: Rehearsed,
-): ResultOf<"CastleUpgrade"> {
-  const { findings, untried, objects } = rehearsal;
-  const isClean = findings.length === 0;
-  return {
-    kind: "CastleUpgrade",
-    data: { ...formatPlan(castle, plan, preparation).data, ...describeRehearsal(rehearsal), warnings },
-    text: [
-      isClean
-        ? `The twin of castle ${castle} came through to ${formatVersions(plan)}: ${objects} objects are as before, and every workload is ready again.`
-        : `The upgrade of castle ${castle} to ${formatVersions(plan)} would not go well. On its twin:`,
-      ...findings.flatMap(obstacleLines),
-      ...(untried.length === 0 ? [] : ["Not tried, because it did not run on the twin either before:"]),
-      ...untried.map((line) => `  ${line}`),
-      `Castle ${castle} itself is as it was.`,
-      isClean ? "Next: castle upgrade" : "Next: mend what is named, then castle upgrade --rehearse again",
-      ...formatWarnings(warnings),
-    ].join("\n"),
-    exit: isClean ? 0 : 3,
   };
 }

@@ -10,7 +10,17 @@ export const upgradeDocuments = {
       castle: z.string(),
       done: z.boolean().meta({ description: "False: with --dry-run, nothing was changed" }),
       nodes: z
-        .array(z.object({ name: z.string(), from: z.string(), to: z.string() }))
+        .array(
+          z.object({
+            name: z.string(),
+            from: z.string(),
+            to: z.string(),
+            extensions: z
+              .literal(true)
+              .optional()
+              .meta({ description: "The node gets its earlier extensions back" }),
+          }),
+        )
         .meta({ description: "The nodes that go back, in order, with their Talos before and afterwards" }),
       warnings: z.array(z.object({ message: z.string(), hint: z.string().optional() })),
     })
@@ -33,6 +43,12 @@ export const upgradeDocuments = {
           breakages: z.array(z.string()).meta({ description: "What this step is known to break" }),
         }),
       ),
+      agentDevices: z
+        .object({ add: z.array(z.string()), remove: z.array(z.string()) })
+        .meta({
+          description:
+            "The nodes that need the guest agent's device first, and those that lose it afterwards",
+        }),
       obstacles: z.array(finding).meta({
         description: "With --dry-run: what would stop the upgrade halfway, so that it does not start",
       }),

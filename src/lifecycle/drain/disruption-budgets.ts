@@ -97,11 +97,13 @@ export interface NodeBudget {
   readonly id: string;
   readonly pods: readonly string[];
   readonly state: string;
+  /** It is Longhorn's, whose pods serve the volumes of other pods. */
+  readonly isStorage: boolean;
   /** It is castle's own, and waiting does not help: no other node takes its pods, or none of them is healthy. */
   readonly isFutile: boolean;
 }
 
-/** The budgets of the pods that a drain has yet to evict. Longhorn's come last, because other pods need its volumes. */
+/** The budgets of the pods that a drain has yet to evict. Storage comes last. */
 export async function listNodeBudgets(
   api: Pick<KubernetesApi, "call">,
   node: string,
@@ -118,6 +120,7 @@ export async function listNodeBudgets(
         id: formatId(budget),
         pods: covered.map(formatId),
         state: `${currentHealthy} healthy, ${desiredHealthy} required`,
+        isStorage: isStorage(budget),
         isFutile: isOwn(budget) && (currentHealthy === 0 || covered.every((pod) => isStranded(pod, nodes))),
       };
     });

@@ -46,7 +46,8 @@ async function drainNode(run: DrainRun, api: KubernetesApi, name: string): Promi
   const selectOverridden = async (refused: readonly string[]) => {
     const budgets = await listNodeBudgets(api, name, signal);
     const kept = budgets.filter(({ id, isFutile }) => !isFutile && !ignoredBudgets.includes(id));
-    for (const { id, pods: covered } of budgets) {
+    for (const { id, pods: covered, isStorage } of budgets) {
+      if (isStorage && budgets.some((other) => !other.isStorage)) break;
       const pods = covered.filter(
         (pod) => refused.includes(pod) && !kept.some((one) => one.pods.includes(pod)),
       );

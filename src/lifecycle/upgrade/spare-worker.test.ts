@@ -67,7 +67,7 @@ test("no worker is added for Kubernetes alone, nor where something stands in the
   const running = { talos: "v1.12.6", kubernetes: "v1.34.4" };
   const context = { run, source, running, scale: tools.scale };
   expect(await addSpare(context, [{ product: "kubernetes" }])).toEqual({ run, source });
-  nodes.budgets.push({ name: "web", namespace: "blog" });
+  nodes.barePods.push({ name: "web", namespace: "blog" });
   await expect(upgrade()).rejects.toMatchObject({ code: "lifecycle/upgrade-blocked" });
   expect([nodes.calls, await spec()]).toEqual([[], SPEC]);
 });

@@ -112,6 +112,7 @@ function newVolume(
     format,
     size: Math.max(size, image?.size ?? 0),
     ...(image?.talos === undefined ? {} : { talos: image.talos }),
+    ...(image?.guestAgent === true ? { guestAgent: true } : {}),
     vmid,
     created: Math.floor(Date.now() / 1000),
   };

@@ -14,7 +14,7 @@ const DEFAULT_MEMORY_MIB = 512;
  */
 export function machineConfig(vm: VmRecord, volumes: readonly VolumeRecord[]): MachineConfig {
   const { options } = vm;
-  const image = findBootVolume(vm, volumes)?.talos;
+  const { talos: image, guestAgent = false } = findBootVolume(vm, volumes) ?? {};
   if (image === undefined) {
     throw new RangeError(
       `VM ${vm.vmid} has no bootable disk with a Talos image: import one (import-from) or attach an ISO`,
@@ -27,8 +27,14 @@ export function machineConfig(vm: VmRecord, volumes: readonly VolumeRecord[]): M
     cores: Number(options["cores"] ?? 1) * Number(options["sockets"] ?? 1),
     memory: vmMemory(vm),
     image,
+    ...(guestAgent ? { guestAgent } : {}),
+    ...(agentEnabled(vm) ? { agentDevice: true } : {}),
     nameservers: (options["nameserver"] ?? "").split(/[\s,;]+/).filter((address) => address !== ""),
   };
+}
+
+export function agentEnabled({ options }: VmRecord): boolean {
+  return /^(enabled=)?1(,|$)/.test(options["agent"] ?? "");
 }
 
 export function vmName({ vmid, options }: VmRecord): string {

@@ -35,6 +35,7 @@ export function newRecord(vmid: number, host: string): VmRecord {
 /** The Talos on a disk that does not run. */
 export interface OtherSystem {
   readonly talos: string;
+  readonly guestAgent?: boolean;
   /**
    * `next`: the next start boots it. `fallback`: it boots again if the one that runs does not get ready. `previous`: only
    * a rollback boots it.
@@ -52,6 +53,8 @@ export interface VolumeRecord {
   size: number;
   /** Talos version of an image, and of a disk that was imported from one. */
   readonly talos?: string;
+  /** Whether that Talos has the guest agent's extension. */
+  readonly guestAgent?: boolean;
   /** Only of a machine's own disk, once another Talos was installed on it. */
   readonly otherSystem?: OtherSystem;
   /** The machine that the volume belongs to. */

@@ -25,8 +25,13 @@ const volumeSchema = z.object({
   format: z.enum(["raw", "qcow2", "iso"]),
   size: z.number(),
   talos: z.exactOptional(z.string()),
+  guestAgent: z.exactOptional(z.boolean()),
   otherSystem: z.exactOptional(
-    z.object({ talos: z.string(), role: z.enum(["next", "fallback", "previous"]) }),
+    z.object({
+      talos: z.string(),
+      guestAgent: z.exactOptional(z.boolean()),
+      role: z.enum(["next", "fallback", "previous"]),
+    }),
   ),
   vmid: z.exactOptional(z.number().int().positive()),
   created: z.number(),

@@ -1,12 +1,11 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { ApiError } from "../api/api-error.ts";
 import type { Call, Route } from "../api/route.ts";
-import { cards, vmName } from "../config/machine-config.ts";
+import { agentEnabled, cards, vmName } from "../config/machine-config.ts";
 import type { Datacenter } from "../datacenter.ts";
 import type { VmRecord } from "../inventory/record.ts";
 import { REFUSAL_DELAY_MS } from "../settings.ts";
 import { parseVmId } from "./parameters.ts";
-import { agentEnabled } from "./power.ts";
 
 const LOOPBACK = {
   name: "lo",

@@ -1,3 +1,4 @@
+import { GUEST_AGENT_SCHEMATIC } from "../../machine/guest-agent.ts";
 import { forbidden } from "../api/access.ts";
 import { ApiError, parameterError } from "../api/api-error.ts";
 import { requiredText } from "../api/input.ts";
@@ -82,6 +83,7 @@ export function imageRoutes(datacenter: Datacenter): readonly Route[] {
             format: formatOf(filename),
             size: IMAGE_BYTES,
             ...(isBootable(download) ? { talos } : {}),
+            ...(url.includes(GUEST_AGENT_SCHEMATIC) ? { guestAgent: true } : {}),
             created: Math.floor(Date.now() / 1000),
           };
           log(

@@ -1,7 +1,7 @@
 import { ApiError } from "../api/api-error.ts";
 import { type Input, isTrue, optionalInteger } from "../api/input.ts";
 import { type Call, type Route, onMachine } from "../api/route.ts";
-import { cards } from "../config/machine-config.ts";
+import { agentEnabled, cards } from "../config/machine-config.ts";
 import type { Datacenter } from "../datacenter.ts";
 import { listedStatus, machineStatus } from "../inventory/machine-status.ts";
 import type { VmRecord } from "../inventory/record.ts";
@@ -80,10 +80,6 @@ export function powerRoutes(datacenter: Datacenter): readonly Route[] {
     }),
     action({ name: "reset", taskType: "qmreset", needsPower: true, work: (vm) => power.reset(vm) }),
   ];
-}
-
-export function agentEnabled({ options }: VmRecord): boolean {
-  return /^(enabled=)?1(,|$)/.test(options["agent"] ?? "");
 }
 
 /** Milliseconds; the parameter is in seconds. */

@@ -1,0 +1,66 @@
+import { expect, onTestFinished, test } from "vitest";
+import { StubApi } from "../../../test/fixtures/stub-api.ts";
+import { labels } from "../../platform/labels.ts";
+import { withDrainedNode } from "./drain-node.ts";
+
+const POD_LABELS = { storage: { "longhorn.io/component": "instance-manager" }, db: { app: "db" } };
+
+/** Drains the only node. Each of its pods has a budget of the same name that refuses every eviction. */
+async function drain({
+  ignoredBudgets = ["shop/other"],
+  budgetLabels = {},
+  ready = "True",
+  timeout = 60_000,
+}) {
+  const pods = new Map(Object.entries(POD_LABELS));
+  const node = {
+    metadata: { name: "worker-1" },
+    spec: {},
+    status: { conditions: [{ type: "Ready", status: ready }] },
+  };
+  const events: string[] = [];
+  const stub = await StubApi.open((method, path) => {
+    const last = path.replaceAll(/.*\/|\?.*/g, "");
+    if (last === "eviction") return { status: 429, body: {} };
+    if (method === "DELETE" && pods.delete(last)) events.push(last);
+    const lists: Record<string, unknown> = {
+      nodes: [node],
+      pods: [...pods].map(([name, own]) => ({
+        metadata: { name, namespace: "shop", labels: own },
+        spec: { nodeName: "worker-1" },
+      })),
+      poddisruptionbudgets: Object.entries(POD_LABELS).map(([name, matchLabels]) => ({
+        metadata: { name, namespace: "shop", labels: budgetLabels },
+        spec: { selector: { matchLabels } },
+        status: { currentHealthy: 1, desiredHealthy: 1, expectedPods: 1 },
+      })),
+    };
+    return { body: last in lists ? { items: lists[last] } : node };
+  });
+  onTestFinished(() => stub.close());
+  const run = { ignoredBudgets, timeout, signal: new AbortController().signal, report: () => undefined };
+  await withDrainedNode(run, stub.api, "worker-1", async () => void events.push("restart"));
+  return events;
+}
+
+test("overridden storage is stopped after the pods that may use it", async () => {
+  expect(await drain({ ignoredBudgets: ["shop/storage", "shop/db"] })).toEqual(["db", "storage", "restart"]);
+});
+
+test.each([
+  ["shop/db", ["shop/storage"]],
+  ["shop/storage", ["shop/db", "shop/storage"]],
+])("an override of %s leaves %j alone", async (budget, budgets) => {
+  await expect(drain({ ignoredBudgets: [budget], timeout: 0 })).rejects.toMatchObject({
+    code: "lifecycle/drain-blocked",
+    details: { budgets },
+  });
+});
+
+test("castle's own budgets do not block the only node that takes their pods", async () => {
+  expect(await drain({ budgetLabels: labels("sites", "web") })).toEqual(["db", "storage", "restart"]);
+});
+
+test("a node that is not Ready is not drained", async () => {
+  expect(await drain({ ready: "Unknown" })).toEqual(["restart"]);
+});
