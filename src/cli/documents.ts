@@ -116,6 +116,12 @@ export const documents = {
           name: z.string(),
           change: z.enum(["configure", "reconfigure", "none", "foreign", "unknown"]),
           differences: z.array(z.string()).meta({ description: "Paths in the machine configuration" }),
+          values: values.optional(),
+          restarts: z.boolean().optional().meta({ description: "With reconfigure: the node restarts" }),
+          deferred: z
+            .string()
+            .optional()
+            .meta({ description: "Why castle up does not apply the differences" }),
           reason: z.string().optional(),
           talos: z.object({ running: z.string(), wanted: z.string() }).optional(),
           kubernetes: z.object({ running: z.string(), wanted: z.string() }).optional(),

@@ -109,7 +109,7 @@ export function summarize(document: string): PlanSummary {
 }
 
 /** For example "memory 4096 → 8192, cores 2 → 4". */
-export function describeChange({ values }: ResourceChange): string {
+export function describeChange({ values }: Pick<ResourceChange, "values">): string {
   return values.map(({ name, from, to }) => `${name} ${from} → ${to}`).join(", ");
 }
 

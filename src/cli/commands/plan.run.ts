@@ -134,11 +134,8 @@ function faultLines({ message, hint }: CastlePlan["faults"][number]): readonly s
   return [`  ✗ castle up would stop: ${message}`, ...hint.split("\n").map((line) => `    ${line}`)];
 }
 
-/** Paths of a configuration in one line. */
-const MAX_SHOWN_PATHS = 6;
-
-function nodeLines({ name, change, differences, reason, ...versions }: NodePlan): readonly string[] {
-  const { talos, kubernetes } = versions;
+function nodeLines(node: NodePlan): readonly string[] {
+  const { name, change, values = [], restarts = false, deferred, reason, talos, kubernetes } = node;
   const upgrade = [
     { product: "Talos", version: talos },
     { product: "Kubernetes", version: kubernetes },
@@ -157,13 +154,13 @@ function nodeLines({ name, change, differences, reason, ...versions }: NodePlan)
         return [];
       case "configure":
         return [`  + ${name} would be configured`];
-      case "reconfigure": {
-        const more =
-          differences.length > MAX_SHOWN_PATHS ? ` and ${differences.length - MAX_SHOWN_PATHS} more` : "";
+      case "reconfigure":
         return [
-          `  ~ ${name} would be reconfigured: ${differences.slice(0, MAX_SHOWN_PATHS).join(", ")}${more}`,
+          deferred === undefined
+            ? `  ~ ${name} would be reconfigured, ${describeRestart(restarts)}:`
+            : `  ! ${name} would keep its configuration: ${deferred}`,
+          ...values.map((value) => `      ${describeChange({ values: [value] })}`),
         ];
-      }
       case "foreign":
         return [`  ✗ ${name} would be refused: ${reason ?? "it belongs to another castle"}`];
       case "unknown":

@@ -65,7 +65,7 @@ export async function ensureMachines(
   if (plan.refusal === undefined) await prepareImage(run, plan);
   await terraform.apply(signal);
   startup?.markRunning();
-  const incomplete = plan.updates.some(({ restarts }) => restarts);
+  const incomplete = plan.updates.some(({ restarts }) => restarts) || (plan.conflicts ?? []).length > 0;
   return { detail: describePlan(plan), incomplete, plan };
 }
 

@@ -1,18 +1,22 @@
 import { imageAddress, machineAddress } from "../../infra/address.ts";
-import { summarizeCreation, type PlanSummary } from "../../infra/plan-summary.ts";
+import {
+  summarizeCreation,
+  type PlanSummary,
+  type ResourceChange,
+  type ValueChange,
+} from "../../infra/plan-summary.ts";
 import { assertNoFaults, type PreflightFault, preflight } from "../../infra/preflight.ts";
 import { ProxmoxClient } from "../../infra/proxmox-client.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { Secret } from "../../support/secret.ts";
 import { activeConfig } from "../../talos/active-config.ts";
-import { keepComponentVersions, readComponentImages, versionOfImage } from "../../talos/component-images.ts";
+import { readComponentImages, versionOfImage } from "../../talos/component-images.ts";
 import { renderConfigs } from "../../talos/config.ts";
-import { getVersion } from "../../talos/machine.ts";
 import { queryOwnershipWithRetry } from "../../talos/node-ownership.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { getNodeConfig } from "./identity.ts";
-import { findDifferingPaths } from "./config-diff.ts";
+import { planNodeChange } from "./node-change.ts";
 import { type PlatformPlan, planPlatform, planNewPlatform } from "../platform/gitops/plan.ts";
 import { createTerraform } from "../infrastructure/machines.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
@@ -32,12 +36,21 @@ export interface NodePlan {
   readonly change: "configure" | "reconfigure" | "none" | "foreign" | "unknown";
   /** Paths in the machine configuration. */
   readonly differences: readonly string[];
+  /** With `reconfigure`. */
+  readonly values?: readonly ValueChange[];
+  /** With `reconfigure`: whether the node restarts, for its configuration or for its machine. */
+  readonly restarts?: boolean;
+  /** Why `up` leaves the configuration as it is. */
+  readonly deferred?: string;
   readonly reason?: string;
   /** Only where they differ. */
   readonly talos?: VersionChange;
   /** Of its kubelet; only where they differ. */
   readonly kubernetes?: VersionChange;
 }
+
+/** Only a node that answers tells whether its machine can lose the guest agent's device. */
+type ExaminedNode = NodePlan & { readonly machine?: ResourceChange | undefined };
 
 export interface CastlePlan {
   readonly machines: PlanSummary;
@@ -73,7 +86,20 @@ async function planMachines(run: CastleRun): Promise<CastlePlan> {
   const created = new Set([...machines.creates, ...machines.replaces].map(({ address }) => address));
   const isNew = (node: CastleNode) => created.has(machineAddress(node.name));
   if (castle.nodes.every(isNew)) return { machines, faults, nodes: castle.nodes.map(planConfigure) };
-  return { machines, faults, nodes: await planNodes(run, isNew) };
+  const nodes = await planNodes(run, isNew);
+  const examined = nodes.flatMap(({ machine }) => machine ?? []);
+  const others = machines.updates.filter(
+    ({ address, restarts }) => !restarts || !examined.some((change) => change.address === address),
+  );
+  return {
+    machines: {
+      ...machines,
+      updates: [...others, ...examined],
+      clean: machines.clean && examined.length === 0,
+    },
+    faults,
+    nodes: nodes.map(({ machine: _machine, ...node }) => node),
+  };
 }
 
 async function checkHypervisor(
@@ -117,7 +143,10 @@ function planConfigure({ name }: CastleNode): NodePlan {
   return { name, change: "configure", differences: [] };
 }
 
-async function planNodes(run: CastleRun, isNew: (node: CastleNode) => boolean): Promise<readonly NodePlan[]> {
+async function planNodes(
+  run: CastleRun,
+  isNew: (node: CastleNode) => boolean,
+): Promise<readonly ExaminedNode[]> {
   const { castle, infrastructure, home, programs, signal, store } = run;
   const [bundle, diskKey] = await Promise.all([store.get("talos-secrets"), store.get("disk-key")]);
   if (bundle === undefined) {
@@ -143,11 +172,12 @@ async function planNodes(run: CastleRun, isNew: (node: CastleNode) => boolean): 
 }
 
 async function planNode(
-  { castle, signal }: CastleRun,
+  run: CastleRun,
   clients: NodeClients,
   node: CastleNode,
   wanted: Secret,
-): Promise<NodePlan> {
+): Promise<ExaminedNode> {
+  const { castle, signal } = run;
   const { name } = node;
   const endpoint = await clients.endpoint(node);
   const found = await queryOwnershipWithRetry(
@@ -163,18 +193,21 @@ async function planNode(
       return { name, change: "unknown", differences: [], reason: found.reason };
     case "ours": {
       const client = await clients.trusted(node);
-      const [active, running] = await Promise.all([
+      const [active, change] = await Promise.all([
         activeConfig(client, { signal }),
-        getVersion(client, { signal }),
+        planNodeChange(run, clients, node, { config: wanted }),
       ]);
-      const kept = keepComponentVersions(wanted, active ?? "");
-      const differences = findDifferingPaths(active ?? "", kept.reveal());
-      const talos = { running: running.talos, wanted: castle.talos.version };
+      const { machine, differences, restarts, deferred } = change;
+      const values = differences.map(({ path, from, to }) => ({ name: path, from, to }));
+      const talos = { running: change.talos, wanted: castle.talos.version };
       const kubernetes = { running: kubeletVersion(active ?? ""), wanted: kubeletVersion(wanted.reveal()) };
       return {
         name,
         change: differences.length === 0 ? "none" : "reconfigure",
-        differences,
+        differences: differences.map(({ path }) => path),
+        machine,
+        ...(values.length === 0 ? {} : { values, restarts }),
+        ...(deferred === undefined ? {} : { deferred }),
         ...(talos.running === talos.wanted ? {} : { talos }),
         ...(kubernetes.running === kubernetes.wanted ? {} : { kubernetes }),
       };
