@@ -7,6 +7,7 @@ import { tryPoll } from "../../support/poll.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { forgetInDiscovery, readDiscoveryMembers } from "../infrastructure/discovery.ts";
+import { assertNoExtraDisks } from "../infrastructure/extra-disks.ts";
 import { getNode, removeForReplacement } from "../nodes/replace.ts";
 import { removeMember } from "../infrastructure/etcd/remove-member.ts";
 import type { CastleNode } from "../../spec/castle.ts";
@@ -63,6 +64,7 @@ async function applyCureStep(
       await wipeAndRejoin(run, access, getNode(run, cure.node));
       return;
     case "reprovision":
+      await assertNoExtraDisks(run, getNode(run, cure.node));
       await removeForReplacement(run, access, getNode(run, cure.node));
       return;
     case "delete-node": {

@@ -7,11 +7,12 @@ import { reset as resetMachine } from "../../talos/machine.ts";
 import { queryOwnership, type NodeOwnership } from "../../talos/node-ownership.ts";
 import { listResources } from "../../talos/resources.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { describeConsole } from "../infrastructure/console-hint.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import type { PowerControl } from "../infrastructure/power-control.ts";
 
 export interface WipeContext {
-  readonly run: Pick<CastleRun, "infrastructure" | "timeout" | "signal">;
+  readonly run: Pick<CastleRun, "castle" | "infrastructure" | "timeout" | "signal">;
   readonly clients: NodeClients;
   readonly power: PowerControl;
 }
@@ -67,7 +68,7 @@ export async function waitForNode(
           return found satisfies never;
       }
     },
-    { interval: 200, timeout, signal, onTimeout: () => unreachableError(node, timeout, last) },
+    { interval: 200, timeout, signal, onTimeout: () => unreachableError(run, node, last) },
   );
 }
 
@@ -100,7 +101,7 @@ export async function wipeNode(context: WipeContext, node: CastleNode): Promise<
         return (await waitForNode(context, node)) === "ours" ? undefined : true;
       }
     },
-    { interval: 200, timeout, signal, onTimeout: () => unreachableError(node, timeout, last) },
+    { interval: 200, timeout, signal, onTimeout: () => unreachableError(context.run, node, last) },
   );
 }
 
@@ -112,10 +113,14 @@ function foreignNodeError(node: CastleNode): CastleError {
   });
 }
 
-function unreachableError(node: CastleNode, timeout: number, reason: string): CastleError {
+function unreachableError(
+  { castle, timeout }: WipeContext["run"],
+  node: CastleNode,
+  reason: string,
+): CastleError {
   return new CastleError("talos/unreachable", {
     message: `${node.name} (${node.address}) did not answer within ${timeout / 1000} s, so it could not be wiped: ${reason}`,
-    hint: `castle lab logs ${node.name}, or the hypervisor's console; castle down --yes deletes it without contacting it`,
+    hint: `${describeConsole(castle, node)}; castle down --yes deletes it without contacting it`,
     details: { node: node.name, address: node.address },
   });
 }

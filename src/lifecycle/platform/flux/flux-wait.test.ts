@@ -101,6 +101,7 @@ it.each([
       spec: { sourceRef: { kind: "GitRepository", name: "flux-system" } },
       status: { lastAttemptedRevision: attempted },
     },
+    nodes: { status: { conditions: [{ type: "Ready", status: "True" }] } },
     pods: {
       metadata: { name, namespace: name, labels: { "app.kubernetes.io/component": name } },
       status: { conditions: [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }] },
