@@ -21,8 +21,8 @@ export const coreSuite: Suite = {
   name: "core",
   tests: [
     "{src,bench,test/unit}/**/*",
-    "test/contract/{talosctl,platform,lab-*,backup-shelves,kubernetes-client,operators-lock}",
-    "test/contract/hypervisor-{api,kill,power,recording,strict}",
+    "test/contract/{talosctl,validate,platform,lab-*,backup-shelves,kubernetes-client,operators-lock}",
+    "test/contract/hypervisor-{api,disks,kill,power,recording,strict}",
     "test/contract/publish/{source,vendor-registries}",
     "test/e2e/castle",
   ],
@@ -80,7 +80,7 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "platform",
-    tests: ["test/contract/certificates", "test/e2e/{platform,certificates}"],
+    tests: ["test/contract/{certificates,scheduler}", "test/e2e/{platform,certificates}"],
     covers: [
       "src/platform/*",
       "src/{secrets,gitops,lifecycle/platform}/**",
@@ -138,7 +138,7 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "upgrade",
-    tests: ["test/e2e/upgrade"],
+    tests: ["test/e2e/upgrade*"],
     covers: ["src/lifecycle/{upgrade,drain,rehearsal}/**", "src/cli/commands/upgrade*", "src/versions.ts"],
     sets: BARE,
   },
