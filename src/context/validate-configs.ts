@@ -54,9 +54,12 @@ async function runValidator(context: CastleContext, talosctl: string): Promise<v
   const { castle, signal } = context;
   const scratch = await openScratch("validate");
   const tool = { path: talosctl, folder: scratch.path, signal };
-  const found = await findConfigFaults(tool, castle, predictEnvironment(castle)).finally(() =>
-    scratch.remove(),
-  );
+  let found;
+  try {
+    found = await findConfigFaults(tool, castle, predictEnvironment(castle));
+  } finally {
+    await scratch.remove();
+  }
   if (found.length === 0) return;
   const faults = found
     .map((fault) => placeFault(context, fault))

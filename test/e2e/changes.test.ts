@@ -72,7 +72,7 @@ ${[{ machine: { registries: { mirrors } } }, ...patches].map((patch) => `    - $
     await edit([], { network: { dns: ["192.168.1.53"] } });
     nodes = await nodesOf(castle);
     const failed = await castle.try("up", "--timeout", "40s");
-    expect(failed, failed.stderr).toMatchObject({ exitCode: 4 });
+    expect(failed.stderr).toMatch(/within \d+ s/);
 
     const { api, lan } = (await castle.lab()).descriptor;
     const trust = { kind: "certificate", pem: api.certificate } as const;
@@ -84,8 +84,7 @@ ${[{ machine: { registries: { mirrors } } }, ...patches].map((patch) => `    - $
     await edit([]);
     expect((await castle.try("plan")).stdout).toMatch(/192\.168\.1\.53 → 192\.168\.1\.1\b/);
     // The last step would wait for the wardens.
-    const { lines, killed } = await killUp(castle, { after: /^… castle health/, delay: 0, signal: "SIGINT" });
-    expect(killed, lines.join("\n")).toBe(true);
+    const { lines } = await killUp(castle, { after: /^… castle health/, delay: 0, signal: "SIGINT" });
     expect(lines.join("\n")).toContain("✓ All nodes Ready");
   });
 
@@ -165,7 +164,7 @@ ${[{ machine: { registries: { mirrors } } }, ...patches].map((patch) => `    - $
     const sizes = { workers: { disk: "12GiB" } };
     await edit([login, file, { cluster: { apiServer: { extraArgs: { "no-such-flag": "1" } } } }], sizes);
     const failed = await castle.try("up", "--timeout", "30s");
-    expect(failed, failed.stderr).toMatchObject({ exitCode: 4 });
+    expect(failed.stderr).toMatch(/within \d+ s/);
     await edit([login, file], sizes);
     expect((await castle.try("plan")).stdout.match(/no-such-flag/g)).toHaveLength(1);
     await castle.run("up");

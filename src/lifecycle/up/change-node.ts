@@ -159,7 +159,11 @@ async function restartMachine(
     const askGuest = async () => shutdown(await clients.trusted(node), { signal: run.signal });
     if (!(await power.off(node, { askGuest, timeout: SHUTDOWN_TIMEOUT_MS })))
       run.report({ type: "warning", message: `${node.name} did not shut down in time: its power was cut` });
-    await applyMachineChange(run, node, { guestAgent }).finally(() => power.on(node));
+    try {
+      await applyMachineChange(run, node, { guestAgent });
+    } finally {
+      await power.on(node);
+    }
   } finally {
     await power.close();
   }

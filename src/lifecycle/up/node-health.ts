@@ -38,12 +38,15 @@ async function findFailures(run: CastleRun, clients: NodeClients, node: CastleNo
   return failures;
 }
 
+function failAll(reason: string): Map<NodeCheck, string> {
+  return new Map(ALL_CHECKS.map((check) => [check, reason]));
+}
+
 async function findMachineFailures(
   { signal }: CastleRun,
   clients: NodeClients,
   node: CastleNode,
 ): Promise<Map<NodeCheck, string>> {
-  const failAll = (reason: string) => new Map(ALL_CHECKS.map((check) => [check, reason]));
   try {
     const { stage, unmet } = await machineState(await clients.trusted(node), { signal, deadline: 3_000 });
     // Talos evaluates no conditions in other stages.
