@@ -6,7 +6,7 @@ import type { Castle } from "../spec/castle.ts";
 import { controlPlanes } from "../spec/control-planes.ts";
 import { IMAGE_TYPE, machineAddress } from "./address.ts";
 import { findOrphans, listOtherImages, type Orphan, writeImports } from "./adoption.ts";
-import { IMAGE_DOWNLOAD_TIMEOUT_S } from "./image.ts";
+import { IMAGE_DOWNLOAD_TIMEOUT_S, imageVolumes } from "./image.ts";
 import { updateMachine } from "./machine-changes.ts";
 import { addMachineChanges } from "./machine-plan.ts";
 import type { MachineSpec } from "./machine-settings.ts";
@@ -75,7 +75,7 @@ export class Terraform {
     await this.#withClient((client) => assertHostsOnline(client, this.#options.castle, { signal }));
     await this.#leaveOfflineHosts(signal);
     await this.#undoTakeover(signal);
-    await this.#forgetLostImages(signal);
+    await this.#forgetSupersededImages(signal);
     const adopts = listResources(await this.#adopt(signal));
     const resources = await this.#planResources(targets, signal);
     const state = await readState(this.#options.directory);
@@ -278,16 +278,22 @@ export class Terraform {
     await this.#forget(findOfflineResources(await readState(this.#options.directory), hosts), signal);
   }
 
-  /** A kill while an image was replaced leaves the old one in the state, and the new one can be adopted only in its place. */
-  async #forgetLostImages(signal: AbortSignal | undefined): Promise<void> {
+  /**
+   * After a kill or a lost state, a host may already have the wanted image, which can be adopted only in the place of
+   * the state's old one. If that still exists, `destroy` finds it by its name.
+   */
+  async #forgetSupersededImages(signal: AbortSignal | undefined): Promise<void> {
     const { castle, connection, directory } = this.#options;
     const others = listOtherImages(castle, connection, await readState(directory));
     if (others.length === 0) return;
     const volumes = await this.#withClient((client) =>
       Promise.all(others.map(({ host }) => client.images(host, connection.imageDatastore, signal))),
     );
-    const lost = others.filter(({ id }, index) => volumes[index]?.includes(id) === false);
-    await this.#forget(lost, signal);
+    const wanted = imageVolumes(castle, connection.imageDatastore);
+    const superseded = others.filter((_, index) =>
+      wanted.some((id) => volumes[index]?.includes(id) === true),
+    );
+    await this.#forget(superseded, signal);
   }
 
   async #forget(resources: readonly StateResource[], signal: AbortSignal | undefined): Promise<void> {

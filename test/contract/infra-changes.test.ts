@@ -1,3 +1,4 @@
+import { setMaxListeners } from "node:events";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { sample, shuffledSubarray } from "fast-check";
@@ -50,6 +51,7 @@ async function openRun() {
     });
     return { ...answers, machine: { ...answers.machine, Shutdown } };
   }, castle);
+  setMaxListeners(0, run.signal);
   const infrastructure = {
     ...run.infrastructure,
     kind: "lab" as const,

@@ -57,6 +57,14 @@ describe.skipIf(provider === undefined)("a castle that an earlier version raised
     expect(await images()).toEqual([imageVolumes(newer, "local")[0]]);
   });
 
+  it("returns to an image that a lost state has left on the hosts", async () => {
+    await rm(join(rack.directory, "terraform.tfstate"));
+    await rack.terraform({ ...castle, talos: { ...castle.talos, version: "v1.11.6" } }).apply();
+    expect(await rack.terraform(castle).apply()).toMatchObject({ adopts: { length: 3 }, replaces: [] });
+    await rack.terraform(castle).destroy();
+    expect(await images()).toEqual([]);
+  });
+
   it("is taken down whole without its state", async () => {
     await rm(rack.directory, { recursive: true });
     expect(await rack.terraform(castle).destroy()).toHaveLength(5);

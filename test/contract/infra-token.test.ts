@@ -58,6 +58,8 @@ describe.skipIf(provider === undefined)("a token of the hypervisor", () => {
     await rack.terraform(castle).apply();
     const nodes = castle.nodes.map((node) => ({ ...node, memory: node.memory + 1024 }));
     const changed = { ...castle, nodes, talos: { ...castle.talos, version: "v1.11.6" } };
+    for (const { host, vmid } of nodes)
+      await rack.lab.task("POST", `nodes/${host}/qemu/${vmid}/status/shutdown`);
     await rack.terraform(changed).apply();
     expect(await rack.terraform(changed).plan()).toMatchObject({ clean: true });
     expect(await rack.terraform(changed).destroy()).toHaveLength(5);

@@ -100,7 +100,3 @@ export function needsReboot(path: string, talos: string): boolean {
   if (APPLIED_LIVE.some((pattern) => pattern.test(path))) return false;
   return !REGISTRY_ACCESS.test(path) || minorOf(talos) < 14;
 }
-
-export function findDifferingPaths(active: string, wanted: string): readonly string[] {
-  return compareConfigs(active, wanted).map(({ path }) => path);
-}
