@@ -71,7 +71,7 @@ ${[{ machine: { registries: { mirrors } } }, ...patches].map((patch) => `    - $
   it("fails with a wrong name server, and starts when that is corrected", async () => {
     await edit([], { network: { dns: ["192.168.1.53"] } });
     nodes = await nodesOf(castle);
-    const failed = await castle.try("up", "--timeout", "40s");
+    const failed = await castle.try("up", "--timeout", "40");
     expect(failed.stderr).toMatch(/within \d+ s/);
 
     const { api, lan } = (await castle.lab()).descriptor;
@@ -163,7 +163,7 @@ ${[{ machine: { registries: { mirrors } } }, ...patches].map((patch) => `    - $
   it("gives a harmful setting to one node only, and repairs it when the spec is reverted", async () => {
     const sizes = { workers: { disk: "12GiB" } };
     await edit([login, file, { cluster: { apiServer: { extraArgs: { "no-such-flag": "1" } } } }], sizes);
-    const failed = await castle.try("up", "--timeout", "30s");
+    const failed = await castle.try("up", "--timeout", "30");
     expect(failed.stderr).toMatch(/within \d+ s/);
     await edit([login, file], sizes);
     expect((await castle.try("plan")).stdout.match(/no-such-flag/g)).toHaveLength(1);
