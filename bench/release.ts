@@ -1,12 +1,13 @@
-import { join } from "node:path";
-import { installRelease, RELEASE, releasedVersions } from "../test/fixtures/released-castle.ts";
+import { installRelease, releases } from "../test/fixtures/released-castle.ts";
 import { raiseOnce } from "./alternating.ts";
 import { PLATFORM_SPEC } from "./castle-raise.ts";
 import type { Section } from "./section.ts";
 
+const RELEASE = "cb11b8c";
+
 /** Tells what the platform costs from what the newer Talos and Kubernetes cost. */
-const RELEASED_SPEC = `${PLATFORM_SPEC}talos: { version: ${releasedVersions.talos} }
-kubernetes: { version: ${releasedVersions.kubernetes} }
+const RELEASED_SPEC = `${PLATFORM_SPEC}talos: { version: ${releases[RELEASE].talos} }
+kubernetes: { version: ${releases[RELEASE].kubernetes} }
 `;
 
 /** Whether a site comes later than with the released castle, which orders certificates without cert-manager. */
@@ -14,7 +15,7 @@ export const releaseSection: Section = {
   name: "release",
   title: "From nothing to a page over HTTPS, beside the release",
   measure: async (bench) => {
-    const release = await installRelease(join(bench.folder, RELEASE));
+    const release = await installRelease(RELEASE, bench.folder);
     const ways = [
       { what: RELEASE, installation: release, spec: PLATFORM_SPEC },
       { what: "this checkout, same Talos", installation: {}, spec: RELEASED_SPEC },

@@ -74,15 +74,17 @@ export const versions = {
   vipWarden: "v1",
   pause: "1",
 
-  flux: "v1.7.3",
-  metallb: "v0.15.2",
-  traefik: "v3.6.12",
+  flux: "v1.9.6",
+  metallb: "v0.16.1",
+  traefik: "v3.7.13",
   pebble: "v2.10.0",
-  prometheus: "v3.9.1",
-  alertmanager: "v0.31.0",
-  nodeExporter: "v1.10.2",
+  prometheus: "v3.13.7",
+  alertmanager: "v0.35.1",
+  nodeExporter: "v1.13.1",
+  grafana: "v12.4.11",
   certManager: "v1.21.3",
   /** Newer ones want Go 1.27. */
   hugo: "v0.165.0",
   exporter: "v1",
+  placeholder: "v1",
 } as const;

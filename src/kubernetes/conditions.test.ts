@@ -40,8 +40,8 @@ describe("what an object says of itself", () => {
     expect(assessCondition(installing, "Established").kind).toBe("waiting");
   });
 
-  it("is no failure while it waits for others", () => {
-    const waiting = observed([{ type: "Ready", status: "False", reason: "DependencyNotReady" }]);
+  it.each(["DependencyNotReady", "HealthCheckCanceled"])("is no failure with the reason %s", (reason) => {
+    const waiting = observed([{ type: "Ready", status: "False", reason }]);
     expect(assessCondition(waiting, "Ready").kind).toBe("waiting");
   });
 

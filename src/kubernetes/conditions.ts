@@ -57,6 +57,8 @@ const IN_PROGRESS_REASONS = new Set([
   "ProgressingWithRetry",
   "DependencyNotReady",
   "ArtifactNotFound",
+  // Flux starts again at once, for a newer revision or request.
+  "HealthCheckCanceled",
   "NewReplicaSetAvailable",
   "MinimumReplicasUnavailable",
   // Of a definition, until the API server serves it.

@@ -62,7 +62,8 @@ export function flux(
             "--concurrent=12",
             "--requeue-dependency=2s",
             "--override-manager=castle",
-            "--feature-gates=CancelHealthCheckOnNewRevision=true",
+            // Strict substitution would stop a user's Kustomization that relies on an unset variable being empty.
+            "--feature-gates=CancelHealthCheckOnNewRevision=true,StrictPostBuildSubstitutions=false",
           ],
           artifacts: false,
         }),

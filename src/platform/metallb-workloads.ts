@@ -6,6 +6,7 @@ export const METALLB_NAMESPACE = "metallb-system";
 export const SPEAKER_EXCLUSIONS = "metallb-excludel2";
 
 const MONITORING = { name: "monitoring", containerPort: 7472 };
+const HEALTH_PORT = 17472;
 const MEMBERLIST_PORT = 7946;
 
 /** MetalLB's controller finds the speakers by these two, so they are upstream's own. */
@@ -15,21 +16,17 @@ function podLabels(component: string) {
 
 const scraped = {
   "prometheus.io/port": String(MONITORING.containerPort),
+  "prometheus.io/scheme": "https",
   "prometheus.io/scrape": "true",
 };
 
-const alive = { httpGet: { path: "/metrics", port: MONITORING.name }, periodSeconds: 10 };
-
-/**
- * The controller shows its metrics only once the certificate of its webhook has reached it, which may take the kubelet
- * a minute after the first start. It hands out addresses long before, so it has no readiness probe.
- */
-const controllerProbes = { livenessProbe: { ...alive, initialDelaySeconds: 120 } };
-
-const speakerProbes = {
-  livenessProbe: { ...alive, initialDelaySeconds: 10 },
-  readinessProbe: { ...alive, periodSeconds: 2 },
-};
+function buildProbes(address: { readonly host?: string } = {}) {
+  const get = (path: string) => ({ httpGet: { ...address, path, port: HEALTH_PORT } });
+  return {
+    livenessProbe: { ...get("/healthz"), initialDelaySeconds: 10, periodSeconds: 10 },
+    readinessProbe: { ...get("/readyz"), periodSeconds: 2 },
+  };
+}
 
 export function controllerDeployment(image: string): Manifest {
   const matchLabels = podLabels("controller");
@@ -48,17 +45,14 @@ export function controllerDeployment(image: string): Manifest {
             {
               name: "controller",
               image,
-              args: [
-                `--port=${MONITORING.containerPort}`,
-                "--log-level=info",
-                "--tls-min-version=VersionTLS12",
-              ],
+              args: [`--port=${MONITORING.containerPort}`, "--log-level=info"],
               env: [
+                field("METALLB_POD_NAME", "metadata.name"),
                 { name: "METALLB_ML_SECRET_NAME", value: "memberlist" },
                 { name: "METALLB_DEPLOYMENT", value: "controller" },
               ],
               ports: [MONITORING, { name: "webhook-server", containerPort: 9443 }],
-              ...controllerProbes,
+              ...buildProbes(),
               resources: { requests: { cpu: "20m", memory: "48Mi" } },
               securityContext: restrictedContainer,
               volumeMounts: [
@@ -107,7 +101,6 @@ export function speakerDaemonSet(image: string, workers: number): Manifest {
               env: [
                 field("METALLB_NODE_NAME", "spec.nodeName"),
                 field("METALLB_POD_NAME", "metadata.name"),
-                field("METALLB_HOST", "status.hostIP"),
                 field("METALLB_ML_BIND_ADDR", "status.podIP"),
                 { name: "METALLB_ML_LABELS", value: "app=metallb,component=speaker" },
                 { name: "METALLB_ML_SECRET_KEY_PATH", value: "/etc/ml_secret_key" },
@@ -117,7 +110,8 @@ export function speakerDaemonSet(image: string, workers: number): Manifest {
                 { name: "memberlist-tcp", containerPort: MEMBERLIST_PORT, protocol: "TCP" },
                 { name: "memberlist-udp", containerPort: MEMBERLIST_PORT, protocol: "UDP" },
               ],
-              ...speakerProbes,
+              // On the node's network, the speaker answers probes on loopback only.
+              ...buildProbes({ host: "127.0.0.1" }),
               resources: { requests: { cpu: "20m", memory: "48Mi" } },
               securityContext: {
                 ...restrictedContainer,

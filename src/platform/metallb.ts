@@ -43,7 +43,11 @@ export function metallb(castle: Castle, sources: SourceObjects, images: Platform
         },
       ],
       "crds.yaml": sources.definitions("metallb.io").map((upstream) => slimDefinition(upstream, NAME, NAME)),
-      "rbac.yaml": [...access("controller", "controller"), ...access("speaker", "pod-lister")],
+      "rbac.yaml": [
+        ...access("controller", "controller"),
+        ...access("speaker", "pod-lister"),
+        bindTokenReviews(),
+      ],
       "webhook.yaml": [
         // Empty in Git: the controller makes its own certificate and puts it here.
         upstream("Secret", "metallb-webhook-cert", "controller"),
@@ -59,6 +63,17 @@ export function metallb(castle: Castle, sources: SourceObjects, images: Platform
       ],
       "pool.yaml": poolObjects(castle.loadBalancer?.pool ?? ""),
     },
+  };
+}
+
+/** MetalLB asks the API server whether a client may read its metrics. Upstream's plain manifests do not allow that. */
+function bindTokenReviews(): Manifest {
+  return {
+    apiVersion: "rbac.authorization.k8s.io/v1",
+    kind: "ClusterRoleBinding",
+    metadata: { name: `${namespace}:auth-delegator`, labels: labels(NAME, NAME) },
+    roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "system:auth-delegator" },
+    subjects: ["controller", "speaker"].map((name) => ({ kind: "ServiceAccount", name, namespace })),
   };
 }
 

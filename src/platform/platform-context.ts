@@ -1,5 +1,6 @@
 import type { Castle } from "../spec/castle.ts";
 import { ownImage } from "../spec/defaults.ts";
+import { versions } from "../versions.ts";
 
 /** What the platform needs besides the spec: where this castle's repository, images and CA are. */
 export interface PlatformContext {
@@ -46,21 +47,20 @@ export interface PlatformImages {
   readonly placeholder: string;
 }
 
-/** Versions whose CRDs and RBAC the parts carry. */
 const OFFICIAL: Omit<PlatformImages, "exporter" | "placeholder"> = {
-  sourceController: "ghcr.io/fluxcd/source-controller:v1.7.3",
-  kustomizeController: "ghcr.io/fluxcd/kustomize-controller:v1.7.3",
-  metallbController: "quay.io/metallb/controller:v0.15.2",
-  metallbSpeaker: "quay.io/metallb/speaker:v0.15.2",
-  traefik: "docker.io/library/traefik:3.6.12",
-  certManagerController: "quay.io/jetstack/cert-manager-controller:v1.21.3",
-  certManagerWebhook: "quay.io/jetstack/cert-manager-webhook:v1.21.3",
-  certManagerCainjector: "quay.io/jetstack/cert-manager-cainjector:v1.21.3",
-  certManagerAcmesolver: "quay.io/jetstack/cert-manager-acmesolver:v1.21.3",
-  prometheus: "quay.io/prometheus/prometheus:v3.9.1",
-  alertmanager: "quay.io/prometheus/alertmanager:v0.31.0",
-  nodeExporter: "quay.io/prometheus/node-exporter:v1.10.2",
-  grafana: "docker.io/grafana/grafana:12.2.0",
+  sourceController: `ghcr.io/fluxcd/source-controller:${versions.flux}`,
+  kustomizeController: `ghcr.io/fluxcd/kustomize-controller:${versions.flux}`,
+  metallbController: `quay.io/metallb/controller:${versions.metallb}`,
+  metallbSpeaker: `quay.io/metallb/speaker:${versions.metallb}`,
+  traefik: `docker.io/library/traefik:${versions.traefik.slice(1)}`,
+  certManagerController: `quay.io/jetstack/cert-manager-controller:${versions.certManager}`,
+  certManagerWebhook: `quay.io/jetstack/cert-manager-webhook:${versions.certManager}`,
+  certManagerCainjector: `quay.io/jetstack/cert-manager-cainjector:${versions.certManager}`,
+  certManagerAcmesolver: `quay.io/jetstack/cert-manager-acmesolver:${versions.certManager}`,
+  prometheus: `quay.io/prometheus/prometheus:${versions.prometheus}`,
+  alertmanager: `quay.io/prometheus/alertmanager:${versions.alertmanager}`,
+  nodeExporter: `quay.io/prometheus/node-exporter:${versions.nodeExporter}`,
+  grafana: `docker.io/grafana/grafana:${versions.grafana.slice(1)}`,
 };
 
 /** castle's own come from the registry that the spec names, or from the lab's. */
@@ -68,11 +68,10 @@ export function platformImages(
   { registry }: Pick<Castle, "registry">,
   { images }: Pick<PlatformContext, "images"> = {},
 ): PlatformImages {
-  const own = (name: string) => ownImage(registry, name, "v1");
   return {
     ...OFFICIAL,
-    exporter: own("exporter"),
-    placeholder: own("placeholder"),
+    exporter: ownImage(registry, "exporter", versions.exporter),
+    placeholder: ownImage(registry, "placeholder", versions.placeholder),
     ...images,
   };
 }

@@ -106,9 +106,15 @@ describe.skipIf(!canRunLab)("a castle that is watched", () => {
         const jobs = new Set((await query("count by (job) (up)")).map(({ metric }) => metric["job"]));
         return (
           down.length === 0 &&
-          ["etcd", "traefik", "exporter", "cert-manager", "kustomize-controller"].every((job) =>
-            jobs.has(job),
-          )
+          [
+            "etcd",
+            "traefik",
+            "exporter",
+            "cert-manager",
+            "kustomize-controller",
+            "controller",
+            "speaker",
+          ].every((job) => jobs.has(job))
         );
       },
       () => down,
@@ -117,6 +123,7 @@ describe.skipIf(!canRunLab)("a castle that is watched", () => {
     expect(Object.fromEntries(jobs.map(({ metric, value }) => [metric["job"], value[1]]))).toMatchObject({
       apiserver: "3",
       containers: "5",
+      controller: "1",
       "controller-manager": "3",
       etcd: "3",
       exporter: "1",
@@ -124,6 +131,7 @@ describe.skipIf(!canRunLab)("a castle that is watched", () => {
       node: "5",
       scheduler: "3",
       "source-controller": "1",
+      speaker: "2",
       traefik: "2",
     });
     let sources: readonly unknown[] = [];

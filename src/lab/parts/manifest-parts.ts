@@ -71,6 +71,10 @@ const traefikKinds = [
   "traefikservices",
 ];
 
+/**
+ * The kinds that Traefik watches: it serves no Gateway while one is missing. Upstream's admission policy is left out,
+ * because it would refuse the definitions of a reverted commit.
+ */
 const gatewayKinds = [
   "backendtlspolicies",
   "gatewayclasses",
@@ -78,6 +82,7 @@ const gatewayKinds = [
   "grpcroutes",
   "httproutes",
   "referencegrants",
+  "tlsroutes",
 ];
 
 const certManagerKinds = [

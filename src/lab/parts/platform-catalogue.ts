@@ -142,7 +142,7 @@ const monitoring: readonly PartRecipe[] = [
     purpose: "Measures the nodes",
     set: "monitoring",
     source: {
-      group: "pebble",
+      group: "monitoring",
       package: "github.com/prometheus/node_exporter",
       ldflags: prometheusVersion(versions.nodeExporter),
     },

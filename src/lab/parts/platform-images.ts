@@ -55,7 +55,6 @@ export const platformImages: readonly ImageRecipe[] = [
     repository: "docker.io/library/traefik",
     program: "traefik",
     path: "/traefik",
-    // Nodes of older labs have an image without the Gateway API under the other tag of this version.
     tag: versions.traefik.slice(1),
     entrypoint: ["/traefik"],
     certificates: true,

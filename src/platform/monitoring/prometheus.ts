@@ -28,7 +28,7 @@ export function prometheus(castle: Castle, image: string): Manifest[] {
       args: [
         "--config.file=/etc/prometheus/prometheus.yml",
         // A new rule must not cost the measurements, which a new pod would begin without.
-        "--enable-feature=auto-reload-config",
+        "--config.auto-reload",
         "--config.auto-reload-interval=10s",
         "--storage.tsdb.path=/prometheus",
         "--storage.tsdb.retention.time=7d",

@@ -1,4 +1,5 @@
 import type { Castle } from "../../spec/castle.ts";
+import { METALLB_NAMESPACE } from "../metallb-workloads.ts";
 import { namespace, port } from "./names.ts";
 import { controlPlaneTargets, nodeTargets, type TargetGroup } from "./targets.ts";
 import { API_PORT } from "../../spec/control-planes.ts";
@@ -60,7 +61,9 @@ export function scrapeConfig(castle: Castle): object {
         metrics_path: "/metrics/cadvisor",
       },
       job("node", nodeTargets(castle, port.node)),
-      annotatedPods,
+      podsJob("pods", "drop"),
+      // A job of its own, so that no other pod can ask for the token with an annotation.
+      { ...podsJob("metallb", "keep"), scheme: "https", tls_config: unnamed, ...token },
     ],
   };
 }
@@ -101,33 +104,46 @@ const alertmanagerPod = {
   ],
 };
 
-/** Every pod that says where: Traefik, Flux, MetalLB, cert-manager, and the monitoring's own. */
-const annotatedPods = {
-  job_name: "pods",
-  kubernetes_sd_configs: [{ role: "pod" }],
-  relabel_configs: [
-    {
-      action: "keep",
-      regex: "true",
-      source_labels: ["__meta_kubernetes_pod_annotation_prometheus_io_scrape"],
-    },
-    { action: "drop", regex: "Failed|Succeeded", source_labels: ["__meta_kubernetes_pod_phase"] },
-    {
-      // A pod has one target a port; this leaves the annotated one.
-      action: "keepequal",
-      source_labels: ["__meta_kubernetes_pod_container_port_number"],
-      target_label: "__meta_kubernetes_pod_annotation_prometheus_io_port",
-    },
-    { source_labels: ["__meta_kubernetes_pod_label_app_kubernetes_io_name"], target_label: "job" },
-    { source_labels: ["__meta_kubernetes_namespace"], target_label: "namespace" },
-    { source_labels: ["__meta_kubernetes_pod_name"], target_label: "pod" },
-    { source_labels: ["__meta_kubernetes_pod_node_name"], target_label: "node" },
-  ],
-  metric_relabel_configs: [
-    {
-      action: "drop",
-      regex: "(controller_runtime|rest_client|workqueue|certwatcher|go)_.*",
-      source_labels: ["__name__"],
-    },
-  ],
-};
+/**
+ * Pods whose annotations name a port: Traefik, Flux, MetalLB, cert-manager, and the monitoring's own.
+ * @param metallb whether the job has only the pods of MetalLB that serve HTTPS, or all others
+ */
+function podsJob(name: string, metallb: "drop" | "keep") {
+  return {
+    job_name: name,
+    kubernetes_sd_configs: [{ role: "pod" }],
+    relabel_configs: [
+      {
+        action: metallb,
+        regex: `${METALLB_NAMESPACE};https`,
+        source_labels: [
+          "__meta_kubernetes_namespace",
+          "__meta_kubernetes_pod_annotation_prometheus_io_scheme",
+        ],
+      },
+      {
+        action: "keep",
+        regex: "true",
+        source_labels: ["__meta_kubernetes_pod_annotation_prometheus_io_scrape"],
+      },
+      { action: "drop", regex: "Failed|Succeeded", source_labels: ["__meta_kubernetes_pod_phase"] },
+      {
+        // A pod has one target a port; this leaves the annotated one.
+        action: "keepequal",
+        source_labels: ["__meta_kubernetes_pod_container_port_number"],
+        target_label: "__meta_kubernetes_pod_annotation_prometheus_io_port",
+      },
+      { source_labels: ["__meta_kubernetes_pod_label_app_kubernetes_io_name"], target_label: "job" },
+      { source_labels: ["__meta_kubernetes_namespace"], target_label: "namespace" },
+      { source_labels: ["__meta_kubernetes_pod_name"], target_label: "pod" },
+      { source_labels: ["__meta_kubernetes_pod_node_name"], target_label: "node" },
+    ],
+    metric_relabel_configs: [
+      {
+        action: "drop",
+        regex: "(controller_runtime|rest_client|workqueue|certwatcher|go)_.*",
+        source_labels: ["__name__"],
+      },
+    ],
+  };
+}

@@ -128,14 +128,14 @@ spec:
             - --concurrent=12
             - --requeue-dependency=2s
             - --override-manager=castle
-            - --feature-gates=CancelHealthCheckOnNewRevision=true
+            - --feature-gates=CancelHealthCheckOnNewRevision=true,StrictPostBuildSubstitutions=false
           env:
             - name: RUNTIME_NAMESPACE
               valueFrom:
                 fieldRef:
                   apiVersion: v1
                   fieldPath: metadata.namespace
-          image: ghcr.io/fluxcd/kustomize-controller:v1.7.3
+          image: ghcr.io/fluxcd/kustomize-controller:v1.9.6
           livenessProbe:
             httpGet:
               path: /healthz

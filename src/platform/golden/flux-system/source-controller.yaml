@@ -119,7 +119,7 @@ spec:
                   fieldPath: metadata.namespace
             - name: TUF_ROOT
               value: /tmp/.sigstore
-          image: ghcr.io/fluxcd/source-controller:v1.7.3
+          image: ghcr.io/fluxcd/source-controller:v1.9.6
           livenessProbe:
             httpGet:
               path: /healthz

@@ -20,6 +20,7 @@ spec:
     metadata:
       annotations:
         prometheus.io/port: "7472"
+        prometheus.io/scheme: https
         prometheus.io/scrape: "true"
       labels:
         app: metallb
@@ -34,24 +35,32 @@ spec:
           args:
             - --port=7472
             - --log-level=info
-            - --tls-min-version=VersionTLS12
           env:
+            - name: METALLB_POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
             - name: METALLB_ML_SECRET_NAME
               value: memberlist
             - name: METALLB_DEPLOYMENT
               value: controller
-          image: quay.io/metallb/controller:v0.15.2
+          image: quay.io/metallb/controller:v0.16.1
           livenessProbe:
             httpGet:
-              path: /metrics
-              port: monitoring
-            initialDelaySeconds: 120
+              path: /healthz
+              port: 17472
+            initialDelaySeconds: 10
             periodSeconds: 10
           ports:
             - name: monitoring
               containerPort: 7472
             - name: webhook-server
               containerPort: 9443
+          readinessProbe:
+            httpGet:
+              path: /readyz
+              port: 17472
+            periodSeconds: 2
           resources:
             requests:
               cpu: 20m

@@ -98,3 +98,24 @@ metadata:
     app.kubernetes.io/managed-by: flux
     app.kubernetes.io/name: speaker
     app.kubernetes.io/part-of: castle
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: metallb-system:auth-delegator
+  labels:
+    app.kubernetes.io/component: metallb
+    app.kubernetes.io/managed-by: flux
+    app.kubernetes.io/name: metallb
+    app.kubernetes.io/part-of: castle
+roleRef:
+  kind: ClusterRole
+  name: system:auth-delegator
+  apiGroup: rbac.authorization.k8s.io
+subjects:
+  - kind: ServiceAccount
+    name: controller
+    namespace: metallb-system
+  - kind: ServiceAccount
+    name: speaker
+    namespace: metallb-system

@@ -28,6 +28,7 @@ spec:
     metadata:
       annotations:
         prometheus.io/port: "7472"
+        prometheus.io/scheme: https
         prometheus.io/scrape: "true"
       labels:
         app: metallb
@@ -51,10 +52,6 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
-            - name: METALLB_HOST
-              valueFrom:
-                fieldRef:
-                  fieldPath: status.hostIP
             - name: METALLB_ML_BIND_ADDR
               valueFrom:
                 fieldRef:
@@ -63,11 +60,12 @@ spec:
               value: app=metallb,component=speaker
             - name: METALLB_ML_SECRET_KEY_PATH
               value: /etc/ml_secret_key
-          image: quay.io/metallb/speaker:v0.15.2
+          image: quay.io/metallb/speaker:v0.16.1
           livenessProbe:
             httpGet:
-              path: /metrics
-              port: monitoring
+              host: 127.0.0.1
+              path: /healthz
+              port: 17472
             initialDelaySeconds: 10
             periodSeconds: 10
           ports:
@@ -81,8 +79,9 @@ spec:
               protocol: UDP
           readinessProbe:
             httpGet:
-              path: /metrics
-              port: monitoring
+              host: 127.0.0.1
+              path: /readyz
+              port: 17472
             periodSeconds: 2
           resources:
             requests:

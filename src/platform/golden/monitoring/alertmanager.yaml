@@ -63,7 +63,7 @@ spec:
             - --storage.path=/alertmanager
             - --web.listen-address=:9093
             - --cluster.listen-address=
-          image: quay.io/prometheus/alertmanager:v0.31.0
+          image: quay.io/prometheus/alertmanager:v0.35.1
           ports:
             - name: http
               containerPort: 9093

@@ -299,6 +299,11 @@ data:
         kubernetes_sd_configs:
           - role: pod
         relabel_configs:
+          - action: drop
+            regex: metallb-system;https
+            source_labels:
+              - __meta_kubernetes_namespace
+              - __meta_kubernetes_pod_annotation_prometheus_io_scheme
           - action: keep
             regex: "true"
             source_labels:
@@ -328,6 +333,49 @@ data:
             regex: (controller_runtime|rest_client|workqueue|certwatcher|go)_.*
             source_labels:
               - __name__
+      - job_name: metallb
+        kubernetes_sd_configs:
+          - role: pod
+        relabel_configs:
+          - action: keep
+            regex: metallb-system;https
+            source_labels:
+              - __meta_kubernetes_namespace
+              - __meta_kubernetes_pod_annotation_prometheus_io_scheme
+          - action: keep
+            regex: "true"
+            source_labels:
+              - __meta_kubernetes_pod_annotation_prometheus_io_scrape
+          - action: drop
+            regex: Failed|Succeeded
+            source_labels:
+              - __meta_kubernetes_pod_phase
+          - action: keepequal
+            source_labels:
+              - __meta_kubernetes_pod_container_port_number
+            target_label: __meta_kubernetes_pod_annotation_prometheus_io_port
+          - source_labels:
+              - __meta_kubernetes_pod_label_app_kubernetes_io_name
+            target_label: job
+          - source_labels:
+              - __meta_kubernetes_namespace
+            target_label: namespace
+          - source_labels:
+              - __meta_kubernetes_pod_name
+            target_label: pod
+          - source_labels:
+              - __meta_kubernetes_pod_node_name
+            target_label: node
+        metric_relabel_configs:
+          - action: drop
+            regex: (controller_runtime|rest_client|workqueue|certwatcher|go)_.*
+            source_labels:
+              - __name__
+        scheme: https
+        tls_config:
+          insecure_skip_verify: true
+        authorization:
+          credentials_file: /var/run/secrets/kubernetes.io/serviceaccount/token
   rules.yml: |
     groups:
       - name: castle
@@ -477,13 +525,13 @@ spec:
         - name: prometheus
           args:
             - --config.file=/etc/prometheus/prometheus.yml
-            - --enable-feature=auto-reload-config
+            - --config.auto-reload
             - --config.auto-reload-interval=10s
             - --storage.tsdb.path=/prometheus
             - --storage.tsdb.retention.time=7d
             - --storage.tsdb.retention.size=1GB
             - --web.listen-address=:9090
-          image: quay.io/prometheus/prometheus:v3.9.1
+          image: quay.io/prometheus/prometheus:v3.13.7
           ports:
             - name: http
               containerPort: 9090

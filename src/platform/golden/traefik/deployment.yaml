@@ -69,7 +69,7 @@ spec:
             - --log.level=INFO
             - --global.checkNewVersion=false
             - --global.sendAnonymousUsage=false
-          image: docker.io/library/traefik:3.6.12
+          image: docker.io/library/traefik:3.7.13
           livenessProbe:
             failureThreshold: 3
             httpGet:

@@ -1,17 +1,27 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { versions } from "../../src/versions.ts";
 import { BlogCastle, type Released } from "../e2e/blog-castle.ts";
-import { CastleCommand } from "../e2e/castle-command.ts";
+import { CastleCommand, EVENTUALLY } from "../e2e/castle-command.ts";
 import { bootsOf, nodesOf, systemsOf } from "../e2e/cluster.ts";
 import { stopAfterFailure } from "../e2e/one-castle.ts";
 import { countOrders, type PageVisit, visit } from "../e2e/page-visit.ts";
-import { canRunLab } from "../fixtures/parts.ts";
-import { installRelease, RELEASE, releasedVersions } from "../fixtures/released-castle.ts";
+import { installRelease, type Release, releases } from "../fixtures/released-castle.ts";
 
 const HOUR_MS = 3_600_000;
 
-describe.skipIf(!canRunLab)(`a castle that ${RELEASE} has raised`, () => {
+/** The ends of the images' names. */
+const CURRENT_IMAGES = [
+  `/source-controller:${versions.flux}`,
+  `/kustomize-controller:${versions.flux}`,
+  `/metallb/controller:${versions.metallb}`,
+  `/metallb/speaker:${versions.metallb}`,
+  `/traefik:${versions.traefik.slice(1)}`,
+];
+
+/** A release raises a castle and publishes the blog; this checkout takes over. */
+export function testMoveFrom(origin: Release): void {
   let castle: CastleCommand;
   let blog: BlogCastle;
   let release: Released;
@@ -19,7 +29,7 @@ describe.skipIf(!canRunLab)(`a castle that ${RELEASE} has raised`, () => {
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-released");
-    castle.installation = await installRelease(join(castle.folder, RELEASE));
+    castle.installation = await installRelease(origin, castle.folder);
     blog = await BlogCastle.raise(castle, "nodes: { controlPlanes: { count: 1 } }\n");
     release = await blog.publish();
     page = await visit(castle, blog.ingress);
@@ -29,7 +39,21 @@ describe.skipIf(!canRunLab)(`a castle that ${RELEASE} has raised`, () => {
   afterAll(() => castle.remove());
   stopAfterFailure();
 
-  it("moves to cert-manager by castle up: no order, no restart, no visitor without the certificate", async () => {
+  /** Of the pods of Flux, MetalLB and Traefik, including those that are terminating. */
+  async function listOutdatedImages(): Promise<readonly string[]> {
+    const images = await castle.kubectl(
+      "get",
+      "pods",
+      "-A",
+      "-o",
+      "jsonpath={.items[*].spec.containers[*].image}",
+    );
+    return [...new Set(images.split(" "))].filter(
+      (image) => /fluxcd|metallb|traefik/.test(image) && !CURRENT_IMAGES.some((end) => image.endsWith(end)),
+    );
+  }
+
+  it("moves to the current platform by castle up: no restart, no new certificate, no lost request", async () => {
     const nodes = await nodesOf(castle);
     const look = async () => ({
       orders: await countOrders(castle),
@@ -38,9 +62,12 @@ describe.skipIf(!canRunLab)(`a castle that ${RELEASE} has raised`, () => {
     });
     const before = await look();
     expect(before.orders).toBeGreaterThan(0);
+    expect(await listOutdatedImages()).toHaveLength(CURRENT_IMAGES.length);
     const leave = await blog.visitors({ interval: 200, duration: HOUR_MS });
     await castle.run("up");
+    await expect.poll(listOutdatedImages, EVENTUALLY).toEqual([]);
     const { answers, failures } = await leave();
+    console.log(`${answers.length} requests were answered during the move`);
     expect(answers.length).toBeGreaterThan(100);
     expect(failures).toEqual({});
     expect(await look()).toEqual(before);
@@ -49,8 +76,18 @@ describe.skipIf(!canRunLab)(`a castle that ${RELEASE} has raised`, () => {
     expect(await castle.kubectl("get", "deployments", "-A", "-o", "name")).not.toContain("acme");
   });
 
-  it("keeps its versions, and has nothing left to change", async () => {
-    const { talos, kubernetes } = releasedVersions;
+  it("serves the Gateway API with the new definitions", async () => {
+    const metadata = { name: "moved", namespace: "site-blog" };
+    const spec = { parentRefs: [{ name: "castle", namespace: "traefik" }], hostnames: ["moved.test"] };
+    const route = { apiVersion: "gateway.networking.k8s.io/v1", kind: "HTTPRoute", metadata, spec };
+    const file = await castle.file("route.json", route);
+    await castle.kubectl("apply", "-f", file);
+    const accepted = 'jsonpath={.status.parents[*].conditions[?(@.type=="Accepted")].status}';
+    await expect.poll(() => castle.kubectl("get", "-f", file, "-o", accepted), EVENTUALLY).toBe("True");
+  });
+
+  it("keeps its Talos and Kubernetes, and has nothing left to change", async () => {
+    const { talos, kubernetes } = releases[origin];
     expect(await systemsOf(castle)).toEqual(Array(3).fill(`Talos (${talos}), ${kubernetes}`));
     expect(await castle.try("plan")).toMatchObject({ exitCode: 0 });
   });
@@ -65,4 +102,4 @@ describe.skipIf(!canRunLab)(`a castle that ${RELEASE} has raised`, () => {
     await castle.run("restore", "newest", "--yes");
     expect(await visit(castle, blog.ingress)).toEqual(page);
   });
-});
+}
