@@ -3,7 +3,7 @@ import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
-import { drainIngressFirst } from "../nodes/drain.ts";
+import { drainIngressFirst } from "./ingress-first.ts";
 import { cordonNode, uncordonNode } from "./cordon.ts";
 import { listNodeBudgets, type NodeBudget } from "./disruption-budgets.ts";
 

@@ -14,7 +14,7 @@ import { assertQuorumSafe } from "../infrastructure/etcd/quorum-guard.ts";
 import { createTerraform } from "../infrastructure/machines.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { forgetInDiscovery } from "../infrastructure/discovery.ts";
-import { drainIngressFirst } from "./drain.ts";
+import { drainIngressFirst } from "../drain/ingress-first.ts";
 import { isFailure } from "../../errors/failure.ts";
 
 /** Milliseconds for the ingress, and then for the other pods, to move before their node is removed anyway. */

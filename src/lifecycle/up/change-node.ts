@@ -13,7 +13,7 @@ import { assertInterruptible } from "../infrastructure/etcd/quorum-guard.ts";
 import { applyMachineChange } from "../infrastructure/machines.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { PowerControl } from "../infrastructure/power-control.ts";
-import { openDirectApi } from "../upgrade/direct-api.ts";
+import { openDirectApi } from "../infrastructure/direct-api.ts";
 import { compareConfigs } from "./config-diff.ts";
 import type { NodeChange } from "./node-change.ts";
 import { type NodeCheck, readPassedChecks, waitForChecks } from "./node-health.ts";

@@ -7,7 +7,7 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { minorOf } from "../../spec/versions.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { openDirectApi } from "./direct-api.ts";
+import { openDirectApi } from "../infrastructure/direct-api.ts";
 
 /** A version of a kind that was requested, and that a newer Kubernetes no longer serves. */
 export interface RemovedApi {

@@ -11,7 +11,7 @@ import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import type { PowerControl } from "../infrastructure/power-control.ts";
 import { withDrainedNode } from "../drain/drain-node.ts";
-import { openApiWithout } from "./direct-api.ts";
+import { openApiWithout } from "../infrastructure/direct-api.ts";
 
 export interface RestartContext {
   readonly run: CastleRun;

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
-import { drainIngressFirst } from "./drain.ts";
+import { drainIngressFirst } from "./ingress-first.ts";
 
 const web = { metadata: { name: "web", namespace: "blog" } };
 const traefik = { metadata: { name: "traefik", namespace: "traefik" } };
