@@ -1,9 +1,9 @@
-import { cp, rename, rm } from "node:fs/promises";
+import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { canRunLab } from "../fixtures/parts.ts";
-import { BlogCastle } from "./blog-castle.ts";
+import { BlogCastle, releasedShape } from "./blog-castle.ts";
 import { CastleCommand, EVENTUALLY } from "./castle-command.ts";
 import { ManifestsClone } from "./manifests-clone.ts";
 import { stopAfterFailure } from "./one-castle.ts";
@@ -30,6 +30,19 @@ describe.skipIf(!canRunLab)("recovery of a castle with a published site", () => 
   const takeBackup = async () => {
     const folder = join(first.folder, "kept");
     return join(folder, (await castle.ask(backupShape, "backup", "--to", folder)).name);
+  };
+  /** Publishes the site and deletes its image from the lab's registry. @returns a function that puts it back */
+  const loseRelease = async () => {
+    const { digest } = await castle.ask(releasedShape, "publish");
+    const { control, descriptor } = await castle.lab();
+    const registry = new URL(descriptor.lan.registry);
+    const targets = [{ address: registry.hostname, port: Number(registry.port) }];
+    const { host, port } = await control.call("forward", { name: "registry", targets });
+    const url = `http://${host}:${port}/v2/${NAME}/blog/manifests/${digest}`;
+    const type = "application/vnd.oci.image.manifest.v1+json";
+    const body = await (await fetch(url, { headers: { accept: type } })).text();
+    expect((await fetch(url, { method: "DELETE" })).status).toBe(202);
+    return () => fetch(url, { method: "PUT", headers: { "content-type": type }, body });
   };
   const runPrinted = async (line: string) => {
     for (const command of line.replace("FOLDER", blog.source).replaceAll('"', "").split(" && ")) {
@@ -82,9 +95,9 @@ describe.skipIf(!canRunLab)("recovery of a castle with a published site", () => 
   });
 
   it("a restore finishes if Git names a release that the registry has lost", async () => {
+    await loseRelease();
     published = await readPage();
     const backup = await takeBackup();
-    await rm(locateImage(`${NAME}/blog`), { recursive: true });
     const { exitCode, stdout, stderr } = await castle.try("restore", backup, "--yes");
     expect(exitCode, `${stdout}\n${stderr}`).toBe(3);
     expect(stderr).not.toMatch(/✓ (Flux: sites|Pages|castle health)/);
@@ -95,7 +108,7 @@ describe.skipIf(!canRunLab)("recovery of a castle with a published site", () => 
   });
 
   it("up retries the pulls of an earlier attempt, whose deadline has passed", async () => {
-    await rename(locateImage(`${NAME}/blog`), locateImage("hidden"));
+    const putBack = await loseRelease();
     const override = componentOverride(
       { kind: "Deployment", name: "web" },
       "{ op: add, path: /spec/template/spec/containers/0/imagePullPolicy, value: Always }\n      - { op: add, path: /spec/progressDeadlineSeconds, value: 10 }",
@@ -109,7 +122,7 @@ describe.skipIf(!canRunLab)("recovery of a castle with a published site", () => 
     await expect
       .poll(() => get("deployment/web", "-o", "yaml"), EVENTUALLY)
       .toContain("ProgressDeadlineExceeded");
-    await rename(locateImage("hidden"), locateImage(`${NAME}/blog`));
+    expect((await putBack()).status).toBe(201);
     await castle.run("up");
     expect(await get("deployment/web", "-o", "yaml")).toContain("NewReplicaSetAvailable");
   });
