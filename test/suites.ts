@@ -41,7 +41,7 @@ const regularSuites: readonly Suite[] = [
       "parts/proxmox-provider/**",
       "test/fixtures/proxmox/**",
     ],
-    parts: ["terraform-provider-proxmox"],
+    parts: ["terraform-provider-proxmox", "talosctl"],
   },
   {
     name: "lab",

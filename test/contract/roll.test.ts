@@ -95,6 +95,12 @@ describe.skipIf(provider === undefined)("machines of an edited spec", () => {
     expect(changed()).toEqual(["cp-1"]);
   });
 
+  it("keep a configuration whose system volumes differ, which is reported as deferred", async () => {
+    const { roll, changed } = await prepareRoll();
+    expect(await roll(`${NEW}---\nkind: VolumeConfig\nname: STATE\n`)).toEqual({ changed: 0, deferred: 5 });
+    expect(changed()).toEqual([]);
+  });
+
   it("get a fix although all of them are unhealthy, the worst first", async () => {
     const { nodes, roll, changed } = await prepareRoll();
     nodes.listUnmet = (name) =>

@@ -5,6 +5,7 @@ import { enterNamespace } from "../../src/lab/lan/namespace.ts";
 import { lanNamespace } from "../../src/lab/namespaces.ts";
 import { tryPoll } from "../../src/support/poll.ts";
 import { Secret } from "../../src/support/secret.ts";
+import { talosComponents, versions } from "../../src/versions.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { CastleCommand } from "./castle-command.ts";
 import { bootsOf, type Node, nodesOf } from "./cluster.ts";
@@ -23,10 +24,13 @@ http.createServer((request, response) => {
     answer.pipe(response.writeHead(answer.statusCode, answer.headers))).on("error", () => response.destroy()).end();
 }).listen(5443);`;
 
-/** Nodes need their name server to pull etcd, and a login to pull the VIP's warden. */
+// Nodes start with the usual images. Under these names etcd needs the name server, and the VIP's warden a login.
+const etcd = { cluster: { etcd: { image: `public.lan/etcd:${talosComponents[versions.talos].etcd.tag}` } } };
+const planePatches = Object.fromEntries([1, 2, 3].map((number) => [`t-change-cp-${number}`, [etcd]]));
+const vipWarden = `private.lan/vip-warden:${versions.vipWarden}`;
 const mirrors = {
-  "registry.k8s.io": { endpoints: ["http://registry.lan:5000"], skipFallback: true },
-  "castle.local": { endpoints: [`http://${PRIVATE}`], skipFallback: true },
+  "public.lan": { endpoints: ["http://registry.lan:5000"], skipFallback: true },
+  "private.lan": { endpoints: [`http://${PRIVATE}`], skipFallback: true },
 };
 const login = {
   machine: { registries: { config: { [PRIVATE]: { auth: { username: "nodes", password: PASSWORD } } } } },
@@ -42,8 +46,8 @@ describe.skipIf(!canRunLab)("a castle whose spec is edited", () => {
   const ended = new AbortController();
 
   const edit = (patches: readonly object[], { network = {}, workers = {} } = {}) =>
-    castle.spec(`network: ${JSON.stringify(network)}
-nodes: ${JSON.stringify({ workers: { count: 1, ...workers } })}
+    castle.spec(`network: ${JSON.stringify({ vipWarden, ...network })}
+nodes: ${JSON.stringify({ workers: { count: 1, ...workers }, patches: planePatches })}
 talos:
   patches:
 ${[{ machine: { registries: { mirrors } } }, ...patches].map((patch) => `    - ${JSON.stringify(patch)}\n`).join("")}`);
@@ -71,8 +75,8 @@ ${[{ machine: { registries: { mirrors } } }, ...patches].map((patch) => `    - $
   it("fails with a wrong name server, and starts when that is corrected", async () => {
     await edit([], { network: { dns: ["192.168.1.53"] } });
     nodes = await nodesOf(castle);
-    const failed = await castle.try("up", "--timeout", "40");
-    expect(failed.stderr).toMatch(/within \d+ s/);
+    const failed = await castle.try("up", "--timeout", "30");
+    expect(failed.stderr).toContain("etcd did not have 3 voters");
 
     const { api, lan } = (await castle.lab()).descriptor;
     const trust = { kind: "certificate", pem: api.certificate } as const;

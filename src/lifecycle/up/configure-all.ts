@@ -6,11 +6,12 @@ import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { type ConfigureContext, configureNode } from "./configure-node.ts";
 import { type CastleIdentity, getNodeConfig } from "./identity.ts";
 import { JoinQueue } from "./join-queue.ts";
+import type { RollResult } from "./rolling-update.ts";
 
 interface Hooks extends Pick<ConfigureContext, "powerOn" | "onFound"> {
   readonly startup: MachineStartup;
   /** Updates nodes that have a configuration already. */
-  readonly roll: (nodes: readonly CastleNode[]) => Promise<void>;
+  readonly roll: (nodes: readonly CastleNode[]) => Promise<RollResult>;
 }
 
 interface Configuration {
@@ -48,8 +49,8 @@ export function configureAll(
       }),
     );
     await before;
-    await roll(nodes.filter((_, index) => outcomes[index] !== "new"));
-    return nodes.filter((_, index) => outcomes[index] === "new");
+    const rolled = await roll(nodes.filter((_, index) => outcomes[index] !== "new"));
+    return { ...rolled, added: nodes.filter((_, index) => outcomes[index] === "new") };
   };
   const planes = configureRole("controlplane");
   const both = Promise.all([planes, configureRole("worker", planes)]);
@@ -58,8 +59,17 @@ export function configureAll(
     const step = { id: "configure", title: "Machine configurations applied" };
     const { added } = await runStep(run.report, step, async () => {
       startup.reportProgress();
-      const nodes = (await both).flat();
-      return { added: nodes, detail: nodes.length === 0 ? "no new nodes" : `${nodes.length} new` };
+      const [first, second] = await both;
+      const nodes = [...first.added, ...second.added];
+      const counts = {
+        new: nodes.length,
+        changed: first.changed + second.changed,
+        deferred: first.deferred + second.deferred,
+      };
+      const parts = Object.entries(counts).flatMap(([word, count]) =>
+        count === 0 ? [] : [`${count} ${word}`],
+      );
+      return { added: nodes, detail: parts.join(", ") || "no changes", incomplete: counts.deferred > 0 };
     });
     return added;
   };

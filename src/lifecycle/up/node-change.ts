@@ -7,7 +7,7 @@ import type { Secret } from "../../support/secret.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { keepComponentVersions } from "../../talos/component-images.ts";
 import { getVersion } from "../../talos/machine.ts";
-import { hasExtension } from "../../talos/schematic.ts";
+import { runsGuestAgent } from "../../talos/guest-agent.ts";
 import { machineState } from "../../talos/stage.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { planMachineChange } from "../infrastructure/machines.ts";
@@ -48,7 +48,7 @@ export async function planNodeChange(
   const [{ talos }, active = "", runsAgent, { stage, unmet }] = await Promise.all([
     getVersion(client, { signal }),
     activeConfig(client, { signal }),
-    hasExtension(client, "qemu-guest-agent", { signal }),
+    runsGuestAgent(client, { signal }),
     machineState(client, { signal }),
   ]);
   // A Talos with the extension does not finish booting without the device.

@@ -17,6 +17,12 @@ export interface RollContext extends ChangeContext {
   readonly quietPeriod?: number;
 }
 
+/** Numbers of nodes. */
+export interface RollResult {
+  readonly changed: number;
+  readonly deferred: number;
+}
+
 /**
  * Updates configured nodes to the spec, one at a time. The cluster need not be healthy, because the change may be the
  * fix: it only must not get worse. Unhealthy nodes come first, and the holder of the VIP is the last control plane.
@@ -25,17 +31,18 @@ export interface RollContext extends ChangeContext {
 export async function rollChanges(
   context: RollContext,
   nodes: readonly CastleNode[] = context.run.castle.nodes,
-): Promise<void> {
+): Promise<RollResult> {
   const { run, clients, configs } = context;
   const plan = (node: CastleNode) => planNodeChange(run, clients, node, { config: configs.get(node.name) });
   const found = await Promise.all(
     nodes.map(async (node) => {
       const change = await plan(node);
       warnOfDeferred(run, node, change);
-      return change.restarts || change.config !== undefined ? [node] : [];
+      return { ...change, node };
     }),
   );
-  const outdated = new Set(await orderNodes(context, found.flat()));
+  const due = found.flatMap(({ node, restarts, config }) => (restarts || config !== undefined ? [node] : []));
+  const outdated = new Set(await orderNodes(context, due));
   for (const node of outdated) {
     const change = await plan(node);
     const step = describeNodeChange(node, change);
@@ -45,6 +52,7 @@ export async function rollChanges(
     });
     outdated.delete(node);
   }
+  return { changed: due.length, deferred: found.filter(({ deferred }) => deferred !== undefined).length };
 }
 
 /**

@@ -93,10 +93,10 @@ async function raise(original: CastleRun): Promise<UpResult> {
   };
   const found = new FoundControlPlanes(castle);
   const roll = async (nodes: readonly CastleNode[]) => {
-    if (nodes.length === 0) return;
+    if (nodes.length === 0) return { changed: 0, deferred: 0 };
     const [{ configs }, opened] = await Promise.all([identity, clients, machines]);
     const beforeDrain = () => saveKubeconfig(run, opened);
-    await rollChanges({ run, clients: opened, configs: configs.nodes, beforeDrain }, nodes);
+    return rollChanges({ run, clients: opened, configs: configs.nodes, beforeDrain }, nodes);
   };
   const { planes, added } = configureAll(run, identity, clients, {
     powerOn,
