@@ -245,8 +245,8 @@ export const longSuites: readonly Suite[] = [
   },
   {
     name: "long-released",
-    tests: ["test/long/released"],
-    covers: ["src/{spec,secrets,backup,platform}/**"],
+    tests: ["test/long/released-*"],
+    covers: ["src/{spec,secrets,backup,platform,infra}/**", "src/versions.ts"],
     sets: PLATFORM,
   },
   { name: "long-bench", tests: ["test/long/bench"], covers: ["bench/**"], sets: PLATFORM },
