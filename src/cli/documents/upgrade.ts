@@ -43,12 +43,9 @@ export const upgradeDocuments = {
           breakages: z.array(z.string()).meta({ description: "What this step is known to break" }),
         }),
       ),
-      agentDevices: z
-        .object({ add: z.array(z.string()), remove: z.array(z.string()) })
-        .meta({
-          description:
-            "The nodes that need the guest agent's device first, and those that lose it afterwards",
-        }),
+      agentDevices: z.object({ add: z.array(z.string()), remove: z.array(z.string()) }).meta({
+        description: "The nodes that need the guest agent's device first, and those that lose it afterwards",
+      }),
       obstacles: z.array(finding).meta({
         description: "With --dry-run: what would stop the upgrade halfway, so that it does not start",
       }),
