@@ -102,4 +102,10 @@ export function testMoveFrom(origin: Release): void {
     await castle.run("restore", "newest", "--yes");
     expect(await visit(castle, blog.ingress)).toEqual(page);
   });
+
+  it("comes back from that backup in a new lab, which lacks the older images", async () => {
+    await castle.run("down", "--yes");
+    await castle.run("restore", "newest", "--yes");
+    await expect.poll(listOutdatedImages, EVENTUALLY).toEqual([]);
+  });
 }

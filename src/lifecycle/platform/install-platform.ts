@@ -54,7 +54,9 @@ export async function installPlatform(
       const sites = (castle.sites ?? []).map(({ name }) => name);
       await withApiRetry(run, () => restorePullSecrets({ sites, store, signal }, api));
       await withApiRetry(run, () => watcher.retryPulls());
-      const flux = await installFlux(run, api, { flux: manifests.flux, secrets }, nodes);
+      // A new lab serves only the current images, and the backup may be from an older castle.
+      const mayLackImages = isRestore && castle.hypervisor.kind === "lab";
+      const flux = await installFlux(run, api, { flux: manifests.flux, secrets, mayLackImages }, nodes);
       return { ...flux, detail: flux.installed === 0 ? "stands" : `${flux.installed} objects installed` };
     });
     const source = { id: "source", title: "Repository fetched by Flux" };

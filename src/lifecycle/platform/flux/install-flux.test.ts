@@ -127,3 +127,42 @@ it("missing Kustomizations are held back until they are asked for, and present o
   await startComponents();
   expect(applied).toEqual(["sites"]);
 });
+
+const controller = (image: string) => ({
+  apiVersion: "apps/v1",
+  kind: "Deployment",
+  metadata: { name: "source-controller", namespace: "flux-system" },
+  spec: { template: { spec: { containers: [{ image }] } } },
+});
+
+it.each([
+  ["flux:old", true, 1],
+  ["flux:old", false, 0],
+  ["flux:new", true, 0],
+])(
+  "a controller with %s, whose image may be gone: %s, is applied %i times",
+  async (image, mayLackImages, count) => {
+    const applied: string[] = [];
+    const stub = await StubApi.open((method, path, body) => {
+      const resources = [{ name: "deployments", kind: "Deployment", namespaced: true }];
+      if (path === "/apis/apps/v1") return { body: { resources } };
+      if (path.endsWith("/coredns")) return { body: { status: { readyReplicas: 1 } } };
+      const node = {
+        status: {
+          conditions: [
+            { type: "Ready", status: "True" },
+            { type: "NetworkUnavailable", status: "False" },
+          ],
+        },
+      };
+      if (path === "/api/v1/nodes") return { body: { items: [node] } };
+      if (method === "PATCH") applied.push(body);
+      return path.includes("/source-controller") ? { body: controller(image) } : undefined;
+    });
+    onTestFinished(() => stub.close());
+    const run = { signal: new AbortController().signal, timeout: 10_000 };
+    const bootstrap = { flux: [controller("flux:new")], secrets: [], mayLackImages };
+    await installFlux(run, stub.api, bootstrap, Promise.resolve());
+    expect(applied).toEqual(Array(count).fill(expect.stringContaining("flux:new")));
+  },
+);

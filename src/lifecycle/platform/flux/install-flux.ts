@@ -18,6 +18,8 @@ interface Bootstrap {
   readonly flux: readonly KubernetesObject[];
   /** castle's own objects, which are applied every time. */
   readonly secrets: readonly KubernetesObject[];
+  /** Whether the cluster may name images of Flux that are gone, so that Flux cannot start and update itself. */
+  readonly mayLackImages?: boolean;
 }
 
 interface InstalledFlux {
@@ -80,14 +82,17 @@ const TIMED_KINDS: ReadonlySet<string> = new Set([
 
 async function applyMissing(
   api: KubernetesApi,
-  { flux, secrets }: Bootstrap,
+  { flux, secrets, mayLackImages = false }: Bootstrap,
   { nodes, installed, signal, timeout }: InstallContext,
 ): Promise<void> {
   const resources = new Resources(api);
   const current = await mapLimit(flux, PARALLEL_CALLS, (object) =>
     readObject(api, resources, object, signal),
   );
-  const missing = flux.filter((_, index) => current[index] === undefined);
+  const missing = flux.filter(
+    (object, index) =>
+      current[index] === undefined || (mayLackImages && differs(imagesShape, object, current[index])),
+  );
   const moved = flux.filter((object, index) => isMoved(object, current[index]));
   for (const object of missing) installed.add(objectName(object));
   const ofKind = (wanted: string) => missing.filter(({ kind }) => kind === wanted);
@@ -165,7 +170,14 @@ const sourceShape = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("Kustomization"), spec: z.object({ path: z.string() }) }),
 ]);
 
+const podShape = z.object({ spec: z.object({ containers: z.array(z.object({ image: z.string() })) }) });
+const imagesShape = z.object({ spec: z.object({ template: podShape }) });
+
 export function isMoved(wanted: KubernetesObject, current: unknown): boolean {
-  const [one, other] = [wanted, current].map((object) => sourceShape.safeParse(object).data);
+  return differs(sourceShape, wanted, current);
+}
+
+function differs(shape: z.ZodType, wanted: KubernetesObject, current: unknown): boolean {
+  const [one, other] = [wanted, current].map((object) => shape.safeParse(object).data);
   return one !== undefined && other !== undefined && !isDeepStrictEqual(one, other);
 }
