@@ -47,7 +47,8 @@ export async function installPlatform(
   const { castle, report, store, signal, isRestore = false } = run;
   const api = new KubernetesApi(kubeconfig);
   try {
-    const watcher = new FluxWatcher(api, signal, { nodes, tolerated: isRestore ? ["sites"] : [] });
+    const tolerated = isRestore ? ["sites"] : [];
+    const watcher = new FluxWatcher(api, signal, { nodes, tolerated });
     const certificates = await restoreCertificatesStep(run, api, endpoints);
     const { installed, startComponents } = await runStep(report, { id: "flux", title: "Flux" }, async () => {
       const secrets = [...(await buildFluxSecrets(run, prepared.access)), ...prepared.secrets];
@@ -57,6 +58,8 @@ export async function installPlatform(
       // A new lab serves only the current images, and the backup may be from an older castle.
       const mayLackImages = isRestore && castle.hypervisor.kind === "lab";
       const flux = await installFlux(run, api, { flux: manifests.flux, secrets, mayLackImages }, nodes);
+      // Then the other components' pods cannot start either, until Flux has replaced them.
+      if (mayLackImages && flux.installed > 0) tolerated.push(...manifests.components);
       return { ...flux, detail: flux.installed === 0 ? "stands" : `${flux.installed} objects installed` };
     });
     const source = { id: "source", title: "Repository fetched by Flux" };
