@@ -139,7 +139,12 @@ const regularSuites: readonly Suite[] = [
   {
     name: "upgrade",
     tests: ["test/e2e/upgrade*"],
-    covers: ["src/lifecycle/{upgrade,drain,rehearsal}/**", "src/cli/commands/upgrade*", "src/versions.ts"],
+    covers: [
+      "src/lifecycle/{upgrade,drain,rehearsal}/**",
+      "src/cli/commands/upgrade*",
+      "src/lab/{hypervisor/boot-slots,machine/guest-agent}.ts",
+      "src/versions.ts",
+    ],
     sets: BARE,
   },
   {

@@ -70,12 +70,11 @@ function formatReconciled(
   { name, revision, components, applied, suspended }: Reconciled & { readonly name: string },
   time: string,
 ): string {
-  const again = applied.filter((component) => !components.includes(component));
   return [
     components.length === 0
       ? `Castle ${name} is reconciled after ${time}; ${revision} has nothing new`
       : `Castle ${name} runs ${revision}: ${components.join(", ")} healthy after ${time}`,
-    ...(again.length === 0 ? [] : [`Applied again to revert any drift: ${again.join(", ")}`]),
+    ...(components.length > 0 ? [] : [`Applied again to revert any drift: ${applied.join(", ")}`]),
     ...(suspended.length === 0 ? [] : [`Suspended, so not applied: ${suspended.join(", ")}`]),
   ].join("\n");
 }

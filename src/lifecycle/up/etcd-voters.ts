@@ -13,7 +13,8 @@ export async function waitForVoters(run: CastleRun, clients: NodeClients): Promi
   const { castle, report, signal, timeout } = run;
   const names = controlPlanes(castle).map(({ name }) => name);
   const promotion = new LearnerPromotion(run, clients);
-  let last = "no control plane answered";
+  const silent = "no control plane answered";
+  let last = silent;
   try {
     await poll(
       async () => {
@@ -37,7 +38,10 @@ export async function waitForVoters(run: CastleRun, clients: NodeClients): Promi
         onTimeout: () =>
           new CastleError("lifecycle/timed-out", {
             message: `etcd did not have ${names.length} voters within ${timeout / 1000} s; ${last}`,
-            hint: "castle ghosts shows what is in the way; castle talosctl -- service etcd",
+            hint:
+              last === silent
+                ? "castle talosctl -- dmesg shows what etcd waits for; if it is its image or the time, correct network.dns, network.ntp or the registry's login, and run castle up"
+                : "castle ghosts shows what is in the way; castle talosctl -- service etcd",
           }),
       },
     );

@@ -32,7 +32,8 @@ const POLL_INTERVAL_MS = 100;
 
 /**
  * Makes Flux fetch a pushed change at once, for the components that it affects, and apply the others again to revert
- * drift. Waits until they are healthy. If the repository cannot be read from here, all components count as affected.
+ * drift. Waits until the affected ones are healthy, or all of them if nothing was pushed. If the repository cannot be
+ * read from here, all components count as affected.
  */
 export async function reconcile(
   run: Pick<CastleRun, "castle" | "signal" | "timeout" | "report">,
@@ -59,19 +60,17 @@ export async function reconcile(
     });
     const { components } = await watcher.latest();
     const suspended = unaffected.filter((name) => components.get(name)?.isSuspended === true);
-    // Definitions take an API server seconds, which a push does not wait for.
-    const deferred: readonly string[] =
-      affected.length === 0 ? [] : componentNames(castle).filter((name) => name.endsWith("-crds"));
-    const applied = [
-      ...affected,
-      ...unaffected.filter((name) => !suspended.includes(name) && !deferred.includes(name)),
-    ];
+    const others = unaffected.filter((name) => !suspended.includes(name));
+    const applied = affected.length === 0 ? others : affected;
     const now = new Date();
     await Promise.all(applied.map((name) => requestReconcile(api, name, now, signal)));
     const dependents = reconcileDependents(watcher, AbortSignal.any([signal, done.signal]));
     await waitForKustomizations(run, watcher, applied, now.toISOString());
     done.abort();
     await dependents;
+    // A push does not wait for these. Definitions are left out, because they take an API server seconds.
+    const rest = others.filter((name) => !applied.includes(name) && !name.endsWith("-crds"));
+    await Promise.all(rest.map((name) => requestReconcile(api, name, new Date(), signal)));
     return { revision, components: affected, unaffected, applied, suspended };
   } finally {
     done.abort();
