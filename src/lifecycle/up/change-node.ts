@@ -51,8 +51,11 @@ export async function changeNode(
   if (outage !== undefined && change.restarts)
     run.report({ type: "warning", message: `${node.name}: ${outage}` });
   const verify = async () => {
+    // Other nodes' static pods do not count: for some seconds after a kubelet starts, Talos reports no failing one.
     const required = (other: CastleNode): readonly NodeCheck[] =>
-      other.name === node.name ? ["apid", ...passed(other)] : passed(other);
+      other.name === node.name
+        ? ["apid", ...passed(other)]
+        : passed(other).filter((check) => check !== "staticPods");
     const hint = `${node.name} has the change: revert or correct it in the spec and run castle up; castle doctor names the cause`;
     await waitForChecks(run, clients, { required, stablePeriod, step, hint });
     await assertApplied(context, node, change);

@@ -61,7 +61,9 @@ export async function planNodeChange(
     : undefined;
   const applied = deferred === undefined ? differences : [];
   // Talos gives up on a service that cannot start, and starts it again only with the next boot.
-  const isStuck = stage === "booting" && unmet.some(({ name }) => name === "services");
+  const isStuck = unmet.some(
+    ({ name, reason }) => name === "services" && (stage === "booting" || reason.includes("etcd not running")),
+  );
   return {
     talos,
     guestAgent,

@@ -54,8 +54,8 @@ async function findMachineFailures(
     const failures = new Map<NodeCheck, string>(stage === "booting" ? [["boot", "it is booting"]] : []);
     for (const { name, reason } of unmet) {
       failures.set(ALL_CHECKS.find((check) => check === name) ?? "services", reason);
-      // Without the services there are no static pods, and Talos misses none.
-      if (name === "services") failures.set("staticPods", reason);
+      // Without the services Talos misses no static pod, and a bootstrap request ends the boot even if etcd never starts.
+      if (name === "services") failures.set("staticPods", reason).set("boot", reason);
     }
     return failures;
   } catch (error) {
