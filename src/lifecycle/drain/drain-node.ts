@@ -80,7 +80,7 @@ function blockedError(
     hint:
       ids.length === 0
         ? "check the pods' finalizers and grace periods, then run the same command again, if necessary with a longer --timeout"
-        : `run a replica on another node, or wait longer with --timeout; to accept the downtime, run the same command with --ignore-budgets ${[...new Set([...ignoredBudgets, ...ids])].join(",")}`,
+        : `run a replica on another node, or wait longer with --timeout; to accept the downtime, run castle up or castle upgrade with --ignore-budgets ${[...new Set([...ignoredBudgets, ...ids])].join(",")}`,
     details: { node, pods, budgets: ids },
   });
 }
