@@ -14,7 +14,10 @@ test("the holder of the VIP resigns before it leaves, and another control plane 
   };
   const { run, clients } = await raised((node) => nodes.answersOf(node));
   const leaving = fortressNode("controlplane", 2);
-  expect(await handOverVip(run, clients, leaving)).toEqual({ detail: "fortress-cp-3 has it" });
+  expect(await handOverVip(run, clients, leaving)).toEqual({
+    detail: "fortress-cp-3 has it",
+    incomplete: false,
+  });
   expect(nodes.configured).toEqual(["fortress-cp-2"]);
 });
 
