@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { reportsReady } from "../../kubernetes/conditions.ts";
 import { readIfExists, readResource } from "../../kubernetes/read-resource.ts";
 
 /** Marks the nodes that castle has cordoned for any restart, so that it uncordons no others. */
@@ -24,9 +25,7 @@ export async function cordonNode(
   if (node === undefined) return { isReady: false };
   if (node.spec.unschedulable !== true)
     await patchNode(api, name, { annotations: { [MARK]: "true" }, spec: { unschedulable: true } }, signal);
-  return {
-    isReady: node.status.conditions.some(({ type, status }) => type === "Ready" && status === "True"),
-  };
+  return { isReady: reportsReady(node.status.conditions) };
 }
 
 /** Names of the nodes that castle has cordoned, also in an earlier run. */

@@ -5,8 +5,11 @@ import { API_PORT, controlPlanes } from "../../spec/control-planes.ts";
 import type { CastleRun } from "../castle-run.ts";
 
 /** The API through the control planes that stay while this node restarts; through the node if there is no other. */
-export function openApiWithout(run: CastleRun, { name }: CastleNode): Promise<KubernetesApi> {
-  const planes = controlPlanes(run.castle);
+export function openApiWithout(
+  run: CastleRun,
+  { name }: CastleNode,
+  planes = controlPlanes(run.castle),
+): Promise<KubernetesApi> {
   const others = planes.filter((plane) => plane.name !== name);
   return openDirectApi(run, others.length === 0 ? planes : others);
 }

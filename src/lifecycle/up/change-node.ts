@@ -13,7 +13,7 @@ import { assertInterruptible } from "../infrastructure/etcd/quorum-guard.ts";
 import { applyMachineChange } from "../infrastructure/machines.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { PowerControl } from "../infrastructure/power-control.ts";
-import { openDirectApi } from "../infrastructure/direct-api.ts";
+import { openApiWithout, openDirectApi } from "../infrastructure/direct-api.ts";
 import { compareConfigs } from "./config-diff.ts";
 import type { NodeChange } from "./node-change.ts";
 import { type NodeCheck, readPassedChecks, waitForChecks } from "./node-health.ts";
@@ -109,8 +109,7 @@ async function withDrain(
     return { detail: "not drained: the Kubernetes API was not available" };
   }
   await uncordonLeftovers(run, servers, node);
-  const others = servers.filter(({ name }) => name !== node.name);
-  const api = await openDirectApi(run, others.length === 0 ? servers : others);
+  const api = await openApiWithout(run, node, servers);
   try {
     await withDrainedNode(run, api, node.name, work);
     return undefined;
