@@ -5,7 +5,7 @@ import { z } from "zod";
 import { seedRegistry } from "../src/lab/lan/registry-seed.ts";
 import { REAL_RUNC_FOLDER, runcWrapper } from "../src/lab/machine/init-change.ts";
 import { readHostLimits } from "../src/lab/machine/host.ts";
-import type { PartsStore } from "../src/lab/parts/store.ts";
+import type { PartsStore } from "../src/parts/store.ts";
 import type { Castle, MachinePatch } from "../src/spec/castle.ts";
 import { run } from "../src/support/run.ts";
 import { configContract } from "../src/talos/config.ts";

@@ -1,5 +1,5 @@
-import { allPartSets } from "../src/lab/parts/part-sets.ts";
-import type { PartsStore } from "../src/lab/parts/store.ts";
+import { allPartSets } from "../src/parts/part-sets.ts";
+import type { PartsStore } from "../src/parts/store.ts";
 import { readLayoutImage } from "../src/image/layout-image.ts";
 
 /** GiB of all images that a castle with everything pulls, each blob once, as the lab's registry keeps them. */

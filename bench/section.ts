@@ -1,4 +1,4 @@
-import type { PartsStore } from "../src/lab/parts/store.ts";
+import type { PartsStore } from "../src/parts/store.ts";
 
 /** What every section of the bench works with. */
 export interface Bench {

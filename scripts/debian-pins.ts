@@ -1,8 +1,8 @@
-// Updates src/lab/parts/debian-pins.json from Debian's signed package lists. Needs Debian's keyring, gpgv, xz and dpkg.
+// Updates src/parts/debian-pins.json from Debian's signed package lists. Needs Debian's keyring, gpgv, xz and dpkg.
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { env } from "node:process";
-import { busyboxBase, nginxBase, nodeBase } from "../src/lab/parts/debian-base.ts";
+import { busyboxBase, nginxBase, nodeBase } from "../src/parts/debian-base.ts";
 import { downloadFile, downloadText } from "../src/support/download.ts";
 import { run } from "../src/support/run.ts";
 import { openScratch } from "../src/support/scratch-folder.ts";
@@ -65,6 +65,6 @@ async function pinPackages(architecture: string) {
 const snapshot = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "");
 const pins = { snapshot, amd64: await pinPackages("amd64"), arm64: await pinPackages("arm64") };
 await writeFile(
-  new URL("../src/lab/parts/debian-pins.json", import.meta.url),
+  new URL("../src/parts/debian-pins.json", import.meta.url),
   `${JSON.stringify(pins, null, 2)}\n`,
 );

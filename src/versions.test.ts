@@ -1,6 +1,6 @@
 import { readdir, readFile } from "node:fs/promises";
 import { expect, it } from "vitest";
-import { monitoringImages, platformImages as labImages } from "./lab/parts/platform-images.ts";
+import { monitoringImages, platformImages as labImages } from "./parts/platform-images.ts";
 import { platformImages } from "./platform/platform-context.ts";
 import { versions } from "./versions.ts";
 

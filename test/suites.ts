@@ -1,4 +1,4 @@
-import type { PartSet } from "../src/lab/parts/part.ts";
+import type { PartSet } from "../src/parts/part.ts";
 
 export interface Suite {
   readonly name: string;
@@ -48,7 +48,8 @@ const regularSuites: readonly Suite[] = [
     tests: ["test/contract/{lan*,machine*,faults*}"],
     covers: [
       "src/lab/*",
-      "src/lab/{daemon,lan,machine,parts}/**",
+      "src/lab/{daemon,lan,machine}/**",
+      "src/parts/**",
       "src/cli/commands/{lab/*,parts.*}",
       "src/cli/prerequisites.ts",
       "src/context/{lab,parts}.ts",
@@ -172,7 +173,7 @@ export const longSuites: readonly Suite[] = [
     tests: ["test/long/hosts-*"],
     covers: [
       "src/lab/host-kernel.ts",
-      "src/lab/{machine,parts}/**",
+      "src/{lab/machine,parts}/**",
       "src/cli/{preflight,prerequisites,completion*}.ts",
       "src/context/{parts,programs}.ts",
       ".github/**",

@@ -10,12 +10,12 @@ import {
 } from "../context/parts.ts";
 import { findTerraform, hasTalosctl } from "../context/programs.ts";
 import { CastleError } from "../errors/castle-error.ts";
-import { assertSpace } from "../lab/parts/build-space.ts";
-import { startPlan } from "../lab/parts/builder.ts";
-import { isNeededFirst } from "../lab/parts/part-sets.ts";
-import { isOptional } from "../lab/parts/part.ts";
-import type { PartsPlan } from "../lab/parts/plan.ts";
-import type { PartsStore } from "../lab/parts/store.ts";
+import { assertSpace } from "../parts/build-space.ts";
+import { startPlan } from "../parts/builder.ts";
+import { isNeededFirst } from "../parts/part-sets.ts";
+import { isOptional } from "../parts/part.ts";
+import type { PartsPlan } from "../parts/plan.ts";
+import type { PartsStore } from "../parts/store.ts";
 import {
   buildTools,
   describeMissingTools,
@@ -25,7 +25,7 @@ import {
   labTools,
   type ToolRequirement,
   unpackTools,
-} from "../lab/parts/tool-requirements.ts";
+} from "../parts/tool-requirements.ts";
 import { askYesNo } from "./confirm.ts";
 import type { Context } from "./context.ts";
 import { assertNoProblems, checkKernel, collectProblems, findHostProblems } from "./preflight.ts";

@@ -1,14 +1,14 @@
 import { join } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import { selectLabVersions } from "../lab/host-kernel.ts";
-import { buildCatalogue } from "../lab/parts/catalogue.ts";
-import { manifestParts } from "../lab/parts/manifest-parts.ts";
-import { allPartSets, partSets } from "../lab/parts/part-sets.ts";
-import type { PartSet } from "../lab/parts/part.ts";
-import { omitUnpackedImages, type PartsPlan, planParts } from "../lab/parts/plan.ts";
-import { rackParts, rackPrograms } from "../lab/parts/rack-parts.ts";
-import { findReleases, listReleases } from "../lab/parts/releases.ts";
-import { PartsStore } from "../lab/parts/store.ts";
+import { buildCatalogue } from "../parts/catalogue.ts";
+import { manifestParts } from "../parts/manifest-parts.ts";
+import { allPartSets, partSets } from "../parts/part-sets.ts";
+import type { PartSet } from "../parts/part.ts";
+import { omitUnpackedImages, type PartsPlan, planParts } from "../parts/plan.ts";
+import { rackParts, rackPrograms } from "../parts/rack-parts.ts";
+import { findReleases, listReleases } from "../parts/releases.ts";
+import { PartsStore } from "../parts/store.ts";
 import type { Castle } from "../spec/castle.ts";
 import { detectHostPlatform, machineArchitecture } from "../support/architecture.ts";
 import { exists } from "../support/exists.ts";
@@ -145,7 +145,7 @@ export async function planRequiredParts(
   source = readPartsSource(context),
 ): Promise<PartsPlan> {
   const { env, signal } = context;
-  const { Downloader } = await import("../lab/parts/downloader.ts");
+  const { Downloader } = await import("../parts/downloader.ts");
   const downloader = new Downloader(store, { env, signal });
   return planParts(store, names, { downloader, forceBuild: source === "build" });
 }
@@ -189,7 +189,7 @@ async function downloadMissing(
       hint: cause?.hint === undefined ? fix : `${cause.hint}; or ${fix}`,
     });
   }
-  const { applyPlan } = await import("../lab/parts/builder.ts");
+  const { applyPlan } = await import("../parts/builder.ts");
   const { report, signal, env } = context;
   await applyPlan(store, plan, { report, signal, env, keepCaches: true });
 }

@@ -7,7 +7,7 @@ import { defaultKubernetes, minorOf, type Versions } from "../spec/versions.ts";
 import { versions } from "../versions.ts";
 import { kernelFeatures } from "./lan/kernel.ts";
 import { CGROUP_ROOT } from "./machine/cgroup.ts";
-import { talosReleases } from "./parts/releases.ts";
+import { talosReleases } from "../parts/releases.ts";
 
 /** The kernel that the nodes of a lab share with their host. */
 export interface HostKernel {

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { findLabLeftovers } from "../../src/lab/machine/lab-leftovers.ts";
-import { renderBaseRuntimeSpec } from "../../src/lab/parts/base-runtime-spec.ts";
+import { renderBaseRuntimeSpec } from "../../src/parts/base-runtime-spec.ts";
 import type { ContainerMachines } from "../../src/lab/machine/container-machines.ts";
 import type { Exit } from "../../src/lab/machine/machine.ts";
 import { lanNamespace } from "../../src/lab/namespaces.ts";

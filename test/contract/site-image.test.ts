@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { writeSiteImage } from "../../src/image/site-image.ts";
-import { writeNginxBase } from "../../src/lab/parts/nginx-base.ts";
+import { writeNginxBase } from "../../src/parts/nginx-base.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { SitePod } from "./site-pod.ts";
 

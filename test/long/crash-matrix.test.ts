@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { talosReleases } from "../../src/lab/parts/releases.ts";
+import { talosReleases } from "../../src/parts/releases.ts";
 import { kubernetesReleases } from "../../src/versions.ts";
 import { CastleCommand, statusShape } from "../e2e/castle-command.ts";
 import { waitForStatus } from "../e2e/cluster.ts";

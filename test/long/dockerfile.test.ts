@@ -9,7 +9,7 @@ import { pushImage } from "../../src/image/image-push.ts";
 import { writeLayer } from "../../src/image/layer-writer.ts";
 import { blobFile, readLayoutImage } from "../../src/image/layout-image.ts";
 import type { TarEntry } from "../../src/image/tar-entry.ts";
-import { ensureTools } from "../../src/lab/parts/tool-requirements.ts";
+import { ensureTools } from "../../src/parts/tool-requirements.ts";
 import { exists } from "../../src/support/exists.ts";
 import { versions } from "../../src/versions.ts";
 import { renderDockerfile, renderDockerignore } from "../../src/publish/dockerfile.ts";

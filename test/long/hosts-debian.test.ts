@@ -5,11 +5,11 @@ import { build } from "esbuild";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { blobFile, readLayoutImage } from "../../src/image/layout-image.ts";
 import { runcWrapper } from "../../src/lab/machine/init-change.ts";
-import { nodeBase } from "../../src/lab/parts/debian-base.ts";
-import { findDebianMirrors } from "../../src/lab/parts/debian-mirrors.ts";
-import { unpackDebian } from "../../src/lab/parts/debian-tree.ts";
-import { completeOfficialRootfs } from "../../src/lab/parts/node-rootfs.ts";
-import { ensureTools, unpackTools } from "../../src/lab/parts/tool-requirements.ts";
+import { nodeBase } from "../../src/parts/debian-base.ts";
+import { findDebianMirrors } from "../../src/parts/debian-mirrors.ts";
+import { unpackDebian } from "../../src/parts/debian-tree.ts";
+import { completeOfficialRootfs } from "../../src/parts/node-rootfs.ts";
+import { ensureTools, unpackTools } from "../../src/parts/tool-requirements.ts";
 import { run } from "../../src/support/run.ts";
 import { ensureDebianRoot } from "../fixtures/debian-root.ts";
 

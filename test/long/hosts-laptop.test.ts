@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { manifestParts } from "../../src/lab/parts/manifest-parts.ts";
+import { manifestParts } from "../../src/parts/manifest-parts.ts";
 import { versions } from "../../src/versions.ts";
 import { TestLab } from "../contract/hypervisor/lab.ts";
 import { installCondaPackage } from "../fixtures/conda.ts";

@@ -2,7 +2,7 @@ import { cp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
-import { talosReleases } from "../../src/lab/parts/releases.ts";
+import { talosReleases } from "../../src/parts/releases.ts";
 import { kubernetesReleases, versions } from "../../src/versions.ts";
 import { BlogCastle } from "../e2e/blog-castle.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { talosReleases } from "../../src/lab/parts/releases.ts";
+import { talosReleases } from "../../src/parts/releases.ts";
 import { kubernetesReleases, versions } from "../../src/versions.ts";
 import { BlogCastle, type Released } from "../e2e/blog-castle.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";

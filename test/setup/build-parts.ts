@@ -1,8 +1,8 @@
 import { relative } from "node:path";
 import type { TestProject } from "vitest/node";
 import { goCacheOptions } from "../../src/context/parts.ts";
-import { ensureParts } from "../../src/lab/parts/builder.ts";
-import { ensureTools, labTools } from "../../src/lab/parts/tool-requirements.ts";
+import { ensureParts } from "../../src/parts/builder.ts";
+import { ensureTools, labTools } from "../../src/parts/tool-requirements.ts";
 import { buildProbe } from "../fixtures/open-loop/open-loop.ts";
 import { canRunLab, partsStore } from "../fixtures/parts.ts";
 import { listTests, ROOT } from "../select-suites.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { execa } from "execa";
 import picomatch from "picomatch";
 import { describe, expect, it } from "vitest";
-import { partsCatalogue } from "../../src/lab/parts/catalogue.ts";
+import { partsCatalogue } from "../../src/parts/catalogue.ts";
 import { runSuites, type StageResult } from "../run-suites.ts";
 import { listTests, ROOT, selectSuites } from "../select-suites.ts";
 import { coreSuite, longSuites, suites } from "../suites.ts";

@@ -11,13 +11,13 @@ import {
   selectParts,
 } from "../../context/parts.ts";
 import { runStep } from "../../journal/step.ts";
-import { exportParts, importParts } from "../../lab/parts/archive.ts";
-import { applyPlan } from "../../lab/parts/builder.ts";
-import { findLeftovers, findObjectsInUse, removeLeftovers } from "../../lab/parts/prune.ts";
-import { planParts } from "../../lab/parts/plan.ts";
-import { buildTools } from "../../lab/parts/tool-requirements.ts";
-import { withStoreLock } from "../../lab/parts/store-lock.ts";
-import type { PartsStore, PartStatus } from "../../lab/parts/store.ts";
+import { exportParts, importParts } from "../../parts/archive.ts";
+import { applyPlan } from "../../parts/builder.ts";
+import { findLeftovers, findObjectsInUse, removeLeftovers } from "../../parts/prune.ts";
+import { planParts } from "../../parts/plan.ts";
+import { buildTools } from "../../parts/tool-requirements.ts";
+import { withStoreLock } from "../../parts/store-lock.ts";
+import type { PartsStore, PartStatus } from "../../parts/store.ts";
 import { formatBytes } from "../../support/format.ts";
 import { confirm } from "../confirm.ts";
 import type { OutputFlags, YesFlags } from "../flags.ts";

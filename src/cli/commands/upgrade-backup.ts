@@ -6,7 +6,7 @@ import { loadUserIdentity } from "../../context/secret-store.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { assertBootable } from "../../lab/host-kernel.ts";
-import { isOptional } from "../../lab/parts/part.ts";
+import { isOptional } from "../../parts/part.ts";
 import { asSubsteps } from "../../journal/step.ts";
 import { createBackup } from "../../lifecycle/backup/create-backup.ts";
 import { createThrowawaySpec } from "../../lifecycle/backup/prove-backup.ts";

@@ -8,7 +8,7 @@ import { loadUserIdentity } from "../../context/secret-store.ts";
 import { openRegistry } from "../../image/open-registry.ts";
 import { asSubsteps, type Report, runStep } from "../../journal/step.ts";
 import { assertBootable } from "../../lab/host-kernel.ts";
-import { findReleases } from "../../lab/parts/releases.ts";
+import { findReleases } from "../../parts/releases.ts";
 import type { Infrastructure } from "../../lifecycle/infrastructure.ts";
 import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { type Rehearsal, rehearseUpgrade } from "../../lifecycle/rehearsal/rehearse.ts";

@@ -7,7 +7,7 @@ import { labEnvironment } from "../../talos/node-environment.ts";
 import { type Infrastructure, type PlatformEndpoints, repositoryFromSpec } from "../infrastructure.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { NAME_UPDATES_PORT } from "../../lab/lan/zone.ts";
-import type { StoreImage } from "../../lab/parts/store.ts";
+import type { StoreImage } from "../../parts/store.ts";
 
 /** Parts on this machine that the lab needs to change a castle, and not only to look at it. */
 export interface LabInfrastructureParts {

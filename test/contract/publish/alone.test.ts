@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type GitServer, serveGit } from "../../../src/lab/lan/git-server.ts";
-import { PartsStore } from "../../../src/lab/parts/store.ts";
+import { PartsStore } from "../../../src/parts/store.ts";
 import { GitRemote } from "../../fixtures/git-remote.ts";
 import { canRunLab, partsStore } from "../../fixtures/parts.ts";
 import { openRegistry, type TestRegistry } from "../../fixtures/registry.ts";

@@ -1,0 +1,319 @@
+import { buildCosts } from "./build-costs.ts";
+import { renderBaseRuntimeSpec } from "./base-runtime-spec.ts";
+import { goProgram } from "./go-program.ts";
+import { imagePart } from "./image-part.ts";
+import { imageRecipes } from "./image-recipe.ts";
+import type { Part, PartRecipe, PinnedModule } from "./part.ts";
+import { platformCatalogue } from "./platform-catalogue.ts";
+import { type KubernetesRelease, type TalosRelease, talosComponents, versions } from "../versions.ts";
+
+/** What the machines of a lab run. */
+export interface LabReleases {
+  readonly talos: TalosRelease;
+  readonly kubernetes: KubernetesRelease;
+}
+
+const program = (fields: Omit<Parameters<typeof goProgram>[0], "set">) =>
+  goProgram({ ...fields, set: "machines" });
+
+/** The pins of a release; those of new castles are in `go.mod`. */
+function pinned(group: string, release: string, newest: string): PinnedModule {
+  return release === newest ? { group } : { group, release };
+}
+
+const newest = talosComponents[versions.talos];
+
+/** After 2.1, containerd measures every container once a second, and all nodes of a lab share the same processors. */
+const STATS_CONFIG = `[plugins."io.containerd.cri.v1.runtime"]
+stats_collect_period = "15s"
+`;
+
+function kubernetesPrograms(release: KubernetesRelease): readonly PartRecipe[] {
+  const version = "k8s.io/component-base/version";
+  const ldflags = [
+    `-X ${version}.gitVersion=${release}`,
+    `-X ${version}.gitMajor=1`,
+    `-X ${version}.gitMinor=${release.split(".")[1]}`,
+    `-X ${version}.gitTreeState=clean`,
+  ].join(" ");
+  return Object.entries({
+    "kube-apiserver": "The Kubernetes API",
+    "kube-controller-manager": "Kubernetes' controllers",
+    "kube-scheduler": "Puts pods on nodes",
+    kubelet: "Runs the pods of a node",
+    "kube-proxy": "Services' packet filter rules",
+    kubectl: "Kubernetes' command line",
+  }).map(([name, purpose]) =>
+    program({
+      name,
+      version: release,
+      purpose,
+      wanted: name === "kubectl",
+      source: {
+        ...pinned("kubernetes", release, versions.kubernetes),
+        package: `k8s.io/kubernetes/cmd/${name}`,
+        ldflags,
+      },
+    }),
+  );
+}
+
+/** Talos names the version of etcd; its pins lie with those of the Kubernetes that came out with that Talos. */
+function etcdPrograms(talos: TalosRelease): readonly PartRecipe[] {
+  const { etcd, kubernetes } = talosComponents[talos];
+  const module = pinned("kubernetes", kubernetes, versions.kubernetes);
+  const { version } = etcd;
+  return [
+    program({
+      name: "etcd",
+      version,
+      purpose: "The cluster's database",
+      source: { ...module, package: "go.etcd.io/etcd/server/v3" },
+    }),
+    program({
+      name: "etcdctl",
+      version,
+      purpose: "Asks etcd from outside Talos",
+      source: { ...module, package: "go.etcd.io/etcd/etcdctl/v3" },
+    }),
+  ];
+}
+
+const talosTags = "tcell_minimal,grpcnotrace";
+const plugins = "github.com/containernetworking/plugins/plugins";
+const containerd = "github.com/containerd/containerd/v2";
+const talosModule = "github.com/siderolabs/talos";
+const hack = (path: string) => ({ module: talosModule, path: `hack/${path}` });
+
+/** Every part that machines are made of. */
+function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartRecipe[] {
+  const components = talosComponents[talos];
+  const talosPins = pinned("talos", talos, versions.talos);
+  const containerdPins = (group: string) => pinned(group, components.containerd, newest.containerd);
+  const nodeImages = imageRecipes({ talos, kubernetes });
+  return [
+    {
+      name: "tofu",
+      version: versions.openTofu,
+      purpose: "OpenTofu, for a machine without Terraform",
+      set: "machines",
+      needs: [],
+      wanted: false,
+      source: { kind: "release" },
+    },
+    program({
+      name: "terraform-provider-proxmox",
+      version: versions.proxmoxProvider,
+      purpose: "Terraform's provider for Proxmox VE",
+      source: { group: "proxmox-provider", package: "github.com/bpg/terraform-provider-proxmox" },
+    }),
+    program({
+      name: "machined",
+      version: talos,
+      purpose: "Talos: the init of every node",
+      source: {
+        ...talosPins,
+        package: `${talosModule}/internal/app/machined`,
+        tags: talosTags,
+        ldflags: "-X golang.zx2c4.com/wireguard/ipc.socketDirectory=/system/wireguard-sock",
+      },
+    }),
+    program({
+      name: "talosctl",
+      version: talos,
+      purpose: "Makes Talos' secrets and configurations",
+      wanted: true,
+      source: { ...talosPins, package: `${talosModule}/cmd/talosctl`, tags: talosTags },
+    }),
+    {
+      name: "talos-files",
+      version: talos,
+      purpose: "Configuration files of a Talos node",
+      set: "machines",
+      needs: [],
+      wanted: false,
+      source: {
+        kind: "module-files",
+        ...talosPins,
+        files: {
+          "etc/containerd/config.toml": hack("containerd.toml"),
+          "etc/cri/conf.d/00-base.part": hack("cri-plugin.part"),
+          "etc/cri/containerd.toml": hack("cri-containerd.toml"),
+          "etc/lvm/lvm.conf": hack("lvm.conf"),
+          "etc/nfsmount.conf": hack("nfsmount.conf"),
+          "etc/os-release": { module: `${talosModule}/pkg/machinery`, path: "version/os-release" },
+          "usr/share/zoneinfo/Etc/UTC": hack("zoneinfo/Etc/UTC"),
+        },
+      },
+    },
+    {
+      name: "containerd",
+      version: components.containerd,
+      purpose: "Runs the containers on the nodes",
+      set: "machines",
+      needs: [],
+      wanted: false,
+      source: {
+        kind: "go",
+        ...containerdPins("containers"),
+        programs: {
+          containerd: `${containerd}/cmd/containerd`,
+          "containerd-shim-runc-v2": `${containerd}/cmd/containerd-shim-runc-v2`,
+        },
+        ldflags: `-X ${containerd}/version.Version=${components.containerd}`,
+      },
+    },
+    {
+      name: "cni-plugins",
+      version: versions.cni,
+      purpose: "Connects pods to their node's bridge",
+      set: "machines",
+      needs: [],
+      wanted: false,
+      source: {
+        kind: "go",
+        ...containerdPins("containers"),
+        programs: {
+          bridge: `${plugins}/main/bridge`,
+          firewall: `${plugins}/meta/firewall`,
+          "host-local": `${plugins}/ipam/host-local`,
+          loopback: `${plugins}/main/loopback`,
+          portmap: `${plugins}/meta/portmap`,
+        },
+      },
+    },
+    program({
+      name: "image-unpacker",
+      version: components.containerd,
+      purpose: "Unpacks images as containerd does, before there is a node",
+      source: { ...containerdPins("image-unpacker"), package: "." },
+    }),
+    program({
+      name: "flannel-cni",
+      version: "1",
+      purpose: "Turns flannel's subnet into a bridge's configuration",
+      source: { group: "flannel-cni", package: "." },
+    }),
+    program({
+      name: "runc",
+      version: versions.runc,
+      purpose: "Starts containers: the pods' on the nodes, the nodes' on the lab's machine",
+      wanted: true,
+      source: {
+        group: "runc",
+        package: "github.com/opencontainers/runc",
+        tags: "seccomp,netgo,osusergo",
+        ldflags: `-extldflags -static -X main.version=${versions.runc.slice(1)}`,
+        cgo: true,
+      },
+    }),
+    ...kubernetesPrograms(kubernetes),
+    ...etcdPrograms(talos),
+    program({
+      name: "coredns",
+      version: components.coredns,
+      purpose: "DNS of the cluster and of the lab's LAN",
+      wanted: true,
+      source: { ...pinned("coredns", components.coredns, newest.coredns), package: "." },
+    }),
+    program({
+      name: "flanneld",
+      version: components.flannel.version,
+      purpose: "The pods' network across nodes",
+      source: {
+        ...pinned("flannel", components.flannel.version, newest.flannel.version),
+        package: "github.com/flannel-io/flannel",
+        ldflags: `-X github.com/flannel-io/flannel/pkg/version.Version=${components.flannel.version}`,
+      },
+    }),
+    program({
+      name: "registry",
+      version: versions.registry,
+      purpose: "Serves the images on the lab's LAN",
+      wanted: true,
+      source: {
+        group: "registry",
+        package: ".",
+        ldflags: `-X github.com/distribution/distribution/v3/version.version=${versions.registry}`,
+      },
+    }),
+    program({
+      name: "vip-warden",
+      version: versions.vipWarden,
+      purpose: "Lets the VIP leave a control plane that has died",
+      source: { group: "vip-warden", package: ".", ldflags: `-X main.version=${versions.vipWarden}` },
+    }),
+    {
+      name: "pause",
+      version: versions.pause,
+      purpose: "Holds a pod's namespaces",
+      set: "machines",
+      needs: [],
+      wanted: false,
+      source: { kind: "c", file: "pause/pause.c" },
+    },
+    {
+      name: "proxmox-provider-mirror",
+      version: versions.proxmoxProvider,
+      purpose: "Where Terraform and OpenTofu find the provider without a network",
+      set: "machines",
+      needs: ["terraform-provider-proxmox"],
+      wanted: true,
+      source: { kind: "provider-mirror", address: "bpg/proxmox", program: "terraform-provider-proxmox" },
+    },
+    {
+      name: "node-rootfs",
+      version: talos,
+      purpose: "The root file system of a Talos node in a container",
+      set: "machines",
+      needs: ["machined", "talos-files", "containerd", "runc", "cni-plugins", "flannel-cni"],
+      wanted: true,
+      source: {
+        kind: "node-rootfs",
+        baseRuntimeSpec: renderBaseRuntimeSpec(talos),
+        ...(talosComponents[talos].containerd === "v2.1.5" ? {} : { criConfig: STATS_CONFIG }),
+      },
+    },
+    {
+      name: "image-base",
+      version: "bookworm",
+      purpose: "The layer that kubelet, kube-proxy and flannel stand on",
+      set: "machines",
+      needs: [],
+      wanted: false,
+      source: { kind: "image-base" },
+    },
+    ...nodeImages.map((recipe) => imagePart(recipe, "machines")),
+    {
+      name: "node-images",
+      version: kubernetes,
+      purpose: "The nodes' images, unpacked once for all of them",
+      set: "machines",
+      needs: ["image-unpacker", ...nodeImages.map(({ name }) => name)],
+      wanted: true,
+      source: {
+        kind: "node-images",
+        images: nodeImages.map(({ name, repository, tags }) => ({
+          part: name,
+          repository,
+          tags,
+          namespace: ofTalos.has(name) ? "system" : "k8s.io",
+        })),
+      },
+    },
+  ];
+}
+
+/** Images that Talos runs itself, under containerd and not under the kubelet. */
+const ofTalos: ReadonlySet<string> = new Set(["image-etcd", "image-kubelet"]);
+
+/** Every part of a lab with these releases, in an order in which each comes after its needs. */
+export function buildCatalogue(releases: LabReleases): readonly Part[] {
+  return [...machineCatalogue(releases), ...platformCatalogue].map((recipe) => ({
+    ...recipe,
+    seconds: buildCosts[recipe.name] ?? 1,
+  }));
+}
+
+/** The parts of new castles. */
+export const partsCatalogue = buildCatalogue(versions);

@@ -1,0 +1,159 @@
+import { randomBytes } from "node:crypto";
+import { mkdtemp, readdir, readFile, rm, stat } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { zipSync } from "fflate";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { partsStore } from "../../test/fixtures/parts.ts";
+import { packProgram, UpstreamMirror } from "../../test/fixtures/upstream-mirror.ts";
+import type { HostPlatform } from "../support/architecture.ts";
+import { versions } from "../versions.ts";
+import { applyPlan } from "./builder.ts";
+import { partsCatalogue } from "./catalogue.ts";
+import { Downloader } from "./downloader.ts";
+import { planParts } from "./plan.ts";
+import { PartsStore } from "./store.ts";
+
+const LINUX = { os: "linux", architecture: "amd64" } as const;
+const MAC = { os: "darwin", architecture: "arm64" } as const;
+
+let root: string;
+let mirror: UpstreamMirror;
+beforeEach(async () => {
+  root = await mkdtemp(join(tmpdir(), "castle-download-"));
+  mirror = await UpstreamMirror.start();
+});
+afterEach(async () => {
+  mirror.close();
+  await rm(root, { recursive: true });
+});
+
+function open(host: HostPlatform = LINUX, signal = new AbortController().signal) {
+  const { modules } = partsStore;
+  const store = new PartsStore({ root, catalogue: partsCatalogue, modules, architecture: "amd64", host });
+  const options = { env: { CASTLE_MIRROR: mirror.url }, signal, report: () => undefined };
+  const downloader = new Downloader(store, options);
+  const plan = async (names: readonly string[], forceBuild = false) => {
+    const { downloads, builds } = await planParts(store, names, { downloader, forceBuild });
+    return { downloads: downloads.map(({ name }) => name), builds: builds.map(({ name }) => name) };
+  };
+  const download = async (...names: string[]) =>
+    applyPlan(store, { ...(await planParts(store, names, { downloader })), builds: [] }, options);
+  const publish = (name: string, content: Uint8Array = Buffer.from(name)) =>
+    mirror.addProgram(name, store.part(name).version, content, host);
+  return { store, plan, download, publish };
+}
+
+test.each([
+  "talosctl",
+  "kubectl",
+  "hugo",
+  "tofu",
+  "terraform-provider-proxmox",
+  "runc",
+  "registry",
+  "pebble",
+  "coredns",
+])("%s is downloaded once, as an executable file", async (name) => {
+  const { store, download, publish } = open();
+  await publish(name);
+  await download(name);
+  const file = await store.resolve(name);
+  expect([await readFile(file, "utf8"), (await stat(file)).mode & 0o777]).toEqual([name, 0o755]);
+  mirror.requests.length = 0;
+  await download(name);
+  expect(mirror.requests).toEqual([]);
+  expect((await readdir(root)).sort()).toEqual(["objects", "recipes"]);
+});
+
+test("a Mac gets its own programs, and shares images and manifests with Linux", async () => {
+  const [mac, linux] = [open(MAC), open()];
+  await mac.publish("talosctl");
+  await mac.download("talosctl");
+  expect([await mac.store.origin("talosctl"), await linux.store.origin("talosctl")]).toEqual([
+    "pulled",
+    undefined,
+  ]);
+  for (const name of ["image-vip-warden", "image-exporter", "flux-manifests"]) {
+    expect(await mac.store.key(name)).toBe(await linux.store.key(name));
+  }
+});
+
+test("only what upstream lacks is built, and official images are not unpacked in advance", async () => {
+  const { store, plan, download } = open();
+  expect((await plan(["node-images"])).builds).toContain("image-unpacker");
+  mirror.addImage("registry.k8s.io/pause:3.10", [await packProgram("pause", Buffer.from("pause"))]);
+  const names = ["image-pause", "image-kube-scheduler", "node-images"];
+  const builds = ["kube-scheduler", "image-kube-scheduler"];
+  expect(await plan(names)).toEqual({ downloads: ["image-pause"], builds });
+  await download(...names);
+  expect(await readdir(await store.resolve("image-pause"))).toContain("index.json");
+  expect(await plan(names)).toEqual({ downloads: [], builds });
+});
+
+test("everything is built if no server answers", async () => {
+  mirror.close();
+  expect(await open().plan(["talosctl", "image-pause", "flux-manifests"])).toEqual({
+    downloads: [],
+    builds: ["talosctl", "pause", "image-pause", "flux-manifests"],
+  });
+});
+
+test("a forced build asks no server, and replaces what was downloaded", async () => {
+  const { plan, download, publish } = open();
+  await publish("talosctl");
+  await download("talosctl");
+  mirror.requests.length = 0;
+  expect(await plan(["talosctl", "kubectl"], true)).toEqual({
+    downloads: [],
+    builds: ["talosctl", "kubectl"],
+  });
+  expect(mirror.requests).toEqual([]);
+});
+
+test.each([
+  ["talosctl", /talosctl-linux-amd64$/, "download/checksum-mismatch"],
+  ["pebble", /\/blobs\//, "image/digest-mismatch"],
+])("%s with other bytes than upstream lists is refused", async (name, pattern, code) => {
+  const { store, download, publish } = open();
+  await publish(name);
+  for (const [path, { length }] of mirror.files)
+    if (pattern.test(path)) mirror.files.set(path, Buffer.alloc(length));
+  await expect(download(name)).rejects.toMatchObject({ code, message: expect.stringContaining(name) });
+  expect(await store.origin(name)).toBeUndefined();
+});
+
+test("manifests that differ from the pinned module are refused", async () => {
+  const path = `/proxy.golang.org/go.universe.tf/metallb/@v/${versions.metallb}`;
+  const file = `go.universe.tf/metallb@${versions.metallb}/config/manifests/metallb-native.yaml`;
+  mirror.files.set(`${path}.mod`, Buffer.from("module"));
+  mirror.files.set(`${path}.zip`, zipSync({ [file]: Buffer.from("kind: Pod") }));
+  await expect(open().download("metallb-manifests")).rejects.toMatchObject({
+    code: "download/checksum-mismatch",
+  });
+});
+
+test("an image without the program is reported by the program's path", async () => {
+  const reference = `docker.io/library/registry:${versions.registry.slice(1)}`;
+  mirror.addImage(reference, [await packProgram("another", Buffer.from("another"))]);
+  await expect(open().download("registry")).rejects.toThrow("has no program bin/registry");
+});
+
+test.each(["talosctl", "pebble"])("an interrupted download of %s resumes", async (name) => {
+  const interrupt = new AbortController();
+  const { store, download, publish } = open(LINUX, interrupt.signal);
+  const content = randomBytes(100_000);
+  await publish(name, content);
+  mirror.limit = 60_000;
+  const first = download(name).catch(() => "interrupted");
+  const listSizes = async () => {
+    const files = await readdir(store.downloads, { recursive: true });
+    return Promise.all(files.map(async (file) => (await stat(join(store.downloads, file))).size));
+  };
+  await expect.poll(listSizes).toContain(60_000);
+  interrupt.abort();
+  expect(await first).toBe("interrupted");
+  await open().download(name);
+  expect(mirror.requests.at(-1)?.range).toBe("bytes=60000-");
+  expect(content.equals(await readFile(await store.resolve(name)))).toBe(true);
+});

@@ -1,0 +1,189 @@
+import { setMaxListeners } from "node:events";
+import { mkdir, readFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { CastleError } from "../errors/castle-error.ts";
+import { isFailure } from "../errors/failure.ts";
+import { parseImageName } from "../image/image-name.ts";
+import { pullImage } from "../image/image-pull.ts";
+import { openUpstream } from "../image/open-registry.ts";
+import { downloadFile, downloadText } from "../support/download.ts";
+import { formatBytes } from "../support/format.ts";
+import type { Environment } from "../support/http.ts";
+import { writeFileAtomic } from "../support/write-file.ts";
+import { findModuleZip, readModuleZip } from "./module-zip.ts";
+import { completeOfficialRootfs } from "./node-rootfs.ts";
+import type { Part } from "./part.ts";
+import type { PartsStore } from "./store.ts";
+import { readArchivedFile, readImageFile, unpackImage } from "./unpack.ts";
+import { findUpstream, type OfficialImage, type ReleaseFile, type Upstream } from "./upstream.ts";
+
+type ModuleFiles = Extract<Upstream, { kind: "module-files" }>;
+
+interface DownloaderOptions {
+  /** Has the proxy variables, CASTLE_MIRROR and GOPROXY. */
+  readonly env: Environment;
+  readonly signal: AbortSignal;
+}
+
+interface Download {
+  readonly part: Part;
+  /** Empty. */
+  readonly folder: string;
+  readonly onProgress: (message: string) => void;
+}
+
+/** Mistakes in the user's settings, which compiling for half an hour would hide. */
+const SETTING_ERRORS = new Set(["command/usage", "download/invalid-url"]);
+
+/** Gets parts from their makers, and verifies them. Partial downloads stay in the store for the next attempt. */
+export class Downloader {
+  readonly #store: PartsStore;
+  readonly #options: DownloaderOptions;
+  readonly #pings = new Map<string, Promise<void>>();
+
+  constructor(store: PartsStore, options: DownloaderOptions) {
+    this.#store = store;
+    this.#options = options;
+    // Every request listens to it, and all parts are probed at once.
+    setMaxListeners(256, options.signal);
+  }
+
+  /** Asks for a digest or another small file. @returns why the part cannot be downloaded; undefined if it can */
+  async probe(upstream: Upstream): Promise<CastleError | undefined> {
+    try {
+      if (upstream.kind === "image") await this.#probeImage(upstream);
+      else if (upstream.kind === "file") await this.#readChecksum(upstream);
+      else {
+        const modules = await this.#listModules(upstream);
+        await Promise.all(modules.map(({ url }) => downloadText(`${url}.mod`, this.#options)));
+      }
+      return undefined;
+    } catch (error) {
+      if (!isFailure(error) || SETTING_ERRORS.has(error.code)) throw error;
+      return error;
+    }
+  }
+
+  /** @throws CastleError download/…, image/… */
+  async download(download: Download): Promise<void> {
+    const upstream = findUpstream(download.part, this.#store.host);
+    if (upstream === undefined) throw new Error(`${download.part.name} is not published`);
+    if (upstream.kind === "image") await this.#downloadImage(upstream, download);
+    else if (upstream.kind === "file") await this.#downloadProgram(upstream, download);
+    else await this.#downloadModuleFiles(upstream, download);
+  }
+
+  async #probeImage(image: OfficialImage): Promise<void> {
+    const { registry, repository } = this.#openRegistry(image, 2);
+    const ping = this.#pings.get(registry.host) ?? registry.ping();
+    this.#pings.set(registry.host, ping);
+    await ping;
+    if ((await registry.digest(repository, image.tag)) !== undefined) return;
+    throw new CastleError("image/not-found", {
+      message: `${registry.host} has no ${repository}:${image.tag}`,
+    });
+  }
+
+  async #downloadImage(image: OfficialImage, download: Download): Promise<void> {
+    const { part, folder, onProgress } = download;
+    const { architecture, downloads, objects } = this.#store;
+    const { signal } = this.#options;
+    const { registry, repository } = this.#openRegistry(image, 5);
+    const layout = part.source.kind === "image" ? folder : await objects.stage();
+    let bytes = 0;
+    await pullImage(registry, {
+      repository,
+      reference: image.tag,
+      architecture,
+      folder: layout,
+      cache: downloads,
+      signal,
+      onBlob: ({ size }) => onProgress(formatBytes((bytes += size))),
+    });
+    if (image.program !== undefined) {
+      const content = await readImageFile(layout, image.program);
+      await writeProgram(download, content, `${repository}:${image.tag} has no program ${image.program}`);
+    } else if (part.source.kind === "node-rootfs") {
+      await unpackImage(layout, folder, signal);
+      await completeOfficialRootfs(part.source, { folder, downloads, architecture, ...this.#options });
+    }
+  }
+
+  #openRegistry({ host, repository }: OfficialImage, attempts: number) {
+    const { env: environment, signal } = this.#options;
+    return openUpstream(parseImageName(`${host}/${repository}`), { environment, signal, attempts });
+  }
+
+  async #downloadProgram(release: ReleaseFile, download: Download): Promise<void> {
+    const { url, program } = release;
+    const sha256 = await this.#readChecksum(release);
+    const file = join(this.#store.downloads, `${sha256}-${basename(url)}`);
+    await this.#downloadFile(this.#applyMirror(url), { file, sha256 }, download);
+    const content = await (program === undefined ? readFile(file) : readArchivedFile(file, program));
+    await writeProgram(download, content, `${url} has no program ${program}`);
+  }
+
+  async #readChecksum({ url, checksums }: ReleaseFile): Promise<string> {
+    const text = await downloadText(this.#applyMirror(checksums), this.#options);
+    const name = basename(url);
+    for (const [, sha256 = "", file = name] of text.matchAll(/^([0-9a-f]{64})(?: +\*?(\S+))?$/gm)) {
+      if (basename(file) === name) return sha256;
+    }
+    throw new CastleError("download/not-found", { message: `${checksums} does not list ${name}` });
+  }
+
+  async #downloadModuleFiles(source: ModuleFiles, download: Download): Promise<void> {
+    for (const { module, zip, url } of await this.#listModules(source)) {
+      const file = join(this.#store.downloads, `${zip.path}.zip`);
+      await this.#downloadFile(`${url}.zip`, { file }, download);
+      const files = await readModuleZip(file, zip);
+      for (const [target, from] of Object.entries(source.files)) {
+        if (from.module !== module) continue;
+        const content = files[`${zip.id}/${from.path}`];
+        if (content === undefined) throw new Error(`${zip.id} has no file ${from.path}`);
+        await mkdir(dirname(join(download.folder, target)), { recursive: true });
+        await writeFileAtomic(join(download.folder, target), content, 0o644);
+      }
+    }
+  }
+
+  #listModules(source: ModuleFiles) {
+    const configured = this.#options.env["GOPROXY"]?.split(/[,|]/).find((entry) => /^https?:/.test(entry));
+    const proxy = configured?.replace(/\/+$/, "") ?? this.#applyMirror("https://proxy.golang.org");
+    const modules = new Set(Object.values(source.files).map(({ module }) => module));
+    return Promise.all(
+      [...modules].map(async (module) => {
+        const zip = await findModuleZip(this.#store.modules, source, module);
+        return { module, zip, url: `${proxy}/${zip.path}` };
+      }),
+    );
+  }
+
+  #downloadFile(
+    url: string,
+    target: { readonly file: string; readonly sha256?: string },
+    download: Download,
+  ) {
+    let reported = 0;
+    const onProgress = (bytes: number, total: number | undefined) => {
+      if (performance.now() - reported < 500) return;
+      reported = performance.now();
+      download.onProgress(`${formatBytes(bytes)}${total === undefined ? "" : ` of ${formatBytes(total)}`}`);
+    };
+    return downloadFile(url, { ...target, ...this.#options, onProgress });
+  }
+
+  #applyMirror(url: string): string {
+    const mirror = this.#options.env["CASTLE_MIRROR"]?.replace(/\/+$/, "") ?? "";
+    return mirror === "" ? url : `${mirror}/${url.slice("https://".length)}`;
+  }
+}
+
+async function writeProgram(
+  { part, folder }: Download,
+  content: Uint8Array | undefined,
+  message: string,
+): Promise<void> {
+  if (content === undefined) throw new CastleError("image/layout-broken", { message });
+  await writeFileAtomic(join(folder, part.name), content, 0o755);
+}

@@ -1,0 +1,146 @@
+import { chmod, copyFile, mkdir } from "node:fs/promises";
+import { availableParallelism, totalmem } from "node:os";
+import { dirname, join } from "node:path";
+import type { HostPlatform } from "../support/architecture.ts";
+import { run } from "../support/run.ts";
+import type { GoCaches } from "./go-caches.ts";
+import { type PartSource, type PinnedModule, pinsFile } from "./part.ts";
+import { prepareStandIns } from "./stand-ins.ts";
+
+export interface GoToolchainOptions {
+  /** The folder `parts/` with the pinned modules. */
+  readonly modules: string;
+  readonly caches: GoCaches;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Milliseconds that one program may take to download and build on a slow machine. */
+const BUILD_TIMEOUT_MS = 45 * 60_000;
+
+/** Go downloads as many modules at once as it believes to have processors. */
+const PARALLEL_DOWNLOADS = 8;
+
+/**
+ * The nodes of a castle may boot on the same processors while its platform is still being built. `run` gives each program
+ * a session of its own, and where Linux shares the processors out by sessions, nice alone counts only inside of it.
+ */
+const GIVE_WAY =
+  'echo 10 2>/dev/null >/proc/self/autogroup; command -v nice >/dev/null && exec nice -n 10 go "$@"; exec go "$@"';
+
+const GIB = 1024 ** 3;
+
+/** Bytes for each of the compilers, of which one runs on each processor. */
+function chooseHeapLimit(): number {
+  const share = Math.floor(totalmem() / (availableParallelism() + 2));
+  return Math.min(2 * GIB, Math.max(GIB, share));
+}
+
+type GoSource = Extract<PartSource, { kind: "go" }>;
+
+/** Builds from the pinned modules with caches of its own and nothing of the user's Go settings but the proxy. */
+export class GoToolchain {
+  readonly #options: GoToolchainOptions;
+  /** The file to build with for each file with pins, where that is not the folder's own go.mod. */
+  readonly #modfiles = new Map<string, Promise<string | undefined>>();
+
+  constructor(options: GoToolchainOptions) {
+    this.#options = options;
+  }
+
+  /** @throws CastleError command/failed with what the compiler said */
+  async build(source: GoSource, folder: string, { os, architecture }: HostPlatform): Promise<void> {
+    const flags = [
+      ...(await this.#selectSources(source)),
+      "-trimpath",
+      // The linker drops debug information anyway; writing it takes a sixth of the compiler's time.
+      "-gcflags=all=-dwarf=false",
+      "-ldflags",
+      `-s -w${source.ldflags === undefined ? "" : ` ${source.ldflags}`}`,
+    ];
+    for (const [name, path] of Object.entries(source.programs)) {
+      const args = ["build", ...flags, "-o", join(folder, name), path];
+      await this.#go(source, args, {
+        ...(source.cgo === true ? { CGO_ENABLED: "1" } : {}),
+        GOOS: os,
+        GOARCH: architecture,
+      });
+    }
+  }
+
+  /** Downloads the modules that these programs import, which are far fewer than the pins name. */
+  async download(source: GoSource, signal: AbortSignal): Promise<void> {
+    const args = ["list", "-deps", ...(await this.#selectSources(source)), ...Object.values(source.programs)];
+    await this.#go(source, args, { GOMAXPROCS: String(PARALLEL_DOWNLOADS) }, signal);
+  }
+
+  async copyFiles(source: Extract<PartSource, { kind: "module-files" }>, folder: string): Promise<void> {
+    const modules = [...new Set(Object.values(source.files).map(({ module }) => module))];
+    const homes = new Map<string, string>();
+    for (const module of modules) homes.set(module, await this.#sources(source, module));
+    for (const [target, { module, path }] of Object.entries(source.files)) {
+      await mkdir(dirname(join(folder, target)), { recursive: true });
+      await copyFile(join(homes.get(module) ?? "", path), join(folder, target));
+      await chmod(join(folder, target), 0o644);
+    }
+  }
+
+  /** The flags that decide which files a program is made of. */
+  async #selectSources(source: GoSource): Promise<readonly string[]> {
+    const modfile = await this.#modfile(source);
+    return [
+      ...(modfile === undefined ? [] : [`-modfile=${modfile}`]),
+      ...(source.tags === undefined ? [] : ["-tags", source.tags]),
+    ];
+  }
+
+  /** Folder of a module's sources; downloads them if need be. */
+  async #sources(pinned: PinnedModule, module: string): Promise<string> {
+    await this.#go(pinned, ["mod", "download", module]);
+    return (await this.#go(pinned, ["list", "-m", "-f", "{{.Dir}}", module])).trim();
+  }
+
+  #modfile(pinned: PinnedModule): Promise<string | undefined> {
+    const { modules, caches } = this.#options;
+    const pins = pinsFile(pinned);
+    const prepared =
+      this.#modfiles.get(pins) ??
+      prepareStandIns({
+        pins: join(modules, pins),
+        work: join(caches.temporary, "instead", pins),
+        findSources: (module) => this.#sources(pinned, module),
+      });
+    this.#modfiles.set(pins, prepared);
+    return prepared;
+  }
+
+  async #go(
+    pinned: PinnedModule,
+    args: readonly string[],
+    settings: Readonly<Record<string, string>> = {},
+    signal = this.#options.signal,
+  ): Promise<string> {
+    const { modules, caches } = this.#options;
+    await mkdir(caches.temporary, { recursive: true });
+    const { stdout } = await run("/bin/sh", ["-c", GIVE_WAY, "go", ...args], {
+      title: ["go", ...args].join(" "),
+      cwd: join(modules, pinned.group),
+      timeout: BUILD_TIMEOUT_MS,
+      env: {
+        CGO_ENABLED: "0",
+        GOCACHE: caches.build,
+        // A -modfile among the arguments wins.
+        GOFLAGS: `-mod=readonly -buildvcs=false -modfile=${join(modules, pinsFile(pinned))}`,
+        // Most packages are compiled before the limit is reached, and so without any collection of garbage.
+        GOGC: "off",
+        GOMEMLIMIT: String(chooseHeapLimit()),
+        GOMODCACHE: caches.modules,
+        GOTMPDIR: caches.temporary,
+        GOTOOLCHAIN: "local",
+        GOWORK: "off",
+        ...settings,
+      },
+      ...(signal === undefined ? {} : { signal }),
+    });
+    return stdout;
+  }
+}

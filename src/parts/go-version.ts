@@ -1,0 +1,39 @@
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { ignoreFailure } from "../errors/failure.ts";
+import { run } from "../support/run.ts";
+import type { ToolRequirement } from "./tool-requirements.ts";
+
+/** The newest Go that one of these files with pins requires in its `go` line, as 1.26.0. */
+export async function requiredGoVersion(modules: string, files: Iterable<string>): Promise<string> {
+  let wanted = "1.0.0";
+  for (const file of files) {
+    const text = await readFile(join(modules, file), "utf8");
+    const version = /^go (\d+\.\d+(?:\.\d+)?)/m.exec(text)?.[1];
+    if (version !== undefined && rank(version) > rank(wanted)) wanted = version;
+  }
+  return wanted;
+}
+
+/** Go of that version or newer: Go fetches no newer one by itself, since builds are pinned to what is installed. */
+export function goRequirement(wanted: string): ToolRequirement {
+  return {
+    name: `go ${wanted} or newer`,
+    package: undefined,
+    check: async () => {
+      const result = await run("go", ["env", "GOVERSION"], { env: { GOTOOLCHAIN: "local" } }).catch(
+        ignoreFailure,
+      );
+      if (result === undefined) return false;
+      // GOVERSION is go1.26.8 or go1.27rc1; a build from source says "devel go1.27-COMMIT".
+      const version = /go(\d+(?:\.\d+)*)/.exec(result.stdout)?.[1] ?? "0";
+      return rank(version) >= rank(wanted) || result.stdout;
+    },
+    hint: `install Go ${wanted} or newer from go.dev/dl`,
+  };
+}
+
+function rank(version: string): number {
+  const [major = 0, minor = 0, patch = 0] = version.split(".").map(Number);
+  return major * 1_000_000 + minor * 1000 + patch;
+}

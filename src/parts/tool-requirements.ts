@@ -1,0 +1,181 @@
+import { access, constants, readdir, stat } from "node:fs/promises";
+import { delimiter, join } from "node:path";
+import { env, platform } from "node:process";
+import { CastleError } from "../errors/castle-error.ts";
+import { exists } from "../support/exists.ts";
+import { listDebianPackages } from "./debian-download.ts";
+import { goRequirement, requiredGoVersion } from "./go-version.ts";
+import { detectHostSystem, formatInstallLine, type HostSystem, installPackages } from "./package-manager.ts";
+import { type Part, pinsFiles } from "./part.ts";
+
+/** A program, or a file of a development package, that has to be on this machine. */
+export interface ToolRequirement {
+  readonly name: string;
+  /** Debian's package, which is translated for other systems; undefined where packages are too old. */
+  readonly package: string | undefined;
+  /** Whether it is there, or what is there instead, such as another version. By default `name` is looked up on PATH. */
+  readonly check?: () => Promise<boolean | string>;
+  /** What to do where there is no package. */
+  readonly hint?: string;
+}
+
+export interface MissingTool extends ToolRequirement {
+  /** What is in its place; may be empty. */
+  readonly found: string;
+}
+
+export interface MissingToolsDescription {
+  readonly message: string;
+  readonly hint: string;
+  /** `packages` has this system's names of the packages that `installTools` would install. */
+  readonly details: { readonly missing: readonly string[]; readonly packages: readonly string[] };
+}
+
+const tool = (name: string, fromPackage = name): ToolRequirement => ({ name, package: fromPackage });
+
+const gcc = tool("gcc");
+const libc: ToolRequirement = {
+  ...tool("libc6-dev"),
+  check: () => hasLibrary("libc.a"),
+  hint: "install the static C library, libc.a (on RHEL: glibc-static from the CodeReady Builder repository)",
+};
+const seccomp: readonly ToolRequirement[] = [
+  tool("pkg-config"),
+  {
+    ...tool("libseccomp-dev"),
+    check: () => hasLibrary("libseccomp.a"),
+    hint: "compiling runc needs libseccomp.a, and castle knows no package of it for this system: build libseccomp with --enable-static, or use CASTLE_PARTS_SOURCE=download",
+  },
+];
+
+/** GNU tar calls a program to decompress; the tar of macOS does not. */
+const tarWith = (decompressor: ToolRequirement) => [
+  tool("tar"),
+  ...(platform === "darwin" ? [] : [decompressor]),
+];
+const debian = tarWith(tool("xz", "xz-utils"));
+
+/** What unpacking an image's layers and Debian's packages needs. */
+export const unpackTools: readonly ToolRequirement[] = [...tarWith(tool("gzip")), ...debian];
+
+export const gitTool: ToolRequirement = tool("git");
+
+/** What a lab calls while it runs; runc and all else are parts. modprobe is needed only if the kernel check says so. */
+export const labTools: readonly ToolRequirement[] = [
+  tool("ip", "iproute2"),
+  tool("nsenter", "util-linux"),
+  tool("unshare", "util-linux"),
+  tool("setpriv", "util-linux"),
+  tool("mount"),
+  tool("umount", "mount"),
+  tool("openssl"),
+  tool("sh", "dash"),
+  tool("cp", "coreutils"),
+  tool("mv", "coreutils"),
+  tool("grep"),
+  tool("sed"),
+  tool("ps", "procps"),
+  gitTool,
+];
+
+/** What making these parts needs, without doubles. `modules` is the folder `parts/` with the pinned modules. */
+export async function buildTools(
+  parts: readonly Part[],
+  modules: string,
+): Promise<readonly ToolRequirement[]> {
+  const tools = new Map<string, ToolRequirement>();
+  const need = (...wanted: readonly ToolRequirement[]) => {
+    for (const one of wanted) tools.set(one.name, one);
+  };
+  const pins = pinsFiles(parts);
+  if (pins.size > 0) need(goRequirement(await requiredGoVersion(modules, pins)));
+  if (listDebianPackages(parts).length > 0) need(...debian);
+  for (const { source } of parts) {
+    if (source.kind === "c") need(gcc, libc);
+    if (source.kind !== "go" || source.cgo !== true) continue;
+    need(gcc, libc);
+    if (source.tags?.includes("seccomp") === true) need(...seccomp);
+  }
+  return [...tools.values()];
+}
+
+/** The tools that are not on this machine, each once. Needs no shell. */
+export async function findMissingTools(tools: readonly ToolRequirement[]): Promise<readonly MissingTool[]> {
+  const unique = [...new Map(tools.map((one) => [one.name, one])).values()];
+  const results = await Promise.all(unique.map(({ name, check }) => check?.() ?? isOnPath(name)));
+  return unique.flatMap((one, index) => {
+    const result = results[index];
+    return result === true ? [] : [{ ...one, found: typeof result === "string" ? result : "" }];
+  });
+}
+
+/** Names the missing tools, with the install line of a system, by default this one. */
+export async function describeMissingTools(
+  missing: readonly MissingTool[],
+  system?: HostSystem,
+): Promise<MissingToolsDescription> {
+  const host = system ?? (await detectHostSystem());
+  const packages = listPackages(missing, host);
+  const unpackaged = missing.filter((one) => listPackages([one], host).length === 0);
+  const hints = unpackaged.flatMap(({ hint }) => hint ?? []);
+  const others = unpackaged.filter(({ hint }) => hint === undefined).map(({ name }) => name);
+  if (others.length > 0) hints.unshift(`install ${others.join(", ")}, or correct PATH`);
+  if (host.manager !== undefined && packages.length > 0) {
+    hints.unshift(`${formatInstallLine(host.manager, packages, host.needsSudo)}, or pass --install-tools`);
+  }
+  const named = missing.map(({ name, found }) => (found === "" ? name : `${name} (here is ${found})`));
+  return {
+    message: `not installed here, and needed: ${named.join(", ")}`,
+    hint: hints.join("; "),
+    details: { missing: missing.map(({ name }) => name), packages },
+  };
+}
+
+/**
+ * Installs the tools that this system has packages of, if its package manager is on PATH. Check again afterwards.
+ * @throws CastleError command/failed
+ */
+export async function installTools(missing: readonly ToolRequirement[], system?: HostSystem): Promise<void> {
+  const host = system ?? (await detectHostSystem());
+  const packages = listPackages(missing, host);
+  if (host.manager === undefined || packages.length === 0 || !(await isOnPath(host.manager.program))) return;
+  await installPackages(host.manager, packages, host.needsSudo);
+}
+
+/**
+ * Checks all tools at once, and installs the missing ones on request.
+ * @throws CastleError parts/tools-missing that names every one
+ */
+export async function ensureTools(tools: readonly ToolRequirement[], install: boolean): Promise<void> {
+  let missing = await findMissingTools(tools);
+  if (install && missing.length > 0) {
+    await installTools(missing);
+    missing = await findMissingTools(tools);
+  }
+  if (missing.length > 0) throw new CastleError("parts/tools-missing", await describeMissingTools(missing));
+}
+
+function listPackages(tools: readonly ToolRequirement[], { manager }: HostSystem): readonly string[] {
+  if (manager === undefined) return [];
+  return [
+    ...new Set(tools.flatMap((one) => one.package ?? []).flatMap((name) => manager.names[name] ?? name)),
+  ];
+}
+
+async function isOnPath(name: string): Promise<boolean> {
+  for (const folder of (env["PATH"] ?? "/usr/bin:/bin").split(delimiter)) {
+    const file = join(folder, name);
+    const found = await access(file, constants.X_OK).then(
+      () => stat(file),
+      () => undefined,
+    );
+    if (found?.isFile() === true) return true;
+  }
+  return false;
+}
+
+async function hasLibrary(file: string): Promise<boolean> {
+  const multiarch = (await readdir("/usr/lib").catch(() => [])).filter((name) => name.endsWith("-linux-gnu"));
+  const folders = ["lib", "lib64", "local/lib", "local/lib64", ...multiarch.map((name) => `lib/${name}`)];
+  return (await Promise.all(folders.map((folder) => exists(join("/usr", folder, file))))).includes(true);
+}
