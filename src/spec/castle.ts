@@ -69,7 +69,13 @@ export interface DnsSettings {
   readonly zones?: readonly string[] | undefined;
 }
 
-interface GitopsSettings {
+export const OPTIONAL_CONTROLLERS = [
+  "notification-controller",
+  "image-reflector-controller",
+  "image-automation-controller",
+] as const;
+
+export interface GitopsSettings {
   /** Absent in a lab: the repository that the lab's own Git server keeps for this castle. */
   readonly repository?: string;
   /** PEM: the root of a private authority, which certifies the repository's server. */
@@ -77,6 +83,10 @@ interface GitopsSettings {
   readonly branch: string;
   /** Inside the repository, for example clusters/fortress. */
   readonly path: string;
+  /** The user's Flux trees, from the root of the repository. Absent: each folder in PATH/apps is an application. */
+  readonly apps?: readonly string[];
+  /** Flux controllers besides the source, kustomize and Helm controllers. */
+  readonly components?: readonly (typeof OPTIONAL_CONTROLLERS)[number][];
 }
 
 type SecretStore =
@@ -104,6 +114,7 @@ interface BackupSettings {
 interface MonitoringSettings {
   readonly prometheus: boolean;
   readonly grafana: boolean;
+  readonly metricsServer?: boolean;
   /** False if castle's exporter is left out because its image is not available. Not a key of castle.yaml. */
   readonly exporter?: false;
   /** Where alerts go: an address, or "secret" for one that the secret store keeps. */
@@ -188,6 +199,8 @@ export interface LabHypervisor {
   readonly kind: "lab";
   /** The lab's name: namespaces, cgroups and state are named after it. The castle's name by default. */
   readonly lab: string;
+  /** What the lab reaches through the host: everything public, only images, or nothing. Absent: true. */
+  readonly internet?: boolean | "images";
   readonly hosts: readonly string[];
   readonly datastore: string;
   readonly imageDatastore: string;

@@ -37,6 +37,8 @@ export function resolvePlatform(spec: Spec, { kind, pool }: Outline): Platform {
         ...(gitops.ca === undefined ? {} : { ca: gitops.ca }),
         branch: gitops.branch ?? "main",
         path: gitops.path ?? `clusters/${castle}`,
+        ...(gitops.apps === undefined ? {} : { apps: gitops.apps }),
+        ...(gitops.components === undefined ? {} : { components: gitops.components }),
       },
     }),
     secrets: secrets(spec.secrets),
@@ -94,10 +96,11 @@ function resolveSite(
   };
 }
 
-function monitors({ prometheus, grafana, webhook }: NonNullable<Spec["monitoring"]>) {
+function monitors({ prometheus, grafana, metricsServer, webhook }: NonNullable<Spec["monitoring"]>) {
   return {
     prometheus: prometheus ?? false,
     grafana: grafana ?? false,
+    ...(metricsServer === undefined ? {} : { metricsServer }),
     ...(webhook === undefined ? {} : { webhook }),
   };
 }

@@ -73,6 +73,7 @@ function resolveHypervisor({ castle, hypervisor }: Spec): Hypervisor {
   return {
     kind: "lab",
     lab: lab?.name ?? castle,
+    ...(lab?.internet === undefined ? {} : { internet: lab.internet }),
     hosts: lab?.hosts ?? LAB_HOSTS,
     datastore: "local-lvm",
     imageDatastore: "local",

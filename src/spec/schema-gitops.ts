@@ -1,3 +1,5 @@
+import { z } from "zod";
+import { OPTIONAL_CONTROLLERS } from "./castle.ts";
 import { rootCertificates } from "./certificate.ts";
 import { section, text } from "./schema-parts.ts";
 
@@ -34,4 +36,19 @@ export const gitopsSection = section({
     )
     .optional(),
   path: relativePath.describe("The folder of this castle's manifests. Default: clusters/NAME.").optional(),
+  apps: z
+    .array(relativePath, { error: "a list of folders in the repository, such as [kubernetes/apps]" })
+    .max(100, { error: "a list of at most 100 folders" })
+    .describe(
+      "Your existing Flux trees, from the root of the repository; Flux applies each after the platform. The entry `PATH/apps/*`, with `path` for PATH, makes each folder there an application. Default: only that entry.",
+    )
+    .optional(),
+  components: z
+    .array(z.enum(OPTIONAL_CONTROLLERS, { error: `one of ${OPTIONAL_CONTROLLERS.join(", ")}` }), {
+      error: "a list of Flux controllers, such as [notification-controller]",
+    })
+    .describe(
+      "Flux controllers to install besides the source, kustomize and Helm controllers. Default: none.",
+    )
+    .optional(),
 });

@@ -62,6 +62,11 @@ const labSection = section({
   hosts: list(hostLabel, "a list of names for the lab's Proxmox nodes").describe(
     "The Proxmox nodes that the lab shows. Default: pve1, pve2, pve3.",
   ),
+  internet: z
+    .union([z.boolean(), z.literal("images")], { error: "true, false or images" })
+    .describe(
+      "Whether the lab reaches public registries, chart repositories and Git hosts through this machine; images allows only image pulls. Default: true.",
+    ),
 }).partial();
 
 export const hypervisorSection = z

@@ -174,6 +174,7 @@ const monitoringSection = section({
   grafana: yesOrNo.describe(
     "Grafana with castle's dashboards. Default: false. A lab has no image of it and leaves it out.",
   ),
+  metricsServer: yesOrNo.describe("metrics-server, for kubectl top and autoscalers. Default: false."),
   webhook: z
     .union([z.literal("secret"), webAddress(webhookExpected)], { error: webhookExpected })
     .describe(
