@@ -1,0 +1,134 @@
+import { revisionCommit } from "../gitops/flux-client.ts";
+import type { KubernetesApi } from "../kubernetes/api.ts";
+import { assessCondition } from "../kubernetes/conditions.ts";
+import { APP_ANNOTATION, APPS, appsFolder } from "../platform/app-names.ts";
+import { componentNames } from "../platform/components.ts";
+import { FLUX_NAMESPACE } from "../platform/flux-controller.ts";
+import type { Castle } from "../spec/castle.ts";
+import { listLoadBalancers, listRoutes } from "./addresses.ts";
+import { type App, APP_STATES } from "./app.ts";
+import {
+  type ClusterObjects,
+  type Deployer,
+  isDeployedBy,
+  type Metadata,
+  readClusterObjects,
+  type Workload,
+} from "./cluster-objects.ts";
+
+type Health = Pick<App, "state" | "message">;
+
+/** Lists everything that Flux runs: applications by name, then the platform. @throws CastleError kubernetes/… */
+export async function listApps(
+  api: Pick<KubernetesApi, "call">,
+  castle: Castle,
+  signal: AbortSignal | undefined,
+): Promise<App[]> {
+  return describeApps(await readClusterObjects(api, signal), castle);
+}
+
+export function describeApps(objects: ClusterObjects, castle: Castle): App[] {
+  const components: readonly string[] = componentNames(castle);
+  const routes = listRoutes(objects, castle);
+  const describe = (deployers: readonly [Deployer, ...Deployer[]]): App => {
+    const [{ kind, metadata }, last = deployers[0]] = deployers;
+    const isOwn = (object: { metadata: Metadata }) =>
+      deployers.some((one) => isDeployedBy(object.metadata, one));
+    const workloads = objects.workloads.filter(isOwn);
+    const folder = metadata.annotations[APP_ANNOTATION];
+    const urls = routes.filter(isOwn).map(({ url }) => url);
+    const version = findVersion(last, workloads);
+    return {
+      name: folder ?? metadata.name,
+      namespace: (workloads[0] ?? last).metadata.namespace,
+      platform:
+        kind === "Kustomization" &&
+        metadata.namespace === FLUX_NAMESPACE &&
+        components.includes(metadata.name),
+      ...(folder === undefined || castle.gitops === undefined
+        ? {}
+        : { folder: `${appsFolder(castle.gitops)}/${folder}` }),
+      objects: deployers.map(({ kind, metadata: { namespace, name } }) => ({ kind, namespace, name })),
+      ...(version === undefined ? {} : { version }),
+      ...selectWorst([...deployers.map(assessDeployer), ...workloads.map(assessWorkload)]),
+      addresses: [...new Set([...urls, ...listLoadBalancers(objects.services.filter(isOwn))])],
+    };
+  };
+  return groupDeployers(objects)
+    .map(describe)
+    .sort((a, b) => Number(a.platform) - Number(b.platform) || a.name.localeCompare(b.name));
+}
+
+function groupDeployers({ kustomizations, releases }: ClusterObjects): [Deployer, ...Deployer[]][] {
+  // The release that lists the folders is only of interest when it does not work.
+  const single = new Set(
+    releases.filter(
+      (one) => one.metadata.name !== APPS || ["failed", "suspended"].includes(assessDeployer(one).state),
+    ),
+  );
+  const groups = kustomizations.map((kustomization): [Deployer, ...Deployer[]] => {
+    const { name, annotations } = kustomization.metadata;
+    const folder = annotations[APP_ANNOTATION];
+    const own = releases.filter(({ metadata }) => name !== APPS && isDeployedBy(metadata, kustomization));
+    const main =
+      folder !== undefined && own.length === 1
+        ? own[0]
+        : own.find(({ metadata }) => metadata.name === (folder ?? name));
+    if (main === undefined) return [kustomization];
+    single.delete(main);
+    return [kustomization, main];
+  });
+  return [...groups, ...[...single].map((release): [Deployer] => [release])];
+}
+
+function findVersion({ kind, status }: Deployer, workloads: readonly Workload[]): string | undefined {
+  if (kind === "HelmRelease") {
+    const [release] = status.history;
+    return release === undefined
+      ? status.lastAttemptedRevision
+      : `${release.chartName}@${release.chartVersion}`;
+  }
+  const images = workloads.flatMap(({ spec }) => spec.template.spec.containers[0]?.image ?? []);
+  // A digest is only shown for an image without a tag.
+  const names = new Set(
+    images.map((image) => image.replace(/^.*\//, "").replace(/(:.*)@.*|(@sha256:.{7}).*/, "$1$2")),
+  );
+  const tags = new Set([...names].map((name) => name.split(":")[1]));
+  if (tags.size === 1) return [...(names.size === 1 ? names : tags)][0];
+  return revisionCommit(status.lastAppliedRevision)?.slice(0, 7) ?? status.lastAppliedRevision?.split("@")[0];
+}
+
+function assessDeployer(deployer: Deployer): Health {
+  const { metadata, spec, status } = deployer;
+  const { kind, words: message } = assessCondition(deployer, "Ready");
+  if (metadata.deletionTimestamp !== undefined)
+    return { state: "removing", ...(kind === "false" ? { message } : {}) };
+  if (spec.suspend) return { state: "suspended" };
+  if (kind !== "waiting") return kind === "true" ? { state: "ready" } : { state: "failed", message };
+  // A Kustomization is Unknown during each of its periodic runs.
+  const isRoutine =
+    status.conditions.some((one) => one.type === "Ready" && one.status === "Unknown") &&
+    status.history[0]?.lastReconciledStatus === "ReconciliationSucceeded" &&
+    status.lastAppliedRevision === status.lastAttemptedRevision;
+  return isRoutine ? { state: "ready" } : { state: "applying", message };
+}
+
+function assessWorkload({ kind, metadata, spec, status }: Workload): Health {
+  const name = `${kind} ${metadata.name}`;
+  const wanted = spec.replicas ?? status.desiredNumberScheduled;
+  const ready = status.readyReplicas + status.numberReady;
+  if (ready < wanted) return { state: "not ready", message: `${name}: ${ready} of ${wanted} pods ready` };
+  if (status.observedGeneration < metadata.generation)
+    return { state: "applying", message: `${name} has changed` };
+  // Old pods keep a Deployment available while its new ones fail.
+  if (kind === "Deployment" && status.replicas > status.updatedReplicas) {
+    return { state: "not ready", message: `${name}: the pods of its new version are not ready` };
+  }
+  return { state: "ready" };
+}
+
+function selectWorst(all: readonly Health[]): Health {
+  return all.reduce((worst, one) =>
+    APP_STATES.indexOf(one.state) < APP_STATES.indexOf(worst.state) ? one : worst,
+  );
+}
