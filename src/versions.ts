@@ -61,7 +61,7 @@ export type TalosRelease = keyof typeof talosComponents;
 
 /**
  * Every other version that castle builds, installs or names as a default; go.mod files in `parts/` pin the same. New
- * castles get this Talos and this Kubernetes.
+ * castles get this Talos and this Kubernetes. A platform component's version is in its descriptor.
  */
 export const versions = {
   talos: "v1.14.1",
@@ -74,17 +74,7 @@ export const versions = {
   vipWarden: "v1",
   pause: "1",
 
-  flux: "v1.9.6",
-  metallb: "v0.16.1",
-  traefik: "v3.7.13",
   pebble: "v2.10.0",
-  prometheus: "v3.13.7",
-  alertmanager: "v0.35.1",
-  nodeExporter: "v1.13.1",
-  grafana: "v12.4.11",
-  certManager: "v1.21.3",
   /** Newer ones want Go 1.27. */
   hugo: "v0.165.0",
-  exporter: "v1",
-  placeholder: "v1",
 } as const;

@@ -1,6 +1,7 @@
 /**
  * What the parts cost that take more than a second, in processor seconds with empty caches and in the order of the
- * catalogue: what parts share is in the first of them. A build scales them by what its first parts took.
+ * catalogue: what parts share is in the first of them. A build scales them by what its first parts took. The platform's
+ * components have their costs in their descriptors.
  */
 export const buildCosts: Readonly<Record<string, number>> = {
   "terraform-provider-proxmox": 105,
@@ -26,16 +27,5 @@ export const buildCosts: Readonly<Record<string, number>> = {
   "node-images": 16,
   "nginx-base": 5,
   pebble: 7,
-  "metallb-controller": 190,
-  "metallb-speaker": 10,
-  "source-controller": 85,
-  "kustomize-controller": 64,
-  traefik: 77,
-  "cert-manager": 105,
   hugo: 4,
-  prometheus: 240,
-  alertmanager: 100,
-  node_exporter: 15,
-  exporter: 20,
-  promtool: 40,
 };

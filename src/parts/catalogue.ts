@@ -311,7 +311,7 @@ const ofTalos: ReadonlySet<string> = new Set(["image-etcd", "image-kubelet"]);
 export function buildCatalogue(releases: LabReleases): readonly Part[] {
   return [...machineCatalogue(releases), ...platformCatalogue].map((recipe) => ({
     ...recipe,
-    seconds: buildCosts[recipe.name] ?? 1,
+    seconds: recipe.seconds ?? buildCosts[recipe.name] ?? 1,
   }));
 }
 

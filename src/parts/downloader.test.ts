@@ -7,6 +7,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { partsStore } from "../../test/fixtures/parts.ts";
 import { packProgram, UpstreamMirror } from "../../test/fixtures/upstream-mirror.ts";
 import type { HostPlatform } from "../support/architecture.ts";
+import { metallb } from "../platform/metallb.ts";
 import { versions } from "../versions.ts";
 import { applyPlan } from "./builder.ts";
 import { partsCatalogue } from "./catalogue.ts";
@@ -124,8 +125,8 @@ test.each([
 });
 
 test("manifests that differ from the pinned module are refused", async () => {
-  const path = `/proxy.golang.org/go.universe.tf/metallb/@v/${versions.metallb}`;
-  const file = `go.universe.tf/metallb@${versions.metallb}/config/manifests/metallb-native.yaml`;
+  const path = `/proxy.golang.org/go.universe.tf/metallb/@v/${metallb.manifests?.version}`;
+  const file = `go.universe.tf/metallb@${metallb.manifests?.version}/config/manifests/metallb-native.yaml`;
   mirror.files.set(`${path}.mod`, Buffer.from("module"));
   mirror.files.set(`${path}.zip`, zipSync({ [file]: Buffer.from("kind: Pod") }));
   await expect(open().download("metallb-manifests")).rejects.toMatchObject({

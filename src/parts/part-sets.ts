@@ -1,13 +1,14 @@
-import type { Castle } from "../spec/castle.ts";
+import { ADD_ONS, type PlatformSpec } from "../platform/component.ts";
+import { descriptors } from "../platform/components.ts";
 import type { Part, PartSet } from "./part.ts";
 
 /** Every set, in the order of the catalogue. */
-export const allPartSets: readonly PartSet[] = ["machines", "platform", "monitoring"];
+export const allPartSets: readonly PartSet[] = ["machines", "platform", ...ADD_ONS];
 
 /** The sets of parts that a castle's lab needs: nothing of the platform where no Git repository owns one. */
-export function partSets({ gitops, monitoring }: Pick<Castle, "gitops" | "monitoring">): readonly PartSet[] {
-  if (gitops === undefined) return ["machines"];
-  return monitoring?.prometheus === true ? ["machines", "platform", "monitoring"] : ["machines", "platform"];
+export function partSets(castle: PlatformSpec): readonly PartSet[] {
+  if (castle.gitops === undefined) return ["machines"];
+  return ["machines", "platform", ...ADD_ONS.filter((name) => descriptors[name].isEnabled(castle))];
 }
 
 /**

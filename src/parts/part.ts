@@ -1,11 +1,12 @@
+import type { ADD_ONS } from "../platform/component.ts";
 import type { ImageRecipe } from "./image-recipe.ts";
 import type { Wheel } from "./wheel.ts";
 
 /**
- * What a castle needs parts for: its machines and their cluster; what Git owns on top of it; the monitoring.
+ * What a castle needs parts for: its machines and their cluster; what Git owns on top of it; an add-on.
  * Each is built only for a castle that has it.
  */
-export type PartSet = "machines" | "platform" | "monitoring";
+export type PartSet = "machines" | "platform" | (typeof ADD_ONS)[number];
 
 /** A Go module in `parts/` whose requirements are pinned. */
 export interface PinnedModule {
@@ -77,8 +78,8 @@ export interface Part {
   readonly wanted: boolean;
 }
 
-/** A part as its recipe has it; what it costs is in a table of its own. */
-export type PartRecipe = Omit<Part, "seconds">;
+/** A part as its recipe has it; without `seconds`, its cost is in `buildCosts`. */
+export type PartRecipe = Omit<Part, "seconds"> & { readonly seconds?: number };
 
 /** The file with a module's pins, below `parts/`; that with their hashes lies beside it and ends in `.sum`. */
 export function pinsFile({ group, release }: PinnedModule): string {

@@ -1,15 +1,13 @@
+import { ADD_ONS, type Descriptor, type Image, OWN_REGISTRY, type Program } from "../platform/component.ts";
+import { allComponents } from "../platform/components.ts";
 import { goProgram } from "./go-program.ts";
 import { imagePart } from "./image-part.ts";
-import { manifestParts } from "./manifest-parts.ts";
-import type { PartRecipe } from "./part.ts";
-import { monitoringImages, platformImages } from "./platform-images.ts";
+import { manifestParts, toFilesPart } from "./manifest-parts.ts";
+import type { PartRecipe, PartSet } from "./part.ts";
 import { versions } from "../versions.ts";
 
-const traefik = "github.com/traefik/traefik/v3";
-const prometheusVersion = (version: string) =>
-  `-X github.com/prometheus/common/version.Version=${version.slice(1)}`;
-
-const platform: readonly PartRecipe[] = [
+/** What a castle with a GitOps repository needs besides its machines' parts, each after its needs. */
+export const platformCatalogue: readonly PartRecipe[] = [
   {
     name: "ca-certificates",
     version: "bookworm",
@@ -42,56 +40,6 @@ const platform: readonly PartRecipe[] = [
     },
   }),
   goProgram({
-    name: "metallb-controller",
-    version: versions.metallb,
-    purpose: "Gives services of type LoadBalancer their addresses",
-    set: "platform",
-    source: { group: "metallb", package: "go.universe.tf/metallb/controller" },
-  }),
-  goProgram({
-    name: "metallb-speaker",
-    version: versions.metallb,
-    purpose: "Answers for these addresses on the LAN",
-    set: "platform",
-    source: { group: "metallb", package: "go.universe.tf/metallb/speaker" },
-  }),
-  goProgram({
-    name: "source-controller",
-    version: versions.flux,
-    purpose: "Flux: fetches the GitOps repository",
-    set: "platform",
-    source: { group: "flux", package: "github.com/fluxcd/source-controller" },
-  }),
-  goProgram({
-    name: "kustomize-controller",
-    version: versions.flux,
-    purpose: "Flux: applies what the GitOps repository says",
-    set: "platform",
-    source: { group: "flux", package: "github.com/fluxcd/kustomize-controller" },
-  }),
-  goProgram({
-    name: "traefik",
-    version: versions.traefik,
-    purpose: "The ingress",
-    set: "platform",
-    source: {
-      group: "traefik",
-      package: `${traefik}/cmd/traefik`,
-      ldflags: `-X ${traefik}/pkg/version.Version=${versions.traefik.slice(1)}`,
-    },
-  }),
-  goProgram({
-    name: "cert-manager",
-    version: versions.certManager,
-    purpose: "Orders and renews certificates",
-    set: "platform",
-    source: {
-      group: "cert-manager",
-      package: ".",
-      ldflags: `-X github.com/cert-manager/cert-manager/pkg/util.AppVersion=${versions.certManager}`,
-    },
-  }),
-  goProgram({
     name: "hugo",
     version: versions.hugo,
     purpose: "Builds the sites' pages",
@@ -110,63 +58,35 @@ const platform: readonly PartRecipe[] = [
       },
     },
   }),
-  ...platformImages.map((recipe) => imagePart(recipe, "platform")),
+  ...allComponents.flatMap(([name, descriptor]) =>
+    listParts(descriptor, ADD_ONS.find((addOn) => addOn === name) ?? "platform"),
+  ),
 ];
 
-const monitoring: readonly PartRecipe[] = [
-  goProgram({
-    name: "prometheus",
-    version: versions.prometheus,
-    purpose: "Collects the measurements and evaluates the alerts",
-    set: "monitoring",
-    source: {
-      group: "monitoring",
-      package: "github.com/prometheus/prometheus/cmd/prometheus",
-      ldflags: prometheusVersion(versions.prometheus),
-    },
-  }),
-  goProgram({
-    name: "alertmanager",
-    version: versions.alertmanager,
-    purpose: "Brings alerts to a webhook",
-    set: "monitoring",
-    source: {
-      group: "monitoring",
-      package: "github.com/prometheus/alertmanager/cmd/alertmanager",
-      ldflags: prometheusVersion(versions.alertmanager),
-    },
-  }),
-  goProgram({
-    name: "node_exporter",
-    version: versions.nodeExporter,
-    purpose: "Measures the nodes",
-    set: "monitoring",
-    source: {
-      group: "monitoring",
-      package: "github.com/prometheus/node_exporter",
-      ldflags: prometheusVersion(versions.nodeExporter),
-    },
-  }),
-  goProgram({
-    name: "exporter",
-    version: versions.exporter,
-    purpose: "Measures what has no ready metric: members of etcd, Flux, sites",
-    set: "monitoring",
-    source: { group: "exporter", package: ".", ldflags: `-X main.version=${versions.exporter}` },
-  }),
-  goProgram({
-    name: "promtool",
-    version: versions.prometheus,
-    purpose: "Tests the alerts' rules",
-    set: "monitoring",
-    source: {
-      group: "monitoring",
-      package: "github.com/prometheus/prometheus/cmd/promtool",
-      ldflags: prometheusVersion(versions.prometheus),
-    },
-  }),
-  ...monitoringImages.map((recipe) => imagePart(recipe, "monitoring")),
-];
+function listParts({ images, testParts = [] }: Descriptor, set: PartSet): readonly PartRecipe[] {
+  const programs = new Set(Object.values(images).flatMap(({ lab }) => lab?.program ?? []));
+  return [
+    ...[...programs, ...testParts].map((part) =>
+      "folders" in part ? { ...toFilesPart(part), set, wanted: false } : toProgramPart(part, set),
+    ),
+    ...Object.values(images).flatMap((image) => toImagePart(image, set) ?? []),
+  ];
+}
 
-/** What a castle with a GitOps repository needs besides its machines' parts, each after its needs. */
-export const platformCatalogue: readonly PartRecipe[] = [...platform, ...monitoring];
+function toProgramPart({ name, version, purpose, seconds, ...source }: Program, set: PartSet): PartRecipe {
+  return { ...goProgram({ name, version, purpose, set, source }), seconds };
+}
+
+function toImagePart({ repository, tag, lab }: Image, set: PartSet): PartRecipe | undefined {
+  if (lab === undefined) return undefined;
+  const { program, path, name = `image-${program.name}`, ...details } = lab;
+  const recipe = {
+    name,
+    tags: [tag],
+    base: false,
+    programs: { [path]: program.name },
+    repository,
+    ...details,
+  };
+  return imagePart(repository.startsWith(OWN_REGISTRY) ? { ...recipe, own: true } : recipe, set);
+}

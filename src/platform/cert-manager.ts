@@ -1,15 +1,14 @@
 import { stringify } from "yaml";
 import type { Castle } from "../spec/castle.ts";
 import { sha256 } from "../support/sha256.ts";
+import { IMAGES, MANIFESTS } from "./cert-manager-parts.ts";
 import { checkAtIngress, selectNameServers } from "./challenge-checks.ts";
-import type { Component } from "./component.ts";
+import type { ComponentFiles, Descriptor, References, RenderInput } from "./component.ts";
 import { slimDefinition } from "./definition.ts";
 import { CERT_MANAGER, clusterIssuer, ISSUER_KIND, listIssuers, siteIssuer } from "./issuers.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
 import { deadNodeTolerations, podSecurity, restrictedContainer, restrictedPod } from "./pod.ts";
-import type { PlatformContext, PlatformImages } from "./platform-context.ts";
-import type { SourceObjects } from "./sources.ts";
 import { relabel } from "./upstream.ts";
 
 const NAME = CERT_MANAGER;
@@ -27,19 +26,18 @@ const RBAC = "rbac.authorization.k8s.io";
  * cert-manager, as its chart would install it, with the castle's issuers. Where the user has one already, the issuers
  * are all that castle adds.
  */
-export function certManager(
-  castle: Castle,
-  sources: SourceObjects,
-  images: PlatformImages,
-  context: PlatformContext,
-): Component {
+export const certManager: Descriptor<typeof IMAGES> = {
+  isEnabled: ({ ingress }) => ingress?.tls !== undefined,
+  dependsOn: [],
+  images: IMAGES,
+  manifests: MANIFESTS,
+  render,
+};
+
+function render({ castle, sources, images, context }: RenderInput<typeof IMAGES>): ComponentFiles {
   const issuers = { "issuers.yaml": listIssuers(castle, context.acme).map(clusterIssuer) };
-  if (castle.ingress?.tls?.certManager === "external") {
-    return { name: NAME, dependsOn: [], files: issuers };
-  }
+  if (castle.ingress?.tls?.certManager === "external") return { files: issuers };
   return {
-    name: NAME,
-    dependsOn: [],
     files: {
       "namespace.yaml": [certManagerNamespace()],
       "controller.yaml": [
@@ -78,17 +76,18 @@ export function certManager(
  * A folder of their own: an API server takes seconds for definitions of this size, and the controller need not wait for
  * that, because `castle up` has applied them before.
  */
-export function certManagerDefinitions(sources: SourceObjects): Component {
-  const name = "cert-manager-crds";
-  const definitions = ["acme.cert-manager.io", "cert-manager.io"].flatMap((group) =>
-    sources.definitions(group),
-  );
-  return {
-    name,
-    dependsOn: ["traefik-crds"],
-    files: { "crds.yaml": definitions.map((upstream) => slimDefinition(upstream, name, NAME)) },
-  };
-}
+export const certManagerDefinitions: Descriptor = {
+  isEnabled: ({ ingress }) => ingress?.tls !== undefined && ingress.tls.certManager !== "external",
+  dependsOn: ["traefik-crds"],
+  images: {},
+  render: ({ sources }) => ({
+    files: {
+      "crds.yaml": ["acme.cert-manager.io", "cert-manager.io"]
+        .flatMap((group) => sources.definitions(group))
+        .map((upstream) => slimDefinition(upstream, "cert-manager-crds", NAME)),
+    },
+  }),
+};
 
 /** `castle up` makes it before Flux does, with the Secrets that issuers read. */
 export function certManagerNamespace(): Manifest {
@@ -99,7 +98,7 @@ export function certManagerNamespace(): Manifest {
   };
 }
 
-function controllerConfig(castle: Castle, images: PlatformImages): object {
+function controllerConfig(castle: Castle, images: References<typeof IMAGES>): object {
   return {
     apiVersion: "controller.config.cert-manager.io/v1alpha1",
     kind: "ControllerConfiguration",
@@ -255,7 +254,7 @@ function election(account: string, lease: string): readonly Manifest[] {
  * It validates when it answers, and blocks nothing when it does not: the injector tells the API servers its authority
  * some time after both have started, and a node that died with it would otherwise stop every certificate.
  */
-function webhookObjects(images: PlatformImages): readonly Manifest[] {
+function webhookObjects(images: References<typeof IMAGES>): readonly Manifest[] {
   const port = { name: "https", containerPort: 10_250, protocol: "TCP" };
   const metadata = { name: WEBHOOK, namespace, labels: labels(NAME, WEBHOOK) };
   const dnsNames = ["", `.${namespace}`, `.${namespace}.svc`].map((end) => `${WEBHOOK}${end}`);

@@ -1,36 +1,39 @@
 import type { Castle } from "../spec/castle.ts";
+import { ownImage } from "../spec/defaults.ts";
 import { certManager, certManagerDefinitions } from "./cert-manager.ts";
-import type { Component, ComponentName } from "./component.ts";
-import { isMonitored } from "../spec/monitoring.ts";
+import {
+  type Component,
+  type ComponentName,
+  type Descriptor,
+  OWN_REGISTRY,
+  type PlatformSpec,
+} from "./component.ts";
 import { flux } from "./flux.ts";
+import { renderFluxSync, SYNC_NAME } from "./flux-sync.ts";
 import { metallb } from "./metallb.ts";
 import { monitoring } from "./monitoring/monitoring.ts";
+import type { PlatformContext } from "./platform-context.ts";
 import { sites } from "./sites.ts";
 import type { SourceObjects } from "./sources.ts";
-import { platformImages, type PlatformContext } from "./platform-context.ts";
-import { renderFluxSync } from "./flux-sync.ts";
 import { traefik, traefikDefinitions } from "./traefik.ts";
 
-/**
- * The components that this spec needs, Flux first, each after what it depends on. A section that is absent is not
- * installed.
- */
-export function componentNames(castle: Castle): readonly ComponentName[] {
-  const { loadBalancer, ingress, sites } = castle;
-  const hasSites = sites !== undefined && sites.length > 0;
-  return [
-    "flux-system",
-    ...(loadBalancer === undefined ? [] : (["metallb"] as const)),
-    ...(ingress === undefined ? [] : (["traefik-crds", "traefik"] as const)),
-    ...certManagerNames(ingress?.tls),
-    ...(hasSites ? (["sites"] as const) : []),
-    ...(isMonitored(castle) ? (["monitoring"] as const) : []),
-  ];
-}
+/** In the order of installation. */
+export const descriptors = {
+  "flux-system": flux,
+  metallb,
+  "traefik-crds": traefikDefinitions,
+  traefik,
+  "cert-manager-crds": certManagerDefinitions,
+  "cert-manager": certManager,
+  sites,
+  monitoring,
+} satisfies Record<ComponentName, Descriptor>;
 
-function certManagerNames(tls: NonNullable<Castle["ingress"]>["tls"]): readonly ComponentName[] {
-  if (tls === undefined) return [];
-  return tls.certManager === "external" ? ["cert-manager"] : ["cert-manager-crds", "cert-manager"];
+export const allComponents = Object.entries(descriptors) as readonly (readonly [ComponentName, Descriptor])[];
+
+/** The components that this spec enables, Flux first. */
+export function componentNames(castle: PlatformSpec): readonly ComponentName[] {
+  return allComponents.flatMap(([name, descriptor]) => (descriptor.isEnabled(castle) ? [name] : []));
 }
 
 /** The components with their objects; none without gitops. */
@@ -41,17 +44,35 @@ export function platformComponents(
 ): readonly Component[] {
   const { gitops } = castle;
   if (gitops === undefined) return [];
-  const images = platformImages(castle, context);
-  const names = componentNames(castle);
-  const make: Readonly<Record<string, () => Component>> = {
-    metallb: () => metallb(castle, sources, images),
-    "traefik-crds": () => traefikDefinitions(castle, sources),
-    traefik: () => traefik(castle, sources, images),
-    "cert-manager-crds": () => certManagerDefinitions(sources),
-    "cert-manager": () => certManager(castle, sources, images, context),
-    sites: () => sites(castle, context),
-    monitoring: () => monitoring(castle, images, names.slice(1, -1)),
-  };
-  const above = names.flatMap((name) => make[name]?.() ?? []);
-  return [flux(sources, images, renderFluxSync(gitops, context.repository, above)), ...above];
+  const images = platformImages(castle);
+  const components = componentNames(castle).map((name, index, names): Component => {
+    const { dependsOn, optionalWorkloads = [] } = descriptors[name];
+    return {
+      name,
+      dependsOn:
+        dependsOn === "earlier" ? names.slice(1, index) : dependsOn.filter((other) => names.includes(other)),
+      optionalWorkloads,
+      ...descriptors[name].render({ castle, sources, images, context }),
+    };
+  });
+  const sync = renderFluxSync(gitops, context.repository, components);
+  return components.map((one) =>
+    one.name === SYNC_NAME ? { ...one, files: { ...one.files, ...sync } } : one,
+  );
+}
+
+type ImageName<Of> = Of extends Descriptor<infer Images> ? keyof Images : never;
+type PlatformImages = Readonly<Record<ImageName<(typeof descriptors)[ComponentName]>, string>>;
+
+/** The images of all components, with their tags. */
+export function platformImages({ registry }: Pick<Castle, "registry">): PlatformImages {
+  const references = allComponents
+    .flatMap(([, { images }]) => Object.entries(images))
+    .map(([name, { repository, tag }]) => [
+      name,
+      repository.startsWith(OWN_REGISTRY)
+        ? ownImage(registry, repository.slice(OWN_REGISTRY.length), tag)
+        : `${repository}:${tag}`,
+    ]);
+  return Object.fromEntries(references) as PlatformImages;
 }

@@ -1,7 +1,7 @@
 import type { Castle } from "../spec/castle.ts";
 import type { Component } from "./component.ts";
 import { FLUX_NAMESPACE } from "./flux-controller.ts";
-import { labels, OPTIONAL_WORKLOAD } from "./labels.ts";
+import { labels } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
 import type { PlatformContext } from "./platform-context.ts";
 
@@ -50,21 +50,16 @@ export function renderFluxSync(
   components: readonly Component[],
 ): Readonly<Record<string, readonly Manifest[]>> {
   return {
-    "sources.yaml": [SYNC_NAME, ...components.map(({ name }) => name)].map((name) =>
-      gitRepository(gitops, repository, name),
+    "sources.yaml": components.map(({ name }) => gitRepository(gitops, repository, name)),
+    "order.yaml": components.map(({ name, dependsOn, files, optionalWorkloads }) =>
+      kustomization(gitops, name, {
+        ...(dependsOn.length === 0
+          ? {}
+          : { dependsOn: dependsOn.map((name) => ({ name, readyExpr: HAS_BEEN_APPLIED })) }),
+        ...healthChecks(Object.values(files).flat(), optionalWorkloads),
+        ...(hasOnlyDefinitions(Object.values(files).flat()) ? { interval: DEFINITIONS_INTERVAL } : {}),
+      }),
     ),
-    "order.yaml": [
-      kustomization(gitops, SYNC_NAME, healthChecks(fluxWorkloads)),
-      ...components.map(({ name, dependsOn, files }) =>
-        kustomization(gitops, name, {
-          ...(dependsOn.length === 0
-            ? {}
-            : { dependsOn: dependsOn.map((name) => ({ name, readyExpr: HAS_BEEN_APPLIED })) }),
-          ...healthChecks(Object.values(files).flat()),
-          ...(hasOnlyDefinitions(Object.values(files).flat()) ? { interval: DEFINITIONS_INTERVAL } : {}),
-        }),
-      ),
-    ],
   };
 }
 
@@ -81,22 +76,15 @@ function hasOnlyDefinitions(objects: readonly Manifest[]): boolean {
   return objects.length > 0 && objects.every(({ kind }) => kind === "CustomResourceDefinition");
 }
 
-/** Flux' own, which are made together with the objects that are made here. */
-const fluxWorkloads = ["source-controller", "kustomize-controller"].map((name) => ({
-  apiVersion: "apps/v1",
-  kind: "Deployment",
-  metadata: { name, namespace: FLUX_NAMESPACE },
-}));
-
 const WORKLOADS = new Set(["DaemonSet", "Deployment", "StatefulSet"]);
 
 /**
  * A component counts as applied when its workloads are healthy. `wait: true` would ask for every object once more after
  * each apply, and only these can be anything but what they were applied as.
  */
-function healthChecks(objects: readonly Manifest[]): object {
+function healthChecks(objects: readonly Manifest[], optional: readonly string[] = []): object {
   const checks = objects
-    .filter(({ kind, metadata }) => WORKLOADS.has(kind) && metadata.name !== OPTIONAL_WORKLOAD)
+    .filter(({ kind, metadata }) => WORKLOADS.has(kind) && !optional.includes(metadata.name))
     .map(({ apiVersion, kind, metadata: { name, namespace } }) => ({ apiVersion, kind, name, namespace }));
   return checks.length === 0 ? {} : { healthChecks: checks };
 }

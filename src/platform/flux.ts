@@ -1,4 +1,4 @@
-import type { Component } from "./component.ts";
+import type { ComponentFiles, Descriptor, Image, Program, RenderInput } from "./component.ts";
 import { slimDefinition } from "./definition.ts";
 import { FLUX_NAMESPACE, fluxController } from "./flux-controller.ts";
 import { networkPolicies } from "./flux-network.ts";
@@ -6,19 +6,85 @@ import { labels } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
 import { podSecurity } from "./pod.ts";
 import type { SourceObjects } from "./sources.ts";
-import type { PlatformImages } from "./platform-context.ts";
 import { keepOnRemoval, relabel } from "./upstream.ts";
 
 const NAME = "flux-system";
 const SOURCE = "source-controller";
 const KUSTOMIZE = "kustomize-controller";
 
+const VERSION = "v1.9.6";
+
+const IMAGES = {
+  sourceController: describeImage(
+    { name: SOURCE, purpose: "Flux: fetches the GitOps repository", seconds: 85 },
+    { folders: ["/data"] },
+  ),
+  kustomizeController: describeImage(
+    { name: KUSTOMIZE, purpose: "Flux: applies what the GitOps repository says", seconds: 64 },
+    { environment: { GNUPGHOME: "/tmp" } },
+  ),
+};
+
+const SOURCE_KINDS = [
+  "buckets",
+  "externalartifacts",
+  "gitrepositories",
+  "helmcharts",
+  "helmrepositories",
+  "ocirepositories",
+].map((kind) => `source.toolkit.fluxcd.io_${kind}`);
+
 /** Flux as castle bootstraps it; from then on it applies this same folder to itself. */
-export function flux(
-  sources: SourceObjects,
-  images: PlatformImages,
-  syncObjects: Readonly<Record<string, readonly Manifest[]>>,
-): Component {
+export const flux: Descriptor<typeof IMAGES> = {
+  isEnabled: () => true,
+  dependsOn: [],
+  images: IMAGES,
+  manifests: {
+    name: "flux-manifests",
+    version: VERSION,
+    purpose: "Flux' definitions and roles, for rendering",
+    group: "flux",
+    folders: [
+      listFiles(SOURCE, SOURCE_KINDS, ["manager/service"]),
+      listFiles(KUSTOMIZE, ["kustomize.toolkit.fluxcd.io_kustomizations"], ["rbac/cluster_role_binding"]),
+    ],
+  },
+  render,
+};
+
+function describeImage(
+  about: Pick<Program, "name" | "purpose" | "seconds">,
+  details: Partial<Image["lab"]>,
+): Image {
+  const { name } = about;
+  return {
+    repository: `ghcr.io/fluxcd/${name}`,
+    tag: VERSION,
+    lab: {
+      program: { ...about, version: VERSION, group: "flux", package: `github.com/fluxcd/${name}` },
+      path: `/usr/local/bin/${name}`,
+      entrypoint: [name],
+      user: "65534:65534",
+      ...details,
+      certificates: true,
+    },
+  };
+}
+
+function listFiles(controller: string, kinds: readonly string[], more: readonly string[]) {
+  const rbac = ["role", "role_binding", "leader_election_role", "leader_election_role_binding"];
+  const own = [...rbac.map((name) => `rbac/${name}`), "manager/deployment", ...more];
+  return {
+    module: `github.com/fluxcd/${controller}`,
+    root: "config",
+    files: [
+      ...kinds.map((kind) => [`crds/${kind}.yaml`, `crd/bases/${kind}.yaml`] as const),
+      ...own.map((path) => [`${controller}/${path.split("/")[1]}.yaml`, `${path}.yaml`] as const),
+    ],
+  };
+}
+
+function render({ sources, images }: RenderInput<typeof IMAGES>): ComponentFiles {
   const metadata = {
     name: FLUX_NAMESPACE,
     labels: { ...labels(NAME, "flux"), ...podSecurity("restricted") },
@@ -28,8 +94,6 @@ export function flux(
     ...sources.definitions("kustomize.toolkit.fluxcd.io"),
   ];
   return {
-    name: NAME,
-    dependsOn: [],
     files: {
       "namespace.yaml": [keepOnRemoval({ apiVersion: "v1", kind: "Namespace", metadata })],
       "crds.yaml": definitions.map((upstream) => slimDefinition(upstream, NAME, "flux")),
@@ -68,7 +132,6 @@ export function flux(
           artifacts: false,
         }),
       ],
-      ...syncObjects,
     },
   };
 }

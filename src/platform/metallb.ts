@@ -1,5 +1,4 @@
-import type { Castle } from "../spec/castle.ts";
-import type { Component } from "./component.ts";
+import type { ComponentFiles, Descriptor, Image, RenderInput } from "./component.ts";
 import { slimDefinition } from "./definition.ts";
 import { labels } from "./labels.ts";
 import {
@@ -10,16 +9,44 @@ import {
 } from "./metallb-workloads.ts";
 import { isFields, type Manifest } from "./manifest.ts";
 import { podSecurity } from "./pod.ts";
-import type { SourceObjects } from "./sources.ts";
-import type { PlatformImages } from "./platform-context.ts";
 import { relabel } from "./upstream.ts";
 
 const NAME = "metallb";
 const namespace = METALLB_NAMESPACE;
 const POOL = "castle";
+const VERSION = "v0.16.1";
+const MODULE = "go.universe.tf/metallb";
+
+const IMAGES = {
+  metallbController: describeImage("controller", "Gives services of type LoadBalancer their addresses", 190),
+  metallbSpeaker: describeImage("speaker", "Answers for these addresses on the LAN", 10),
+};
 
 /** MetalLB in its native layer-2 mode, no FRR, no BGP session, and the castle's addresses. */
-export function metallb(castle: Castle, sources: SourceObjects, images: PlatformImages): Component {
+export const metallb: Descriptor<typeof IMAGES> = {
+  isEnabled: ({ loadBalancer }) => loadBalancer !== undefined,
+  dependsOn: [],
+  images: IMAGES,
+  manifests: {
+    name: "metallb-manifests",
+    version: VERSION,
+    purpose: "MetalLB's manifests, for rendering",
+    group: NAME,
+    folders: [
+      { module: MODULE, root: "config/manifests", files: [["metallb-native.yaml", "metallb-native.yaml"]] },
+    ],
+  },
+  render,
+};
+
+function describeImage(name: string, purpose: string, seconds: number): Image {
+  const source = { version: VERSION, group: NAME, package: `${MODULE}/${name}` };
+  const program = { name: `metallb-${name}`, purpose, seconds, ...source };
+  const path = `/${name}`;
+  return { repository: `quay.io/metallb/${name}`, tag: VERSION, lab: { program, path, entrypoint: [path] } };
+}
+
+function render({ castle, sources, images }: RenderInput<typeof IMAGES>): ComponentFiles {
   const workers = castle.nodes.filter(({ role }) => role === "worker").length;
   const upstream = (kind: string, name: string, of: string) =>
     relabel(sources.one(NAME, kind, name), NAME, of);
@@ -31,8 +58,6 @@ export function metallb(castle: Castle, sources: SourceObjects, images: Platform
     upstream("RoleBinding", role, account),
   ];
   return {
-    name: NAME,
-    dependsOn: [],
     files: {
       "namespace.yaml": [
         {

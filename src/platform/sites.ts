@@ -1,12 +1,11 @@
 import type { Castle } from "../spec/castle.ts";
-import type { Component } from "./component.ts";
+import { type Descriptor, OWN_REGISTRY, type RenderInput } from "./component.ts";
 import { plain, secure } from "./entry-points.ts";
 import { DIRECTORY_ANNOTATION, type Issuer, ISSUER_KIND, siteIssuer } from "./issuers.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
 import { deadNodeTolerations, podSecurity, restrictedContainer, restrictedPod, spread } from "./pod.ts";
 import { SITE, SITE_CERTIFICATE, siteNamespace } from "./site-names.ts";
-import { platformImages, type PlatformContext } from "./platform-context.ts";
 
 type Site = NonNullable<Castle["sites"]>[number];
 
@@ -19,23 +18,29 @@ const CLUSTER_DNS = "10.96.0.10";
 const PEERS = `${SITE}-peers`;
 const HTTP = { name: "http", containerPort: 8080, protocol: "TCP" };
 
-/** One file a site, in a namespace of its own. */
-export function sites(castle: Castle, context: PlatformContext): Component {
-  const all = castle.sites ?? [];
-  return {
-    name: COMPONENT,
-    dependsOn: [],
-    files: Object.fromEntries(
-      all.map((site) => [`${siteNamespace(site.name)}.yaml`, siteObjects(castle, site, context)]),
-    ),
-  };
-}
+/** The page that a site shows before its first release. `castle up` builds it like a site. */
+const IMAGES = { placeholder: { repository: `${OWN_REGISTRY}placeholder`, tag: "v1", lab: undefined } };
 
-function siteObjects(castle: Castle, site: Site, context: PlatformContext): Manifest[] {
+/** One file a site, in a namespace of its own. */
+export const sites: Descriptor<typeof IMAGES> = {
+  isEnabled: ({ sites = [] }) => sites.length > 0,
+  dependsOn: [],
+  images: IMAGES,
+  render: (input) => ({
+    files: Object.fromEntries(
+      (input.castle.sites ?? []).map((site) => [
+        `${siteNamespace(site.name)}.yaml`,
+        siteObjects(site, input),
+      ]),
+    ),
+  }),
+};
+
+function siteObjects(site: Site, { castle, images, context }: RenderInput<typeof IMAGES>): Manifest[] {
   const namespace = siteNamespace(site.name);
   const metadata = { name: SITE, namespace, labels: labels(COMPONENT, SITE) };
   const matchLabels = selector(COMPONENT, SITE);
-  const image = context.siteImages?.[site.name] ?? platformImages(castle, context).placeholder;
+  const image = context.siteImages?.[site.name] ?? images.placeholder;
   return [
     {
       apiVersion: "v1",

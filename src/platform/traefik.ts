@@ -1,5 +1,5 @@
 import type { Castle } from "../spec/castle.ts";
-import type { Component } from "./component.ts";
+import type { ComponentFiles, Descriptor, RenderInput } from "./component.ts";
 import { slimDefinition } from "./definition.ts";
 import { plain, secure, servicePort } from "./entry-points.ts";
 import { gatewayObjects } from "./gateway.ts";
@@ -8,7 +8,6 @@ import type { Manifest } from "./manifest.ts";
 import { podSecurity } from "./pod.ts";
 import { ingressAddress } from "./pool.ts";
 import type { SourceObjects } from "./sources.ts";
-import type { PlatformImages } from "./platform-context.ts";
 import { readinessRoute, RETRY, traefikDeployment } from "./traefik-deployment.ts";
 import { relabel } from "./upstream.ts";
 
@@ -23,29 +22,111 @@ const ROLES = {
   "gateway-role": "traefik-gateway-controller",
 } as const;
 
+const TRAEFIK_KINDS = [
+  "ingressroutes",
+  "ingressroutetcps",
+  "ingressrouteudps",
+  "middlewares",
+  "middlewaretcps",
+  "serverstransports",
+  "serverstransporttcps",
+  "tlsoptions",
+  "tlsstores",
+  "traefikservices",
+];
+
+/**
+ * The kinds that Traefik watches: it serves no Gateway while one is missing. Upstream's admission policy is left out,
+ * because it would refuse the definitions of a reverted commit.
+ */
+const GATEWAY_KINDS = [
+  "backendtlspolicies",
+  "gatewayclasses",
+  "gateways",
+  "grpcroutes",
+  "httproutes",
+  "referencegrants",
+  "tlsroutes",
+];
+
+const VERSION = "v3.7.13";
+const MODULE = "github.com/traefik/traefik/v3";
+
+const IMAGES = {
+  traefik: {
+    repository: "docker.io/library/traefik",
+    tag: VERSION.slice(1),
+    lab: {
+      program: {
+        name: NAME,
+        version: VERSION,
+        purpose: "The ingress",
+        seconds: 77,
+        group: NAME,
+        package: `${MODULE}/cmd/traefik`,
+        ldflags: `-X ${MODULE}/pkg/version.Version=${VERSION.slice(1)}`,
+      },
+      path: "/traefik",
+      entrypoint: ["/traefik"],
+      certificates: true,
+    },
+  },
+};
+
+export const traefik: Descriptor<typeof IMAGES> = {
+  isEnabled: ({ ingress }) => ingress !== undefined,
+  dependsOn: [],
+  images: IMAGES,
+  manifests: {
+    name: "traefik-crds",
+    version: VERSION,
+    purpose: "Definitions and roles of Traefik and the Gateway API, for rendering",
+    group: NAME,
+    folders: [
+      {
+        module: MODULE,
+        root: "docs/content/reference/dynamic-configuration",
+        files: [
+          ...TRAEFIK_KINDS.map(
+            (kind) => [`crds/traefik.io_${kind}.yaml`, `traefik.io_${kind}.yaml`] as const,
+          ),
+          ["rbac.yaml", "kubernetes-crd-rbac.yml"],
+          ["gateway-rbac.yaml", "kubernetes-gateway-rbac.yml"],
+        ],
+      },
+      {
+        module: "sigs.k8s.io/gateway-api",
+        root: "config/crd/standard",
+        files: GATEWAY_KINDS.map((kind) => [`crds/${kind}.yaml`, `gateway.networking.k8s.io_${kind}.yaml`]),
+      },
+    ],
+  },
+  render,
+};
+
 /**
  * Of all routes that Traefik reads. A folder of their own, which nothing waits for: `castle up` has applied them before,
  * and to apply them again takes the API servers seconds that the ingress needs first.
  */
-export function traefikDefinitions({ loadBalancer }: Castle, sources: SourceObjects): Component {
-  const name = "traefik-crds";
-  return {
-    name,
-    dependsOn: loadBalancer === undefined ? [] : ["metallb"],
-    files: {
-      "crds.yaml": sources.definitions("traefik.io").map((upstream) => slimDefinition(upstream, name, NAME)),
-      "gateway-api.yaml": sources
-        .definitions("gateway.networking.k8s.io")
-        .map((upstream) => slimDefinition(upstream, name, "gateway-api")),
-    },
-  };
-}
+export const traefikDefinitions: Descriptor = {
+  isEnabled: ({ ingress }) => ingress !== undefined,
+  dependsOn: ["metallb"],
+  images: {},
+  render({ sources }) {
+    const slim = (group: string, name: string) =>
+      sources.definitions(group).map((upstream) => slimDefinition(upstream, "traefik-crds", name));
+    return {
+      files: {
+        "crds.yaml": slim("traefik.io", NAME),
+        "gateway-api.yaml": slim("gateway.networking.k8s.io", "gateway-api"),
+      },
+    };
+  },
+};
 
-export function traefik(castle: Castle, sources: SourceObjects, images: PlatformImages): Component {
+function render({ castle, sources, images }: RenderInput<typeof IMAGES>): ComponentFiles {
   const metadata = { name: NAME, namespace, labels: labels(NAME, NAME) };
   return {
-    name: NAME,
-    dependsOn: [],
     files: {
       "namespace.yaml": [
         {

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { versions } from "../../src/versions.ts";
+import { platformImages } from "../../src/platform/components.ts";
 import { BlogCastle, type Released } from "../e2e/blog-castle.ts";
 import { CastleCommand, EVENTUALLY } from "../e2e/castle-command.ts";
 import { bootsOf, nodesOf, systemsOf } from "../e2e/cluster.ts";
@@ -11,14 +11,7 @@ import { installRelease, type Release, releases } from "../fixtures/released-cas
 
 const HOUR_MS = 3_600_000;
 
-/** The ends of the images' names. */
-const CURRENT_IMAGES = [
-  `/source-controller:${versions.flux}`,
-  `/kustomize-controller:${versions.flux}`,
-  `/metallb/controller:${versions.metallb}`,
-  `/metallb/speaker:${versions.metallb}`,
-  `/traefik:${versions.traefik.slice(1)}`,
-];
+const CURRENT_IMAGES = Object.values(platformImages({}));
 
 /** A release raises a castle and publishes the blog; this checkout takes over. */
 export function testMoveFrom(origin: Release): void {
@@ -49,7 +42,7 @@ export function testMoveFrom(origin: Release): void {
       "jsonpath={.items[*].spec.containers[*].image}",
     );
     return [...new Set(images.split(" "))].filter(
-      (image) => /fluxcd|metallb|traefik/.test(image) && !CURRENT_IMAGES.some((end) => image.endsWith(end)),
+      (image) => /fluxcd|metallb|traefik/.test(image) && !CURRENT_IMAGES.includes(image),
     );
   }
 
@@ -62,7 +55,7 @@ export function testMoveFrom(origin: Release): void {
     });
     const before = await look();
     expect(before.orders).toBeGreaterThan(0);
-    expect(await listOutdatedImages()).toHaveLength(CURRENT_IMAGES.length);
+    expect(await listOutdatedImages()).toHaveLength(5);
     const leave = await blog.visitors({ interval: 200, duration: HOUR_MS });
     await castle.run("up");
     await expect.poll(listOutdatedImages, EVENTUALLY).toEqual([]);

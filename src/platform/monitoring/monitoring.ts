@@ -1,9 +1,16 @@
 import type { Castle } from "../../spec/castle.ts";
-import type { Component, ComponentName } from "../component.ts";
-import { labels } from "../labels.ts";
+import { isMonitored } from "../../spec/monitoring.ts";
+import {
+  type ComponentFiles,
+  type Descriptor,
+  type Image,
+  OWN_REGISTRY,
+  type Program,
+  type RenderInput,
+} from "../component.ts";
+import { labels, OPTIONAL_WORKLOAD } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
 import { podSecurity } from "../pod.ts";
-import type { PlatformImages } from "../platform-context.ts";
 import { alertmanager } from "./alertmanager.ts";
 import { exporter } from "./exporter.ts";
 import { grafana } from "./grafana.ts";
@@ -12,18 +19,106 @@ import { nodeExporter } from "./node-exporter.ts";
 import { prometheus } from "./prometheus.ts";
 import { talosAccess } from "./talos-access.ts";
 
-/**
- * The monitoring of the castle. It comes after all that it watches, so that its images are pulled when the sites run.
- * @param before every other component of this castle
- */
-export function monitoring(
-  castle: Castle,
-  images: PlatformImages,
-  before: readonly ComponentName[],
-): Component {
+const PROMETHEUS = "v3.13.7";
+const ALERTMANAGER = "v0.35.1";
+const NODE_EXPORTER = "v1.13.1";
+const GRAFANA = "12.4.11";
+const EXPORTER = "v1";
+const NOBODY = "65534:65534";
+
+const IMAGES = {
+  prometheus: describeServer("--storage.tsdb.path", {
+    ...describeProgram("prometheus/cmd/prometheus", PROMETHEUS),
+    purpose: "Collects the measurements and evaluates the alerts",
+    seconds: 240,
+  }),
+  alertmanager: describeServer("--storage.path", {
+    ...describeProgram("alertmanager/cmd/alertmanager", ALERTMANAGER),
+    purpose: "Brings alerts to a webhook",
+    seconds: 100,
+  }),
+  nodeExporter: {
+    repository: "quay.io/prometheus/node-exporter",
+    tag: NODE_EXPORTER,
+    lab: {
+      program: {
+        ...describeProgram("node_exporter", NODE_EXPORTER),
+        purpose: "Measures the nodes",
+        seconds: 15,
+      },
+      path: "/bin/node_exporter",
+      entrypoint: ["/bin/node_exporter"],
+      user: NOBODY,
+    },
+  },
+  grafana: { repository: "docker.io/grafana/grafana", tag: GRAFANA, lab: undefined },
+  exporter: {
+    repository: `${OWN_REGISTRY}exporter`,
+    tag: EXPORTER,
+    lab: {
+      program: {
+        name: "exporter",
+        version: EXPORTER,
+        purpose: "Measures what has no ready metric: members of etcd, Flux, sites",
+        seconds: 20,
+        group: "exporter",
+        package: ".",
+        ldflags: `-X main.version=${EXPORTER}`,
+      },
+      path: "/exporter",
+      entrypoint: ["/exporter"],
+      user: NOBODY,
+    },
+  },
+};
+
+/** It comes after all that it watches, so that its images are pulled when the sites run. */
+export const monitoring: Descriptor<typeof IMAGES> = {
+  isEnabled: isMonitored,
+  dependsOn: "earlier",
+  optionalWorkloads: [OPTIONAL_WORKLOAD],
+  images: IMAGES,
+  testParts: [
+    {
+      ...describeProgram("prometheus/cmd/promtool", PROMETHEUS),
+      purpose: "Tests the alerts' rules",
+      seconds: 40,
+    },
+  ],
+  render,
+};
+
+function describeProgram(path: string, version: string) {
   return {
-    name: COMPONENT,
-    dependsOn: before,
+    name: path.slice(path.lastIndexOf("/") + 1),
+    version,
+    group: COMPONENT,
+    package: `github.com/prometheus/${path}`,
+    ldflags: `-X github.com/prometheus/common/version.Version=${version.slice(1)}`,
+  };
+}
+
+function describeServer(storageFlag: string, program: Program): Image {
+  const { name, version } = program;
+  return {
+    repository: `quay.io/prometheus/${name}`,
+    tag: version,
+    lab: {
+      program,
+      path: `/bin/${name}`,
+      entrypoint: [`/bin/${name}`],
+      command: [`--config.file=/etc/${name}/${name}.yml`, `${storageFlag}=/${name}`],
+      workingDirectory: `/${name}`,
+      user: NOBODY,
+      folders: [`/${name}`],
+      certificates: true,
+      compressed: true,
+    },
+  };
+}
+
+function render({ castle, images }: RenderInput<typeof IMAGES>): ComponentFiles {
+  return {
     files: {
       "namespace.yaml": [monitoringNamespace()],
       "prometheus.yaml": prometheus(castle, images.prometheus),
