@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { ADD_ONS } from "../platform/component.ts";
 import { backupDocuments } from "./documents/backup.ts";
 import { dashboardDocuments } from "./documents/dashboard.ts";
 import { doctorDocuments } from "./documents/doctor.ts";
@@ -34,7 +35,7 @@ const change = z.object({
   restarts: z.boolean().meta({ description: "The change restarts the machine" }),
 });
 
-const partSet = z.enum(["machines", "platform", "monitoring"]);
+const partSet = z.enum(["machines", "platform", ...ADD_ONS]);
 
 const part = z.object({
   name: z.string(),
