@@ -38,7 +38,7 @@ type UnusableRemote =
 
 const IDENTITY = "talos-secrets";
 /** Made once: without them disks cannot be opened, nor what users encrypted in Git. */
-const IRREPLACEABLE = ["disk-key", "sops-age-key"] as const;
+const IRREPLACEABLE = ["disk-key", "sops-age-key", "sops-own-keys"] as const;
 
 /**
  * A store whose server may be offline: a castle rises all the same, and what could not be stored is stored later. A

@@ -22,6 +22,7 @@ const SINGLE_NAMES = [
   "disk-key",
   "gitops-credentials",
   "sops-age-key",
+  "sops-own-keys",
   "monitoring-webhook",
   "begun-restore",
 ] as const;

@@ -9,6 +9,7 @@ import { castleHome } from "../../lifecycle/home.ts";
 import { withLocalLock } from "../../lifecycle/lock/local-lock.ts";
 import { saveNewCertificates } from "../../lifecycle/platform/certificates/saved-certificates.ts";
 import { siteIssuer } from "../../platform/issuers.ts";
+import { listOwnRecipients, OWN_KEYS } from "../../secrets/own-keys.ts";
 import { SOPS_KEY, sopsRecipient } from "../../secrets/sops.ts";
 import type { KeptSecret, SecretStore } from "../../secrets/store.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
@@ -24,6 +25,7 @@ export const listSecrets = createCommand(async (context, { file }: FileFlags & O
   const secrets = await store.list();
   // An unreachable store only lists the local copy, which may lack the key.
   const recipient = secrets.some(({ name }) => name === SOPS_KEY) ? await sopsRecipient(store) : undefined;
+  const own = secrets.some(({ name }) => name === OWN_KEYS) ? await listOwnRecipients(store) : [];
   const cluster = await readClusterSecrets(castleContext, store);
   const unreachable = "silent" in cluster ? cluster.silent : undefined;
   const inCluster = "silent" in cluster ? [] : cluster.secrets;
@@ -34,6 +36,7 @@ export const listSecrets = createCommand(async (context, { file }: FileFlags & O
       store: store.description,
       secrets,
       ...(recipient === undefined ? {} : { sopsRecipient: recipient }),
+      ...(own.length === 0 ? {} : { ownSopsRecipients: own }),
       cluster: inCluster,
       ...(unreachable === undefined ? {} : { silent: unreachable }),
     },
@@ -41,6 +44,7 @@ export const listSecrets = createCommand(async (context, { file }: FileFlags & O
       `The store: ${store.description}`,
       secrets.length === 0 ? "holds nothing yet" : formatTable([["SECRET", "KEPT"], ...secrets.map(toRow)]),
       ...(recipient === undefined ? [] : ["", `Your own, for Git: sops encrypt --age ${recipient}`]),
+      ...own.map((key) => `Flux also decrypts with your key for ${key}`),
       "",
       unreachable === undefined ? "Secrets in the cluster:" : `The cluster was not queried: ${unreachable}`,
       ...(inCluster.length === 0

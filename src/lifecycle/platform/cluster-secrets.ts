@@ -2,8 +2,6 @@ import { z } from "zod";
 import { ownSecret } from "../../kubernetes/castle-secrets.ts";
 import type { KubernetesObject } from "../../kubernetes/object.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
-import { SOPS_SECRET } from "../../platform/flux-sync.ts";
-import { SOPS_KEY } from "../../secrets/sops.ts";
 import { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { applyObjects } from "../../kubernetes/apply.ts";
@@ -17,27 +15,18 @@ import { webhookSecret } from "../../platform/monitoring/alertmanager.ts";
 import { monitoringNamespace } from "../../platform/monitoring/monitoring.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
 import { GIT_SECRET, type GitAccess } from "./gitops/git-access.ts";
+import { buildSopsSecret, type KeysRun, saveClusterKeys } from "./sops-secret.ts";
 
 /** The Secrets that Flux needs before it reads the repository. Their keys are in the secret store. */
 export async function buildFluxSecrets(
-  { store }: Pick<CastleRun, "store">,
+  run: KeysRun,
   { secret }: GitAccess,
 ): Promise<readonly KubernetesObject[]> {
-  const identity = await ensureSopsIdentity(store);
+  await saveClusterKeys(run);
   return [
-    ownSecret({ namespace: FLUX_NAMESPACE, name: SOPS_SECRET }, { "castle.agekey": identity.reveal() }),
+    await buildSopsSecret(run.store),
     ...(secret === undefined ? [] : [ownSecret({ namespace: FLUX_NAMESPACE, name: GIT_SECRET }, secret)]),
   ];
-}
-
-/** The age identity that decrypts files in Git; created once for each castle. */
-async function ensureSopsIdentity(store: CastleRun["store"]): Promise<Secret> {
-  const saved = await store.get(SOPS_KEY);
-  if (saved !== undefined) return saved;
-  const { generateIdentity } = await import("age-encryption");
-  const created = new Secret(await generateIdentity());
-  await store.put({ [SOPS_KEY]: created });
-  return created;
 }
 
 const savedShape = z.object({ scope: z.string(), username: z.string(), password: z.string() });

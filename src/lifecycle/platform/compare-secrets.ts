@@ -1,15 +1,16 @@
-import { z } from "zod";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import { siteIssuer } from "../../platform/issuers.ts";
 import { SITE_CERTIFICATE, siteNamespace } from "../../platform/site-names.ts";
 import { SOPS_SECRET } from "../../platform/flux-sync.ts";
+import { OWN_KEYS } from "../../secrets/own-keys.ts";
 import { SOPS_KEY } from "../../secrets/sops.ts";
 import type { SecretName } from "../../secrets/store.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { parseSavedCertificate, readClusterCertificate } from "./certificates/certificate.ts";
 import { GIT_SECRET, readGitAccess } from "./gitops/git-access.ts";
+import { readFluxSecret, SOPS_ENTRIES } from "./sops-secret.ts";
 import { sha256 } from "../../support/sha256.ts";
 
 /** A secret that is both in the store and in the cluster, as fingerprints, never as values. */
@@ -60,21 +61,22 @@ async function sopsKey(
   { store, signal }: ComparisonRun,
   api: KubernetesApi,
 ): Promise<readonly ComparedSecret[]> {
-  const [kept, live] = await Promise.all([store.get(SOPS_KEY), fluxSecret(api, SOPS_SECRET, signal)]);
-  return [
-    {
-      name: SOPS_KEY,
+  const live = await readFluxSecret(api, SOPS_SECRET, signal);
+  const pairs = await Promise.all(
+    ([SOPS_KEY, OWN_KEYS] as const).map(async (name) => ({
+      name,
       object: `Secret ${FLUX_NAMESPACE}/${SOPS_SECRET}`,
-      kept: fingerprint(kept?.reveal()),
-      live: fingerprint(live?.["castle.agekey"]),
-    },
-  ];
+      kept: fingerprint((await store.get(name))?.reveal()),
+      live: fingerprint(live?.[SOPS_ENTRIES[name]]),
+    })),
+  );
+  return pairs.filter(({ name, kept, live }) => name === SOPS_KEY || (kept ?? live) !== undefined);
 }
 
 async function gitLogin(run: ComparisonRun, api: KubernetesApi): Promise<readonly ComparedSecret[]> {
   const { secret } = await readGitAccess(run, await run.infrastructure.platform());
   if (secret === undefined) return [];
-  const live = await fluxSecret(api, GIT_SECRET, run.signal);
+  const live = await readFluxSecret(api, GIT_SECRET, run.signal);
   return [
     {
       name: "gitops-credentials",
@@ -106,22 +108,6 @@ async function certificate(
       live: fingerprint(live.chain),
     },
   ];
-}
-
-const secretShape = z.object({ data: z.record(z.string(), z.string()).default({}) });
-
-async function fluxSecret(
-  api: KubernetesApi,
-  name: string,
-  signal: AbortSignal,
-): Promise<Readonly<Record<string, string>> | undefined> {
-  const path = `/api/v1/namespaces/${FLUX_NAMESPACE}/secrets/${name}`;
-  const { status, body } = await api.call({ path, signal });
-  if (status !== 200) return undefined;
-  const { data } = secretShape.parse(body);
-  return Object.fromEntries(
-    Object.entries(data).map(([key, text]) => [key, Buffer.from(text, "base64").toString("utf8")]),
-  );
 }
 
 /** Enough to compare two values without revealing them. */
