@@ -10,6 +10,7 @@ export const ADD_ONS = ["monitoring"] as const;
 /** Names the folder, the Flux Kustomization and the folder of the user's overrides. */
 export type ComponentName =
   | "flux-system"
+  | "castle-helm"
   | "metallb"
   | "traefik-crds"
   | "traefik"

@@ -9,6 +9,7 @@ import {
   type PlatformSpec,
 } from "./component.ts";
 import { flux } from "./flux.ts";
+import { fluxHelm } from "./flux-helm.ts";
 import { renderFluxSync, SYNC_NAME } from "./flux-sync.ts";
 import { metallb } from "./metallb.ts";
 import { monitoring } from "./monitoring/monitoring.ts";
@@ -20,6 +21,7 @@ import { traefik, traefikDefinitions } from "./traefik.ts";
 /** In the order of installation. */
 export const descriptors = {
   "flux-system": flux,
+  "castle-helm": fluxHelm,
   metallb,
   "traefik-crds": traefikDefinitions,
   traefik,

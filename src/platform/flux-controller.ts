@@ -6,6 +6,7 @@ export const FLUX_NAMESPACE = "flux-system";
 export const FLUX_METRICS_PORT = 8080;
 
 interface FluxController {
+  readonly component: string;
   readonly name: string;
   readonly image: string;
   readonly args: readonly string[];
@@ -17,8 +18,8 @@ const ARTIFACTS = { name: "http", containerPort: 9090, protocol: "TCP" };
 
 /** One controller of Flux and, where it serves artifacts, its Service. */
 export function fluxController(controller: FluxController): Manifest[] {
-  const { name, artifacts } = controller;
-  const metadata = { name, namespace: FLUX_NAMESPACE, labels: labels("flux-system", name) };
+  const { component, name, artifacts } = controller;
+  const metadata = { name, namespace: FLUX_NAMESPACE, labels: labels(component, name) };
   const service = {
     apiVersion: "v1",
     kind: "Service",
@@ -74,6 +75,10 @@ function podSpec({ name, image, args, artifacts }: FluxController) {
             valueFrom: { fieldRef: { apiVersion: "v1", fieldPath: "metadata.namespace" } },
           },
           ...(artifacts ? [{ name: "TUF_ROOT", value: "/tmp/.sigstore" }] : []),
+          {
+            name: "GOMEMLIMIT",
+            valueFrom: { resourceFieldRef: { containerName: "manager", resource: "limits.memory" } },
+          },
         ],
         livenessProbe: { httpGet: { path: "/healthz", port: "healthz" } },
         ports: [

@@ -1,12 +1,12 @@
 import type { ComponentFiles, Descriptor, Image, Program, RenderInput } from "./component.ts";
 import { slimDefinition } from "./definition.ts";
+import { bindClusterAdmin, renderAccess } from "./flux-access.ts";
 import { FLUX_NAMESPACE, fluxController } from "./flux-controller.ts";
 import { networkPolicies } from "./flux-network.ts";
+import { SOPS_SECRET } from "./flux-sync.ts";
 import { labels } from "./labels.ts";
-import type { Manifest } from "./manifest.ts";
 import { podSecurity } from "./pod.ts";
-import type { SourceObjects } from "./sources.ts";
-import { keepOnRemoval, relabel } from "./upstream.ts";
+import { keepOnRemoval } from "./upstream.ts";
 
 const NAME = "flux-system";
 const SOURCE = "source-controller";
@@ -16,11 +16,16 @@ const VERSION = "v1.9.6";
 
 const IMAGES = {
   sourceController: describeImage(
-    { name: SOURCE, purpose: "Flux: fetches the GitOps repository", seconds: 85 },
+    { name: SOURCE, version: VERSION, purpose: "Flux: fetches the GitOps repository", seconds: 85 },
     { folders: ["/data"] },
   ),
   kustomizeController: describeImage(
-    { name: KUSTOMIZE, purpose: "Flux: applies what the GitOps repository says", seconds: 64 },
+    {
+      name: KUSTOMIZE,
+      version: VERSION,
+      purpose: "Flux: applies what the GitOps repository says",
+      seconds: 64,
+    },
     { environment: { GNUPGHOME: "/tmp" } },
   ),
 };
@@ -47,21 +52,22 @@ export const flux: Descriptor<typeof IMAGES> = {
     folders: [
       listFiles(SOURCE, SOURCE_KINDS, ["manager/service"]),
       listFiles(KUSTOMIZE, ["kustomize.toolkit.fluxcd.io_kustomizations"], ["rbac/cluster_role_binding"]),
+      listFiles("helm-controller", ["helm.toolkit.fluxcd.io_helmreleases"], []),
     ],
   },
   render,
 };
 
-function describeImage(
-  about: Pick<Program, "name" | "purpose" | "seconds">,
-  details: Partial<Image["lab"]>,
+export function describeImage(
+  about: Pick<Program, "name" | "version" | "purpose" | "seconds">,
+  details: Partial<Image["lab"]> = {},
 ): Image {
-  const { name } = about;
+  const { name, version } = about;
   return {
     repository: `ghcr.io/fluxcd/${name}`,
-    tag: VERSION,
+    tag: version,
     lab: {
-      program: { ...about, version: VERSION, group: "flux", package: `github.com/fluxcd/${name}` },
+      program: { ...about, group: "flux", package: `github.com/fluxcd/${name}` },
       path: `/usr/local/bin/${name}`,
       entrypoint: [name],
       user: "65534:65534",
@@ -99,8 +105,9 @@ function render({ sources, images }: RenderInput<typeof IMAGES>): ComponentFiles
       "crds.yaml": definitions.map((upstream) => slimDefinition(upstream, NAME, "flux")),
       "network-policies.yaml": networkPolicies(),
       "source-controller.yaml": [
-        ...access(sources, SOURCE),
+        ...renderAccess(sources, NAME, SOURCE),
         ...fluxController({
+          component: NAME,
           name: SOURCE,
           image: images.sourceController,
           // A wrong deploy key that has been mended is tried again within half a minute, not a quarter of an hour.
@@ -108,74 +115,33 @@ function render({ sources, images }: RenderInput<typeof IMAGES>): ComponentFiles
             "--storage-path=/data",
             `--storage-adv-addr=${SOURCE}.${FLUX_NAMESPACE}.svc.cluster.local.`,
             "--max-retry-delay=30s",
-            // As many as castle's components: after a push of castle's own all of them are fetched at once.
-            "--concurrent=8",
+            // castle's components are fetched all at once, also while some of the user's sources do not answer.
+            "--concurrent=16",
           ],
           artifacts: true,
         }),
       ],
       "kustomize-controller.yaml": [
-        ...access(sources, KUSTOMIZE),
-        clusterAdmin(),
+        ...renderAccess(sources, NAME, KUSTOMIZE),
+        bindClusterAdmin("flux-cluster-reconciler", NAME, KUSTOMIZE),
         ...fluxController({
+          component: NAME,
           name: KUSTOMIZE,
           image: images.kustomizeController,
-          // Each Kustomization that waits for its objects' health keeps one worker: there is one for each, and some
-          // for the user's own. What castle applied at the bootstrap becomes Flux' own at its first look.
           args: [
-            "--concurrent=12",
+            // A Kustomization that waits for unhealthy objects holds a worker until its timeout.
+            "--concurrent=64",
             "--requeue-dependency=2s",
+            // Flux takes over what castle applied at the bootstrap.
             "--override-manager=castle",
             // Strict substitution would stop a user's Kustomization that relies on an unset variable being empty.
             "--feature-gates=CancelHealthCheckOnNewRevision=true,StrictPostBuildSubstitutions=false",
+            // For Kustomizations in any namespace whose decryption names no Secret.
+            `--sops-age-secret=${SOPS_SECRET}`,
           ],
           artifacts: false,
         }),
       ],
     },
-  };
-}
-
-/** What a controller may do, as in upstream's manifests, bound to an account of its own. */
-function access(sources: SourceObjects, controller: string): Manifest[] {
-  const role = relabel(sources.one(controller, "ClusterRole", "manager-role"), NAME, controller);
-  const election = relabel(sources.one(controller, "Role", "leader-election-role"), NAME, controller);
-  const shared = labels(NAME, controller);
-  const namespace = FLUX_NAMESPACE;
-  const subjects = [{ kind: "ServiceAccount", name: controller, namespace }];
-  const electionName = `${controller}-leader-election`;
-  return [
-    {
-      apiVersion: "v1",
-      kind: "ServiceAccount",
-      metadata: { name: controller, namespace, labels: shared },
-    },
-    { ...role, metadata: { ...role.metadata, name: `flux-${controller}` } },
-    {
-      apiVersion: "rbac.authorization.k8s.io/v1",
-      kind: "ClusterRoleBinding",
-      metadata: { name: `flux-${controller}`, labels: shared },
-      roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: `flux-${controller}` },
-      subjects,
-    },
-    { ...election, metadata: { ...election.metadata, name: electionName, namespace } },
-    {
-      apiVersion: "rbac.authorization.k8s.io/v1",
-      kind: "RoleBinding",
-      metadata: { name: electionName, namespace, labels: shared },
-      roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: electionName },
-      subjects,
-    },
-  ];
-}
-
-/** It applies whatever Git holds, roles among it, and Kubernetes lets no account grant rights that it lacks. */
-function clusterAdmin(): Manifest {
-  return {
-    apiVersion: "rbac.authorization.k8s.io/v1",
-    kind: "ClusterRoleBinding",
-    metadata: { name: "flux-cluster-reconciler", labels: labels(NAME, KUSTOMIZE) },
-    roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "cluster-admin" },
-    subjects: [{ kind: "ServiceAccount", name: KUSTOMIZE, namespace: FLUX_NAMESPACE }],
   };
 }

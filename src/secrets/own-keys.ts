@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { CastleError } from "../errors/castle-error.ts";
 import { decodeText } from "../support/decode-text.ts";
+import type { Environment } from "../support/http.ts";
 import { Secret } from "../support/secret.ts";
 import { SOPS_KEY } from "./sops.ts";
 import type { SecretStore } from "./store.ts";
@@ -10,7 +11,7 @@ import type { SecretStore } from "./store.ts";
 /** The user's own age keys for SOPS, one on each line. */
 export const OWN_KEYS = "sops-own-keys";
 
-export const OWN_KEY_VARIABLE = "CASTLE_SOPS_AGE_KEY";
+const OWN_KEY_VARIABLE = "CASTLE_SOPS_AGE_KEY";
 
 const MAX_BYTES = 64 * 1024;
 const PRIVATE_KEY = /AGE-SECRET-KEY-[\w-]*/g;
@@ -23,11 +24,19 @@ const MISTAKES = [
 ] as const;
 
 /**
- * Errors never quote the value: what looks like a path may be a damaged key.
- * @param given the text of a key file, or its path
+ * Reads the keys in CASTLE_SOPS_AGE_KEY, which is the text of a key file or its path. Errors never quote the value: what
+ * looks like a path may be a damaged key.
  * @throws CastleError command/usage
  */
-export async function readGivenKeys(given: string, cwd: string): Promise<readonly Secret[]> {
+export async function readGivenKeys({
+  env,
+  cwd,
+}: {
+  readonly env: Environment;
+  readonly cwd: string;
+}): Promise<readonly Secret[]> {
+  const given = env[OWN_KEY_VARIABLE]?.trim() ?? "";
+  if (given === "") return [];
   const isText = given.search(PRIVATE_KEY) >= 0 || MISTAKES.some(([pattern]) => pattern.test(given));
   const bytes = isText ? Buffer.from(given) : await readKeyFile(resolve(cwd, given));
   const subject = isText ? OWN_KEY_VARIABLE : `The file in ${OWN_KEY_VARIABLE}`;

@@ -52,6 +52,7 @@ const healthy: Series = {
   [flux]: 1,
   [controller("source-controller")]: 1,
   [controller("kustomize-controller")]: 1,
+  [controller("helm-controller")]: 1,
   [source]: 1,
 };
 
@@ -114,6 +115,7 @@ const faults: Readonly<Record<string, { readonly series: Series; readonly fires:
     series: { [controller("kustomize-controller")]: 0 },
     fires: ["FluxStopped", "TargetDown"],
   },
+  "Flux' helm-controller is gone": { series: gone(controller("helm-controller")), fires: ["FluxStopped"] },
   "a site does not answer": { series: { [siteUp]: 0 }, fires: ["SiteDown"] },
   "the exporter cannot read etcd's members": {
     series: { [source]: 0, ...gone(...NUMBERS.map((number) => member(number))) },

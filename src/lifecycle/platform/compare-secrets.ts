@@ -62,15 +62,15 @@ async function sopsKey(
   api: KubernetesApi,
 ): Promise<readonly ComparedSecret[]> {
   const live = await readFluxSecret(api, SOPS_SECRET, signal);
-  const pairs = await Promise.all(
-    ([SOPS_KEY, OWN_KEYS] as const).map(async (name) => ({
+  const hasOwn = (await store.list()).some(({ name }) => name === OWN_KEYS);
+  return Promise.all(
+    (hasOwn ? ([SOPS_KEY, OWN_KEYS] as const) : ([SOPS_KEY] as const)).map(async (name) => ({
       name,
       object: `Secret ${FLUX_NAMESPACE}/${SOPS_SECRET}`,
       kept: fingerprint((await store.get(name))?.reveal()),
       live: fingerprint(live?.[SOPS_ENTRIES[name]]),
     })),
   );
-  return pairs.filter(({ name, kept, live }) => name === SOPS_KEY || (kept ?? live) !== undefined);
 }
 
 async function gitLogin(run: ComparisonRun, api: KubernetesApi): Promise<readonly ComparedSecret[]> {

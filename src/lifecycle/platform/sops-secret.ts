@@ -84,4 +84,3 @@ export async function readFluxSecret(
     Object.entries(data).map(([key, text]) => [key, Buffer.from(text, "base64").toString("utf8")]),
   );
 }
-

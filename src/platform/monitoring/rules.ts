@@ -114,7 +114,7 @@ function alerts(castle: Castle): readonly AlertRule[] {
     }),
     warning(
       "FluxStopped",
-      `${targetDownExpression("source-controller")} or ${targetDownExpression("kustomize-controller")}`,
+      ["source-controller", "kustomize-controller", "helm-controller"].map(targetDownExpression).join(" or "),
       "3m",
       {
         summary: "{{ $labels.job }} does not run: the cluster is not what Git says",

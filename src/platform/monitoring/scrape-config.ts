@@ -134,6 +134,12 @@ function podsJob(name: string, metallb: "drop" | "keep") {
         target_label: "__meta_kubernetes_pod_annotation_prometheus_io_port",
       },
       { source_labels: ["__meta_kubernetes_pod_label_app_kubernetes_io_name"], target_label: "job" },
+      {
+        // Flux controllers from upstream's manifests have their name only in this label.
+        regex: "((?:helm|notification|image-reflector|image-automation)-controller)",
+        source_labels: ["__meta_kubernetes_pod_label_app"],
+        target_label: "job",
+      },
       { source_labels: ["__meta_kubernetes_namespace"], target_label: "namespace" },
       { source_labels: ["__meta_kubernetes_pod_name"], target_label: "pod" },
       { source_labels: ["__meta_kubernetes_pod_node_name"], target_label: "node" },

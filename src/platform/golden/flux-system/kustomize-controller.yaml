@@ -125,16 +125,22 @@ spec:
             - --log-level=info
             - --log-encoding=json
             - --enable-leader-election
-            - --concurrent=12
+            - --concurrent=64
             - --requeue-dependency=2s
             - --override-manager=castle
             - --feature-gates=CancelHealthCheckOnNewRevision=true,StrictPostBuildSubstitutions=false
+            - --sops-age-secret=sops-age
           env:
             - name: RUNTIME_NAMESPACE
               valueFrom:
                 fieldRef:
                   apiVersion: v1
                   fieldPath: metadata.namespace
+            - name: GOMEMLIMIT
+              valueFrom:
+                resourceFieldRef:
+                  containerName: manager
+                  resource: limits.memory
           image: ghcr.io/fluxcd/kustomize-controller:v1.9.6
           livenessProbe:
             httpGet:

@@ -36,6 +36,36 @@ spec:
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:
+  name: castle-helm
+  namespace: flux-system
+  labels:
+    app.kubernetes.io/component: castle-helm
+    app.kubernetes.io/managed-by: flux
+    app.kubernetes.io/name: castle-helm
+    app.kubernetes.io/part-of: castle
+spec:
+  decryption:
+    provider: sops
+    secretRef:
+      name: sops-age
+  healthChecks:
+    - apiVersion: apps/v1
+      kind: Deployment
+      name: helm-controller
+      namespace: flux-system
+  interval: 1m
+  path: ./clusters/fortress/castle/castle-helm
+  prune: true
+  retryInterval: 5s
+  sourceRef:
+    kind: GitRepository
+    name: castle-helm
+  timeout: 3m
+  wait: false
+---
+apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata:
   name: metallb
   namespace: flux-system
   labels:
@@ -241,6 +271,8 @@ spec:
     secretRef:
       name: sops-age
   dependsOn:
+    - name: castle-helm
+      readyExpr: has(dep.status) && has(dep.status.lastAppliedRevision)
     - name: metallb
       readyExpr: has(dep.status) && has(dep.status.lastAppliedRevision)
     - name: traefik-crds

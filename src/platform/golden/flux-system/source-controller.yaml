@@ -110,7 +110,7 @@ spec:
             - --storage-path=/data
             - --storage-adv-addr=source-controller.flux-system.svc.cluster.local.
             - --max-retry-delay=30s
-            - --concurrent=8
+            - --concurrent=16
           env:
             - name: RUNTIME_NAMESPACE
               valueFrom:
@@ -119,6 +119,11 @@ spec:
                   fieldPath: metadata.namespace
             - name: TUF_ROOT
               value: /tmp/.sigstore
+            - name: GOMEMLIMIT
+              valueFrom:
+                resourceFieldRef:
+                  containerName: manager
+                  resource: limits.memory
           image: ghcr.io/fluxcd/source-controller:v1.9.6
           livenessProbe:
             httpGet:

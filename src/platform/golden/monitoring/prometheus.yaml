@@ -319,6 +319,10 @@ data:
           - source_labels:
               - __meta_kubernetes_pod_label_app_kubernetes_io_name
             target_label: job
+          - regex: ((?:helm|notification|image-reflector|image-automation)-controller)
+            source_labels:
+              - __meta_kubernetes_pod_label_app
+            target_label: job
           - source_labels:
               - __meta_kubernetes_namespace
             target_label: namespace
@@ -356,6 +360,10 @@ data:
             target_label: __meta_kubernetes_pod_annotation_prometheus_io_port
           - source_labels:
               - __meta_kubernetes_pod_label_app_kubernetes_io_name
+            target_label: job
+          - regex: ((?:helm|notification|image-reflector|image-automation)-controller)
+            source_labels:
+              - __meta_kubernetes_pod_label_app
             target_label: job
           - source_labels:
               - __meta_kubernetes_namespace
@@ -459,7 +467,7 @@ data:
               summary: "{{ $labels.kind }} {{ $labels.name }} is not Ready: the cluster is not what Git says"
               description: castle kubectl -- -n {{ $labels.namespace }} describe {{ $labels.kind }} {{ $labels.name }}
           - alert: FluxStopped
-            expr: absent(up{job="source-controller"} == 1) or absent(up{job="kustomize-controller"} == 1)
+            expr: absent(up{job="source-controller"} == 1) or absent(up{job="kustomize-controller"} == 1) or absent(up{job="helm-controller"} == 1)
             for: 3m
             labels:
               severity: warning
