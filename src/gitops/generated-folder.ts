@@ -16,7 +16,9 @@ export interface GeneratedFolder {
   /**
    * This folder and others that the castle knew by another name until now; used only where castle has not written here.
    */
-  readonly renamed?: () => Promise<RenamedFolders>;
+  readonly renamed?: (paths: readonly string[]) => Promise<RenamedFolders>;
+  /** Throws if the folder must not be written into a repository with these files. */
+  readonly check?: (paths: readonly string[]) => Promise<void>;
 }
 
 export interface PreservedParts {
@@ -89,6 +91,7 @@ export async function planFolder(
     return { kind: "stop", answer: await diffHandEdits(repository, edits, { prefix, inside, record }) };
   }
   const there = new Set(entries.map(({ path }) => path));
+  await folder.check?.([...there]);
   const files = new Map<string, Uint8Array | undefined>([
     ...(await renaming(repository, renamed)),
     ...[...folderChanges(folder.files, inside)].map(([path, content]) => [prefix + path, content] as const),
@@ -105,7 +108,7 @@ async function renamedSince(
 ): Promise<ReadonlyMap<string, TreeEntry>> {
   const isNew = present.length > 0 && !present.some((entry) => entry.path === `${path}/${RECORD_FILE}`);
   if (renamed === undefined || !isNew) return new Map();
-  return findRenamedFiles(present, await renamed());
+  return findRenamedFiles(present, await renamed(present.map((entry) => entry.path)));
 }
 
 async function renaming(

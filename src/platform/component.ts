@@ -17,6 +17,7 @@ export type ComponentName =
   | "cert-manager-crds"
   | "cert-manager"
   | "sites"
+  | "castle-apps"
   | (typeof ADD_ONS)[number];
 
 export type PlatformSpec = Pick<Castle, "gitops" | "loadBalancer" | "ingress" | "sites" | "monitoring">;

@@ -1,5 +1,6 @@
 import type { Castle } from "../spec/castle.ts";
 import { ownImage } from "../spec/defaults.ts";
+import { apps } from "./apps.ts";
 import { certManager, certManagerDefinitions } from "./cert-manager.ts";
 import {
   type Component,
@@ -29,6 +30,7 @@ export const descriptors = {
   "cert-manager": certManager,
   sites,
   monitoring,
+  "castle-apps": apps,
 } satisfies Record<ComponentName, Descriptor>;
 
 export const allComponents = Object.entries(descriptors) as readonly (readonly [ComponentName, Descriptor])[];

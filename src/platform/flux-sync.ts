@@ -1,4 +1,5 @@
 import type { Castle } from "../spec/castle.ts";
+import { APPS } from "./app-names.ts";
 import type { Component } from "./component.ts";
 import { FLUX_NAMESPACE } from "./flux-controller.ts";
 import { labels } from "./labels.ts";
@@ -58,6 +59,8 @@ export function renderFluxSync(
           : { dependsOn: dependsOn.map((name) => ({ name, readyExpr: HAS_BEEN_APPLIED })) }),
         ...healthChecks(Object.values(files).flat(), optionalWorkloads),
         ...(hasOnlyDefinitions(Object.values(files).flat()) ? { interval: DEFINITIONS_INTERVAL } : {}),
+        // A reverted commit of castle's must not delete the applications.
+        ...(name === APPS ? { deletionPolicy: "Orphan" } : {}),
       }),
     ),
   };

@@ -1,4 +1,6 @@
 import type { Castle } from "../spec/castle.ts";
+import { appsFolder, hasAppsFolder } from "./app-names.ts";
+import { appsScaffolds } from "./apps-chart.ts";
 import { componentNames } from "./components.ts";
 import { overridesFolder } from "./flux-sync.ts";
 
@@ -9,12 +11,13 @@ import { overridesFolder } from "./flux-sync.ts";
 export function renderOverrides(castle: Castle): ReadonlyMap<string, string> {
   const { gitops } = castle;
   if (gitops === undefined) return new Map();
-  return new Map(
-    componentNames(castle).map((name) => [
-      `${overridesFolder(gitops)}/${name}/kustomization.yaml`,
-      renderScaffold(name),
-    ]),
-  );
+  const apps = hasAppsFolder(gitops) ? Object.entries(appsScaffolds) : [];
+  return new Map([
+    ...componentNames(castle).map(
+      (name) => [`${overridesFolder(gitops)}/${name}/kustomization.yaml`, renderScaffold(name)] as const,
+    ),
+    ...apps.map(([name, text]) => [`${appsFolder(gitops)}/${name}`, text] as const),
+  ]);
 }
 
 /** The empty list stays: kustomize refuses a file that says nothing. */

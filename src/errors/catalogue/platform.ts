@@ -6,6 +6,10 @@ export const platformErrors = {
     meaning:
       "castle's generated folder in the GitOps repository was changed by hand, and nothing was written.",
   },
+  "platform/apps-dropped": {
+    exit: 3,
+    meaning: "An edit of `gitops` would make Flux delete applications, and nothing was written.",
+  },
   "platform/stalled": {
     exit: 1,
     meaning:

@@ -1,3 +1,4 @@
+import { posix } from "node:path";
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
 import { hypervisorKind } from "../outline.ts";
@@ -11,6 +12,39 @@ export function checkSections(draft: Draft): void {
   checkNameServers(draft);
   checkDisks(draft);
   checkTpm(draft);
+  checkApps(draft);
+}
+
+/** Flux applies every file below a tree, so a tree must not overlap with what castle has Flux apply. */
+function checkApps(draft: Draft): void {
+  const own = draft.text(["gitops", "path"], `clusters/${draft.text(["castle"])}`);
+  if (own === undefined) return;
+  const entries = (draft.texts(["gitops", "apps"]) ?? []).map((entry) => posix.join(entry, "."));
+  const folders = posix.join(own, "apps/*");
+  const taken = ["castle", "overrides", ...(entries.includes(folders) ? ["apps"] : [])];
+  for (const [index, entry] of entries.entries()) {
+    if (entry === folders) continue;
+    const path = ["gitops", "apps", index];
+    const is = `${formatPath(path)} is ${entry}`;
+    const overlap = taken
+      .map((name) => posix.join(own, name))
+      .find((folder) => isInside(folder, entry) || isInside(entry, folder));
+    if (/[*\\]/.test(entry)) {
+      draft.fault(path, {
+        message: `${is}, which is not the path of a folder`,
+        hint: `separate folders with /; the only entry with a wildcard is ${folders}`,
+      });
+    } else if (overlap !== undefined) {
+      draft.fault(path, {
+        message: `${is}, which overlaps with ${overlap}`,
+        hint: "set gitops.path to a folder outside your tree, or list the tree's subfolders",
+      });
+    }
+  }
+}
+
+function isInside(path: string, folder: string): boolean {
+  return !posix.relative(`/${folder}`, `/${path}`).startsWith("..");
 }
 
 /** No authority certifies a wildcard because of an answer over HTTP. */

@@ -16,3 +16,10 @@ it.each(["./racks/one/castle/flux-system", "./somebody/elses", undefined])(
     expect(findRenamedFolders(followed, gitops).size).toBe(0);
   },
 );
+
+it("an edited path takes the applications along", () => {
+  const paths = ["old/castle/castle-apps/folders.yaml"];
+  expect(findRenamedFolders("./old/castle/flux-system", gitops, paths).get("old/apps")).toBe(
+    "racks/one/apps",
+  );
+});

@@ -8,11 +8,13 @@ import {
   type RenamedFolders,
 } from "../../../gitops/generated-folder.ts";
 import type { Repository } from "../../../gitops/repository.ts";
+import { appsFolder } from "../../../platform/app-names.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
 import { generatedFolder, overridesFolder, SYNC_NAME } from "../../../platform/flux-sync.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
+import { assertAppsKept, isAppsFolderActive, readRunningFolders } from "./apps-folder.ts";
 import type { PlatformManifests } from "./manifests.ts";
 import { restoreManifests } from "./saved-manifests.ts";
 
@@ -68,13 +70,17 @@ export function handEditedError(
 type Gitops = NonNullable<Castle["gitops"]>;
 
 /**
- * If gitops.path was edited in the spec, releases and overrides are moved from the path that Flux still reads. Without
- * a running cluster there is nothing to move.
+ * If gitops.path was edited in the spec, releases, overrides and applications are moved from the path that Flux still reads. Without
+ * a running cluster there is nothing to move. Applications that cannot follow stop the change.
  */
 export function withPreviousPath(run: QueryRun, folder: GeneratedFolder): GeneratedFolder {
   const { gitops } = run.castle;
   if (gitops === undefined) return folder;
-  return { ...folder, renamed: async () => findRenamedFolders(await readCurrentPath(run), gitops) };
+  return {
+    ...folder,
+    renamed: async (paths) => findRenamedFolders(await readCurrentPath(run), gitops, paths),
+    check: (paths) => assertAppsKept(gitops, paths, () => queryRunningCluster(run, readRunningFolders)),
+  };
 }
 
 type QueryRun = Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">;
@@ -88,12 +94,18 @@ function readCurrentPath(run: QueryRun): Promise<string | undefined> {
 }
 
 /** @param currentPath the path of Flux' own Kustomization, ./PATH/castle/flux-system */
-export function findRenamedFolders(currentPath: string | undefined, gitops: Gitops): RenamedFolders {
+export function findRenamedFolders(
+  currentPath: string | undefined,
+  gitops: Gitops,
+  paths: readonly string[] = [],
+): RenamedFolders {
   const end = `/castle/${SYNC_NAME}`;
   if (currentPath?.endsWith(end) !== true) return new Map();
   const former = { ...gitops, path: currentPath.slice(0, -end.length).replace(/^\.\//, "") };
   if (former.path === gitops.path) return new Map();
   return new Map(
-    [generatedFolder, overridesFolder].map((folder) => [folder(former), folder(gitops)] as const),
+    [generatedFolder, overridesFolder, ...(isAppsFolderActive(former, paths) ? [appsFolder] : [])].map(
+      (folder) => [folder(former), folder(gitops)] as const,
+    ),
   );
 }

@@ -311,3 +311,38 @@ spec:
     name: monitoring
   timeout: 3m
   wait: false
+---
+apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata:
+  name: castle-apps
+  namespace: flux-system
+  labels:
+    app.kubernetes.io/component: castle-apps
+    app.kubernetes.io/managed-by: flux
+    app.kubernetes.io/name: castle-apps
+    app.kubernetes.io/part-of: castle
+spec:
+  decryption:
+    provider: sops
+    secretRef:
+      name: sops-age
+  deletionPolicy: Orphan
+  dependsOn:
+    - name: castle-helm
+      readyExpr: has(dep.status) && has(dep.status.lastAppliedRevision)
+    - name: metallb
+      readyExpr: has(dep.status) && has(dep.status.lastAppliedRevision)
+    - name: traefik
+      readyExpr: has(dep.status) && has(dep.status.lastAppliedRevision)
+    - name: cert-manager
+      readyExpr: has(dep.status) && has(dep.status.lastAppliedRevision)
+  interval: 1m
+  path: ./clusters/fortress/castle/castle-apps
+  prune: true
+  retryInterval: 5s
+  sourceRef:
+    kind: GitRepository
+    name: castle-apps
+  timeout: 3m
+  wait: false

@@ -169,3 +169,22 @@ spec:
     name: git-access
   timeout: 20s
   url: https://git.lan/tazlab-k8s.git
+---
+apiVersion: source.toolkit.fluxcd.io/v1
+kind: GitRepository
+metadata:
+  name: castle-apps
+  namespace: flux-system
+  labels:
+    app.kubernetes.io/component: castle-apps
+    app.kubernetes.io/managed-by: flux
+    app.kubernetes.io/name: castle-apps
+    app.kubernetes.io/part-of: castle
+spec:
+  interval: 20s
+  ref:
+    branch: main
+  secretRef:
+    name: git-access
+  timeout: 20s
+  url: https://git.lan/tazlab-k8s.git

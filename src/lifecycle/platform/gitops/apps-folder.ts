@@ -1,0 +1,91 @@
+import { z } from "zod";
+import { CastleError } from "../../../errors/castle-error.ts";
+import { fluxListPath } from "../../../gitops/flux-client.ts";
+import { RECORD_FILE } from "../../../gitops/folder-record.ts";
+import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import { readIfExists } from "../../../kubernetes/read-resource.ts";
+import {
+  APP_ANNOTATION,
+  APPS,
+  appsFolder,
+  appsFolderEntry,
+  hasAppsFolder,
+  RESERVED_FOLDERS,
+} from "../../../platform/app-names.ts";
+import { APPS_MARKER, FOLDERS_FILE } from "../../../platform/apps-chart.ts";
+import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
+import { generatedFolder, overridesFolder } from "../../../platform/flux-sync.ts";
+import type { GitopsSettings } from "../../../spec/castle.ts";
+
+/** The paths of all files in the repository. */
+type Paths = readonly string[];
+
+function listFiles(paths: Paths, folder: string): Paths {
+  return paths.flatMap((path) => (path.startsWith(`${folder}/`) ? [path.slice(folder.length + 1)] : []));
+}
+
+/** Whether the repository already has Flux deploy the folders of PATH/apps. */
+export function isAppsFolderActive(gitops: GitopsSettings, paths: Paths): boolean {
+  return paths.includes(`${generatedFolder(gitops)}/${APPS}/${FOLDERS_FILE}`);
+}
+
+/**
+ * Whether the user had another use for PATH/apps before castle set it up: it is one Kustomize tree, or part of a running
+ * castle. Deploying its folders one by one would apply them twice, or apply bases and overlays of other clusters.
+ */
+export function isAppsFolderTaken(gitops: GitopsSettings, paths: Paths): boolean {
+  if (gitops.apps !== undefined || isAppsFolderActive(gitops, paths)) return false;
+  const files = listFiles(paths, appsFolder(gitops)).filter((path) => /\.ya?ml$/.test(path));
+  if (files.length === 0 || files.includes(APPS_MARKER)) return false;
+  return files.some((path) => !path.includes("/")) || listFiles(paths, overridesFolder(gitops)).length > 0;
+}
+
+/**
+ * Refuses an edit of `gitops` that would make Flux delete applications, and their volumes with them.
+ * @param readRunning the folders that the cluster runs; undefined: it does not answer
+ * @throws CastleError platform/apps-dropped
+ */
+export async function assertAppsKept(
+  gitops: GitopsSettings,
+  paths: Paths,
+  readRunning: () => Promise<readonly string[] | undefined>,
+): Promise<void> {
+  const isActive = isAppsFolderActive(gitops, paths);
+  const isWanted = hasAppsFolder(gitops);
+  const isNewPlace = !paths.includes(`${generatedFolder(gitops)}/${RECORD_FILE}`);
+  if (!isNewPlace && (isWanted || !isActive)) return;
+  const folders = listFiles(paths, appsFolder(gitops))
+    .flatMap((path) => /^([^./][^/]*)\//.exec(path)?.[1] ?? [])
+    .filter((name) => !RESERVED_FOLDERS.includes(name));
+  const running = (await readRunning()) ?? (isActive ? [...new Set(folders)] : []);
+  const dropped = running.filter((name) => !isWanted || !folders.includes(name));
+  if (dropped.length === 0) return;
+  const [cause, fix] = isWanted
+    ? [`${appsFolder(gitops)} on branch ${gitops.branch} does not have them`, "copy their folders there"]
+    : ["gitops.apps does not list their folder", `add ${appsFolderEntry(gitops)} to gitops.apps`];
+  throw new CastleError("platform/apps-dropped", {
+    message: `Flux would delete the applications ${dropped.join(", ")}: ${cause}. Nothing was written`,
+    hint: `${fix}; or undo the edit of castle.yaml and remove each first: castle app remove ${dropped[0]}`,
+    details: { apps: dropped },
+  });
+}
+
+const metadataShape = z.object({
+  annotations: z
+    .object({ [APP_ANNOTATION]: z.string() })
+    .partial()
+    .optional(),
+});
+const shape = z.object({ items: z.array(z.object({ metadata: metadataShape })) });
+
+export async function readRunningFolders(
+  api: KubernetesApi,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const list = await readIfExists(api, {
+    path: fluxListPath("Kustomization", FLUX_NAMESPACE),
+    shape,
+    signal,
+  });
+  return (list?.items ?? []).flatMap(({ metadata }) => metadata.annotations?.[APP_ANNOTATION] ?? []);
+}
