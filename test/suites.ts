@@ -93,6 +93,12 @@ const regularSuites: readonly Suite[] = [
     parts: [...API_SERVER, "cert-manager"],
   },
   {
+    name: "apps",
+    tests: ["test/contract/apps-folder"],
+    covers: ["src/apps/**", "src/{platform,cli/commands}/app*", "src/platform/{flux*,metrics-server.ts}"],
+    sets: PLATFORM,
+  },
+  {
     name: "recovery",
     tests: ["test/contract/vip-warden", "test/e2e/recovery"],
     covers: [

@@ -1,5 +1,5 @@
-import { mkdtemp, readFile, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { z } from "zod";
 import type { CastleCommand } from "./castle-command.ts";
 import { cloneManifests, componentOverride, type PersonGit } from "./person-git.ts";
@@ -33,11 +33,20 @@ export class ManifestsClone {
   }
 
   /** Commits one file and pushes. @returns the commit */
-  async push(path: string, content: string): Promise<string> {
+  push(path: string, content: string): Promise<string> {
+    return this.pushFiles({ [path]: content });
+  }
+
+  /** @param files path → content; undefined removes the file or folder */
+  async pushFiles(files: Readonly<Record<string, string | undefined>>): Promise<string> {
     await this.#git("pull", "-q", "--rebase", "origin", "main");
-    await writeFile(join(this.#folder, path), content);
+    for (const [path, content] of Object.entries(files)) {
+      const file = join(this.#folder, path);
+      await mkdir(dirname(file), { recursive: true });
+      await (content === undefined ? rm(file, { recursive: true }) : writeFile(file, content));
+    }
     await this.#git("add", "-A");
-    await this.#git("commit", "-q", "-m", path);
+    await this.#git("commit", "-q", "-m", Object.keys(files).join(", "));
     await this.#git("push", "-q", "origin", "HEAD:main");
     return this.#git("rev-parse", "HEAD");
   }
