@@ -4,15 +4,20 @@ import { certificateExpiry } from "./diseases/certificate-expiry.ts";
 import { certificateName } from "./diseases/certificate-name.ts";
 import { certificateStuck } from "./diseases/certificate-stuck.ts";
 import { clusterDns } from "./diseases/cluster-dns.ts";
+import { crashLoop } from "./diseases/crash-loop.ts";
 import { entryPointPort } from "./diseases/entry-point-port.ts";
 import { etcdAlarm } from "./diseases/etcd-alarm.ts";
 import { etcdSlowDisk } from "./diseases/etcd-slow-disk.ts";
 import { etcdStuck } from "./diseases/etcd-stuck.ts";
 import { flux } from "./diseases/flux.ts";
+import { helmRelease } from "./diseases/helm-release.ts";
+import { imagePull } from "./diseases/image-pull.ts";
 import { ingressPort } from "./diseases/ingress-port.ts";
 import { kubeletEnded } from "./diseases/kubelet-ended.ts";
 import { loadBalancerAddress } from "./diseases/load-balancer-address.ts";
 import { loadBalancerSilent } from "./diseases/load-balancer-silent.ts";
+import { missingConfig } from "./diseases/missing-config.ts";
+import { outOfMemory } from "./diseases/out-of-memory.ts";
 import { podPending } from "./diseases/pod-pending.ts";
 import { podSecurity } from "./diseases/pod-security.ts";
 import { poolClash } from "./diseases/pool-clash.ts";
@@ -28,8 +33,25 @@ import { siteName } from "./diseases/site-name.ts";
 import { staleNeighbour } from "./diseases/stale-neighbour.ts";
 import { staticTag } from "./diseases/static-tag.ts";
 import { timeSkew } from "./diseases/time-skew.ts";
+import { unboundClaim } from "./diseases/unbound-claim.ts";
 import { versionSkew } from "./diseases/version-skew.ts";
 import { explainMissingArp, isOffNetwork } from "./address-holders.ts";
+import { reduceToCauses } from "./root-causes.ts";
+
+/** What keeps an application from running. The objects of its namespace are enough to find these. */
+export const applicationDiseases: readonly Disease[] = [
+  flux,
+  helmRelease,
+  refusedObject,
+  podSecurity,
+  unboundClaim,
+  podPending,
+  imagePull,
+  missingConfig,
+  rootImage,
+  outOfMemory,
+  crashLoop,
+];
 
 /** From the ground up, so that the cause comes before its consequences. */
 export const diseases: readonly Disease[] = [
@@ -43,11 +65,7 @@ export const diseases: readonly Disease[] = [
   versionSkew,
   secretsOutOfStep,
   clusterDns,
-  flux,
-  refusedObject,
-  podSecurity,
-  rootImage,
-  podPending,
+  ...applicationDiseases,
   poolClash,
   loadBalancerAddress,
   loadBalancerSilent,
@@ -73,7 +91,11 @@ export interface Undiagnosed {
 
 /** Every disease that what was read shows, in the order of the diseases, then of the places. */
 export function diagnose(input: DoctorInput): readonly Diagnosis[] {
-  return diseases
+  return diagnoseAmong(diseases, input);
+}
+
+export function diagnoseAmong(selection: readonly Disease[], input: DoctorInput): readonly Diagnosis[] {
+  const candidates = selection
     .filter((disease) => explainUndiagnosed(disease, input) === undefined)
     .flatMap((disease) =>
       disease.diagnose(input).map((diagnosis) => ({
@@ -82,6 +104,7 @@ export function diagnose(input: DoctorInput): readonly Diagnosis[] {
         ...(input.isLeftOver === true ? { severity: "warning" as const } : {}),
       })),
     );
+  return reduceToCauses(input, candidates);
 }
 
 /** A cluster whose data is missing is not called healthy. */

@@ -1,6 +1,7 @@
+import type { Castle } from "../spec/castle.ts";
 import type { Examination } from "./examination.ts";
 import type { Finding } from "./finding.ts";
-import type { ObjectKind } from "./manifests/cluster-objects.ts";
+import type { ObjectKind, PodDetails } from "./manifests/cluster-objects.ts";
 import type { LooseDocument, Manifest } from "./manifests/manifest.ts";
 
 /** Objects that a cluster gets beside those that were read, and that no file names: a Helm chart's, a remote base's. */
@@ -30,7 +31,9 @@ export interface DoctorInput {
   readonly at?: Date;
   /** Kinds that the cluster did not return, with its reason. */
   readonly unread?: ReadonlyMap<ObjectKind, string>;
+  readonly details?: PodDetails | undefined;
   /** The castle whose cluster this is. */
+  readonly castle?: Castle;
   readonly examination?: Examination;
 }
 
@@ -45,8 +48,15 @@ export interface Diagnosis extends Finding {
   readonly symptoms?: readonly string[];
 }
 
-/** A diagnosis without the name of its disease. */
-export type DiagnosisBody = Omit<Diagnosis, "disease">;
+/** A diagnosis without the name of its disease, and with its relations to others. */
+export interface DiagnosisBody extends Omit<Diagnosis, "disease"> {
+  /** Identifies what keeps the object from becoming ready. A disease is reported once for each cause. */
+  readonly cause?: string;
+  /** Diagnoses that replace this one: "OBJECT" for any with a `cause`, or "DISEASE OBJECT". */
+  readonly explainedBy?: readonly string[];
+  /** It is not reported by itself, because the object may just be waiting. */
+  readonly isOnlySymptom?: boolean;
+}
 
 export interface Disease {
   /** Stable, for scripts. */

@@ -224,6 +224,12 @@ describe("diseases of the castle are found by name, with their object and nothin
         objects: (healthy) => [
           ...healthy,
           object({
+            kind: "DaemonSet",
+            name: "agent",
+            namespace: "strict",
+            status: { desiredNumberScheduled: 2 },
+          }),
+          object({
             kind: "Event",
             name: "e",
             namespace: "strict",

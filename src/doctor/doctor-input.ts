@@ -14,7 +14,7 @@ export function createDoctorInput(
     manifests: objects.silent === undefined ? objects.objects : [],
     others: [],
     ...(at === undefined ? {} : { at }),
-    ...(objects.silent === undefined ? { unread: objects.unread } : {}),
-    ...(examination === undefined ? {} : { examination }),
+    ...(objects.silent === undefined ? { unread: objects.unread, details: objects.details } : {}),
+    ...(examination === undefined ? {} : { examination, castle: examination.castle }),
   };
 }

@@ -1,15 +1,17 @@
 import { z } from "zod";
+import { APP_ANNOTATION } from "../platform/app-names.ts";
 import type { DoctorInput } from "./disease.ts";
-import type { Manifest } from "./manifests/manifest.ts";
+import { findFluxOwner } from "./manifests/flux-objects.ts";
+import { type Manifest, objectName } from "./manifests/manifest.ts";
 
 const CLUSTER_WIDE: ReadonlySet<string> = new Set(["Namespace", "Node"]);
 
 /** kubectl as the user calls it for these objects: a castle's own has the kubeconfig built in. */
-export function kubectlCommand({ examination }: Pick<DoctorInput, "examination">, args: string): string {
-  return examination === undefined ? `kubectl ${args}` : `castle kubectl -- ${args}`;
+export function kubectlCommand({ castle }: Pick<DoctorInput, "castle">, args: string): string {
+  return castle === undefined ? `kubectl ${args}` : `castle kubectl -- ${args}`;
 }
 
-type RemedyInput = Pick<DoctorInput, "examination" | "at"> & {
+type RemedyInput = Pick<DoctorInput, "castle" | "at"> & {
   readonly manifests?: DoctorInput["manifests"];
 };
 
@@ -67,26 +69,47 @@ interface GitOrigin {
   readonly path: string | undefined;
 }
 
-const FLUX_LABEL = /^(kustomize|helm)\.toolkit\.fluxcd\.io\/name$/;
 const Annotations = z.object({ metadata: z.object({ annotations: z.record(z.string(), z.string()) }) });
 const Path = z.object({ spec: z.object({ path: z.string() }) });
 
-function findGitOrigin({ manifests = [] }: RemedyInput, manifest: Manifest): GitOrigin | undefined {
-  const flux = Object.entries(manifest.labels).find(([label]) => FLUX_LABEL.test(label));
-  if (flux !== undefined) {
-    const [label, name] = flux;
-    const namespace = manifest.labels[label.replace(/name$/, "namespace")] ?? manifest.namespace;
-    if (label.startsWith("helm")) {
-      return { owner: `Flux HelmRelease ${namespace}/${name}`, name, path: undefined };
-    }
-    const owner = manifests.find(
-      (one) => one.kind === "Kustomization" && one.namespace === namespace && one.name === name,
-    );
-    const path = Path.safeParse(owner?.body).data?.spec.path;
-    return { owner: `Flux Kustomization ${namespace}/${name}`, name: manifest.name, path };
+/** Names the application that an object belongs to, and its folder in Git. */
+export function describeApplication(input: RemedyInput, manifest: Manifest): string | undefined {
+  const kustomization = manifest.kind === "Kustomization" ? manifest : findKustomization(input, manifest);
+  if (kustomization === undefined) return undefined;
+  const name = readAnnotation(kustomization, APP_ANNOTATION);
+  return `${name === undefined ? objectName(kustomization) : `application ${name}`}: folder ${readFolder(kustomization)} in Git`;
+}
+
+/** The Kustomization that applied an object, or the object's HelmRelease. */
+function findKustomization({ manifests = [] }: RemedyInput, manifest: Manifest): Manifest | undefined {
+  const findOwner = (object: Manifest) => {
+    const { kind, namespace, name } = findFluxOwner(object) ?? {};
+    return manifests.find((one) => one.kind === kind && one.namespace === namespace && one.name === name);
+  };
+  const owner = findOwner(manifest);
+  const next = owner?.kind === "HelmRelease" ? findOwner(owner) : owner;
+  return next?.kind === "Kustomization" ? next : undefined;
+}
+
+function readFolder({ body }: Manifest): string {
+  return (Path.safeParse(body).data?.spec.path ?? "").replace(/^\.?\/+/, "") || ".";
+}
+
+function readAnnotation({ body }: Manifest, name: string): string | undefined {
+  return Annotations.safeParse(body).data?.metadata.annotations[name];
+}
+
+function findGitOrigin(input: RemedyInput, manifest: Manifest): GitOrigin | undefined {
+  // The Kustomization of an application's folder is in no file.
+  if (manifest.kind === "Kustomization" && readAnnotation(manifest, APP_ANNOTATION) !== undefined)
+    return undefined;
+  const owner = findFluxOwner(manifest);
+  if (owner !== undefined) {
+    const kustomization = findKustomization(input, manifest);
+    const { name } = owner.kind === "HelmRelease" ? owner : manifest;
+    return { owner: `Flux ${objectName(owner)}`, name, path: kustomization && readFolder(kustomization) };
   }
-  const annotations = Annotations.safeParse(manifest.body).data?.metadata.annotations;
-  const application = annotations?.["argocd.argoproj.io/tracking-id"]?.split(":")[0];
+  const application = readAnnotation(manifest, "argocd.argoproj.io/tracking-id")?.split(":")[0];
   return application === undefined
     ? undefined
     : { owner: `Argo CD's application ${application}`, name: manifest.name, path: undefined };
@@ -94,6 +117,6 @@ function findGitOrigin({ manifests = [] }: RemedyInput, manifest: Manifest): Git
 
 /** To be run in a checkout of the repository. */
 function searchCommand({ name, path }: GitOrigin): string {
-  const folder = path === undefined ? "" : ` -- ${quoteForShell(path.replace(/^\.?\/+/, "") || ".")}`;
+  const folder = path === undefined ? "" : ` -- ${quoteForShell(path)}`;
   return `git grep -n 'name: ${name}'${folder}`;
 }

@@ -75,9 +75,9 @@ async function collectFindings(
 /** @throws CastleError kubernetes/unreachable if no request succeeds */
 async function diagnoseCluster(context: Context, kubeconfig: string): Promise<Findings> {
   const secret = new Secret(await readText(context, kubeconfig));
-  const objects = await examineCluster(secret, context.signal);
-  if (objects.silent === undefined)
-    return diagnoseInput(createDoctorInput(objects, undefined, context.now()));
+  const at = context.now();
+  const objects = await examineCluster(secret, { at, thorough: true, signal: context.signal });
+  if (objects.silent === undefined) return diagnoseInput(createDoctorInput(objects, undefined, at));
   throw new CastleError("kubernetes/unreachable", {
     message: `${kubeconfig}: ${objects.silent}`,
     hint: `kubectl --kubeconfig ${kubeconfig} get nodes`,

@@ -1,5 +1,6 @@
 import type { DoctorInput, Disease, DiagnosisBody } from "../disease.ts";
 import { type Backend, backendsOf, isGatewayRoute } from "../manifests/backends.ts";
+import { fluxObjects } from "../manifests/flux-objects.ts";
 import type { Manifest } from "../manifests/manifest.ts";
 import { objectName } from "../manifests/manifest.ts";
 import { type ServiceObject, services } from "../manifests/services.ts";
@@ -42,9 +43,17 @@ function missingServiceDiagnosis(input: DoctorInput, manifest: Manifest, backend
   const { service, namespace } = backend;
   const found = { object: objectName(manifest), evidence: [evidenceOf(manifest, backend)] };
   if (input.at !== undefined) {
+    // A chart that is not installed yet may bring the Service.
+    const releases = fluxObjects(input.manifests, "HelmRelease").filter(
+      (release) =>
+        release.revision === undefined &&
+        findUnseenObjects({ manifests: [release.manifest] }, namespace).length > 0,
+    );
     return [
       {
         ...found,
+        explainedBy: releases.map(({ object }) => object),
+        isOnlySymptom: releases.some(({ verdict }) => verdict.kind === "waiting"),
         severity: "critical",
         message: `it sends to Service ${namespace}/${service}, which is not there`,
         fix: `name a Service of namespace ${namespace}`,

@@ -3,7 +3,8 @@ import { reportsReady } from "../../kubernetes/conditions.ts";
 import type { DoctorInput, Disease, DiagnosisBody } from "../disease.ts";
 import { addressPools, isAdvertised } from "../manifests/address-pools.ts";
 import { endpointsOf } from "../manifests/endpoints.ts";
-import { type ServiceObject, services } from "../manifests/services.ts";
+import { podTemplates } from "../manifests/pods.ts";
+import { type ServiceObject, podsOf, services } from "../manifests/services.ts";
 import { findHolders } from "../address-holders.ts";
 import { IGNORES_EXCLUSION, METALLB_NAMESPACE } from "../../platform/metallb-workloads.ts";
 import { parseAddress } from "../../spec/address.ts";
@@ -63,7 +64,9 @@ function findSilence(input: DoctorInput, address: string): Silence | undefined {
   return { proved: false, evidence: exposed.map(({ port, refused }) => `${address}:${port}: ${refused}`) };
 }
 
-type Cause = Pick<DiagnosisBody, "object" | "message" | "fix" | "command"> & { evidence: readonly string[] };
+type Cause = Pick<DiagnosisBody, "object" | "message" | "fix" | "command" | "explainedBy"> & {
+  evidence: readonly string[];
+};
 
 /** The first reason on the way from the pool to the node that would have to answer. */
 function findCause(
@@ -98,6 +101,7 @@ function findCause(
       object: name,
       message: `no node answers for ${address}: none of its pods is ready, and MetalLB announces for those that are`,
       evidence: [...observations, "its EndpointSlices name no pod that is ready"],
+      explainedBy: podsOf(service, podTemplates(input.manifests)).map((pods) => objectName(pods.manifest)),
       fix: "let its pods become ready",
       command: kubectlCommand(input, `-n ${manifest.namespace} get pods -o wide`),
     };

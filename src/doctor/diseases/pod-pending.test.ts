@@ -18,7 +18,8 @@ function diagnosePending(lastTransitionTime: string, ...more: readonly Manifest[
     kind: "Pod",
     name: "web-2",
     namespace: "site-blog",
-    labels: { app: "web" },
+    labels: { app: "web", "pod-template-hash": "5d9c" },
+    metadata: { ownerReferences: [{ kind: "ReplicaSet", name: "web-5d9c" }] },
     status: { conditions: [{ ...REFUSAL, lastTransitionTime }] },
   });
   return diagnose(platformDoctorInput({ objects: (healthy) => [...healthy, pending, ...more] }));

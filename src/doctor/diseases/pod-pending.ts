@@ -1,21 +1,19 @@
 import { z } from "zod";
 import { conditionShape } from "../../kubernetes/conditions.ts";
 import { findRefusal } from "../../kubernetes/unschedulable.ts";
+import { SETTLE_MS, measureAge } from "../age.ts";
 import type { Disease, DiagnosisBody } from "../disease.ts";
-import type { Manifest } from "../manifests/manifest.ts";
-import { objectName } from "../manifests/manifest.ts";
-import { findWorkload, podTemplates } from "../manifests/pods.ts";
+import { listLivePods } from "../manifests/live-pods.ts";
+import { type Manifest, objectName } from "../manifests/manifest.ts";
+import { listClaims } from "../manifests/pod-references.ts";
 import { editCommand } from "../remedy.ts";
 
-/** Milliseconds for the scheduler to try again, for example while nodes join. */
-const PATIENCE_MS = 30_000;
+const UNBOUND = /unbound immediate PersistentVolumeClaims|persistent volumes to bind/;
+const MISSING_CLAIM = /persistentvolumeclaim "\S+" not found/;
 
-const conditions = z
-  .array(conditionShape.extend({ lastTransitionTime: z.coerce.date().optional() }))
-  .default([]);
-const Conditioned = z.object({
-  spec: z.object({ unschedulable: z.boolean().default(false) }).default({ unschedulable: false }),
-  status: z.object({ conditions }),
+const Node = z.object({
+  spec: z.object({ unschedulable: z.boolean().default(false) }).prefault({}),
+  status: z.object({ conditions: z.array(conditionShape).default([]) }),
 });
 
 /** Pending for ever: the scheduler says why, in a condition of the pod alone. */
@@ -27,37 +25,34 @@ export const podPending: Disease = {
     const { at, manifests } = input;
     // Replicas that belong on different nodes wait for one that is away.
     if (at === undefined || manifests.some(isNodeAway)) return [];
-    const templates = podTemplates(manifests);
-    const found = new Map<string, DiagnosisBody>();
-    for (const pod of manifests.filter(({ kind }) => kind === "Pod")) {
-      const refusal = findRefusal(readConditions(pod));
-      if (refusal === undefined) continue;
-      const { message, fix } = refusal;
-      const { lastTransitionTime: since, message: words = "" } = refusal.condition;
-      if (since !== undefined && at.getTime() - since.getTime() < PATIENCE_MS) continue;
-      const manifest = findWorkload(pod, templates);
-      const object = objectName(manifest);
-      found.set(object, {
-        severity: "warning",
-        object,
-        message: `no node takes one of its pods: ${message}`,
-        evidence: [`${objectName(pod)}: ${words}`],
-        ...(fix === undefined ? {} : { fix }),
-        command: editCommand(input, manifest),
-      });
-    }
-    return [...found.values()];
+    return listLivePods(manifests).flatMap(({ manifest, workload, conditions }): DiagnosisBody[] => {
+      const refusal = findRefusal(conditions);
+      if (refusal === undefined || measureAge(input, refusal.condition.lastTransitionTime) < SETTLE_MS)
+        return [];
+      const { message, condition } = refusal;
+      const fix = MISSING_CLAIM.test(message) ? "create the claim, or correct claimName" : refusal.fix;
+      const object = objectName(workload);
+      return [
+        {
+          severity: "warning",
+          object,
+          cause: object,
+          ...(UNBOUND.test(message) ? { explainedBy: listClaims(manifest), isOnlySymptom: true } : {}),
+          message: `no node takes one of its pods: ${message}`,
+          evidence: [`${objectName(manifest)}: ${condition.message ?? ""}`],
+          ...(fix === undefined ? {} : { fix }),
+          command: editCommand(input, workload),
+        },
+      ];
+    });
   },
 };
 
-function isNodeAway(manifest: Manifest): boolean {
-  if (manifest.kind !== "Node") return false;
-  const isCordoned = Conditioned.safeParse(manifest.body).data?.spec.unschedulable === true;
+function isNodeAway({ kind, body }: Manifest): boolean {
+  const node = kind === "Node" ? Node.safeParse(body).data : undefined;
+  if (node === undefined) return false;
   return (
-    isCordoned || readConditions(manifest).some(({ type, status }) => type === "Ready" && status !== "True")
+    node.spec.unschedulable ||
+    node.status.conditions.some(({ type, status }) => type === "Ready" && status !== "True")
   );
-}
-
-function readConditions({ body }: Manifest) {
-  return Conditioned.safeParse(body).data?.status.conditions ?? [];
 }

@@ -1,27 +1,30 @@
 import { z } from "zod";
-import type { Disease } from "../disease.ts";
-import { editCommand, kubectlCommand } from "../remedy.ts";
-import { objectName } from "../manifests/manifest.ts";
+import { conditionShape } from "../../kubernetes/conditions.ts";
+import { measureAge } from "../age.ts";
+import type { DiagnosisBody, Disease, DoctorInput } from "../disease.ts";
+import { type Warning, indexWarnings } from "../manifests/events.ts";
+import { type Manifest, objectName } from "../manifests/manifest.ts";
+import { editCommand } from "../remedy.ts";
 
 const DENIED = /violates PodSecurity "([^"]+)": (.*)/s;
+const WORKLOADS: ReadonlySet<string> = new Set(["Deployment", "DaemonSet", "StatefulSet", "Job"]);
 
+const count = z.number().default(0);
 const Workload = z.object({
+  spec: z.object({ replicas: count }).prefault({}),
   status: z.object({
-    conditions: z
-      .array(z.object({ type: z.string(), status: z.string(), message: z.string().default("") }))
-      .default([]),
+    conditions: z.array(conditionShape).default([]),
+    replicas: count,
+    desiredNumberScheduled: count,
+    currentNumberScheduled: count,
+    active: count,
   }),
 });
-const Refusal = z.object({
-  message: z.string().default(""),
-  involvedObject: z.object({ kind: z.string(), name: z.string(), namespace: z.string().default("default") }),
-  lastTimestamp: z.string().nullish(),
-});
-/**
- * Milliseconds: events stay for an hour, and the fault may have been mended meanwhile. A controller that is refused
- * tries again after 1000 s at the latest.
- */
+/** Events stay for an hour. A controller that is refused tries again after 1000 s at the latest. */
 const RECENT_MS = 20 * 60_000;
+
+export const POD_SECURITY_FIX =
+  "change the pod as the violations say, or label its Namespace pod-security.kubernetes.io/enforce with a level that allows it";
 
 /** The workload is there, its pods never come, and `get pods` shows nothing at all. */
 export const podSecurity: Disease = {
@@ -29,46 +32,44 @@ export const podSecurity: Disease = {
   title: "A namespace's Pod Security does not let a workload's pods in",
   requiredKinds: ["Deployment", "DaemonSet", "StatefulSet", "Event"],
   diagnose: (input) => {
-    const { manifests, at } = input;
-    if (at === undefined) return [];
-    const found = new Map<string, { readonly level: string; readonly violations: string }>();
-    const note = (object: string, message: string) => {
-      const [, level, violations] = DENIED.exec(message) ?? [];
-      if (level !== undefined && violations !== undefined && !found.has(object))
-        found.set(object, { level, violations });
-    };
-    for (const { kind, namespace, name, body } of manifests) {
-      if (kind === "Deployment") {
-        const conditions = Workload.safeParse(body).data?.status.conditions ?? [];
-        const failure = conditions.find(({ type, status }) => type === "ReplicaFailure" && status === "True");
-        note(`Deployment ${namespace}/${name}`, failure?.message ?? "");
-      }
-      const refusal = kind === "Event" ? Refusal.safeParse(body).data : undefined;
-      if (refusal === undefined || isOld(refusal.lastTimestamp, at)) continue;
-      const { involvedObject: of, message } = refusal;
-      // A Deployment reports its ReplicaSets' failures itself.
-      if (of.kind !== "ReplicaSet") note(objectName(of), message);
-    }
-    return [...found].map(([object, { level, violations }]) => {
-      const workload = manifests.find(
-        ({ kind, namespace, name }) => `${kind} ${namespace}/${name}` === object,
-      );
-      const namespace = /\s([^/]+)\//.exec(object)?.[1] ?? "default";
-      return {
-        severity: "critical" as const,
-        object,
-        message: `its pods are refused: Pod Security "${level}" of namespace ${namespace}`,
-        evidence: violations.split(/, (?=[a-z]\w+ )/).map((violation) => violation.trim()),
-        fix: "give the pods the security context that is asked for, or the namespace another level",
-        command:
-          workload === undefined
-            ? kubectlCommand(input, `get namespace ${namespace} -o yaml`)
-            : editCommand(input, workload),
-      };
-    });
+    if (input.at === undefined) return [];
+    const findWarnings = indexWarnings(input.manifests);
+    return input.manifests
+      .filter(({ kind }) => WORKLOADS.has(kind))
+      .flatMap((workload): DiagnosisBody[] => {
+        const [, level, violations] =
+          DENIED.exec(findCreateError(input, workload, findWarnings(workload)) ?? "") ?? [];
+        if (violations === undefined) return [];
+        return [
+          {
+            severity: "critical",
+            object: objectName(workload),
+            cause: `${workload.namespace} ${violations}`,
+            message: `its pods are refused: Pod Security "${level}" of namespace ${workload.namespace}`,
+            evidence: violations.split(/(?<=\)), /),
+            fix: POD_SECURITY_FIX,
+            command: editCommand(input, workload),
+          },
+        ];
+      });
   },
 };
 
-function isOld(time: string | null | undefined, at: Date): boolean {
-  return typeof time === "string" && at.getTime() - Date.parse(time) > RECENT_MS;
+/** A Deployment has the error in a condition. Other workloads have events, which outlast the error. */
+function findCreateError(
+  input: DoctorInput,
+  { kind, body }: Manifest,
+  warnings: readonly Warning[],
+): string | undefined {
+  const workload = Workload.safeParse(body).data;
+  if (workload === undefined) return undefined;
+  const { spec, status } = workload;
+  const conditions = status.conditions.filter((one) => one.status === "True");
+  if (kind === "Deployment") return conditions.find(({ type }) => type === "ReplicaFailure")?.message;
+  const lacksPods =
+    kind === "Job"
+      ? status.active === 0 && conditions.length === 0
+      : status.replicas < spec.replicas || status.currentNumberScheduled < status.desiredNumberScheduled;
+  const event = warnings.find(({ reason }) => reason === "FailedCreate");
+  return lacksPods && measureAge(input, event?.lastTimestamp) <= RECENT_MS ? event?.message : undefined;
 }

@@ -12,6 +12,7 @@ import { examineLan, examineServers } from "./lan.ts";
 import { queryNameServers } from "./name-servers.ts";
 import { examineNode } from "./nodes.ts";
 import { readObjects } from "./objects.ts";
+import { readPodDetails } from "./pod-details.ts";
 import { refreshStaticPods } from "./static-pods.ts";
 import { isFailure } from "../../errors/failure.ts";
 
@@ -25,7 +26,7 @@ export async function examine(probes: Probes): Promise<Examination> {
   const objects =
     kubeconfig === undefined
       ? Promise.resolve({ silent: "the secret store has no kubeconfig" })
-      : examineCluster(kubeconfig, signal, timeout);
+      : examineCluster(kubeconfig, probes);
   const [nodes, clusterObjects, nameServers, lan, servers, gitState, storeState] = await Promise.all([
     Promise.all(castle.nodes.map((node) => queryNode(probes, node))),
     objects,
@@ -83,12 +84,14 @@ async function queryNode(probes: Probes, node: CastleNode): Promise<NodeExaminat
 /** The cluster of any kubeconfig. */
 export async function examineCluster(
   kubeconfig: Secret,
-  signal: AbortSignal,
-  timeout: number = QUESTION_TIMEOUT_MS.diagnosis,
+  { at, thorough, signal }: Pick<Probes, "at" | "thorough" | "signal">,
 ): Promise<ClusterObjects | { readonly silent: string }> {
   const api = new KubernetesApi(kubeconfig);
   try {
-    return await answerInTime({ signal, timeout }, (until) => readObjects(api, until));
+    const timeout = questionTimeout({ thorough });
+    const read = await answerInTime({ signal, timeout }, (until) => readObjects(api, until, thorough));
+    if (!thorough || read.silent !== undefined) return read;
+    return { ...read, details: await readPodDetails(api, { manifests: read.objects, at }, signal) };
   } finally {
     api.close();
   }

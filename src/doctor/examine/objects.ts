@@ -1,98 +1,78 @@
 import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import type { ClusterObjects, ObjectKind } from "../manifests/cluster-objects.ts";
 import { mapLimit } from "../../support/map-limit.ts";
-import { type Manifest, manifestOf } from "../manifests/manifest.ts";
+import { manifestOf } from "../manifests/manifest.ts";
+
+type Item = Readonly<Record<string, unknown>>;
 
 interface ResourceQuery {
   readonly kind: ObjectKind;
   readonly apiVersion: string;
-  readonly path: string;
+  /** The plural, with a query. */
+  readonly resource: string;
+  readonly namespace?: string;
   /** What of an object is kept; all of it by default. */
-  readonly keep?: (item: Readonly<Record<string, unknown>>) => Readonly<Record<string, unknown>>;
+  readonly keep?: (item: Item) => Item;
 }
 
-/** A kind that the cluster does not know has no objects. */
-const RESOURCE_QUERIES: readonly ResourceQuery[] = [
-  { kind: "Namespace", apiVersion: "v1", path: "/api/v1/namespaces" },
-  { kind: "Node", apiVersion: "v1", path: "/api/v1/nodes" },
-  { kind: "Pod", apiVersion: "v1", path: "/api/v1/pods" },
-  { kind: "Service", apiVersion: "v1", path: "/api/v1/services" },
-  // Only refusals: other events are many, and outdated in an hour.
-  { kind: "Event", apiVersion: "v1", path: "/api/v1/events?fieldSelector=reason%3DFailedCreate" },
-  { kind: "Event", apiVersion: "v1", path: "/api/v1/events?fieldSelector=reason%3DAllocationFailed" },
-  {
-    kind: "Secret",
-    apiVersion: "v1",
-    path: "/api/v1/secrets?fieldSelector=type%3Dkubernetes.io%2Ftls",
-    keep: dropPrivateKey,
-  },
-  { kind: "DaemonSet", apiVersion: "apps/v1", path: "/apis/apps/v1/daemonsets" },
-  { kind: "Deployment", apiVersion: "apps/v1", path: "/apis/apps/v1/deployments" },
-  { kind: "StatefulSet", apiVersion: "apps/v1", path: "/apis/apps/v1/statefulsets" },
-  {
-    kind: "EndpointSlice",
-    apiVersion: "discovery.k8s.io/v1",
-    path: "/apis/discovery.k8s.io/v1/endpointslices",
-  },
-  {
-    kind: "Lease",
-    apiVersion: "coordination.k8s.io/v1",
-    path: "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases",
-  },
-  { kind: "Ingress", apiVersion: "networking.k8s.io/v1", path: "/apis/networking.k8s.io/v1/ingresses" },
-  {
-    kind: "IngressRoute",
-    apiVersion: "traefik.io/v1alpha1",
-    path: "/apis/traefik.io/v1alpha1/ingressroutes",
-  },
-  {
-    kind: "HTTPRoute",
-    apiVersion: "gateway.networking.k8s.io/v1",
-    path: "/apis/gateway.networking.k8s.io/v1/httproutes",
-  },
-  {
-    kind: "Gateway",
-    apiVersion: "gateway.networking.k8s.io/v1",
-    path: "/apis/gateway.networking.k8s.io/v1/gateways",
-  },
-  {
-    kind: "ReferenceGrant",
-    apiVersion: "gateway.networking.k8s.io/v1beta1",
-    path: "/apis/gateway.networking.k8s.io/v1beta1/referencegrants",
-  },
-  certManagerQuery("Certificate", "cert-manager.io/v1", "certificates"),
-  certManagerQuery("CertificateRequest", "cert-manager.io/v1", "certificaterequests"),
-  certManagerQuery("ClusterIssuer", "cert-manager.io/v1", "clusterissuers"),
-  certManagerQuery("Issuer", "cert-manager.io/v1", "issuers"),
-  certManagerQuery("Challenge", "acme.cert-manager.io/v1", "challenges"),
-  certManagerQuery("Order", "acme.cert-manager.io/v1", "orders"),
-  {
-    kind: "GitRepository",
-    apiVersion: "source.toolkit.fluxcd.io/v1",
-    path: "/apis/source.toolkit.fluxcd.io/v1/gitrepositories",
-  },
-  {
-    kind: "Kustomization",
-    apiVersion: "kustomize.toolkit.fluxcd.io/v1",
-    path: "/apis/kustomize.toolkit.fluxcd.io/v1/kustomizations",
-  },
-  {
-    kind: "IPAddressPool",
-    apiVersion: "metallb.io/v1beta1",
-    path: "/apis/metallb.io/v1beta1/ipaddresspools",
-  },
-  {
-    kind: "L2Advertisement",
-    apiVersion: "metallb.io/v1beta1",
-    path: "/apis/metallb.io/v1beta1/l2advertisements",
-  },
+function query(kind: ObjectKind, apiVersion: string, resource = `${kind.toLowerCase()}s`): ResourceQuery {
+  return { kind, apiVersion, resource };
+}
+
+const FLUX_SOURCES = "source.toolkit.fluxcd.io/v1";
+const NODES = query("Node", "v1");
+const STORAGE_CLASSES = query("StorageClass", "storage.k8s.io/v1", "storageclasses");
+const KUSTOMIZATIONS = query("Kustomization", "kustomize.toolkit.fluxcd.io/v1");
+
+const APPLICATION_QUERIES: readonly ResourceQuery[] = [
+  query("Pod", "v1"),
+  query("DaemonSet", "apps/v1"),
+  query("Deployment", "apps/v1"),
+  query("StatefulSet", "apps/v1"),
+  query("Certificate", "cert-manager.io/v1"),
+  query("GitRepository", FLUX_SOURCES, "gitrepositories"),
+  query("HelmRelease", "helm.toolkit.fluxcd.io/v2"),
 ];
 
-function certManagerQuery(kind: ObjectKind, apiVersion: string, resource: string): ResourceQuery {
-  return { kind, apiVersion, path: `/apis/${apiVersion}/${resource}` };
-}
+/** What tells why an application fails. Health does not need it. */
+const CAUSE_QUERIES: readonly ResourceQuery[] = [
+  query("Event", "v1", "events?fieldSelector=type%3DWarning"),
+  query("PersistentVolumeClaim", "v1"),
+  { ...query("Job", "batch/v1"), keep: dropSpec },
+  { ...query("CronJob", "batch/v1"), keep: dropSpec },
+  query("HelmChart", FLUX_SOURCES),
+  query("HelmRepository", FLUX_SOURCES, "helmrepositories"),
+  query("OCIRepository", FLUX_SOURCES, "ocirepositories"),
+];
+
+const HEALTH_QUERIES: readonly ResourceQuery[] = [
+  query("Namespace", "v1"),
+  NODES,
+  ...APPLICATION_QUERIES,
+  KUSTOMIZATIONS,
+  query("Service", "v1"),
+  { ...query("Secret", "v1", "secrets?fieldSelector=type%3Dkubernetes.io%2Ftls"), keep: dropPrivateKey },
+  query("EndpointSlice", "discovery.k8s.io/v1"),
+  { ...query("Lease", "coordination.k8s.io/v1"), namespace: "kube-node-lease" },
+  query("APIService", "apiregistration.k8s.io/v1"),
+  query("MutatingWebhookConfiguration", "admissionregistration.k8s.io/v1"),
+  query("ValidatingWebhookConfiguration", "admissionregistration.k8s.io/v1"),
+  query("Ingress", "networking.k8s.io/v1", "ingresses"),
+  query("IngressRoute", "traefik.io/v1alpha1"),
+  query("HTTPRoute", "gateway.networking.k8s.io/v1"),
+  query("Gateway", "gateway.networking.k8s.io/v1"),
+  query("ReferenceGrant", "gateway.networking.k8s.io/v1beta1"),
+  query("CertificateRequest", "cert-manager.io/v1"),
+  query("ClusterIssuer", "cert-manager.io/v1"),
+  query("Issuer", "cert-manager.io/v1"),
+  query("Challenge", "acme.cert-manager.io/v1"),
+  query("Order", "acme.cert-manager.io/v1"),
+  query("IPAddressPool", "metallb.io/v1beta1"),
+  query("L2Advertisement", "metallb.io/v1beta1"),
+];
 
 /** Each open call is a connection of its own, which a control plane that has just started pays for most. */
 const PARALLEL_CALLS = 4;
@@ -103,11 +83,51 @@ const refusalShape = z.object({ message: z.string() });
 
 /**
  * All objects that diseases are found in. A kind that the API refuses is marked as unread.
+ * @param thorough also reads what only a diagnosis needs
  * @throws CastleError kubernetes/unreachable, kubernetes/refused, command/interrupted
  */
-export async function readObjects(api: KubernetesApi, signal: AbortSignal): Promise<ClusterObjects> {
+export async function readObjects(
+  api: KubernetesApi,
+  signal: AbortSignal,
+  thorough: boolean,
+): Promise<ClusterObjects> {
+  const version = await readVersion(api, signal);
+  const queries = thorough ? [...HEALTH_QUERIES, ...CAUSE_QUERIES, STORAGE_CLASSES] : HEALTH_QUERIES;
+  return { version, ...(await readLists(api, queries, signal)) };
+}
+
+export interface NamespaceScope {
+  readonly namespace: string;
+  /** The name of the Kustomization in flux-system that applies the namespace's objects. */
+  readonly kustomization?: string | undefined;
+}
+
+/** The same for the applications of one namespace. */
+export function readNamespace(
+  api: Pick<KubernetesApi, "call">,
+  { namespace, kustomization }: NamespaceScope,
+  signal: AbortSignal,
+) {
+  const resource = `kustomizations?fieldSelector=metadata.name%3D${kustomization}`;
+  const queries = [
+    NODES,
+    STORAGE_CLASSES,
+    ...[...APPLICATION_QUERIES, ...CAUSE_QUERIES].map((one) => ({ namespace, ...one })),
+    ...(kustomization === undefined ? [] : [{ ...KUSTOMIZATIONS, namespace: FLUX_NAMESPACE, resource }]),
+  ];
+  return readLists(api, queries, signal);
+}
+
+/** A kind that the cluster does not know has no objects. */
+async function readLists(
+  api: Pick<KubernetesApi, "call">,
+  queries: readonly ResourceQuery[],
+  signal: AbortSignal,
+): Promise<Pick<ClusterObjects, "objects" | "unread">> {
   const unread = new Map<ObjectKind, string>();
-  const read = async ({ kind, apiVersion, path, keep }: ResourceQuery): Promise<readonly Manifest[]> => {
+  const read = async ({ kind, apiVersion, resource, namespace, keep }: ResourceQuery) => {
+    const scope = namespace === undefined ? "" : `namespaces/${namespace}/`;
+    const path = `/${apiVersion === "v1" ? "api" : "apis"}/${apiVersion}/${scope}${resource}`;
     const { status, body } = await api.call({ path, signal });
     if (status === 404) return [];
     const list = status === 200 ? listShape.safeParse(body).data : undefined;
@@ -120,9 +140,7 @@ export async function readObjects(api: KubernetesApi, signal: AbortSignal): Prom
       (item) => manifestOf({ ...(keep?.(item) ?? item), apiVersion, kind }, "cluster") ?? [],
     );
   };
-  const version = await readVersion(api, signal);
-  const lists = await mapLimit(RESOURCE_QUERIES, PARALLEL_CALLS, read);
-  return { version, objects: lists.flat(), unread };
+  return { objects: (await mapLimit(queries, PARALLEL_CALLS, read)).flat(), unread };
 }
 
 async function readVersion(api: KubernetesApi, signal: AbortSignal): Promise<string> {
@@ -135,8 +153,13 @@ async function readVersion(api: KubernetesApi, signal: AbortSignal): Promise<str
   });
 }
 
+/** Jobs are read as the owners of pods. The template of a finished one is no reason for a finding. */
+function dropSpec({ metadata, status }: Item): Item {
+  return { metadata, status };
+}
+
 /** Private keys are not needed, so they are not kept. */
-function dropPrivateKey(item: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
+function dropPrivateKey(item: Item): Item {
   const data = z.object({ "tls.crt": z.string() }).safeParse(item["data"]).data;
   return { metadata: item["metadata"], type: item["type"], data: data ?? {} };
 }

@@ -2,10 +2,12 @@ import type { Manifest } from "./manifest.ts";
 
 /** The kinds that are read of a cluster; diseases name these. */
 export type ObjectKind =
+  | "APIService"
   | "Certificate"
   | "CertificateRequest"
   | "Challenge"
   | "ClusterIssuer"
+  | "CronJob"
   | "DaemonSet"
   | "Deployment"
   | "EndpointSlice"
@@ -13,21 +15,30 @@ export type ObjectKind =
   | "Gateway"
   | "GitRepository"
   | "HTTPRoute"
+  | "HelmChart"
+  | "HelmRelease"
+  | "HelmRepository"
   | "IPAddressPool"
   | "Ingress"
   | "IngressRoute"
+  | "Job"
   | "Kustomization"
   | "L2Advertisement"
   | "Issuer"
   | "Lease"
+  | "MutatingWebhookConfiguration"
   | "Namespace"
   | "Node"
+  | "OCIRepository"
   | "Order"
+  | "PersistentVolumeClaim"
   | "Pod"
   | "ReferenceGrant"
   | "Secret"
   | "Service"
-  | "StatefulSet";
+  | "StatefulSet"
+  | "StorageClass"
+  | "ValidatingWebhookConfiguration";
 
 /** The objects of a cluster. */
 export interface ClusterObjects {
@@ -37,4 +48,14 @@ export interface ClusterObjects {
   readonly objects: readonly Manifest[];
   /** Kinds that the API did not return, with its reason: nothing is known of them. */
   readonly unread: ReadonlyMap<ObjectKind, string>;
+  /** Only read for a diagnosis. */
+  readonly details?: PodDetails;
+}
+
+/** What explains failing pods. What could not be read has no entry. */
+export interface PodDetails {
+  /** The keys of Secrets and ConfigMaps, by KIND NAMESPACE/NAME. */
+  readonly keys: ReadonlyMap<string, readonly string[] | "absent">;
+  /** The last lines, masked, by the key of a crash. */
+  readonly logs: ReadonlyMap<string, readonly string[]>;
 }

@@ -1,26 +1,37 @@
 import { z } from "zod";
-import { type Verdict, assessCondition, observedShape } from "../../kubernetes/conditions.ts";
+import { type Verdict, assessCondition, conditionShape, observedShape } from "../../kubernetes/conditions.ts";
+import { lenientList } from "./lenient.ts";
 import type { Manifest } from "./manifest.ts";
 import { objectName } from "./manifest.ts";
 
+const Reference = z.object({
+  kind: z.string().optional(),
+  name: z.string(),
+  namespace: z.string().optional(),
+});
 const Flux = z.object({
   metadata: z.object({ creationTimestamp: z.iso.datetime().optional() }),
   spec: z.object({
     suspend: z.boolean().default(false),
-    url: z.string().optional(),
+    type: z.string().optional(),
     ref: z.object({ branch: z.string().optional() }).optional(),
-    sourceRef: z.object({ name: z.string(), namespace: z.string().optional() }).optional(),
+    sourceRef: Reference.optional(),
+    chartRef: Reference.optional(),
+    dependsOn: lenientList(Reference),
   }),
   status: z
     .object({
       observedGeneration: z.number().optional(),
       artifact: z.object({ revision: z.string() }).optional(),
       lastAppliedRevision: z.string().optional(),
+      helmChart: z.string().optional(),
+      history: lenientList(z.object({ chartVersion: z.string(), status: z.literal("deployed") })),
+      conditions: lenientList(conditionShape.extend({ lastTransitionTime: z.coerce.date().optional() })),
     })
-    .default({}),
+    .prefault({}),
 });
 
-/** A GitRepository or a Kustomization of Flux. */
+/** A source, a Kustomization or a HelmRelease of Flux. */
 export interface FluxObject {
   readonly manifest: Manifest;
   /** KIND NAMESPACE/NAME */
@@ -30,16 +41,21 @@ export interface FluxObject {
   /** Its controller has looked at it at least once. */
   readonly seen: boolean;
   readonly verdict: Verdict;
+  /** When its Ready condition last changed. */
+  readonly since: Date | undefined;
+  /** Helm's own error, where the verdict only reports a rollback or the number of attempts. */
+  readonly releaseError: string | undefined;
   /** What was fetched, or applied, last. */
   readonly revision: string | undefined;
   readonly branch: string | undefined;
-  /** NAMESPACE/NAME of its GitRepository. */
+  /** KIND NAMESPACE/NAME, like the dependencies. */
   readonly source: string | undefined;
+  readonly dependencies: readonly string[];
 }
 
 export function fluxObjects(
   manifests: readonly Manifest[],
-  kind: "GitRepository" | "Kustomization",
+  kind: "GitRepository" | "HelmRepository" | "OCIRepository" | "HelmChart" | "HelmRelease" | "Kustomization",
 ): readonly FluxObject[] {
   return manifests.flatMap((manifest): FluxObject[] => {
     // Kustomize's own file is of that kind as well.
@@ -50,6 +66,9 @@ export function fluxObjects(
     ];
     if (found === undefined || observed === undefined) return [];
     const { metadata, spec, status } = found;
+    // A HelmRepository of this type only holds settings, and never gets a status.
+    if (spec.type === "oci") return [];
+    const verdict = assessCondition(observed, "Ready");
     return [
       {
         manifest,
@@ -57,14 +76,43 @@ export function fluxObjects(
         suspended: spec.suspend,
         created: metadata.creationTimestamp === undefined ? undefined : new Date(metadata.creationTimestamp),
         seen: (status.observedGeneration ?? -1) >= 0 || observed.status?.conditions !== undefined,
-        verdict: assessCondition(observed, "Ready"),
-        revision: status.artifact?.revision ?? status.lastAppliedRevision,
+        verdict,
+        since: status.conditions.find(({ type }) => type === "Ready")?.lastTransitionTime,
+        releaseError: findReleaseError(found, verdict),
+        revision: status.artifact?.revision ?? status.lastAppliedRevision ?? status.history[0]?.chartVersion,
         branch: spec.ref?.branch,
-        source:
-          spec.sourceRef === undefined
-            ? undefined
-            : `${spec.sourceRef.namespace ?? manifest.namespace}/${spec.sourceRef.name}`,
+        source: findSource(found, manifest),
+        dependencies: spec.dependsOn.map(({ name, namespace = manifest.namespace }) =>
+          objectName({ kind, namespace, name }),
+        ),
       },
     ];
   });
+}
+
+function findSource({ spec, status }: z.infer<typeof Flux>, manifest: Manifest): string | undefined {
+  const reference = spec.sourceRef ?? spec.chartRef;
+  if (reference === undefined) return status.helmChart && `HelmChart ${status.helmChart}`;
+  const { kind = "GitRepository", namespace = manifest.namespace, name } = reference;
+  return objectName({ kind, namespace, name });
+}
+
+function findReleaseError({ status }: z.infer<typeof Flux>, { words }: Verdict): string | undefined {
+  if (!/^(?:RetriesExceeded|MissingRollbackTarget|(?:Rollback|Uninstall)Succeeded)/.test(words))
+    return undefined;
+  return status.conditions.find(
+    (one) => ["Released", "TestSuccess"].includes(one.type) && one.status === "False",
+  )?.message;
+}
+
+/** The HelmRelease or Kustomization that applied an object, by Flux's labels. */
+export function findFluxOwner({
+  labels,
+  namespace,
+}: Manifest): Pick<Manifest, "kind" | "namespace" | "name"> | undefined {
+  const isHelm = labels["helm.toolkit.fluxcd.io/name"] !== undefined;
+  const [kind, group] = isHelm ? ["HelmRelease", "helm"] : ["Kustomization", "kustomize"];
+  const name = labels[`${group}.toolkit.fluxcd.io/name`];
+  if (name === undefined) return undefined;
+  return { kind, name, namespace: labels[`${group}.toolkit.fluxcd.io/namespace`] ?? namespace };
 }

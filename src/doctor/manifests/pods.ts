@@ -121,15 +121,6 @@ export function hasLabels(
   return Object.entries(wanted).every(([key, value]) => labels[key] === value);
 }
 
-/** The workload that makes such a pod; the pod itself where none does. */
-export function findWorkload(pod: Manifest, templates: readonly PodTemplate[]): Manifest {
-  const made = templates.find(
-    ({ manifest, labels }) =>
-      manifest.namespace === pod.namespace && Object.keys(labels).length > 0 && hasLabels(pod.labels, labels),
-  );
-  return made?.manifest ?? pod;
-}
-
 function isOwned({ body }: Manifest): boolean {
   const owners = z.object({ metadata: z.object({ ownerReferences: z.array(z.unknown()) }) }).safeParse(body);
   return (owners.data?.metadata.ownerReferences.length ?? 0) > 0;

@@ -1,0 +1,78 @@
+import type { DoctorInput } from "./disease.ts";
+import { POD_SECURITY_FIX } from "./diseases/pod-security.ts";
+import {
+  type DownloadError,
+  ENABLE_INTERNET,
+  classifyDownloadError,
+  getLabInternet,
+} from "./download-errors.ts";
+
+/** Flux or Helm has applied the objects, and they did not become ready. */
+export const UNHEALTHY =
+  /health check failed|timeout waiting for|timed out waiting for|stalled resources|not ready\. status:|with chart \S+ (?:client rate limiter[^:]*: )?context deadline exceeded/;
+export const MISSING_SOURCE =
+  /source\.toolkit\.fluxcd\.io "\S+" not found|source \S+ not found(?<!artifact not found)/i;
+export const MISSING_DEPENDENCY = /^DependencyNotReady: .*not found/;
+
+/** What to change, by the messages of Flux, Helm and the API server. The first that matches counts. */
+const FIXES: readonly (readonly [RegExp, string])[] = [
+  [MISSING_SOURCE, "add the source, or correct kind, name and namespace in the reference to it"],
+  [MISSING_DEPENDENCY, "add the dependency, or correct dependsOn"],
+  [/no chart name found|no chart found|unable to locate any tags/, "correct the chart's name"],
+  [
+    /chart with version matching|no chart version found|locate a version matching|no match found for semver/,
+    "choose a version that the repository has",
+  ],
+  [/^ValuesError/, "create the Secret or ConfigMap in the HelmRelease's namespace, or correct valuesFrom"],
+  [
+    /values don't meet|(?:execution|parse) error (?:at|in|on)|executing ".*" at </,
+    "correct the values: the chart cannot be rendered with them",
+  ],
+  [/chart requires kubeVersion/, "choose a version of the chart that supports this Kubernetes"],
+  [/cannot be imported into the current release/, "rename the object, or remove it from its other owner"],
+  [/is SOPS encrypted/, "set spec.decryption, with provider sops and the Secret that holds the key"],
+  [
+    /decryption failed|error decrypting|sops data key|decryption Secret|secrets? "\S*sops\S*" not found/i,
+    "Flux lacks the SOPS key: add it to the Secret in spec.decryption, or encrypt the file for a key that is there (docs/secrets.md)",
+  ],
+  [/namespaces "\S+" not found/, "add a manifest for that Namespace"],
+  [/namespace not specified/, "set metadata.namespace in the manifest, or namespace in kustomization.yaml"],
+  [
+    /no matches for kind "HelmRelease" in version "\S+\/v2"/,
+    "install helm-controller; in a castle, run castle up",
+  ],
+  [
+    /no matches for kind/,
+    "correct apiVersion and kind, or install their CustomResourceDefinition from another folder",
+  ],
+  [/violates PodSecurity/, POD_SECURITY_FIX],
+  [
+    /is immutable|updates to statefulset spec/,
+    "undo the change: this field cannot change while the object exists",
+  ],
+  [/kustomization path not found/, "push that folder, or correct spec.path"],
+  [/^BuildFailed|dry-run failed/, "correct the manifest and push; castle doctor FOLDER checks a checkout"],
+  [
+    UNHEALTHY,
+    "check the readiness probes and logs of its pods; raise spec.timeout if they only start slowly",
+  ],
+  [/secrets? "\S+" not found/i, "create that Secret, or correct the reference to it"],
+];
+
+const DOWNLOAD_FIXES: Readonly<Partial<Record<DownloadError, string>>> = {
+  "rate-limit": "wait, or give the source a login with spec.secretRef",
+  tls: "give the source the server's authority as ca.crt in its Secret, or correct its URL",
+  login: "check the source's URL; if it is private, give it a valid login with spec.secretRef",
+  unreachable: "check the source's URL, and DNS, proxy and firewall on the way to it",
+  "not-found": "correct the source's URL, or the name and version that are requested from it",
+};
+
+/** @param isDownload the message is that of a source or a HelmChart */
+export function suggestFluxFix(input: DoctorInput, message: string, isDownload: boolean): string | undefined {
+  const fix = FIXES.find(([pattern]) => pattern.test(message))?.[1];
+  const error = isDownload ? classifyDownloadError(message) : undefined;
+  if (fix !== undefined || error === undefined) return fix;
+  return error === "unreachable" && (getLabInternet(input) ?? true) !== true
+    ? `check the source's URL; if it is outside of the lab, ${ENABLE_INTERNET}`
+    : DOWNLOAD_FIXES[error];
+}

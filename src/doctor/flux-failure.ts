@@ -1,0 +1,145 @@
+import { FLUX_NAMESPACE } from "../platform/flux-controller.ts";
+import { SETTLE_MS, measureAge } from "./age.ts";
+import type { DiagnosisBody, DoctorInput } from "./disease.ts";
+import { MISSING_DEPENDENCY, MISSING_SOURCE, UNHEALTHY, suggestFluxFix } from "./flux-errors.ts";
+import { type FluxObject, findFluxOwner } from "./manifests/flux-objects.ts";
+import { objectName } from "./manifests/manifest.ts";
+import { addGitHint, kubectlCommand, patchCommand } from "./remedy.ts";
+
+/** How long a controller may take to look at a new object, or to fetch a source. */
+const PATIENCE_MS = 60_000;
+
+const NO_ARTIFACT = /^SourceNotReady|source is not ready|artifact not found|no artifact available/i;
+
+const CONTROLLERS: Readonly<Record<string, string>> = {
+  HelmRelease: "helm-controller",
+  Kustomization: "kustomize-controller",
+};
+
+/**
+ * Why a source, a Kustomization or a HelmRelease does not follow Git.
+ * @param peers all objects of its kind
+ */
+export function diagnoseFluxObject(
+  input: DoctorInput,
+  flux: FluxObject,
+  peers: readonly FluxObject[],
+): DiagnosisBody | undefined {
+  if (flux.suspended) return diagnoseSuspended(input, flux);
+  if (input.at === undefined) return undefined;
+  if (!flux.seen) return diagnoseUnseen(input, flux, peers);
+  if (flux.verdict.words.startsWith("DependencyNotReady")) return diagnoseDependency(input, flux, peers);
+  return flux.verdict.kind === "false" ? diagnoseFailure(input, flux) : undefined;
+}
+
+/** @param failed the object that has the error: `flux` itself, or its HelmChart */
+export function diagnoseFailure(input: DoctorInput, flux: FluxObject, failed = flux): DiagnosisBody {
+  const { object, manifest, revision } = flux;
+  const { verdict, releaseError, source, since } = failed;
+  const words = releaseError ?? verdict.words;
+  const isStalled = verdict.kind === "false" && verdict.final;
+  const lacksSource = NO_ARTIFACT.test(words) || MISSING_SOURCE.test(words);
+  return {
+    severity: "critical",
+    object,
+    // Sources with the same error follow the same repository.
+    cause: isSource(flux)
+      ? `${manifest.namespace} ${words}`
+      : MISSING_SOURCE.test(words)
+        ? `no ${source}`
+        : object,
+    explainedBy: [
+      ...(source !== undefined && lacksSource ? [source] : []),
+      ...(UNHEALTHY.test(words) ? listDeployed(input, flux) : []),
+    ],
+    isOnlySymptom:
+      lacksSource && measureAge(input, since) < (MISSING_SOURCE.test(words) ? SETTLE_MS : PATIENCE_MS),
+    message: `${isStalled ? "it is stalled" : "it is not Ready"}: ${words}`,
+    evidence: [...(words === verdict.words ? [] : [verdict.words]), `last revision ${revision ?? "none"}`],
+    fix:
+      suggestFluxFix(input, words, isSource(failed)) ??
+      (isStalled
+        ? "Flux does not try again by itself: change what it was given"
+        : "Flux tries again by itself once the cause is gone"),
+    command: kubectlCommand(
+      input,
+      `-n ${manifest.namespace} describe ${manifest.kind.toLowerCase()} ${manifest.name}`,
+    ),
+  };
+}
+
+function isSource({ manifest }: FluxObject): boolean {
+  return manifest.apiVersion.startsWith("source.");
+}
+
+function listDeployed({ manifests }: DoctorInput, { object }: FluxObject): readonly string[] {
+  return manifests.flatMap((one) => {
+    const owner = findFluxOwner(one);
+    return owner !== undefined && objectName(owner) === object ? objectName(one) : [];
+  });
+}
+
+function diagnoseSuspended(input: DoctorInput, { object, manifest, revision }: FluxObject): DiagnosisBody {
+  return {
+    severity: "warning",
+    object,
+    ...(input.at === undefined ? {} : { cause: object }),
+    message: "it is suspended: nothing that is pushed arrives",
+    evidence: [
+      input.at === undefined
+        ? `${manifest.origin}: spec.suspend true`
+        : `${object}: spec.suspend true, last revision ${revision ?? "none"}`,
+    ],
+    fix: addGitHint(input, manifest, "let it go on"),
+    command: patchCommand(input, manifest, { type: "merge", value: { spec: { suspend: false } } }),
+  };
+}
+
+function diagnoseUnseen(
+  input: DoctorInput,
+  { object, manifest, created }: FluxObject,
+  peers: readonly FluxObject[],
+): DiagnosisBody | undefined {
+  const age = measureAge(input, created);
+  if (created === undefined || age < PATIENCE_MS) return undefined;
+  const controller = CONTROLLERS[manifest.kind] ?? "source-controller";
+  return {
+    severity: "critical",
+    object,
+    cause: controller,
+    explainedBy: [`Deployment ${FLUX_NAMESPACE}/${controller}`],
+    // A controller works on a few objects at a time, for minutes each, and the others queue.
+    isOnlySymptom: peers.some(
+      ({ verdict, since }) =>
+        verdict.words.startsWith("Progressing") && measureAge(input, since) < 10 * PATIENCE_MS,
+    ),
+    message: `Flux has never looked at it in ${Math.round(age / 60_000)} minutes`,
+    evidence: [`${object}: made ${created.toISOString()}, no status`],
+    fix: `${controller} does not run, or does not watch this namespace${input.castle?.gitops ? "; castle up installs it" : ""}`,
+    command: kubectlCommand(input, `-n ${FLUX_NAMESPACE} get pods`),
+  };
+}
+
+/** Waiting for a dependency is a failure of its own only if that is missing, or waits in turn for this object. */
+function diagnoseDependency(
+  input: DoctorInput,
+  flux: FluxObject,
+  peers: readonly FluxObject[],
+): DiagnosisBody {
+  const failure = diagnoseFailure(input, flux);
+  const needed = new Set(flux.dependencies);
+  for (const name of needed) {
+    for (const next of peers.find(({ object }) => object === name)?.dependencies ?? []) needed.add(next);
+  }
+  if (needed.has(flux.object)) {
+    return {
+      ...failure,
+      cause: [...needed].toSorted().join(),
+      fix: "remove an entry from dependsOn: the dependencies form a cycle",
+    };
+  }
+  const { words } = flux.verdict;
+  return MISSING_DEPENDENCY.test(words)
+    ? { ...failure, cause: words, isOnlySymptom: measureAge(input, flux.since) < SETTLE_MS }
+    : { ...failure, explainedBy: flux.dependencies, isOnlySymptom: true };
+}
