@@ -8,7 +8,7 @@ import { findCredentials } from "../image/registry-credentials.ts";
 import { KubernetesApi } from "../kubernetes/api.ts";
 import { savePullLogin } from "../lifecycle/platform/cluster-secrets.ts";
 import { FLUX_NAMESPACE } from "../platform/flux-controller.ts";
-import { SYNC_NAME } from "../platform/flux-sync.ts";
+import { generatedFolder, overridesFolder, SYNC_NAME } from "../platform/flux-sync.ts";
 import { platformImages } from "../platform/platform-context.ts";
 import { ingressAddress } from "../platform/pool.ts";
 import { siteNamespace } from "../platform/site-names.ts";
@@ -148,6 +148,7 @@ async function openCastleTarget(
       manifests: {
         repository,
         folder: gitops.path,
+        siteFolders: [`${generatedFolder(gitops)}/sites`, `${overridesFolder(gitops)}/sites`],
         isPlaceholder: ({ name, object }) =>
           placeholder.startsWith(`${name}:`) && object?.namespace === namespace,
       },

@@ -1,10 +1,16 @@
 import { z } from "zod";
 import type { ApiResponse, KubernetesApi } from "../kubernetes/api.ts";
-import { type Condition, conditionShape } from "../kubernetes/conditions.ts";
+import { assessCondition, type Condition, conditionShape } from "../kubernetes/conditions.ts";
 
 const common = {
-  metadata: z.object({ name: z.string(), namespace: z.string(), generation: z.number().optional() }),
+  metadata: z.object({
+    name: z.string(),
+    namespace: z.string(),
+    generation: z.number().optional(),
+    labels: z.record(z.string(), z.string()).optional(),
+  }),
 };
+const reference = z.object({ kind: z.string(), name: z.string(), namespace: z.string().optional() });
 const status = {
   lastHandledReconcileAt: z.string().optional(),
   observedGeneration: z.number().optional(),
@@ -29,7 +35,7 @@ export const kustomizationShape = z.object({
   spec: z.object({
     path: z.string().optional(),
     suspend: z.boolean().optional(),
-    sourceRef: z.object({ kind: z.string(), name: z.string(), namespace: z.string().optional() }),
+    sourceRef: reference,
   }),
   status: z
     .object({
@@ -86,6 +92,44 @@ export function annotateReconcile(
 
 export function readyCondition({ status }: Pick<FluxObject, "status">): Condition | undefined {
   return status?.conditions?.find(({ type }) => type === "Ready");
+}
+
+/** The failed object that this one waits for, directly or through others. Flux only reports "dependency is not ready". */
+export function findFailedDependency<T extends Pick<FluxObject, "metadata" | "status">>(
+  object: T,
+  all: readonly T[],
+): T | undefined {
+  const chain = new Set([object]);
+  for (const one of chain) {
+    if (one !== object && assessCondition(one, "Ready").kind === "false") return one;
+    const { reason, message = "" } = readyCondition(one) ?? {};
+    if (reason !== "DependencyNotReady") continue;
+    const next = all.find(({ metadata }) => message.includes(`'${metadata.namespace}/${metadata.name}'`));
+    if (next !== undefined) chain.add(next);
+  }
+  return undefined;
+}
+
+/** Whether Flux' message says that the manifests are wrong, so that a retry cannot help. */
+export function isInvalidManifest(message: string): boolean {
+  return /\bBuildFailed: (?!.*(?:timeout|dial tcp))|dry-run failed \(Invalid\)|failed to create typed patch/.test(
+    message,
+  );
+}
+
+/** A retry helps only if something else installs the kind's definition. */
+export function isUnknownKind(message: string): boolean {
+  return message.includes("no matches for kind");
+}
+
+/** What to do about Flux' message, if it shows the cause. */
+export function adviseOnFailure(message: string): string | undefined {
+  const webhook = /failed calling webhook "([^"]+)"/.exec(message)?.[1];
+  if (webhook !== undefined)
+    return `the admission webhook ${webhook} does not answer: repair the application that serves it, or delete its webhook configuration; castle health names both`;
+  if (isInvalidManifest(message) || isUnknownKind(message))
+    return "correct or remove the manifest in the GitOps repository, push, and run the command again";
+  return undefined;
 }
 
 /** The commit of `main@sha1:COMMIT`, or of the older form `main/COMMIT`. */

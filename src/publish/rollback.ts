@@ -37,7 +37,7 @@ export async function rollback(delivery: Delivery, digits: string | undefined, s
       resolvePastRelease(delivery, past).catch((error: unknown) => {
         throw run.failed(error, "registry");
       }),
-      findSync(history.live.place.file),
+      findSync(history.live.place.file, history.tip.commit),
     ]);
     return { release, sync, seen: history, detail: release.tag };
   });
@@ -65,9 +65,14 @@ function createSyncLookup({ cluster, manifests, signal }: Delivery) {
   if (cluster === undefined) return async () => undefined;
   const reading = readFluxObjects(cluster, signal);
   reading.catch(() => {});
-  return async (file: string): Promise<FluxSync | undefined> => {
+  return async (file: string, tip: string | undefined): Promise<FluxSync | undefined> => {
     try {
-      return await waitForFluxSync({ cluster, signal }, await reading, manifests.repository.remote, file);
+      return await waitForFluxSync(
+        { cluster, signal, tip },
+        await reading,
+        manifests.repository.remote,
+        file,
+      );
     } catch (error) {
       return ignoreSilentApi(error);
     }

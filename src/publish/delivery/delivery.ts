@@ -25,6 +25,8 @@ interface DeliveryManifests {
   readonly repository: Repository;
   /** Folder without slashes at its ends; undefined: the whole repository. */
   readonly folder?: string;
+  /** The parts of that folder that deploy the site; undefined: all. Other files may use its image too. */
+  readonly siteFolders?: readonly string[];
   /** Whether an image is castle's placeholder page, which the first release replaces. */
   readonly isPlaceholder?: (place: ImagePlace) => boolean;
 }

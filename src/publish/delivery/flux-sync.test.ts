@@ -65,3 +65,48 @@ it("is refused where nobody follows the branch", () => {
     "No Kustomization applies what GitRepository flux-system/flux-system fetches",
   );
 });
+
+const TIP = "a".repeat(40);
+const UNKNOWN_KIND = 'Widget/one dry-run failed: no matches for kind "Widget"';
+const component = (name: string) => kustomization(name, `./clusters/fortress/castle/${name}`, name);
+const fail = (
+  one: ReturnType<typeof kustomization>,
+  reason = "ReconciliationFailed",
+  message = UNKNOWN_KIND,
+) => ({
+  ...one,
+  status: {
+    lastAttemptedRevision: `main@sha1:${TIP}`,
+    conditions: [{ type: "Ready", status: "False" as const, reason, message }],
+  },
+});
+const judge = (kustomizations: FluxObjects["kustomizations"], tip = TIP) =>
+  findFluxSync(
+    { sources: [source("sites")], kustomizations, configured: { namespace, name: "sites" } },
+    remote,
+    FILE,
+    tip,
+  );
+
+it("refuses a release beside an unknown kind, unless a newer commit may have removed it", () => {
+  expect(judge([fail(component("sites"))]).refusal?.message).toContain(UNKNOWN_KIND);
+  expect(judge([fail(component("sites"))], "b".repeat(40)).refusal).toBeUndefined();
+});
+
+it("quotes the error of the dependency that the site waits for", () => {
+  const waitFor = (name: string, other: string) =>
+    fail(component(name), "DependencyNotReady", `dependency 'flux-system/${other}' is not ready`);
+  const chain = [waitFor("sites", "traefik"), waitFor("traefik", "metallb")];
+  expect(judge([...chain, fail(component("metallb"))]).refusal?.message).toMatch(
+    /metallb .*no matches for kind/,
+  );
+  expect(judge([...chain, waitFor("metallb", "sites")]).refusal).toBeUndefined();
+});
+
+it("warns about another failed component, and ignores a failed application", () => {
+  const app = fail(kustomization("app-shop", "./clusters/fortress/apps/shop", "castle-apps"));
+  expect(judge([component("sites"), fail(component("traefik")), app])).toMatchObject({
+    refusal: undefined,
+    warnings: [expect.stringMatching(/traefik .*no matches for kind/)],
+  });
+});

@@ -1,14 +1,20 @@
+import { posix } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { RemoteName } from "../../gitops/failure.ts";
 import {
+  adviseOnFailure,
+  findFailedDependency,
   type FluxGitRepository,
   type FluxKustomization,
   fluxListPath,
   type FluxObject,
   gitRepositoryList,
+  isUnknownKind,
   kustomizationList,
   readyCondition,
+  revisionCommit,
 } from "../../gitops/flux-client.ts";
+import { assessCondition } from "../../kubernetes/conditions.ts";
 import { readIfExists } from "../../kubernetes/read-resource.ts";
 import { poll } from "../../support/poll.ts";
 import type { DeliveryCluster } from "./delivery.ts";
@@ -20,7 +26,7 @@ export const FLUX_GRACE_PERIOD_MS = 5_000;
 export interface FluxSync {
   readonly source: FluxGitRepository;
   readonly kustomizations: readonly FluxKustomization[];
-  /** Problems that this release may fix. */
+  /** Problems that this release may fix, or that do not keep it from being applied. */
   readonly warnings: readonly string[];
   /** The current error, if they cannot apply a release now; Flux retries by itself. */
   readonly refusal: CastleError | undefined;
@@ -48,12 +54,14 @@ export async function readFluxObjects(
 
 /**
  * Finds the objects that apply the file. Fails if none of them would ever apply the release.
+ * @param tip the branch's last commit, which may have fixed the error of an earlier one
  * @throws CastleError publish/flux
  */
 export function findFluxSync(
   { sources, kustomizations: all, configured }: FluxObjects,
   remote: RemoteName,
   file: string,
+  tip?: string,
 ): FluxSync {
   const candidates = chooseSources(sources, remote, configured);
   const following = all.flatMap((kustomization) => {
@@ -74,8 +82,21 @@ export function findFluxSync(
     .filter((one) => one.source === source && one.depth >= 0 === nearest.depth >= 0)
     .map(({ kustomization }) => kustomization);
   checkSource(source, remote);
-  const refusal = [fetchError(source), ...kustomizations.map(buildError)].find((one) => one !== undefined);
-  return { source, kustomizations, warnings: kustomizations.flatMap(checkKustomization), refusal };
+  const errors = kustomizations.map((one) => applyError(findFailedDependency(one, all) ?? one, tip));
+  const refusal = [fetchError(source), ...errors].find((one) => one !== undefined);
+  // A castle's other components keep serving the site with what they applied last.
+  const failedComponents = all.filter(
+    (one) =>
+      configured !== undefined &&
+      !kustomizations.includes(one) &&
+      posix.dirname(one.spec.path ?? "") === posix.dirname(nearest.kustomization.spec.path ?? "") &&
+      assessCondition(one, "Ready").kind === "false",
+  );
+  const warnings = [
+    ...kustomizations.flatMap(checkKustomization),
+    ...failedComponents.flatMap((one) => notReadyReason(one) ?? []),
+  ];
+  return { source, kustomizations, warnings, refusal };
 }
 
 /**
@@ -84,7 +105,11 @@ export function findFluxSync(
  * @throws CastleError publish/flux, kubernetes/unreachable, kubernetes/refused
  */
 export async function waitForFluxSync(
-  { cluster, signal }: { readonly cluster: DeliveryCluster; readonly signal: AbortSignal },
+  {
+    cluster,
+    signal,
+    tip,
+  }: { readonly cluster: DeliveryCluster; readonly signal: AbortSignal; readonly tip?: string | undefined },
   objects: FluxObjects,
   remote: RemoteName,
   file: string,
@@ -93,7 +118,7 @@ export async function waitForFluxSync(
   let refusal: CastleError | undefined;
   return poll(
     async () => {
-      const found = findFluxSync(known ?? (await readFluxObjects(cluster, signal)), remote, file);
+      const found = findFluxSync(known ?? (await readFluxObjects(cluster, signal)), remote, file, tip);
       known = undefined;
       refusal = found.refusal;
       return refusal === undefined ? found : undefined;
@@ -164,11 +189,15 @@ function fetchError(source: FluxGitRepository): CastleError | undefined {
   return reason === undefined ? undefined : fluxError(reason, describe("gitrepository", source));
 }
 
-/** The next release may fix unhealthy objects, but not a failed build. */
-function buildError(one: FluxKustomization): CastleError | undefined {
+/** The next release may fix unhealthy objects or a refused image, but not the other manifests. */
+function applyError(one: FluxKustomization, tip: string | undefined): CastleError | undefined {
+  const message = notReadyReason(one);
+  if (message === undefined) return undefined;
+  const attempted = revisionCommit(one.status?.lastAttemptedRevision) ?? tip;
   const { reason } = readyCondition(one) ?? {};
-  const message = reason === "BuildFailed" || reason === "ArtifactFailed" ? notReadyReason(one) : undefined;
-  return message === undefined ? undefined : fluxError(message, describe("kustomization", one));
+  const isWrong = reason === "BuildFailed" || isUnknownKind(message);
+  if (reason !== "ArtifactFailed" && !(isWrong && attempted === (tip ?? attempted))) return undefined;
+  return fluxError(message, adviseOnFailure(message) ?? describe("kustomization", one));
 }
 
 function checkKustomization(one: FluxKustomization): readonly string[] {

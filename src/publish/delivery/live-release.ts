@@ -80,11 +80,14 @@ function findImageInCandidates(files: readonly YamlFile[], wanted: WantedImage, 
 }
 
 async function yamlFiles(
-  { repository, folder }: Delivery["manifests"],
+  { repository, folder, siteFolders }: Delivery["manifests"],
   tip: Tip,
 ): Promise<readonly YamlFile[]> {
   const entries = (await repository.entries(tip, folder)).filter(
-    (entry) => isFile(entry) && /(?:\.ya?ml|(?:^|\/)Kustomization)$/.test(entry.path),
+    (entry) =>
+      isFile(entry) &&
+      (siteFolders?.some((one) => entry.path.startsWith(`${one}/`)) ?? true) &&
+      /(?:\.ya?ml|(?:^|\/)Kustomization)$/.test(entry.path),
   );
   const contents = await repository.contents(entries.map(({ id }) => id));
   return entries.flatMap(({ path, id }) => {

@@ -62,8 +62,8 @@ export async function runPreflight(
   void checks.add("source", async () => assertForward(commit, (await live).commit, delivery.ancestry));
   const sync = checks.add("source", async () => {
     if (cluster === undefined) return undefined;
-    const [objects, { place }] = await Promise.all([readFluxObjects(cluster, signal), live]);
-    return waitForFluxSync({ cluster, signal }, objects, manifests.repository.remote, place.file);
+    const [objects, { place, tip }] = await Promise.all([readFluxObjects(cluster, signal), live]);
+    return waitForFluxSync({ cluster, signal, tip }, objects, manifests.repository.remote, place.file);
   });
   await checks.done();
   const [place, digest, found] = await Promise.all([live, tagged, sync]);

@@ -1,12 +1,16 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { showsRelease } from "../../gitops/edit/image-edit.ts";
 import {
+  adviseOnFailure,
   annotateReconcile,
   FailureTimer,
+  findFailedDependency,
   type FluxKustomization,
+  fluxListPath,
   type FluxObject,
   fluxObjectPath,
   gitRepositoryShape,
+  kustomizationList,
   kustomizationShape,
   readyCondition,
   revisionCommit,
@@ -85,19 +89,13 @@ export async function waitForKustomizations(
       const began = performance.now();
       let requested = false;
       let lastMessage = "no status yet";
-      const failure = new FailureTimer();
+      const watcher = new ApplyWatcher(api, one, revisions, signal);
       let refusedLast = -Infinity;
       await pollCluster(
         async () => {
-          const found = await readResource(api, { path, shape: kustomizationShape, signal });
-          const progress = await readProgress(found, revisions);
+          const { found, progress } = await watcher.check();
           if (progress === "applied") return true;
-          if (progress === "refused") {
-            refusedLast = performance.now();
-            if (failure.hasLasted(FLUX_GRACE_PERIOD_MS)) {
-              throw fluxStuckError(`${fluxObjectName(one)} cannot apply the commit: ${readyMessage(found)}`);
-            }
-          }
+          if (progress === "refused") refusedLast = performance.now();
           // After an error, the next attempt first looks like a success, so it has to last longer than the failed one.
           if (progress === "attempted" && performance.now() - refusedLast >= FLUX_GRACE_PERIOD_MS)
             return true;
@@ -120,6 +118,46 @@ export async function waitForKustomizations(
       );
     }),
   );
+}
+
+/** Follows the attempts of one Kustomization to apply our commit. */
+export class ApplyWatcher {
+  readonly #api: KubernetesApi;
+  readonly #path: string;
+  readonly #revisions: RevisionCheck;
+  readonly #signal: AbortSignal;
+  readonly #failure = new FailureTimer();
+
+  constructor(
+    api: KubernetesApi,
+    { metadata }: FluxKustomization,
+    revisions: RevisionCheck,
+    signal: AbortSignal,
+  ) {
+    this.#api = api;
+    this.#path = fluxObjectPath("Kustomization", metadata);
+    this.#revisions = revisions;
+    this.#signal = signal;
+  }
+
+  /** @throws CastleError publish/flux with the lasting error of the Kustomization, or of one that it depends on */
+  async check() {
+    const signal = this.#signal;
+    const found = await readResource(this.#api, { path: this.#path, shape: kustomizationShape, signal });
+    const progress = await readProgress(found, this.#revisions);
+    const failed =
+      progress === "refused" ? found : progress === "applied" ? undefined : await this.#findBlocker(found);
+    if (failed === undefined || !this.#failure.hasLasted(FLUX_GRACE_PERIOD_MS)) return { found, progress };
+    const cause = failed === found ? "" : `, because it depends on ${fluxObjectName(failed)}`;
+    throw fluxStuckError(`${fluxObjectName(found)} cannot apply the commit${cause}: ${readyMessage(failed)}`);
+  }
+
+  async #findBlocker(waiting: FluxKustomization): Promise<FluxKustomization | undefined> {
+    if (readyCondition(waiting)?.reason !== "DependencyNotReady") return undefined;
+    const path = fluxListPath("Kustomization");
+    const { items } = await readResource(this.#api, { path, shape: kustomizationList, signal: this.#signal });
+    return findFailedDependency(waiting, items);
+  }
 }
 
 /** The progress of Flux with our commit. */
@@ -155,7 +193,7 @@ async function requestReconcile(
 function fluxStuckError(message: string): CastleError {
   return new CastleError("publish/flux", {
     message,
-    hint: "kubectl -n flux-system get gitrepositories,kustomizations",
+    hint: adviseOnFailure(message) ?? "kubectl -n flux-system get gitrepositories,kustomizations",
   });
 }
 

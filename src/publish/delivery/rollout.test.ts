@@ -9,6 +9,7 @@ const IMAGE = "registry.lan/tazlab/blog";
 const [OLD, NEW] = ["a", "b"].map((digit) => `${IMAGE}:blog-1@sha256:${digit.repeat(64)}`);
 const release = { commit: "b", tag: "blog-1", digest: `sha256:${"b".repeat(64)}` };
 const REVISION = "c".repeat(40);
+const COMMIT = "d".repeat(40);
 const flux = { name: "sites", namespace: "flux-system" };
 const sync = {
   source: { metadata: flux, spec: { url: "https://git.lan/k8s.git" } },
@@ -81,6 +82,7 @@ describe("a rollout", () => {
     answers: {
       readonly deployments: readonly (StubResponse | ReturnType<typeof deployment>)[];
       readonly onLook?: () => void;
+      readonly fluxStatus?: object;
       readonly events?: readonly object[];
       readonly replicasets?: readonly object[];
       readonly pods?: readonly (readonly object[])[];
@@ -89,7 +91,10 @@ describe("a rollout", () => {
   ) {
     let look = 0;
     cluster = await StubApi.open((_method, path) => {
+      if (path.includes("/kustomizations/"))
+        return { body: { ...sync.kustomizations[0], status: answers.fluxStatus } };
       if (path.includes("/gitrepositories/")) {
+        if (answers.fluxStatus !== undefined) return { body: sync.source };
         return { body: { ...sync.source, status: { artifact: { revision: `main@sha1:${REVISION}` } } } };
       }
       if (path.endsWith("/nodes"))
@@ -107,7 +112,7 @@ describe("a rollout", () => {
     const judge = {
       holds: async (revision: string | undefined) => {
         if (revision === REVISION) throw new CastleError("publish/superseded", { message: "another came" });
-        return false;
+        return revision === COMMIT;
       },
     };
     const delivery = {
@@ -124,6 +129,18 @@ describe("a rollout", () => {
     const away = [refusal(500, "etcdserver: leader changed"), refusal(429, "too many requests")];
     const rolled = await watch({ deployments: [...away, done], pods: [[pod()]] });
     expect(rolled.map(({ pods }) => pods.length)).toEqual([1]);
+  });
+
+  it("quotes Flux' error if an attempt that had begun fails", async () => {
+    const advance = useManualClock();
+    const message = 'Widget/blog/one dry-run failed: no matches for kind "Widget"';
+    const fluxStatus = {
+      lastAttemptedRevision: `main@sha1:${COMMIT}`,
+      conditions: [{ type: "Ready", status: "False", reason: "ReconciliationFailed", message }],
+    };
+    await expect(
+      watch({ deployments: [deployment({ image: OLD })], fluxStatus, onLook: () => advance(2_000) }),
+    ).rejects.toMatchObject({ code: "publish/flux", message: expect.stringContaining(message) });
   });
 
   it("ends before its timeout if no node takes a pod", async () => {

@@ -11,7 +11,7 @@ import { readResource } from "../../kubernetes/read-resource.ts";
 import { pollCluster } from "./cluster-poll.ts";
 import type { Delivery, DeliveryCluster, ReleaseName } from "./delivery.ts";
 import type { FluxSync } from "./flux-sync.ts";
-import type { RevisionChecker } from "./reconcile.ts";
+import { ApplyWatcher, type RevisionChecker } from "./reconcile.ts";
 import {
   deadlineFault,
   findMissedDeadline,
@@ -53,7 +53,7 @@ const POLL_INTERVAL_MS = 100;
 
 /**
  * Waits until all pods of the affected Deployments run this release, and no older pod receives requests.
- * @throws CastleError publish/rollout with the cluster's own message, publish/superseded, publish/unverified
+ * @throws CastleError publish/rollout with the cluster's own message, publish/flux, publish/superseded, publish/unverified
  */
 export async function waitForRollout(
   delivery: RolloutContext,
@@ -89,6 +89,7 @@ class RolloutWatcher {
   readonly #delivery: RolloutContext;
   readonly #cluster: DeliveryCluster;
   readonly #expected: ExpectedRollout;
+  readonly #applies: readonly ApplyWatcher[];
   /** At the last check, a Deployment did not run the release. */
   #isAway = false;
   /** Progress deadlines that were already missed at the first check, by Deployment. */
@@ -100,16 +101,19 @@ class RolloutWatcher {
     this.#delivery = delivery;
     this.#cluster = cluster;
     this.#expected = expected;
+    this.#applies = expected.sync.kustomizations.map(
+      (one) => new ApplyWatcher(cluster.api, one, expected.revisions, delivery.signal),
+    );
   }
 
   async check(): Promise<{
     readonly done: readonly RolledOutWorkload[] | undefined;
     readonly progress: string;
   }> {
-    // Flux has not applied the release yet, or a later release has replaced it.
+    // Flux has not applied the release yet, has failed to, or a later release has replaced it.
     const [workloads] = await Promise.all([
       this.#workloads(),
-      this.#isAway ? this.#assertNotSuperseded() : undefined,
+      this.#isAway ? this.#assertUnderWay() : undefined,
     ]);
     const current = workloads.filter((workload) => this.#isCurrent(workload.spec.template.spec));
     this.#isAway = current.length === 0 || current.length < workloads.length;
@@ -138,7 +142,7 @@ class RolloutWatcher {
     return all.filter(({ metadata }) => isAppliedBy(metadata.labels, sync.kustomizations, object));
   }
 
-  async #assertNotSuperseded(): Promise<void> {
+  async #assertUnderWay(): Promise<void> {
     const { sync, revisions } = this.#expected;
     const { status } = await readResource(this.#cluster.api, {
       path: fluxObjectPath("GitRepository", sync.source.metadata),
@@ -146,6 +150,7 @@ class RolloutWatcher {
       signal: this.#delivery.signal,
     });
     await revisions.holds(revisionCommit(status?.artifact?.revision));
+    await Promise.all(this.#applies.map((one) => one.check()));
   }
 
   #isCurrent(spec: Parameters<typeof findContainer>[0]): boolean {
