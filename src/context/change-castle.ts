@@ -93,7 +93,16 @@ function createRun(
 ): CastleRun {
   const { castle, report, now, signal } = context;
   const imageSources = createImageSources(context, opened.infrastructure);
-  return { castle, ...opened, imageSources, report, timeout: DEFAULT_TIMEOUT_MS, now, signal };
+  return {
+    castle,
+    ...opened,
+    imageSources,
+    healthyBudgets: new Set(),
+    report,
+    timeout: DEFAULT_TIMEOUT_MS,
+    now,
+    signal,
+  };
 }
 
 async function findPrograms(context: CastleContext): Promise<CastleRun["programs"]> {

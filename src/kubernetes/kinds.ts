@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { poll } from "../support/poll.ts";
-import type { KubernetesApi } from "./api.ts";
+import type { ApiResponse, KubernetesApi } from "./api.ts";
 
 /** A kind of objects that an API server keeps in its own etcd. */
 export interface Kind {
@@ -68,6 +68,30 @@ export async function discoverKinds(api: KubernetesApi, signal: AbortSignal): Pr
     }),
   );
   return kinds.flat();
+}
+
+const convertedShape = z.object({
+  spec: z.object({
+    conversion: z.object({ strategy: z.literal("Webhook") }),
+    versions: z.array(z.object({ name: z.string(), served: z.boolean(), storage: z.boolean() })),
+  }),
+});
+
+/** Lists a kind. If that fails and the kind has a conversion webhook, lists the stored version, which does not need it. */
+export async function listObjects(
+  api: KubernetesApi,
+  { path, group, name, apiVersion }: Kind,
+  options: { readonly signal: AbortSignal; readonly accept?: string },
+): Promise<ApiResponse & Pick<Kind, "apiVersion">> {
+  const request = { ...options, timeout: 30_000 };
+  const answer = { ...(await api.call({ ...request, path })), apiVersion };
+  if (answer.status !== 429 && answer.status < 500) return answer;
+  const definition = `/apis/apiextensions.k8s.io/v1/customresourcedefinitions/${name}.${group}`;
+  const { body } = await api.call({ path: definition, signal: options.signal });
+  const version = convertedShape.safeParse(body).data?.spec.versions.find((one) => one.storage && one.served);
+  if (version === undefined) return answer;
+  const stored = `${group}/${version.name}`;
+  return { ...(await api.call({ ...request, path: `/apis/${stored}/${name}` })), apiVersion: stored };
 }
 
 async function fetchShape<T>(

@@ -28,6 +28,8 @@ export interface CastleRun {
   readonly snapshot?: Uint8Array | undefined;
   /** NAMESPACE/NAME of the PodDisruptionBudgets that a drain may override. */
   readonly ignoredBudgets?: readonly string[] | undefined;
+  /** The budgets that had a healthy pod before any of this run's drains. Each drain adds to them. */
+  readonly healthyBudgets?: Set<string>;
   /** Workloads that cannot start do not fail the run. The caller waits for the cluster's health and reports them. */
   readonly isRestore?: boolean;
   readonly report: Report;

@@ -3,7 +3,7 @@ import { REGISTRY, type Keys } from "../../backup/snapshot/history.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
-import { discoverKinds, type Kind } from "../../kubernetes/kinds.ts";
+import { discoverKinds, type Kind, listObjects } from "../../kubernetes/kinds.ts";
 import type { Secret } from "../../support/secret.ts";
 
 /** What an API server serves from its etcd. */
@@ -73,12 +73,7 @@ async function listKind(
   kind: Kind,
   signal: AbortSignal,
 ): Promise<{ readonly names: ReadonlySet<string> } | { readonly refusal: string }> {
-  const { status, body } = await api.call({
-    path: kind.path,
-    accept: METADATA_ONLY,
-    signal,
-    timeout: 30_000,
-  });
+  const { status, body } = await listObjects(api, kind, { accept: METADATA_ONLY, signal });
   const list = status === 200 ? listShape.safeParse(body).data : undefined;
   if (list === undefined) return { refusal: `status ${status}` };
   const found = (list.items ?? []).map(({ metadata: { name, namespace } }) =>

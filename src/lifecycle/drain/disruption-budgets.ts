@@ -4,6 +4,8 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { formatId, isMovable, podsShape } from "../../kubernetes/node-removal.ts";
 import { readResource } from "../../kubernetes/read-resource.ts";
 
+const BUDGETS = "/apis/policy/v1/poddisruptionbudgets";
+
 const labelsShape = z.record(z.string(), z.string()).default({});
 const count = z.number().default(0);
 const budgetShape = z.object({
@@ -101,6 +103,18 @@ export interface NodeBudget {
   readonly isStorage: boolean;
   /** It is castle's own, and waiting does not help: no other node takes its pods, or none of them is healthy. */
   readonly isFutile: boolean;
+  /** None of its pods is healthy, on any node. */
+  readonly isDown: boolean;
+}
+
+/** NAMESPACE/NAME of the budgets that have a healthy pod. */
+export async function listHealthyBudgets(
+  api: Pick<KubernetesApi, "call">,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const shape = z.object({ items: z.array(budgetShape) });
+  const { items } = await readResource(api, { path: BUDGETS, shape, signal });
+  return items.filter(({ status }) => status.currentHealthy > 0).map(formatId);
 }
 
 /** The budgets of the pods that a drain has yet to evict. Storage comes last. */
@@ -115,12 +129,14 @@ export async function listNodeBudgets(
     .flatMap((budget) => {
       const covered = pods.filter((pod) => covers(budget, pod));
       if (covered.length === 0) return [];
-      const { currentHealthy, desiredHealthy } = budget.status;
+      const { currentHealthy, desiredHealthy, expectedPods } = budget.status;
       return {
         id: formatId(budget),
         pods: covered.map(formatId),
         state: `${currentHealthy} healthy, ${desiredHealthy} required`,
         isStorage: isStorage(budget),
+        // A budget expects no pods until Kubernetes has counted them.
+        isDown: currentHealthy === 0 && expectedPods > 0,
         isFutile: isOwn(budget) && (currentHealthy === 0 || covered.every((pod) => isStranded(pod, nodes))),
       };
     });
@@ -131,7 +147,7 @@ async function readBudgets(api: Pick<KubernetesApi, "call">, signal: AbortSignal
   const list = async <T>(path: string, item: z.ZodType<T>) =>
     (await readResource(api, { path, shape: z.object({ items: z.array(item) }), signal })).items;
   const [budgets, nodes, pods] = await Promise.all([
-    list("/apis/policy/v1/poddisruptionbudgets", budgetShape),
+    list(BUDGETS, budgetShape),
     list("/api/v1/nodes", nodeShape),
     list(`/api/v1/pods${node === undefined ? "" : `?fieldSelector=spec.nodeName%3D${node}`}`, podShape),
   ]);

@@ -11,6 +11,8 @@ async function drain({
   budgetLabels = {},
   ready = "True",
   timeout = 60_000,
+  status = {},
+  healthyBudgets = new Set<string>(),
 }) {
   const pods = new Map(Object.entries(POD_LABELS));
   const node = {
@@ -32,13 +34,19 @@ async function drain({
       poddisruptionbudgets: Object.entries(POD_LABELS).map(([name, matchLabels]) => ({
         metadata: { name, namespace: "shop", labels: budgetLabels },
         spec: { selector: { matchLabels } },
-        status: { currentHealthy: 1, desiredHealthy: 1, expectedPods: 1 },
+        status: { currentHealthy: 1, desiredHealthy: 1, expectedPods: 1, ...status },
       })),
     };
     return { body: last in lists ? { items: lists[last] } : node };
   });
   onTestFinished(() => stub.close());
-  const run = { ignoredBudgets, timeout, signal: new AbortController().signal, report: () => undefined };
+  const run = {
+    ignoredBudgets,
+    healthyBudgets,
+    timeout,
+    signal: new AbortController().signal,
+    report: () => undefined,
+  };
   await withDrainedNode(run, stub.api, "worker-1", async () => void events.push("restart"));
   return events;
 }
@@ -63,4 +71,20 @@ test("castle's own budgets do not block the only node that takes their pods", as
 
 test("a node that is not Ready is not drained", async () => {
   expect(await drain({ ready: "Unknown" })).toEqual(["restart"]);
+});
+
+test("a budget whose pods were never ready does not block", async () => {
+  expect(await drain({ status: { currentHealthy: 0 } })).toEqual(["db", "storage", "restart"]);
+});
+
+test("a budget blocks if its pods were ready before an earlier drain, or are not counted yet", async () => {
+  const healthyBudgets = new Set<string>();
+  await drain({ healthyBudgets, ignoredBudgets: ["shop/storage", "shop/db"] });
+  const blocked = { details: { budgets: ["shop/db", "shop/storage"] } };
+  await expect(drain({ healthyBudgets, status: { currentHealthy: 0 }, timeout: 0 })).rejects.toMatchObject(
+    blocked,
+  );
+  await expect(drain({ status: { currentHealthy: 0, expectedPods: 0 }, timeout: 0 })).rejects.toMatchObject(
+    blocked,
+  );
 });

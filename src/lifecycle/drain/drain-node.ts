@@ -5,9 +5,9 @@ import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { drainIngressFirst } from "./ingress-first.ts";
 import { cordonNode, uncordonNode } from "./cordon.ts";
-import { listNodeBudgets, type NodeBudget } from "./disruption-budgets.ts";
+import { listHealthyBudgets, listNodeBudgets, type NodeBudget } from "./disruption-budgets.ts";
 
-type DrainRun = Pick<CastleRun, "signal" | "timeout" | "report" | "ignoredBudgets">;
+type DrainRun = Pick<CastleRun, "signal" | "timeout" | "report" | "ignoredBudgets" | "healthyBudgets">;
 
 /**
  * Cordons and drains a node, runs the work, and uncordons the node, also after a failure. After an interruption the node
@@ -37,7 +37,10 @@ export async function withDrainedNode(
  * Longhorn deletes its budget when the node is cordoned and the pods that use its volumes have ended.
  */
 async function drainNode(run: DrainRun, api: KubernetesApi, name: string): Promise<void> {
-  const { signal, timeout, report, ignoredBudgets = [] } = run;
+  const { signal, timeout, report, ignoredBudgets = [], healthyBudgets = new Set() } = run;
+  for (const id of await listHealthyBudgets(api, signal)) healthyBudgets.add(id);
+  // A workload that is only recovering from an earlier drain keeps its protection.
+  const wasBroken = ({ id, isDown }: NodeBudget) => isDown && !healthyBudgets.has(id);
   const { isReady } = await cordonNode(api, name, signal);
   if (!isReady) {
     report({ type: "warning", message: `${name} is not Ready, so it is not drained` });
@@ -45,14 +48,20 @@ async function drainNode(run: DrainRun, api: KubernetesApi, name: string): Promi
   }
   const selectOverridden = async (refused: readonly string[]) => {
     const budgets = await listNodeBudgets(api, name, signal);
-    const kept = budgets.filter(({ id, isFutile }) => !isFutile && !ignoredBudgets.includes(id));
-    for (const { id, pods: covered, isStorage } of budgets) {
+    const kept = budgets.filter(
+      (one) => !one.isFutile && !wasBroken(one) && !ignoredBudgets.includes(one.id),
+    );
+    for (const budget of budgets) {
+      const { id, pods: covered, isStorage } = budget;
       if (isStorage && budgets.some((other) => !other.isStorage)) break;
       const pods = covered.filter(
         (pod) => refused.includes(pod) && !kept.some((one) => one.pods.includes(pod)),
       );
       if (pods.length === 0) continue;
-      const message = `Stopping ${pods.join(", ")} despite PodDisruptionBudget ${id}: the workload may be unavailable until ${name} is back`;
+      const reason = wasBroken(budget)
+        ? "none of its pods was ready before the drain"
+        : `the workload may be unavailable until ${name} is back`;
+      const message = `Stopping ${pods.join(", ")} despite PodDisruptionBudget ${id}: ${reason}`;
       report({ type: "warning", message });
       return pods;
     }

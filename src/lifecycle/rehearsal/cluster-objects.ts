@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import type { Finding } from "../../doctor/finding.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { discoverKinds, type Kind } from "../../kubernetes/kinds.ts";
+import { discoverKinds, type Kind, listObjects } from "../../kubernetes/kinds.ts";
 import { type KubernetesObject, objectName } from "../../kubernetes/object.ts";
 import { unexpectedResponseError } from "../../kubernetes/read-resource.ts";
 import { mapLimit } from "../../support/map-limit.ts";
@@ -88,8 +88,9 @@ export async function readContent(api: KubernetesApi, signal: AbortSignal): Prom
   return { objects, all, writtenAs };
 }
 
-async function readKind(api: KubernetesApi, { path, kind, apiVersion }: Kind, signal: AbortSignal) {
-  const answer = await api.call({ path, signal, timeout: 30_000 });
+async function readKind(api: KubernetesApi, listed: Kind, signal: AbortSignal) {
+  const { path, kind } = listed;
+  const { apiVersion, ...answer } = await listObjects(api, listed, { signal });
   // A definition without a single served version, or one that was deleted meanwhile.
   if (answer.status === 404) return [];
   if (answer.status !== 200) throw unexpectedResponseError(path, answer);

@@ -16,25 +16,42 @@ const REFUSALS: ReadonlySet<string> = new Set([
 
 /**
  * Applies every object once more, as Flux does at its next turn, without changing anything.
+ * @param before the result before the upgrade; a webhook that answered then has to answer again
  * @returns the reasons of the API server, by the names of the objects that it refuses
  */
 export async function findRefused(
   api: KubernetesApi,
   { objects }: ClusterContent,
   signal: AbortSignal,
+  before?: ReadonlyMap<string, string>,
 ): Promise<ReadonlyMap<string, string>> {
   const resources = new Resources(api);
+  const dead = before === undefined ? undefined : listDeadWebhooks(before);
   const options = { dryRun: true, force: true, fieldManager: "castle-rehearsal", signal };
   const answers = await mapLimit([...objects], PARALLEL_CALLS, async ([name, object]) => {
     try {
       await applyObject(api, resources, { object, options });
       return [];
     } catch (error) {
-      if (error instanceof CastleError && REFUSALS.has(error.code)) return [[name, error.message] as const];
+      if (!(error instanceof CastleError)) throw error;
+      if (REFUSALS.has(error.code)) return [[name, error.message] as const];
+      const webhook = findDeadWebhook(error.message);
+      if (webhook !== undefined && dead === undefined) return [[name, error.message] as const];
+      if (webhook !== undefined && (before?.has(name) === true || dead?.includes(webhook) === true))
+        return [];
       throw error;
     }
   });
   return new Map(answers.flat());
+}
+
+/** The webhooks that did not answer for these objects. */
+export function listDeadWebhooks(refused: ReadonlyMap<string, string>): readonly string[] {
+  return [...new Set([...refused.values()].flatMap((message) => findDeadWebhook(message) ?? []))];
+}
+
+function findDeadWebhook(message: string): string | undefined {
+  return /(?<=failed calling )webhook "[^"]+"|conversion webhook for [^/]+/.exec(message)?.[0];
 }
 
 /** Objects whose manifests name a version of an API that is no longer there: Flux cannot apply them again. */

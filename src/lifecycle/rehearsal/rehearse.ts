@@ -12,7 +12,7 @@ import type { Versions } from "../../spec/versions.ts";
 import { upgradeCastle, type UpgradeTools } from "../upgrade/upgrade.ts";
 import { runWithVersions } from "../upgrade/versions-edit.ts";
 import { type ClusterContent, findChangedObjects, readContent } from "./cluster-objects.ts";
-import { findRefused, findUnservedVersions } from "./refused-objects.ts";
+import { findRefused, findUnservedVersions, listDeadWebhooks } from "./refused-objects.ts";
 import { dropUnmetBudgets } from "./unmet-budgets.ts";
 import { findBrokenWorkloads, lacksImage, restartPods, settleWorkloads, type Workload } from "./workloads.ts";
 
@@ -74,7 +74,7 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
     const found = await look({ id: "after", title: "The twin afterwards" }, async () => {
       const content = await readContent(api, signal);
       const [refused, unserved] = [
-        await findRefused(api, content, signal),
+        await findRefused(api, content, signal, before.refused),
         await findUnservedVersions(api, before.content, signal),
       ];
       await restartPods(api, signal);
@@ -90,7 +90,11 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
     });
     return {
       findings: [...failures, ...found.findings],
-      untried: [...listUntried(before.workloads), ...budgets],
+      untried: [
+        ...listUntried(before.workloads),
+        ...budgets,
+        ...listDeadWebhooks(before.refused).map((name) => `The objects of the ${name}: it does not answer`),
+      ],
       objects: before.content.objects.size,
     };
   } finally {

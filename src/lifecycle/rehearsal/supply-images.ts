@@ -16,15 +16,28 @@ import { sha256 } from "../../support/sha256.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { CastleRun } from "../castle-run.ts";
 
-const containers = z.array(z.object({ image: z.string() })).default([]);
+const containers = z.array(z.object({ name: z.string(), image: z.string() })).default([]);
+const statuses = z.array(z.object({ name: z.string(), imageID: z.string().default("") })).default([]);
 const podsShape = z.object({
-  items: z.array(z.object({ spec: z.object({ containers, initContainers: containers }) })),
+  items: z.array(
+    z.object({
+      spec: z.object({ containers, initContainers: containers }),
+      status: z.object({ containerStatuses: statuses, initContainerStatuses: statuses }),
+    }),
+  ),
 });
 
-/** Every image that runs in a cluster, as its manifests name it. */
+/** Every image that runs in a cluster, as its manifests name it. An upgrade cannot lose one that was never pulled. */
 export async function listImages(api: KubernetesApi, signal: AbortSignal): Promise<readonly string[]> {
   const { items } = await readResource(api, { path: "/api/v1/pods", shape: podsShape, signal });
-  const used = items.flatMap(({ spec }) => [...spec.initContainers, ...spec.containers]);
+  const used = items.flatMap(({ spec, status }) => {
+    const pulled = [...status.initContainerStatuses, ...status.containerStatuses].filter(
+      ({ imageID }) => imageID !== "",
+    );
+    return [...spec.initContainers, ...spec.containers].filter(({ name }) =>
+      pulled.some((one) => one.name === name),
+    );
+  });
   return [...new Set(used.map(({ image }) => image))].toSorted();
 }
 

@@ -5,7 +5,8 @@ import { readResource } from "../../kubernetes/read-resource.ts";
 
 /** Pods that nothing makes anew once their node was drained. */
 export async function findBarePods(api: KubernetesApi, signal: AbortSignal): Promise<readonly Finding[]> {
-  const { items } = await readResource(api, { path: "/api/v1/pods", shape: podsShape, signal });
+  const path = `/api/v1/pods?fieldSelector=${encodeURIComponent("spec.nodeName!=")}`;
+  const { items } = await readResource(api, { path, shape: podsShape, signal });
   const bare = items.filter((pod) => isMovable(pod) && (pod.metadata.ownerReferences ?? []).length === 0);
   return bare.map(({ metadata }) => ({
     severity: "critical",

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { isFailure } from "../../../errors/failure.ts";
 import { readIfExists } from "../../../kubernetes/read-resource.ts";
 import { ISSUER_ANNOTATION, ISSUER_KIND } from "../../../platform/issuers.ts";
 import { siteNamespace } from "../../../platform/site-names.ts";
@@ -8,8 +9,8 @@ import { Secret } from "../../../support/secret.ts";
 import { createTlsSecret, isIssuedBy, tlsSecretShape, validUntil } from "./certificate.ts";
 import type { CertificateContext } from "./saved-certificates.ts";
 
-/** Flux puts it on what it applies, and cert-manager copies it: such a certificate is asked for again after a rebuild. */
-const FROM_GIT = "kustomize.toolkit.fluxcd.io/name";
+/** Flux puts one on what it applies, and cert-manager copies it: such a certificate is asked for again after a rebuild. */
+const FROM_GIT = ["kustomize.toolkit.fluxcd.io/name", "helm.toolkit.fluxcd.io/name"];
 
 const certificatesShape = z.object({
   items: z.array(
@@ -45,14 +46,16 @@ export async function saveWorkloadCertificates(context: CertificateContext): Pro
   const wanted = (found?.items ?? []).filter(
     ({ metadata: { namespace, labels }, spec: { issuerRef } }) =>
       !ofSites.has(namespace) &&
-      FROM_GIT in labels &&
+      FROM_GIT.some((label) => label in labels) &&
       issuerRef.kind === ISSUER_KIND &&
       issuerRef.name === issuer,
   );
   const newer = await Promise.all(
     wanted.map(async ({ metadata: { namespace }, spec: { secretName: secret } }) => {
       const path = `/api/v1/namespaces/${namespace}/secrets/${secret}`;
-      const { metadata, data } = (await readIfExists(api, { path, shape: tlsSecretShape, signal })) ?? {};
+      // The Secret of a certificate that was never issued may hold anything.
+      const shape = tlsSecretShape.optional().catch(undefined);
+      const { metadata, data } = (await readIfExists(api, { path, shape, signal })) ?? {};
       if (data === undefined || metadata?.annotations[ISSUER_ANNOTATION] !== issuer) return [];
       const [chain, key] = [data["tls.crt"], data["tls.key"]];
       const name = storeName({ namespace, secret });
@@ -79,7 +82,11 @@ export async function restoreWorkloadCertificates(context: CertificateContext): 
         { namespace, name: secret },
         { chain, key: new Secret(key), issuer },
         signal,
-      );
+      ).catch((error: unknown) => {
+        // For example in a namespace that is terminating. If it is still needed, cert-manager orders it again.
+        if (isFailure(error) && error.details["status"] === 403) return false;
+        throw error;
+      });
       return made ? [`${namespace}/${secret}`] : [];
     }),
   );
