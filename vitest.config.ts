@@ -3,6 +3,7 @@ import { defineConfig } from "vitest/config";
 
 // No test contacts an upstream server. Those that download set this themselves, with a mirror on loopback.
 process.env["CASTLE_PARTS_SOURCE"] = "build";
+process.env["CASTLE_LAB_UPSTREAMS"] = "*=deny";
 
 // The default of one second is a time limit that a busy machine misses.
 const expect = { poll: { timeout: 30_000 } };

@@ -14,6 +14,9 @@ import { type Answer, document, table } from "./report.ts";
 import { sections } from "./sections.ts";
 import { machineArchitecture } from "../src/support/architecture.ts";
 
+// No benchmark contacts an upstream server.
+process.env["CASTLE_LAB_UPSTREAMS"] = "*=deny";
+
 const options = benchOptions(
   process.argv.slice(2),
   sections.map(({ name }) => name),

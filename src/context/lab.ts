@@ -16,6 +16,7 @@ import { exists } from "../support/exists.ts";
 import { findLockHolder } from "../support/process-lock.ts";
 import { kubernetesReleases } from "../versions.ts";
 import { type CastleContext, type HostContext, identifyProgram, labFoldersFor } from "./context.ts";
+import { resolveUplink } from "./lab-uplink.ts";
 
 /** @throws CastleError lab/not-root */
 export function assertRoot({ uid }: Pick<HostContext, "uid">): void {
@@ -107,6 +108,7 @@ export async function buildLabSettings(
     imageDatastore: hypervisor.imageDatastore,
     token: newToken(),
     port: 0,
+    uplink: await resolveUplink(context, hypervisor),
     ...(await resolveLabParts(context, parts)),
   };
 }

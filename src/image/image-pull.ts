@@ -42,9 +42,9 @@ export async function pullImage(registry: RegistryClient, options: PullOptions):
   return descriptor;
 }
 
-async function platformManifest(
+export async function platformManifest(
   registry: RegistryClient,
-  { repository, reference, architecture }: PullOptions,
+  { repository, reference, architecture }: Pick<PullOptions, "repository" | "reference" | "architecture">,
 ): Promise<RegistryManifest> {
   const found = await registry.manifest(repository, reference);
   const { mediaType } = found.descriptor;

@@ -6,13 +6,13 @@ import type { Descriptor } from "./descriptor.ts";
 import type { RegistryManifest } from "./registry-client.ts";
 import { sha256 } from "../support/sha256.ts";
 
-const descriptor = z.object({
+export const descriptorShape = z.object({
   mediaType: z.string(),
   digest: z.string().regex(/^sha256:[0-9a-f]{64}$/),
   size: z.number().int().nonnegative(),
 });
-const index = z.object({ manifests: z.array(descriptor).min(1) });
-const manifest = z.object({ config: descriptor, layers: z.array(descriptor) });
+const index = z.object({ manifests: z.array(descriptorShape).min(1) });
+const manifest = z.object({ config: descriptorShape, layers: z.array(descriptorShape) });
 
 /** The one image of an OCI layout on disk. */
 export interface LayoutImage {
@@ -52,7 +52,7 @@ export function parseManifest(bytes: Uint8Array): { config: Descriptor; layers: 
 
 const platformIndex = z.object({
   manifests: z.array(
-    descriptor.extend({ platform: z.object({ os: z.string(), architecture: z.string() }).optional() }),
+    descriptorShape.extend({ platform: z.object({ os: z.string(), architecture: z.string() }).optional() }),
   ),
 });
 

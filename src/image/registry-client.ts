@@ -5,7 +5,13 @@ import { ignoreFailure } from "../errors/failure.ts";
 import { receiveFile, type Transfer } from "../support/partial-file.ts";
 import { type BlobUpload, type UploadOutcome, uploadBlob } from "./blob-upload.ts";
 import { type Descriptor, mediaTypes } from "./descriptor.ts";
-import { type RequestSubject, assertStatus, headerText, type RegistryResponse } from "./registry-response.ts";
+import {
+  type RequestSubject,
+  assertStatus,
+  headerText,
+  limitDocument,
+  type RegistryResponse,
+} from "./registry-response.ts";
 import { type RetryOptions, withRetries } from "./registry-retry.ts";
 import { type RegistryAccess, RegistryHttp, type RegistryRequest } from "./registry-http.ts";
 import { sha256 } from "../support/sha256.ts";
@@ -59,7 +65,7 @@ export class RegistryClient {
   manifest(repository: string, reference: string): Promise<RegistryManifest> {
     const request = manifestRequest("GET", repository, reference);
     return this.#request(request, { codes: [200], what: `${repository}:${reference}` }, async (response) => {
-      const bytes = await buffer(this.#http.content(response));
+      const bytes = await buffer(limitDocument(this.#http.content(response)));
       const digest = `sha256:${sha256(bytes)}`;
       if (reference.startsWith("sha256:") && reference !== digest) {
         throw new CastleError("image/digest-mismatch", {

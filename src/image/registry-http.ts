@@ -12,11 +12,19 @@ import {
 import { parseJson } from "../support/json.ts";
 import { parseRegistryChallenge, type RegistryChallenge } from "./registry-challenge.ts";
 import type { FoundCredentials, RegistryCredentials } from "./registry-credentials.ts";
-import { busyError, headerText, readReason, type RegistryResponse } from "./registry-response.ts";
+import {
+  busyError,
+  headerText,
+  limitDocument,
+  readReason,
+  type RegistryResponse,
+} from "./registry-response.ts";
 
 export interface RegistryAccess {
   /** `https://ghcr.io`, or `http://…` for one on the LAN. */
   readonly endpoint: string;
+  /** If the endpoint is a mirror: the registry that it stands in for. */
+  readonly upstream?: string | undefined;
   /** Looks for a login, called once the registry demands one; a refusal names its origin. */
   readonly login?: (() => Promise<FoundCredentials>) | undefined;
   /** Has the proxy variables; without it, and on loopback, connections are direct. */
@@ -147,6 +155,7 @@ export class RegistryHttp {
   async #follow(wanted: RegistryRequest): Promise<RegistryResponse> {
     const origin = new URL(this.#access.endpoint).origin;
     let url = new URL(wanted.path, this.#access.endpoint);
+    if (this.#access.upstream !== undefined) url.searchParams.set("ns", this.#access.upstream);
     for (let hop = 0; hop <= MAX_REDIRECTS; hop += 1) {
       const authorization = url.origin === origin ? this.#authorization.get(wanted.scope) : undefined;
       const response = await this.#exchange(url, {
@@ -180,7 +189,7 @@ export class RegistryHttp {
       if (busy !== undefined) throw busy;
       return this.#throwRefused(why);
     }
-    const token = tokenOf(parseJson(await text(this.content(answer))));
+    const token = tokenOf(parseJson(await text(limitDocument(this.content(answer)))));
     if (token === undefined) return this.#throwRefused(`sends an answer without a token from ${host}`);
     return `Bearer ${token}`;
   }

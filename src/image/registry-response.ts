@@ -1,3 +1,4 @@
+import { text as readText } from "node:stream/consumers";
 import type { Dispatcher } from "undici";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
@@ -19,6 +20,24 @@ const MAX_REASON_LENGTH = 300;
 /** Milliseconds until a registry knows what was uploaded to it. */
 const SETTLE_DELAY_MS = 2_000;
 
+/** As in containerd, for manifests. */
+export const MAX_DOCUMENT_BYTES = 4 << 20;
+
+/** For content that is read into memory. @throws CastleError image/registry-refused */
+export async function* limitDocument(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  let size = 0;
+  for await (const chunk of content) {
+    size += chunk.byteLength;
+    if (size > MAX_DOCUMENT_BYTES) {
+      throw new CastleError("image/registry-refused", {
+        message: "the registry sent a document of more than 4 MiB",
+        details: { status: 502 },
+      });
+    }
+    yield chunk;
+  }
+}
+
 /**
  * Passes a response of one of these statuses and turns the others into errors.
  * @throws CastleError image/not-found, image/registry-busy, image/digest-mismatch, image/registry-refused
@@ -30,7 +49,7 @@ export async function assertStatus(
 ): Promise<void> {
   const { statusCode } = response;
   if (codes.includes(statusCode)) return;
-  const text = await response.body.text().catch(() => "");
+  const text = await readText(limitDocument(response.body)).catch(() => "");
   const reason = extractReason(text);
   const message = `${host} answers HTTP ${statusCode} for ${what}${reason === "" ? "" : `: ${reason}`}`;
   if (isManifest && /BLOB_UNKNOWN|unknown blob/i.test(text)) {
@@ -76,7 +95,7 @@ export function busyError(
 
 /** The reason that a registry, or its token server, gives for a refusal; empty if it gives none. */
 export async function readReason({ body }: RegistryResponse): Promise<string> {
-  return extractReason(await body.text().catch(() => ""));
+  return extractReason(await readText(limitDocument(body)).catch(() => ""));
 }
 
 const errorsShape = z.object({

@@ -12,6 +12,8 @@ export interface LabFolders {
   /** The running daemon's descriptor, mode 0600. */
   readonly descriptor: string;
   readonly log: string;
+  /** What castle lab load stored. */
+  readonly loadedImages: string;
   /** Lost with a restart of the host. */
   readonly run: string;
   readonly lanRun: string;
@@ -36,6 +38,7 @@ export function labFolders(states: string, lab: string): LabFolders {
     settings: join(state, "lab.json"),
     descriptor: join(state, "descriptor.json"),
     log: join(state, "logs", "daemon.log"),
+    loadedImages: join(state, "loaded-images"),
     run,
     lanRun: join(run, "lan"),
     sharedRun: join(run, ".."),

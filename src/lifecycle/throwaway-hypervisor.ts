@@ -1,4 +1,4 @@
-import type { LabHypervisor } from "../spec/castle.ts";
+import type { Castle, LabHypervisor } from "../spec/castle.ts";
 
 /** A lab's name becomes part of names that the kernel keeps short. */
 const MAX_NAME_LENGTH = 24;
@@ -10,10 +10,17 @@ interface Throwaway {
 }
 
 /** The hypervisor of a castle that lives as long as one command, in a lab of its own on this machine. */
-export function throwawayHypervisor(castle: string, { purpose, hosts }: Throwaway): LabHypervisor {
+export function throwawayHypervisor(
+  { name, hypervisor }: Castle,
+  { purpose, hosts }: Throwaway,
+): LabHypervisor {
+  const original = hypervisor.kind === "lab" ? hypervisor : undefined;
   return {
     kind: "lab",
-    lab: `${castle.slice(0, MAX_NAME_LENGTH).replace(/-+$/, "")}-${purpose}`,
+    lab: `${name.slice(0, MAX_NAME_LENGTH).replace(/-+$/, "")}-${purpose}`,
+    // Its workloads hold the real cluster's credentials for backups and DNS.
+    internet: original?.internet === false ? false : "images",
+    ...(original === undefined ? {} : { twinOf: original.lab }),
     hosts,
     datastore: "local-lvm",
     imageDatastore: "local",

@@ -201,6 +201,8 @@ export interface LabHypervisor {
   readonly lab: string;
   /** What the lab reaches through the host: everything public, only images, or nothing. Absent: true. */
   readonly internet?: boolean | "images";
+  /** For a throwaway lab: the lab whose loaded images and upstreams it uses. */
+  readonly twinOf?: string;
   readonly hosts: readonly string[];
   readonly datastore: string;
   readonly imageDatastore: string;

@@ -1,2 +1,2 @@
 // Named here and not where it is loaded: what a bundler makes of a CommonJS package has no names to a dynamic import.
-export { EnvHttpProxyAgent, Pool, request } from "undici";
+export { Agent, buildConnector, EnvHttpProxyAgent, Pool, request } from "undici";

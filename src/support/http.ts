@@ -90,7 +90,7 @@ function failClosedTunnels(proxy: Dispatcher): Dispatcher {
   });
 }
 
-function readProxyUrl(env: Environment, name: "http_proxy" | "https_proxy"): string {
+export function readProxyUrl(env: Environment, name: "http_proxy" | "https_proxy"): string {
   const value = readProxyVariable(env, name);
   if (value === "") return "";
   const url = value.includes("://") ? value : `http://${value}`;

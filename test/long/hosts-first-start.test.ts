@@ -39,6 +39,7 @@ test("the first npm start needs neither Go nor Terraform, and ends with the blog
   const env = {
     HOME: lab.folder,
     PATH: SYSTEM_PATH,
+    CASTLE_LAB_UPSTREAMS: "*=deny",
     CASTLE_LABS: lab.labs.states,
     CASTLE_MIRROR: mirror.url,
     HTTPS_PROXY: mirror.url,

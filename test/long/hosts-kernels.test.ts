@@ -40,7 +40,8 @@ async function startHost(suite: string): Promise<Guest> {
 describe.skipIf(!canRunLab)("a lab on the kernel of Debian 13", { timeout: TIMEOUT_MS }, () => {
   let guest: Guest;
   let original: readonly string[];
-  const castle = (command: string) => guest.run(`CASTLE_PARTS_SOURCE=build castle ${command}`);
+  const castle = (command: string) =>
+    guest.run(`CASTLE_PARTS_SOURCE=build CASTLE_LAB_UPSTREAMS='*=deny' castle ${command}`);
 
   /** PATH:VALUE of every writable file in /proc/sys. ns_last_pid is a counter. */
   async function readSettings(): Promise<readonly string[]> {
@@ -100,7 +101,7 @@ test.skipIf(!canRunLab)("etcd starts on the kernel of Debian 12", { timeout: TIM
   const healthy = "service[etcd](Running): Health check successful";
   const consoles = ".local/state/castle/labs/*/machines/*/console.log";
   const output = await guest.run(`
-    CASTLE_PARTS_SOURCE=build castle up &
+    CASTLE_PARTS_SOURCE=build CASTLE_LAB_UPSTREAMS='*=deny' castle up &
     while kill -0 $! && ! grep -qsF '${healthy}' ${consoles}; do sleep 1; done
     cat ${consoles}`);
   expect(output).toContain(healthy);

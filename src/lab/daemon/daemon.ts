@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { mkdir } from "node:fs/promises";
 import type { Server } from "node:http";
-import { pid } from "node:process";
+import { env, pid } from "node:process";
 import type { Report } from "../../journal/step.ts";
 import { Secret } from "../../support/secret.ts";
 import { type LockHolder, withProcessLock } from "../../support/process-lock.ts";
@@ -93,6 +93,7 @@ async function serve(
     bridges: [settings.bridge],
     programs: { registry: settings.parts.registry, dns: settings.parts.coredns },
     agent: settings.agent,
+    uplink: settings.uplink && { ...settings.uplink, env, log },
     report,
   });
   onClose(() => lan.close());

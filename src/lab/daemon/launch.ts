@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { mkdir, open, readFile, rm } from "node:fs/promises";
 import { dirname } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { CastleError } from "../../errors/castle-error.ts";
 import { poll } from "../../support/poll.ts";
 import { endProcess } from "../../support/process-identity.ts";
@@ -67,7 +68,7 @@ export async function ensureLab(options: LaunchOptions): Promise<RunningLab> {
   assertSameNetwork(folders, settings, kept);
   const running = await waitForRunningDaemon(folders, signal);
   if (running !== undefined) {
-    if (running.descriptor.program === program) {
+    if (running.descriptor.program === program && isDeepStrictEqual(kept?.uplink, settings.uplink)) {
       if (kept !== undefined) await addVersions(running.control, settings, kept);
       return running;
     }

@@ -5,6 +5,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { versions } from "../../versions.ts";
 import type { LabFolders } from "../folders.ts";
+import { uplinkShape } from "../uplink/settings.ts";
 
 /** A Talos that machines can boot. */
 export const systemShape = z.strictObject({
@@ -40,6 +41,8 @@ const settingsShape = z.strictObject({
     nodeImages: z.string().optional(),
     images: z.array(z.strictObject({ repository: z.string(), tag: z.string(), layout: z.string() })),
   }),
+  /** A lab of an older castle has none until the next castle up. */
+  uplink: uplinkShape.optional(),
   /** Command that runs castle's lab agent; the daemon adds the agent's options. */
   agent: z.tuple([z.string()], z.string()),
 });

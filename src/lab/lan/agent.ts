@@ -8,7 +8,9 @@ import { gitServerShape, serveGit } from "./git-server.ts";
 import { findHolders } from "./holders.ts";
 import { nameUpdatesShape, serveNameUpdates } from "./name-updates.ts";
 import { findNeighbor } from "./neighbor.ts";
+import { registryRouterShape, serveRegistryRouter } from "./registry-router.ts";
 import { splice } from "./splice.ts";
+import { serveTunnels } from "./tunnels.ts";
 
 const optionsShape = z.strictObject({
   /** Path of the unix socket to listen on; undefined: there is no way in through this process. */
@@ -19,6 +21,9 @@ const optionsShape = z.strictObject({
   names: nameUpdatesShape.optional(),
   /** Repositories to serve; undefined: none. */
   git: gitServerShape.optional(),
+  registry: registryRouterShape.optional(),
+  /** The daemon's tunnel socket; undefined: pods reach no public host. */
+  tunnels: z.string().optional(),
   /** Milliseconds that a machine has to accept a connection; 5000 by default. */
   dialTimeout: z.int().optional(),
 });
@@ -46,6 +51,8 @@ export async function runAgent(options: AgentOptions): Promise<Agent> {
   if (options.discovery !== undefined) services.push(await serveDiscovery(options.discovery));
   if (options.names !== undefined) services.push(await serveNameUpdates(options.names));
   if (options.git !== undefined) services.push(await serveGit(options.git));
+  if (options.registry !== undefined) services.push(await serveRegistryRouter(options.registry));
+  if (options.tunnels !== undefined) services.push(await serveTunnels(options.tunnels));
   if (options.socket !== undefined)
     services.push(await serveSocket(options.socket, options.dialTimeout ?? 5_000));
   return {

@@ -16,7 +16,12 @@ export interface DnsOptions {
   /** Folder for its config. */
   readonly run: string;
   readonly namespace?: string;
+  /** With internet access: the hosts that the user named. */
+  readonly upstreams?: readonly string[] | undefined;
 }
+
+/** Where the agent resolves public names, on the LAN's loopback. */
+export const TUNNEL_DNS_PORT = 5354;
 
 /** Names to addresses. */
 export type Hosts = Readonly<Record<string, readonly string[]>>;
@@ -28,7 +33,7 @@ export function zoneFile(hosts: string): string {
 
 /**
  * Writes the LAN's name server's config and says how to run it. It knows the names in the hosts file, forward and
- * reverse, and those of its zone, and answers NXDOMAIN to everything else: no query leaves the lab.
+ * reverse, and those of its zone, and passes the rest to the agent. Without internet access it answers NXDOMAIN instead.
  */
 export async function prepareDnsProgram(options: DnsOptions): Promise<Program> {
   const nothing = join(options.run, "nothing.zone");
@@ -36,6 +41,12 @@ export async function prepareDnsProgram(options: DnsOptions): Promise<Program> {
   // The hosts plugin alone answers SERVFAIL to unknown names, which resolvers try again; an empty root zone says no.
   await writeFileAtomic(nothing, "@ 5 IN SOA lan. nobody.lan. 1 3600 600 86400 5\n@ 5 IN NS lan.\n");
   await editZone(zoneFile(options.hosts), (records) => records);
+  const forward = `forward . 127.0.0.1:${TUNNEL_DNS_PORT} {\n        prefer_udp\n    }`;
+  const rest = options.upstreams === undefined ? `file ${nothing} . {\n        reload 0\n    }` : forward;
+  // The user's own network may use the domain lan, too.
+  const named = [...new Set(options.upstreams?.map((host) => host.replace("*.", "")))]
+    .filter(isInZone)
+    .map((host) => `${host}:${options.port} {\n    bind ${options.host}\n    ${forward}\n}\n`);
   await writeFileAtomic(
     config,
     `.:${options.port} {
@@ -49,11 +60,9 @@ export async function prepareDnsProgram(options: DnsOptions): Promise<Program> {
     file ${zoneFile(options.hosts)} lan. {
         reload 200ms
     }
-    file ${nothing} . {
-        reload 0
-    }
+    ${rest}
 }
-`,
+${named.join("")}`,
   );
   return {
     name: "dns",

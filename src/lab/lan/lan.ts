@@ -6,6 +6,8 @@ import type { Report } from "../../journal/step.ts";
 import { exists } from "../../support/exists.ts";
 import type { LabDescriptor } from "../descriptor.ts";
 import { lanNamespace } from "../namespaces.ts";
+import { parseUpstreamRules } from "../uplink/rules.ts";
+import { serveUplink, type UplinkOptions } from "../uplink/uplink.ts";
 import type { AgentOptions } from "./agent.ts";
 import { type DialOptions, dialLan, findHoldersOnLan, probeLan } from "./dial.ts";
 import { type Hosts, addHosts, prepareDnsProgram, writeHosts, zoneFile } from "./dns.ts";
@@ -41,11 +43,15 @@ export interface LanOptions extends LanLocation {
   readonly programs: { readonly registry: string; readonly dns: string };
   /** Command that calls `runAgent` with the JSON that is added as its last argument. */
   readonly agent: readonly [string, ...string[]];
+  /** Undefined: the LAN has only its own images and names. */
+  readonly uplink?: UplinkOptions | undefined;
   readonly report?: Report;
   readonly signal?: AbortSignal;
 }
 
 const REGISTRY_PORT = 5000;
+/** With an uplink the agent takes the usual port, and the registry this one. */
+const ROUTED_REGISTRY_PORT = 4999;
 const DISCOVERY_PORT = 3000;
 const DNS_PORT = 53;
 /** The kernel's limit for the path of a unix socket. */
@@ -57,6 +63,7 @@ export class Lan {
   readonly #options: LanOptions;
   readonly #processes: Processes;
   readonly #onDemand: OnDemandServices;
+  readonly #closed = new AbortController();
   /** Where a browser on this machine finds the castle's sites. */
   readonly siteProxy: SiteProxy;
 
@@ -122,6 +129,8 @@ export class Lan {
       const lan = new Lan(options, processes, forwards);
       await lan.#onDemand.resume();
       await lan.siteProxy.resume();
+      if (options.uplink !== undefined)
+        await serveUplink(options.uplink, uplinkSockets(options), lan.#closed.signal);
       return lan;
     } catch (error) {
       await processes.stop();
@@ -172,6 +181,7 @@ export class Lan {
 
   /** Ends what the daemon runs. The namespace stays, with the machines in it: `removeLan` takes that away. */
   async close(): Promise<void> {
+    this.#closed.abort();
     await Promise.all([this.forwards.close(), this.siteProxy.close()]);
     await this.#processes.stop();
   }
@@ -206,6 +216,22 @@ function endpointsOf({ lab, gateway, run }: LanOptions): LabDescriptor["lan"] {
   };
 }
 
+function uplinkSockets({ run }: LanLocation) {
+  return { images: join(run, "image.sock"), tunnels: join(run, "dial.sock") };
+}
+
+function buildAgentOptions(options: LanOptions): AgentOptions {
+  const { gateway: host, uplink } = options;
+  const { images: mirror, tunnels } = uplinkSockets(options);
+  return {
+    socket: endpointsOf(options).socket,
+    discovery: { host, port: DISCOVERY_PORT },
+    names: { host, port: NAME_UPDATES_PORT, zone: zoneFile(hostsFile(options)) },
+    registry: uplink && { host, port: REGISTRY_PORT, registryPort: ROUTED_REGISTRY_PORT, mirror },
+    tunnels: uplink?.internet === true ? tunnels : undefined,
+  };
+}
+
 function hostsFile({ state }: LanLocation): string {
   return join(state, "hosts");
 }
@@ -224,14 +250,16 @@ function storageOf({ state }: LanLocation): string {
 async function startServices(options: LanOptions, processes: Processes): Promise<void> {
   const namespace = await ensureLanNamespace(options, options.signal);
   await raiseSysctls(options);
-  const { gateway: host, run, signal } = options;
+  const { gateway: host, run, signal, uplink } = options;
+  const agentOptions = buildAgentOptions(options);
+  const registryPort = agentOptions.registry?.registryPort ?? REGISTRY_PORT;
   const { socket } = endpointsOf(options);
   await addHosts(hostsFile(options), ownHosts(options));
   const [registry, dns] = await Promise.all([
     prepareRegistryProgram({
       program: options.programs.registry,
       host,
-      port: REGISTRY_PORT,
+      port: registryPort,
       storage: storageOf(options),
       run,
       namespace,
@@ -241,6 +269,8 @@ async function startServices(options: LanOptions, processes: Processes): Promise
       host,
       port: DNS_PORT,
       hosts: hostsFile(options),
+      upstreams:
+        uplink?.internet === true ? parseUpstreamRules(uplink.upstreams).map((rule) => rule.host) : undefined,
       run,
       namespace,
     }),
@@ -253,11 +283,6 @@ async function startServices(options: LanOptions, processes: Processes): Promise
       },
       () => false,
     );
-  const agentOptions: AgentOptions = {
-    socket,
-    discovery: { host, port: DISCOVERY_PORT },
-    names: { host, port: NAME_UPDATES_PORT, zone: zoneFile(hostsFile(options)) },
-  };
   const agent: Program = {
     name: "agent",
     command: [...options.agent, JSON.stringify(agentOptions)],
@@ -265,7 +290,7 @@ async function startServices(options: LanOptions, processes: Processes): Promise
   };
   const programs: [Program, number][] = [
     [agent, DISCOVERY_PORT],
-    [registry, REGISTRY_PORT],
+    [registry, registryPort],
     [dns, DNS_PORT],
   ];
   const started = await Promise.all(

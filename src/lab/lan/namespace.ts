@@ -15,6 +15,9 @@ export interface LanNamespaceOptions {
   readonly bridges: readonly [string, ...string[]];
 }
 
+/** The gateway has all addresses of this /16, which is reserved for benchmarks. They stand for public hosts. */
+export const TUNNEL_PREFIX = "198.19";
+
 /** @throws CastleError lan/name-invalid */
 function validNamespace(lab: string): string {
   if (!/^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$/.test(lab)) {
@@ -75,7 +78,7 @@ export async function removeLanNamespace(lab: string): Promise<void> {
 }
 
 /**
- * The gateway has no way out: with forwarding on and no default route, connections to the internet fail at once instead
+ * The gateway routes nothing out: with forwarding on and no default route, connections to public addresses fail at once instead
  * of timing out. Bridged frames do not go through the gateway's netfilter. A machine that is not there is noticed after
  * 3 x 300 ms, and a connection to one that was unplugged breaks after about 13 s instead of 15 minutes.
  */
@@ -96,7 +99,7 @@ async function ensureBridges(
   signal?: AbortSignal,
 ): Promise<void> {
   const found = new Map((await listLinks(namespace)).map((link) => [link.ifname, link]));
-  const commands: string[] = ["link set lo up"];
+  const commands: string[] = ["link set lo up", `route replace local ${TUNNEL_PREFIX}.0.0/16 dev lo`];
   for (const [index, bridge] of bridges.entries()) {
     const existing = found.get(bridge);
     if (existing !== undefined && existing.linkinfo?.info_kind !== "bridge") {

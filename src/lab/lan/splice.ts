@@ -14,7 +14,8 @@ function pipeOneWay(from: Socket, to: Socket): void {
   from.on("close", () => {
     if (!from.readableEnded || !from.writableFinished) resetConnection(to);
   });
-  from.pipe(to);
+  if (from.destroyed) resetConnection(to);
+  else from.pipe(to);
 }
 
 /**
@@ -22,6 +23,6 @@ function pipeOneWay(from: Socket, to: Socket): void {
  */
 function resetConnection(socket: Socket): void {
   if (socket.destroyed) return;
-  if (socket.remotePort === undefined) socket.destroy();
+  if (socket.remotePort === undefined || "encrypted" in socket) socket.destroy();
   else socket.resetAndDestroy();
 }

@@ -107,7 +107,7 @@ export function toSecretValues(secrets: BackupContents["secrets"]): SecretValues
  * control plane, and the others join it afterwards.
  */
 export function createThrowawaySpec(castle: Castle): Castle {
-  const hypervisor = throwawayHypervisor(castle.name, { purpose: "proof", hosts: LAB_HOSTS });
+  const hypervisor = throwawayHypervisor(castle, { purpose: "proof", hosts: LAB_HOSTS });
   const name = hypervisor.lab;
   const [first] = controlPlanes(castle);
   if (first === undefined) throw new Error("a castle has a control plane");

@@ -26,7 +26,7 @@ export function createTwinSpec(castle: Castle, running: Versions): Castle {
       ntp: [],
     },
     nodes: isInLab ? nodes : nodes.map(keepPortablePatches),
-    hypervisor: throwawayHypervisor(name, { purpose: "twin", hosts: hypervisor.hosts }),
+    hypervisor: throwawayHypervisor(castle, { purpose: "twin", hosts: hypervisor.hosts }),
     talos: {
       version: running.talos,
       patches: isInLab ? talos.patches : selectPortable(talos.patches),

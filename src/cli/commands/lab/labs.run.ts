@@ -10,6 +10,7 @@ import {
   resolveLabParts,
   startLab,
 } from "../../../context/lab.ts";
+import { resolveUplink } from "../../../context/lab-uplink.ts";
 import { openCastleParts, openParts } from "../../../context/parts.ts";
 import { readSpecFile } from "../../../context/spec-file.ts";
 import { CastleError } from "../../../errors/castle-error.ts";
@@ -92,7 +93,9 @@ async function renewSettings(
 ): Promise<LabSettings> {
   const parts = openParts(context, readLabVersions(saved));
   await ensureLabParts(context, parts, installTools);
-  return { ...saved, ...(await resolveLabParts(context, parts)) };
+  const uplink =
+    saved.uplink && (await resolveUplink(context, { lab: saved.name, internet: saved.uplink.internet }));
+  return { ...saved, uplink, ...(await resolveLabParts(context, parts)) };
 }
 
 /** Files with endpoint, token and certificate that only root can read: a token must not appear on a terminal. */
