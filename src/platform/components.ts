@@ -13,6 +13,7 @@ import { flux } from "./flux.ts";
 import { fluxHelm } from "./flux-helm.ts";
 import { renderFluxSync, SYNC_NAME } from "./flux-sync.ts";
 import { metallb } from "./metallb.ts";
+import { metricsServer } from "./metrics-server.ts";
 import { monitoring } from "./monitoring/monitoring.ts";
 import type { PlatformContext } from "./platform-context.ts";
 import { sites } from "./sites.ts";
@@ -30,6 +31,7 @@ export const descriptors = {
   "cert-manager": certManager,
   sites,
   monitoring,
+  "metrics-server": metricsServer,
   "castle-apps": apps,
 } satisfies Record<ComponentName, Descriptor>;
 

@@ -1,0 +1,187 @@
+import type { Descriptor, ModuleFiles } from "./component.ts";
+import { labels, selector } from "./labels.ts";
+import type { Manifest } from "./manifest.ts";
+import { deadNodeTolerations, podSecurity, restrictedContainer, restrictedPod } from "./pod.ts";
+
+const NAME = "metrics-server";
+const VERSION = "v0.8.1";
+const MODULE = "sigs.k8s.io/metrics-server";
+/** The namespace and the roles do not have upstream's names, so Flux never overwrites or prunes a user's installation. */
+const namespace = "castle-metrics";
+const metadata = { name: NAME, namespace, labels: labels(NAME, NAME) };
+const HTTPS = { name: "https", containerPort: 10250, protocol: "TCP" };
+const RBAC = "rbac.authorization.k8s.io";
+
+const IMAGES = {
+  metricsServer: {
+    repository: "registry.k8s.io/metrics-server/metrics-server",
+    tag: VERSION,
+    lab: {
+      program: {
+        name: NAME,
+        version: VERSION,
+        purpose: "Serves the CPU and memory usage of nodes and pods",
+        seconds: 60,
+        group: NAME,
+        package: `${MODULE}/cmd/metrics-server`,
+        ldflags: `-X k8s.io/client-go/pkg/version.gitVersion=${VERSION}`,
+      },
+      path: "/metrics-server",
+      entrypoint: ["/metrics-server"],
+      user: "65534",
+    },
+  },
+};
+
+const TEMPLATES =
+  `apiservice certificate clusterrole clusterrole-aggregated-reader clusterrole-nanny clusterrolebinding
+  clusterrolebinding-auth-delegator clusterrolebinding-nanny configmaps-nanny deployment pdb psp role-nanny rolebinding
+  rolebinding-nanny service serviceaccount servicemonitor`
+    .split(/\s+/)
+    .map((name) => `templates/${name}.yaml`);
+
+const CHART: ModuleFiles = {
+  name: "metrics-server-chart",
+  version: VERSION,
+  purpose: "An upstream Helm chart, for tests",
+  group: NAME,
+  folders: [
+    {
+      module: MODULE,
+      root: "charts/metrics-server",
+      files: ["Chart.yaml", "values.yaml", "templates/_helpers.tpl", "templates/NOTES.txt", ...TEMPLATES].map(
+        (path) => [path, path],
+      ),
+    },
+  ],
+};
+
+/** Serves the Metrics API, which `kubectl top` and autoscalers read. */
+export const metricsServer: Descriptor<typeof IMAGES> = {
+  isEnabled: ({ monitoring }) => monitoring?.metricsServer === true,
+  dependsOn: [],
+  images: IMAGES,
+  testParts: [CHART],
+  render: ({ images }) => ({
+    files: {
+      "namespace.yaml": [
+        {
+          apiVersion: "v1",
+          kind: "Namespace",
+          metadata: { name: namespace, labels: { ...metadata.labels, ...podSecurity("restricted") } },
+        },
+      ],
+      "rbac.yaml": renderRoles(),
+      "deployment.yaml": [renderDeployment(images.metricsServer)],
+      "service.yaml": renderServices(),
+    },
+  }),
+};
+
+function renderRoles(): readonly Manifest[] {
+  const apiVersion = `${RBAC}/v1`;
+  const read = { resources: ["nodes", "pods"], verbs: ["get", "list", "watch"] };
+  const bind = (kind: string, role: string, binding: Manifest["metadata"]) => ({
+    apiVersion,
+    kind: `${kind}Binding`,
+    metadata: { ...binding, labels: metadata.labels },
+    roleRef: { apiGroup: RBAC, kind, name: role },
+    subjects: [{ kind: "ServiceAccount", name: NAME, namespace }],
+  });
+  return [
+    { apiVersion: "v1", kind: "ServiceAccount", metadata },
+    {
+      apiVersion,
+      kind: "ClusterRole",
+      metadata: { name: namespace, labels: metadata.labels },
+      rules: [
+        { apiGroups: [""], resources: ["nodes/metrics"], verbs: ["get"] },
+        { apiGroups: [""], ...read },
+      ],
+    },
+    {
+      apiVersion,
+      kind: "ClusterRole",
+      metadata: {
+        name: `${namespace}:reader`,
+        labels: { ...metadata.labels, [`${RBAC}/aggregate-to-view`]: "true" },
+      },
+      rules: [{ apiGroups: ["metrics.k8s.io"], ...read }],
+    },
+    bind("ClusterRole", namespace, { name: namespace }),
+    bind("ClusterRole", "system:auth-delegator", { name: `${namespace}:auth-delegator` }),
+    bind("Role", "extension-apiserver-authentication-reader", { name: namespace, namespace: "kube-system" }),
+  ];
+}
+
+function renderDeployment(image: string): Manifest {
+  const probe = (path: string) => ({
+    httpGet: { path, port: HTTPS.name, scheme: "HTTPS" },
+    timeoutSeconds: 5,
+  });
+  const container = {
+    name: NAME,
+    image,
+    args: [
+      // Talos' kubelets sign their own serving certificates, unless the user runs an approver for their requests.
+      "--kubelet-insecure-tls",
+      "--kubelet-preferred-address-types=InternalIP",
+      "--kubelet-use-node-status-port",
+      "--cert-dir=/tmp",
+      `--secure-port=${HTTPS.containerPort}`,
+      "--metric-resolution=15s",
+    ],
+    ports: [HTTPS],
+    livenessProbe: { ...probe("/livez"), failureThreshold: 6 },
+    // Ready before the second scrape: while an APIService is unavailable, no namespace can be deleted.
+    readinessProbe: { ...probe("/readyz?exclude=metric-storage-ready"), periodSeconds: 2 },
+    resources: { limits: { memory: "512Mi" }, requests: { cpu: "20m", memory: "64Mi" } },
+    securityContext: restrictedContainer,
+    volumeMounts: [{ name: "tmp", mountPath: "/tmp" }],
+  };
+  return {
+    apiVersion: "apps/v1",
+    kind: "Deployment",
+    metadata,
+    spec: {
+      replicas: 1,
+      selector: { matchLabels: selector(NAME, NAME) },
+      template: {
+        metadata: { labels: metadata.labels },
+        spec: {
+          containers: [container],
+          priorityClassName: "system-cluster-critical",
+          securityContext: restrictedPod,
+          serviceAccountName: NAME,
+          tolerations: deadNodeTolerations,
+          volumes: [{ name: "tmp", emptyDir: {} }],
+        },
+      },
+    },
+  };
+}
+
+function renderServices(): readonly Manifest[] {
+  const ports = [{ name: HTTPS.name, port: 443, protocol: "TCP", targetPort: HTTPS.name }];
+  return [
+    { apiVersion: "v1", kind: "Service", metadata, spec: { ports, selector: selector(NAME, NAME) } },
+    {
+      apiVersion: "apiregistration.k8s.io/v1",
+      kind: "APIService",
+      metadata: {
+        name: "v1beta1.metrics.k8s.io",
+        labels: metadata.labels,
+        // A cluster has only one. If it points to the user's own server, it stays that way.
+        annotations: { "kustomize.toolkit.fluxcd.io/ssa": "IfNotPresent" },
+      },
+      spec: {
+        group: "metrics.k8s.io",
+        groupPriorityMinimum: 100,
+        insecureSkipTLSVerify: true,
+        service: { name: NAME, namespace },
+        version: "v1beta1",
+        versionPriority: 100,
+      },
+    },
+  ];
+}
