@@ -184,7 +184,7 @@ export const longSuites: readonly Suite[] = [
       "src/context/{parts,programs}.ts",
       ".github/**",
     ],
-    sets: PLATFORM,
+    sets: [...PLATFORM, "metrics-server"],
     parts: ["terraform-provider-proxmox"],
   },
   {

@@ -2,7 +2,7 @@
 #
 # The fortress of the chronicle, in the lab: three control planes, two workers, one VIP, and on top of it Flux, MetalLB,
 # Traefik, certificates and a site, all on this machine. `npm start` raises it and ends with the example blog online.
-# The name, the hypervisor and `gitops: {}` alone would give the same castle.
+# The name, the hypervisor and `gitops: {}` alone would give the same castle, without metrics-server.
 castle: fortress
 hypervisor: lab
 
@@ -28,6 +28,9 @@ loadBalancer: { pool: 192.168.1.230-192.168.1.239 }
 
 # Traefik, with certificates of the lab's own authority, which stands in for Let's Encrypt.
 ingress: { tls: { acme: letsencrypt } }
+
+# For kubectl top.
+monitoring: { metricsServer: true }
 
 # The blog's repository: `npm start` makes it from examples/blog, with the lab's Git server as its remote. From then on:
 # edit, git commit, git push, castle publish.

@@ -23,3 +23,9 @@ it("asks for the monitoring only where it is wanted", () => {
     "monitoring",
   ]);
 });
+
+it("only a castle with metrics-server needs its parts", () => {
+  const monitoring = { prometheus: false, grafana: false, metricsServer: true };
+  expect(partSets({ gitops, monitoring })).toEqual(["machines", "platform", "metrics-server"]);
+  expect(partSets({ monitoring })).toEqual(["machines"]);
+});

@@ -11,6 +11,7 @@ import { ensureParts, startPlan } from "./builder.ts";
 import { planParts } from "./plan.ts";
 import { partsCatalogue } from "./catalogue.ts";
 import type { Part } from "./part.ts";
+import { allPartSets } from "./part-sets.ts";
 import { PartsStore } from "./store.ts";
 import { identify } from "../support/process-identity.ts";
 import { withStoreLock } from "./store-lock.ts";
@@ -273,11 +274,11 @@ describe("the catalogue", () => {
       modules,
     });
     expect(await store.key("node-rootfs")).toMatch(/^[0-9a-f]{64}$/);
-    const everything = store.defaultParts(["machines", "platform", "monitoring"]);
+    const everything = store.defaultParts(allPartSets);
     const built = new Set((await store.missing(everything)).map(({ name }) => name));
     const names = partsCatalogue.map(({ name }) => name);
-    // Only machines without Terraform need the first, and only tests the second.
-    expect(names.filter((name) => !built.has(name))).toEqual(["tofu", "promtool"]);
+    // Only machines without Terraform need the first, and only tests the others.
+    expect(names.filter((name) => !built.has(name))).toEqual(["tofu", "promtool", "metrics-server-chart"]);
   });
 
   it("makes nothing of the platform for a castle that ends at its nodes", async () => {

@@ -15,6 +15,7 @@ const example = (name: string) =>
   castleOf(readFileSync(new URL(`../../examples/${name}/castle.yaml`, import.meta.url), "utf8"));
 
 const SHORTEST = "castle: fortress\nhypervisor: lab\n";
+const METRICS = "monitoring: { metricsServer: true }\n";
 const idsOf = ({ nodes }: Castle) =>
   nodes.map(({ name, address, mac, vmid, host }) => [name, address, mac, vmid, host]);
 
@@ -33,9 +34,9 @@ describe("resolve", () => {
     ]);
   });
 
-  test("the lab's example is what the shortest file gives, but for the folder of its site", () => {
+  test("the lab's example is what the shortest file gives, but for metrics-server and the folder of its site", () => {
     const { sites = [], ...rest } = example("lab");
-    const { sites: usual = [], ...shortest } = castleOf(`${SHORTEST}gitops: {}\n`);
+    const { sites: usual = [], ...shortest } = castleOf(`${SHORTEST}${METRICS}gitops: {}\n`);
     expect(rest).toEqual(shortest);
     expect(sites).toEqual(usual.map((site) => ({ ...site, source: "../blog-src" })));
   });
@@ -53,8 +54,8 @@ describe("resolve", () => {
     expect(castleOf(`${SHORTEST}gitops: {}\nsites: []\n`)).toMatchObject({ sites: [] });
   });
 
-  test("the templates are valid, and the lab's says nothing but the defaults", () => {
-    expect(castleOf(renderTemplate("fortress", "lab"))).toEqual(castleOf(SHORTEST));
+  test("the templates are valid, and the lab's says nothing but the defaults and metrics-server", () => {
+    expect(castleOf(renderTemplate("fortress", "lab"))).toEqual(castleOf(SHORTEST + METRICS));
     expect(castleOf(renderTemplate("keep", "proxmox")).hypervisor).toMatchObject({
       kind: "proxmox",
       hosts: ["pve"],
@@ -131,7 +132,8 @@ describe("resolve", () => {
 const idsFor = (text: string) => warnings(castleOf(text)).map(({ id }) => id);
 
 describe("warnings", () => {
-  test("none for the examples", () => {
+  test("none for the examples and a new lab", () => {
+    expect(idsFor(renderTemplate("fortress", "lab"))).toEqual([]);
     expect(warnings(example("lab"))).toEqual([]);
     expect(warnings(example("rack"))).toEqual([]);
   });

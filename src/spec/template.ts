@@ -35,7 +35,7 @@ ${stringify({ nodes })}${sharedSections(name, "proxmox", pool ?? "FIRST-LAST")}`
 
 function labTemplate(name: string): string {
   return `# A castle in the lab: real Talos nodes on this machine. The name and the hypervisor are enough;
-# every value below is the default, or an example behind a #.
+# every value below except metricsServer is the default, or an example behind a #.
 castle: ${name}
 hypervisor: lab
 
@@ -132,9 +132,15 @@ ${prefix}kubernetes:
 # gitops: { repository: https://git.lan/tazlab-k8s.git, branch: main, path: clusters/${name} }
 # registry: registry.lan/tazlab # where castle puts images of its own for a rack's nodes; a lab serves them itself
 # secrets: file # or: { infisical: { project: ID, environment: prod } }
-# monitoring: { prometheus: true, grafana: true, webhook: https://alerts.lan/castle }
 # disks: { encryption: { key: nodeID } } # or: static, { kms: https://kms.lan:4443 }
 # sites:
 #   - { name: blog, host: blog.tazlab.net, source: ../blog-src, image: registry.lan/tazlab/blog }
+
+# Installed only with gitops.
+monitoring:
+  metricsServer: true # for kubectl top; set it to false if you install your own
+  # prometheus: true
+  # grafana: true
+  # webhook: https://alerts.lan/castle
 `;
 }

@@ -93,7 +93,8 @@ function nothingInstalls({ gitops, ingress, monitoring, sites }: Castle): SpecWa
   if (gitops !== undefined) return undefined;
   const sections = [
     ...(ingress === undefined ? [] : ["ingress"]),
-    ...(monitoring === undefined ? [] : ["monitoring"]),
+    // Not for metricsServer, which `castle init` writes before there is a repository.
+    ...(monitoring?.prometheus === true || monitoring?.grafana === true ? ["monitoring"] : []),
     ...(sites === undefined || sites.length === 0 ? [] : ["sites"]),
   ];
   if (sections.length === 0) return undefined;

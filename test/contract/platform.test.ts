@@ -22,7 +22,7 @@ loadBalancer: { pool: 192.168.1.230-192.168.1.239 }
 ingress: { tls: { acme: letsencrypt, email: me@example.org } }
 gitops: { repository: https://git.lan/tazlab-k8s.git }
 registry: registry.lan/tazlab
-monitoring: { prometheus: true, grafana: true, webhook: secret }
+monitoring: { prometheus: true, grafana: true, metricsServer: true, webhook: secret }
 sites:
   - { name: blog, host: blog.tazlab.net, source: ../blog-src, image: registry.lan/tazlab/blog }
 `;

@@ -6,7 +6,7 @@ import { isSameImage } from "../../image/image-name.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { readResource } from "../../kubernetes/read-resource.ts";
 import type { UnreadyWorkload } from "../../kubernetes/unready-workloads.ts";
-import { platformImages } from "../../platform/platform-context.ts";
+import { platformImages } from "../../platform/components.ts";
 import { SITE, siteNamespace } from "../../platform/site-names.ts";
 import type { Castle, Site } from "../../spec/castle.ts";
 import { exists } from "../../support/exists.ts";

@@ -6,7 +6,8 @@ import { refusal, StubApi } from "../../../test/fixtures/stub-api.ts";
 import { RegistryClient } from "../../image/registry-client.ts";
 import type { Report } from "../../journal/step.ts";
 import { monitoring } from "../../platform/monitoring/monitoring.ts";
-import { platformImages } from "../../platform/platform-context.ts";
+import { platformImages } from "../../platform/components.ts";
+import { SourceObjects } from "../../platform/sources.ts";
 import { vipWarden } from "../../talos/vip-warden.ts";
 import { omitMissingImages } from "./missing-images.ts";
 
@@ -52,7 +53,8 @@ it.each([
 ])("leaves out both, and the alert for a missing exporter: %j", async (given) => {
   const { castle, warnings } = await omit(given);
   expect(vipWarden(castle)).toEqual([]);
-  const manifests = JSON.stringify(monitoring(castle, platformImages(castle), []).files);
+  const input = { castle, images: platformImages(castle), sources: new SourceObjects({}) };
+  const manifests = JSON.stringify(monitoring.render({ ...input, context: { repository: { url: "" } } }));
   expect(manifests).toContain("EtcdQuorumLost");
   expect(manifests).not.toMatch(/tazlab\/exporter|MonitoringBlind/);
   expect(warnings).toMatchObject(

@@ -3,7 +3,7 @@ import { isFailure } from "../../errors/failure.ts";
 import { parseImageName } from "../../image/image-name.ts";
 import { splitReference } from "../../gitops/edit/reference-parts.ts";
 import { readResource } from "../../kubernetes/read-resource.ts";
-import { platformImages } from "../../platform/platform-context.ts";
+import { platformImages } from "../../platform/components.ts";
 import { ownImage } from "../../spec/defaults.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
 import { versions } from "../../versions.ts";
