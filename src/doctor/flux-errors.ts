@@ -33,7 +33,7 @@ const FIXES: readonly (readonly [RegExp, string])[] = [
   [/is SOPS encrypted/, "set spec.decryption, with provider sops and the Secret that holds the key"],
   [
     /decryption failed|error decrypting|sops data key|decryption Secret|secrets? "\S*sops\S*" not found/i,
-    "Flux lacks the SOPS key: add it to the Secret in spec.decryption, or encrypt the file for a key that is there (docs/secrets.md)",
+    "add the file's SOPS key to the Secret in spec.decryption; in a castle: CASTLE_SOPS_AGE_KEY=FILE castle up",
   ],
   [/namespaces "\S+" not found/, "add a manifest for that Namespace"],
   [/namespace not specified/, "set metadata.namespace in the manifest, or namespace in kustomization.yaml"],

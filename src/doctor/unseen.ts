@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { APPS } from "../platform/app-names.ts";
 import type { DoctorInput, UnseenObjects } from "./disease.ts";
 import type { Manifest } from "./manifests/manifest.ts";
 
@@ -37,6 +38,8 @@ export function unseenObjects({
 
 /** Objects that name a Helm chart: Flux', k3s' and Argo CD's. */
 function chartObjects({ name, namespace, body, origin }: Manifest): readonly UnseenObjects[] {
+  // Its folders are read.
+  if (name === APPS) return [];
   const release = Release.safeParse(body).data;
   if (release !== undefined) {
     return [{ namespace: release.spec.targetNamespace ?? namespace, source: `Helm chart ${name}`, origin }];

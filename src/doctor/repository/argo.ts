@@ -140,7 +140,7 @@ function isIncluded(
 }
 
 /** `*` within a folder, `**` through folders, `{a,b}` and `?`. */
-function globToRegExp(pattern: string): RegExp {
+export function globToRegExp(pattern: string): RegExp {
   const source = pattern.replaceAll(/\*\*\/?|[*?{},.+^$()|[\]\\]/g, (sign) => {
     const known = { "*": "[^/]*", "?": "[^/]", "{": "(?:", "}": ")", ",": "|" }[sign];
     return known ?? (sign.startsWith("**") ? ".*" : `\\${sign}`);

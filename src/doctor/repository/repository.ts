@@ -3,6 +3,7 @@ import type { Diagnosis, UnseenObjects } from "../disease.ts";
 import { type Manifest, itemsOf, manifestOf } from "../manifests/manifest.ts";
 import { openCommand } from "../remedy.ts";
 import type { App } from "./app.ts";
+import { isFoldersRelease, listFolderApps } from "./app-folders.ts";
 import { argoApps, isArgoApp } from "./argo.ts";
 import { type FindValues, fluxApp, isFluxApp } from "./flux.ts";
 import type { Build } from "./build.ts";
@@ -84,6 +85,7 @@ class Renderer {
   #appsOf(object: BuiltObject): { apps: readonly App[]; unseen: readonly UnseenObjects[] } {
     const place = this.#files.place(object.file, object.line);
     if (isArgoApp(object)) return argoApps(object, place, this.#files);
+    if (isFoldersRelease(object)) return { apps: listFolderApps(object, place, this.#files), unseen: [] };
     const app = isFluxApp(object) ? fluxApp(object, place, this.#findValues) : undefined;
     return { apps: app === undefined ? [] : [app], unseen: [] };
   }
@@ -104,7 +106,7 @@ class Renderer {
    * off.
    */
   #roots(): readonly BuiltObject[] {
-    const all = this.#objects.filter((object) => isFluxApp(object) || isArgoApp(object));
+    const all = this.#objects.filter(isApp);
     const folders = all.map((object) =>
       this.#appsOf(object).apps.flatMap((app) => this.#folderOf(app) ?? []),
     );
@@ -151,7 +153,7 @@ class Renderer {
         clusterOf(target).unseen.push(...build.unseen);
         for (const one of build.objects) {
           clusterOf(target).objects.set(keyOf(one), one);
-          if (isFluxApp(one) || isArgoApp(one)) queue.push({ object: one, cluster: target });
+          if (isApp(one)) queue.push({ object: one, cluster: target });
         }
       }
     }
@@ -290,7 +292,11 @@ class Renderer {
 
 /** Kinds that bring others, and those whose values they use. */
 const BRINGS =
-  /^\s*-?\s*"?kind"?:\s*["']?(?:Kustomization|FluxInstance|Application|ApplicationSet|ConfigMap|Secret)\b/m;
+  /^\s*-?\s*"?kind"?:\s*["']?(?:Kustomization|FluxInstance|HelmRelease|Application|ApplicationSet|ConfigMap|Secret)\b/m;
+
+function isApp(object: BuiltObject): boolean {
+  return isFluxApp(object) || isArgoApp(object) || isFoldersRelease(object);
+}
 
 function contentOf(files: SourceFiles, file: string): string {
   try {

@@ -1,0 +1,46 @@
+import { join, posix } from "node:path";
+import { z } from "zod";
+import { APPS } from "../../platform/app-names.ts";
+import type { App } from "./app.ts";
+import { globToRegExp } from "./argo.ts";
+import type { BuiltObject } from "./objects.ts";
+import type { SourceFiles } from "./source-files.ts";
+
+/** castle's HelmRelease that creates a Kustomization for each folder in PATH/apps. */
+const FoldersRelease = z.object({
+  kind: z.literal("HelmRelease"),
+  metadata: z.object({ name: z.literal(APPS) }),
+  spec: z.object({ values: z.object({ spec: z.object({ path: z.string() }) }) }),
+});
+
+export function isFoldersRelease({ body }: Pick<BuiltObject, "body">): boolean {
+  return body["kind"] === "HelmRelease" && FoldersRelease.safeParse(body).success;
+}
+
+/** The applications that the release's chart would list. */
+export function listFolderApps(release: BuiltObject, place: string, files: SourceFiles): readonly App[] {
+  const { path } = FoldersRelease.parse(release.body).spec.values.spec;
+  const folder = join(files.root, path);
+  if (!files.isFolder(folder)) return [];
+  const ignored = readIgnored(files, join(folder, ".helmignore"));
+  return files
+    .entries(folder)
+    .filter((entry) => entry.isDirectory() && !ignored.some((pattern) => pattern.test(entry.name)))
+    .map(({ name }) => ({
+      name: `application ${name}`,
+      place,
+      origin: release,
+      source: APPS,
+      path: posix.join(path, name),
+      pathField: ["spec", "values", "spec", "path"],
+      style: "kustomize",
+      overlay: { place },
+    }));
+}
+
+function readIgnored(files: SourceFiles, file: string): readonly RegExp[] {
+  const lines = files.isFile(file) ? files.text(file).split("\n") : [];
+  return [".*", ...lines]
+    .flatMap((line) => /^\/?([\w .*?-]+)\/?$/.exec(line.trim())?.[1] ?? [])
+    .map(globToRegExp);
+}
