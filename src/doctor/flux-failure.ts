@@ -39,6 +39,9 @@ export function diagnoseFailure(input: DoctorInput, flux: FluxObject, failed = f
   const words = releaseError ?? verdict.words;
   const isStalled = verdict.kind === "false" && verdict.final;
   const lacksSource = NO_ARTIFACT.test(words) || MISSING_SOURCE.test(words);
+  const awaited = UNHEALTHY.test(words) ? listDeployed(input, flux) : [];
+  // Flux lists what is not ready as KIND/NAMESPACE/NAME.
+  const unready = awaited.filter((one) => words.includes(`${one.replace(" ", "/")} `));
   return {
     severity: "critical",
     object,
@@ -48,10 +51,8 @@ export function diagnoseFailure(input: DoctorInput, flux: FluxObject, failed = f
       : MISSING_SOURCE.test(words)
         ? `no ${source}`
         : object,
-    explainedBy: [
-      ...(source !== undefined && lacksSource ? [source] : []),
-      ...(UNHEALTHY.test(words) ? listDeployed(input, flux) : []),
-    ],
+    explainedBy: source !== undefined && lacksSource ? [source] : awaited,
+    ...(unready.length === 0 ? {} : { symptoms: unready }),
     isOnlySymptom:
       lacksSource && measureAge(input, since) < (MISSING_SOURCE.test(words) ? SETTLE_MS : PATIENCE_MS),
     message: `${isStalled ? "it is stalled" : "it is not Ready"}: ${words}`,

@@ -2,6 +2,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
+import { platformCastle } from "../../../test/fixtures/examination/platform.ts";
+import { smallSources } from "../../../test/fixtures/platform-sources.ts";
+import { renderOverrides } from "../../platform/overrides.ts";
+import { renderPlatform } from "../../platform/render.ts";
 import { diagnose } from "../diagnose.ts";
 import { readPath } from "./read.ts";
 
@@ -186,5 +190,43 @@ describe("what cannot be read is reported", () => {
     expect(unread).toEqual([]);
     expect(unseen).toEqual([expect.stringContaining("repo/talos/node.yaml:1 is a template")]);
     expect(charts.flatMap(({ manifests }) => manifests)).toEqual([]);
+  });
+});
+
+describe("a castle's repository", () => {
+  const castle = platformCastle();
+  const platform = renderPlatform(castle, smallSources, {
+    repository: { url: "https://git.lan/home.git" },
+    siteImages: {},
+  });
+  const fresh = Object.fromEntries([
+    ...[...platform].map(([path, text]) => [`clusters/fortress/castle/${path}`, text] as const),
+    ...renderOverrides(castle),
+  ]);
+  const apps = "clusters/fortress/apps";
+
+  test("has nothing that does not build or stays unseen", () => {
+    const { found, unread, unseen } = read(fresh);
+    // The small upstream manifests are incomplete.
+    expect([...found.filter((one) => !one.startsWith("refused-object")), ...unread, ...unseen]).toEqual([]);
+  });
+
+  test("deploys each folder in PATH/apps that is not ignored", () => {
+    const { diagnoses } = read({
+      ...fresh,
+      [`${apps}/shop/deep/web.yaml`]: app("shop", "web"),
+      [`${apps}/wiki/kustomization.yaml`]: "resources: [absent.yaml]\n",
+      [`${apps}/old/web.yaml`]: app("old", "web"),
+      [`${apps}/.helmignore`]: "# not deployed\n/old/\n",
+    });
+    expect(diagnoses.filter(({ evidence }) => evidence.join().includes(apps))).toMatchObject([
+      {
+        disease: "kustomize-build",
+        severity: "critical",
+        evidence: [expect.stringContaining("application wiki")],
+      },
+      { object: "Service default/shop", severity: "critical" },
+      { object: "Service default/old", severity: "warning" },
+    ]);
   });
 });
