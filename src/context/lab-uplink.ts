@@ -1,9 +1,13 @@
 import { join, resolve } from "node:path";
+import { parse } from "yaml";
+import { z } from "zod";
 import { readSettings } from "../lab/daemon/settings.ts";
 import { parseUpstreamRules } from "../lab/uplink/rules.ts";
 import type { UplinkSettings } from "../lab/uplink/settings.ts";
-import type { LabHypervisor } from "../spec/castle.ts";
+import type { Castle, LabHypervisor } from "../spec/castle.ts";
+import { exists } from "../support/exists.ts";
 import { sha256 } from "../support/sha256.ts";
+import { writeFileAtomic } from "../support/write-file.ts";
 import { type HostContext, labFoldersFor, resolvePaths } from "./context.ts";
 
 const INHERITED = /^(?:(?:https?|no)_proxy|CASTLE_MIRROR|NODE_EXTRA_CA_CERTS)$/i;
@@ -11,7 +15,7 @@ const INHERITED = /^(?:(?:https?|no)_proxy|CASTLE_MIRROR|NODE_EXTRA_CA_CERTS)$/i
 /** @throws CastleError command/usage, lab/settings-broken */
 export async function resolveUplink(
   context: HostContext,
-  { lab, twinOf = lab, internet = true }: Pick<LabHypervisor, "lab" | "twinOf" | "internet">,
+  { lab, twinOf = lab, internet }: Pick<LabHypervisor, "lab" | "twinOf" | "internet">,
 ): Promise<UplinkSettings> {
   const { env } = context;
   const folders = labFoldersFor(context, twinOf);
@@ -22,10 +26,32 @@ export async function resolveUplink(
   const cache = [env["CASTLE_IMAGE_CACHE"], saved?.cache].find(Boolean);
   const inherited = Object.keys(env).filter((name) => INHERITED.test(name));
   return {
-    internet,
+    internet: internet ?? ((await exists(folders.restoredRack)) ? "images" : true),
     upstreams,
     cache: resolve(cache ?? join(resolvePaths(context).parts, "..", "images")),
     loaded: resolve(folders.loadedImages),
     environment: sha256(JSON.stringify(env, inherited.toSorted())),
   };
+}
+
+const rackShape = z.object({ hypervisor: z.object({ proxmox: z.object({}) }) });
+
+/**
+ * The workloads in a rack's backup hold its credentials, so a lab that restores one defaults to images only.
+ * @param spec the castle.yaml in the backup
+ */
+export async function isolateRestoredRack(
+  context: HostContext,
+  hypervisor: Castle["hypervisor"],
+  spec: string,
+): Promise<void> {
+  if (hypervisor.kind !== "lab" || !rackShape.safeParse(parse(spec, { merge: true })).success) return;
+  await writeFileAtomic(labFoldersFor(context, hypervisor.lab).restoredRack, "");
+  if (hypervisor.internet !== undefined) return;
+  context.report({
+    type: "warning",
+    message:
+      "The backup is from a rack. The lab only pulls images, so that it cannot write to the rack's backups or DNS",
+    hint: "for full access, set hypervisor.lab.internet: true and run castle up",
+  });
 }

@@ -1,6 +1,6 @@
 import { createHash, randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { mkdir, open, readFile, rename, rm } from "node:fs/promises";
+import { mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import { exists } from "../support/exists.ts";
@@ -72,6 +72,14 @@ export class ImageStore {
   /** Takes over a verified file on the same file system. */
   async moveBlob(digest: string, file: string): Promise<void> {
     await rename(file, await this.#prepareBlobFile(digest));
+  }
+
+  /** Bytes of all blobs. */
+  async measure(): Promise<number> {
+    const blobs = join(this.#folder, "blobs", "sha256");
+    const names = await readdir(blobs).catch(() => []);
+    const files = await Promise.all(names.map((name) => stat(join(blobs, name)).catch(() => ({ size: 0 }))));
+    return files.reduce((sum, { size }) => sum + size, 0);
   }
 
   async #prepareBlobFile(digest: string): Promise<string> {

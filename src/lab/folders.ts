@@ -14,6 +14,8 @@ export interface LabFolders {
   readonly log: string;
   /** What castle lab load stored. */
   readonly loadedImages: string;
+  /** Exists once a rack's backup was restored into the lab. */
+  readonly restoredRack: string;
   /** Lost with a restart of the host. */
   readonly run: string;
   readonly lanRun: string;
@@ -39,6 +41,7 @@ export function labFolders(states: string, lab: string): LabFolders {
     descriptor: join(state, "descriptor.json"),
     log: join(state, "logs", "daemon.log"),
     loadedImages: join(state, "loaded-images"),
+    restoredRack: join(state, "restored-rack"),
     run,
     lanRun: join(run, "lan"),
     sharedRun: join(run, ".."),

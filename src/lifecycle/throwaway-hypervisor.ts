@@ -11,7 +11,7 @@ interface Throwaway {
 
 /** The hypervisor of a castle that lives as long as one command, in a lab of its own on this machine. */
 export function throwawayHypervisor(
-  { name, hypervisor }: Castle,
+  { name, hypervisor }: Pick<Castle, "name" | "hypervisor">,
   { purpose, hosts }: Throwaway,
 ): LabHypervisor {
   const original = hypervisor.kind === "lab" ? hypervisor : undefined;

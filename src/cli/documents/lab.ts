@@ -35,8 +35,23 @@ export const labDocuments = {
       machines: z.array(labMachine),
       memory: z.number().meta({ description: "Bytes: the machines' cgroups less inactive file cache" }),
       forwards: z.array(z.object({ name: z.string(), port: z.int() })),
+      internet: z.union([z.boolean(), z.literal("images")]).optional(),
+      imageCache: z.object({ folder: z.string(), bytes: z.number() }).optional(),
     })
     .meta({ description: "castle lab status" }),
+  LabLoad: z
+    .object({
+      lab: z.string(),
+      dryRun: z.boolean(),
+      images: z.array(
+        z.object({
+          name: z.string(),
+          digest: z.string(),
+          change: z.enum(["added", "replaced", "unchanged"]),
+        }),
+      ),
+    })
+    .meta({ description: "castle lab load" }),
   LabSource: z
     .object({
       site: z.string(),

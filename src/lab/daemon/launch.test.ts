@@ -114,3 +114,10 @@ it("a daemon of another castle makes room for a new one, which knows both versio
   const { parts } = (await readSettings(folders)) ?? {};
   expect(parts).toMatchObject({ rootfs: { version: "v1.12.6" }, systems: [{ version: "v1.11.5" }] });
 });
+
+it("a daemon is replaced when the internet settings change", async () => {
+  const pid = await ensure("v1.11.5", "this");
+  const uplink = { internet: true, upstreams: "*=deny", cache: "", loaded: "", environment: "" };
+  await writeSettings(folders, { ...settingsFor("v1.11.5"), uplink });
+  expect(await ensure("v1.11.5", "this")).not.toBe(pid);
+});

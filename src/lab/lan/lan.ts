@@ -18,7 +18,7 @@ import { ensureLanNamespace, removeLanNamespace } from "./namespace.ts";
 import type { Neighbor } from "./neighbor.ts";
 import { OnDemandServices, type ServiceEndpoints, type RequestedServices } from "./on-demand.ts";
 import { Processes, endRecordedProcesses } from "./processes.ts";
-import { type SeedImage, seedRegistry } from "./registry-seed.ts";
+import { registryStorage, type SeedImage, seedRegistry } from "./registry-seed.ts";
 import { prepareRegistryProgram } from "./registry.ts";
 import type { ProcessState, Program } from "./supervised-process.ts";
 import { SiteProxy } from "./site-proxy.ts";
@@ -171,7 +171,7 @@ export class Lan {
 
   /** Puts images into the registry. @throws CastleError lan/image-broken */
   async seed(images: readonly SeedImage[]): Promise<void> {
-    await seedRegistry(storageOf(this.#options), images);
+    await seedRegistry(registryStorage(this.#options), images);
   }
 
   /** How the programs of the LAN are, by name. */
@@ -243,10 +243,6 @@ function ownHosts({ gateway }: LanOptions): Hosts {
   );
 }
 
-function storageOf({ state }: LanLocation): string {
-  return join(state, "registry");
-}
-
 async function startServices(options: LanOptions, processes: Processes): Promise<void> {
   const namespace = await ensureLanNamespace(options, options.signal);
   await raiseSysctls(options);
@@ -260,7 +256,7 @@ async function startServices(options: LanOptions, processes: Processes): Promise
       program: options.programs.registry,
       host,
       port: registryPort,
-      storage: storageOf(options),
+      storage: registryStorage(options),
       run,
       namespace,
     }),

@@ -29,6 +29,7 @@ const INDEX_TYPES = new Set([
   "application/vnd.oci.image.index.v1+json",
   "application/vnd.docker.distribution.manifest.list.v2+json",
 ]);
+const ROOT = "docker/registry/v2";
 const REFERENCE = "org.opencontainers.image.ref.name";
 
 /**
@@ -38,7 +39,17 @@ const REFERENCE = "org.opencontainers.image.ref.name";
  * @throws CastleError lan/image-broken
  */
 export async function seedRegistry(storage: string, images: readonly SeedImage[]): Promise<void> {
-  await settleAll(images.map((image) => seedImage(join(storage, "docker/registry/v2"), image)));
+  await settleAll(images.map((image) => seedImage(join(storage, ROOT), image)));
+}
+
+export function registryStorage({ state }: { readonly state: string }): string {
+  return join(state, "registry");
+}
+
+/** The digest of a tag that was seeded or pushed. */
+export function readSeededTag(storage: string, repository: string, tag: string): Promise<string | undefined> {
+  const file = join(storage, ROOT, "repositories", repository, "_manifests/tags", tag, "current/link");
+  return readFile(file, "latin1").catch(() => undefined);
 }
 
 async function seedImage(root: string, image: SeedImage): Promise<void> {

@@ -11,7 +11,7 @@ export interface UpstreamRule {
   readonly addressPort: number | undefined;
 }
 
-const RULE = /^(\*|(?:\*\.)?[\w.-]{1,253})(?::(\d+))?(?:=([\w.-]{1,253})(?::(\d+))?)?$/;
+const RULE = /^(\*|(?:\*\.)?(?:[\w-]{1,63}\.){0,9}[\w-]{1,63})(?::(\d+))?(?:=([\w.-]{1,253})(?::(\d+))?)?$/;
 
 /** @throws CastleError command/usage */
 export function parseUpstreamRules(text: string): readonly UpstreamRule[] {

@@ -14,6 +14,7 @@ import { resolveUplink } from "../../../context/lab-uplink.ts";
 import { openCastleParts, openParts } from "../../../context/parts.ts";
 import { readSpecFile } from "../../../context/spec-file.ts";
 import { CastleError } from "../../../errors/castle-error.ts";
+import { ImageStore } from "../../../image/image-store.ts";
 import { runStep } from "../../../journal/step.ts";
 import { closeLab } from "../../../lab/daemon/close.ts";
 import type { LabMachine } from "../../../lab/daemon/control-protocol.ts";
@@ -145,6 +146,7 @@ export const showLab = createCommand(async (context, { file }: FileFlags & Outpu
   if (running === undefined) return formatStoppedLab(context, folders);
   const { machines, memory, forwards, pid } = await running.control.call("status", {});
   const { descriptor } = running;
+  const uplink = await describeUplink(folders);
   const rows = machines.map((machine) => [
     machine.name,
     String(machine.vmid),
@@ -164,17 +166,38 @@ export const showLab = createCommand(async (context, { file }: FileFlags & Outpu
       machines,
       memory,
       forwards,
+      ...uplink.data,
     },
     text: [
       `Lab ${folders.lab} is up: process ${pid}, Proxmox VE API at ${descriptor.api.endpoint}`,
       `  network ${descriptor.network.cidr} behind ${descriptor.network.gateway}, hosts ${descriptor.hosts.join(", ")}`,
       `  memory of its machines: ${formatBytes(memory)}`,
+      ...uplink.lines,
       ...forwards.map(({ name, port }) => `  127.0.0.1:${port} leads to ${name}`),
       "",
       formatTable([["MACHINE", "VMID", "HOST", "STATE", "ADDRESS"], ...rows]),
     ].join("\n"),
   };
 });
+
+async function describeUplink(folders: LabFolders) {
+  const uplink = (await readSettings(folders))?.uplink;
+  if (uplink === undefined) {
+    return {
+      data: { internet: false },
+      lines: ["  internet: false, because an older castle started the lab; castle up turns it on"],
+    };
+  }
+  const { internet, upstreams, cache: folder } = uplink;
+  const bytes = await new ImageStore(folder).measure();
+  return {
+    data: { internet, imageCache: { folder, bytes } },
+    lines: [
+      `  internet: ${internet}${upstreams === "" ? "" : `, with CASTLE_LAB_UPSTREAMS=${upstreams}`}`,
+      `  image cache of all labs: ${formatBytes(bytes)} in ${folder} (safe to delete)`,
+    ],
+  };
+}
 
 async function formatStoppedLab(context: Context, folders: LabFolders): Promise<ResultOf<"LabStatus">> {
   const { lab } = folders;

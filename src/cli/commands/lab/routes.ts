@@ -2,6 +2,7 @@ import { buildRouteMap } from "@stricli/core";
 import type { CommandLine } from "../../context.ts";
 import { labInfisicalCommand } from "./infisical.ts";
 import { labDownCommand, labStatusCommand, labUpCommand } from "./labs.ts";
+import { labLoadCommand } from "./load.ts";
 import { labExecCommand, labLogsCommand, labPowerRoutes } from "./machines.ts";
 import { labManifestsCommand } from "./manifests.ts";
 import { labAgentCommand, labServeCommand } from "./serve.ts";
@@ -21,6 +22,7 @@ export const labRoutes = buildRouteMap<string, CommandLine>({
     logs: labLogsCommand,
     exec: labExecCommand,
     power: labPowerRoutes,
+    load: labLoadCommand,
     source: labSourceCommand,
     manifests: labManifestsCommand,
     infisical: labInfisicalCommand,

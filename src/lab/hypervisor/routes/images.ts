@@ -128,7 +128,7 @@ function assertKnownTalos({ settings }: Datacenter, url: string, name: string): 
   const known = settings.talosVersions.join(", ");
   if (version === undefined) {
     throw parameterError({
-      url: `names no Talos version; this lab has no internet, and has Talos ${known}`,
+      url: `names no Talos version; a lab downloads no disk images, and has Talos ${known}`,
     });
   }
   if (!settings.talosVersions.includes(version)) {

@@ -1,0 +1,53 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, it } from "vitest";
+import { fakeTerminal } from "../../test/fixtures/cli-context.ts";
+import { throwawayHypervisor } from "../lifecycle/throwaway-hypervisor.ts";
+import type { HostContext } from "./context.ts";
+import { isolateRestoredRack, resolveUplink } from "./lab-uplink.ts";
+
+const LAB = { kind: "lab", lab: "a", hosts: [], datastore: "", imageDatastore: "", bridge: "" } as const;
+let cwd: string;
+let context: HostContext;
+
+beforeEach(async () => {
+  cwd = await mkdtemp(join(tmpdir(), "castle-uplink-"));
+  ({ context } = fakeTerminal({ cwd }));
+});
+afterEach(() => rm(cwd, { recursive: true }));
+
+it.each([
+  [true, "images"],
+  ["images", "images"],
+  [false, false],
+] as const)(
+  "the twin of a lab with internet: %s gets %s, and the loaded images",
+  async (internet, expected) => {
+    const twin = throwawayHypervisor(
+      { name: "a", hypervisor: { ...LAB, internet } },
+      { purpose: "twin", hosts: [] },
+    );
+    expect(await resolveUplink(context, twin)).toEqual({
+      ...(await resolveUplink(context, LAB)),
+      internet: expected,
+    });
+  },
+);
+
+it("a lab with a rack's backup gets only images until the spec says otherwise", async () => {
+  await isolateRestoredRack(context, LAB, "hypervisor: lab");
+  expect(await resolveUplink(context, LAB)).toMatchObject({ internet: true });
+  await isolateRestoredRack(context, LAB, "hypervisor: { proxmox: { node: pve } }");
+  expect(await resolveUplink(context, LAB)).toMatchObject({ internet: "images" });
+  expect(await resolveUplink(context, { ...LAB, internet: true })).toMatchObject({ internet: true });
+});
+
+it("another proxy changes the settings, which do not contain it", async () => {
+  const proxied = await resolveUplink(
+    { ...context, env: { ...context.env, https_proxy: "me:secret@proxy.invalid" } },
+    LAB,
+  );
+  expect(proxied).not.toEqual(await resolveUplink(context, LAB));
+  expect(JSON.stringify(proxied)).not.toContain("secret");
+});
