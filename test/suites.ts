@@ -48,11 +48,11 @@ const regularSuites: readonly Suite[] = [
     tests: ["test/contract/{lan*,machine*,faults*}"],
     covers: [
       "src/lab/*",
-      "src/lab/{daemon,lan,machine}/**",
+      "src/lab/{daemon,lan,machine,uplink}/**",
       "src/parts/**",
       "src/cli/commands/{lab/*,parts.*}",
       "src/cli/prerequisites.ts",
-      "src/context/{lab,parts}.ts",
+      "src/context/{lab,lab-uplink,parts}.ts",
       "parts/**",
     ],
     sets: BARE,

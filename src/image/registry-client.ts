@@ -36,16 +36,21 @@ const MAX_TAG_PAGES = 50;
  */
 export class RegistryClient {
   readonly #http: RegistryHttp;
-  readonly #retry: RetryOptions;
+  readonly #options: RegistryAccess & RetryOptions;
 
   constructor(access: RegistryAccess & Pick<RetryOptions, "attempts">) {
     this.#http = new RegistryHttp(access);
-    this.#retry = access;
+    this.#options = access;
   }
 
   /** For people: the registry's host. */
   get host(): string {
     return this.#http.host;
+  }
+
+  /** A client that asks this registry as a mirror of another, as containerd does. */
+  asMirrorOf(upstream: string): RegistryClient {
+    return new RegistryClient({ ...this.#options, upstream });
   }
 
   /** Loads what the first call needs, while the caller waits for something else. */
@@ -110,14 +115,17 @@ export class RegistryClient {
     digest: string,
     read: (content: AsyncIterable<Uint8Array>) => Promise<T>,
   ): Promise<T> {
-    return withRetries(async () => read((await this.#openBlob(repository, digest, 0)).content), this.#retry);
+    return withRetries(
+      async () => read((await this.#openBlob(repository, digest, 0)).content),
+      this.#options,
+    );
   }
 
   /**
    * Downloads a blob to a file unless it is there, verifies it, and resumes what an earlier attempt left.
    * @throws CastleError image/not-found, image/digest-mismatch, image/registry-*
    */
-  saveBlob(repository: string, blob: Descriptor, file: string, signal = this.#retry.signal): Promise<void> {
+  saveBlob(repository: string, blob: Descriptor, file: string, signal = this.#options.signal): Promise<void> {
     const mismatchError = (found: string) =>
       new CastleError("image/digest-mismatch", {
         message: `${repository}: asked for ${blob.digest} and got ${found}`,
@@ -136,7 +144,7 @@ export class RegistryClient {
       return { start: transfer.start, content: limitSize(transfer) };
     };
     const wanted = { file, sha256: blob.digest.slice("sha256:".length), request, mismatchError, signal };
-    return withRetries(() => receiveFile(wanted), this.#retry);
+    return withRetries(() => receiveFile(wanted), this.#options);
   }
 
   async #openBlob(repository: string, digest: string, offset: number): Promise<Transfer> {
@@ -233,7 +241,7 @@ export class RegistryClient {
       const response = await this.#http.send(request);
       await assertStatus(response, codes, { host: this.host, ...subject });
       return read(response);
-    }, this.#retry);
+    }, this.#options);
   }
 }
 

@@ -11,7 +11,7 @@ import { renderPlatform } from "./render.ts";
 import type { PlatformContext } from "./platform-context.ts";
 
 const SPEC = `castle: fortress
-hypervisor: lab
+hypervisor: { lab: { internet: false } }
 loadBalancer: { pool: 192.168.1.230-192.168.1.239 }
 ingress: { tls: { acme: letsencrypt, email: me@example.org } }
 gitops: { repository: https://git.lan/tazlab-k8s.git }
@@ -158,10 +158,10 @@ describe("monitoring", () => {
     for (const name of others) expect(JSON.stringify(order?.["spec"])).toContain(`{"name":"${name}",`);
   });
 
-  it("asks for Grafana's image where there is one, and leaves it out in a lab", () => {
+  it("asks for Grafana's image where there is one, and leaves it out in a lab without internet access", () => {
     const rack = castleOf(
       SPEC.replace(
-        "hypervisor: lab\n",
+        /hypervisor: .*\n/,
         `hypervisor: { proxmox: { endpoint: "https://pve.lan:8006", node: pve } }
 network: { cidr: 192.168.1.0/24, gateway: 192.168.1.1, vip: 192.168.1.210 }
 nodes: { controlPlanes: { count: 3, from: 192.168.1.211 } }
@@ -170,6 +170,7 @@ registry: registry.lan/tazlab
       ),
     );
     expect(text(castle)).not.toContain("grafana");
+    expect(text(castleOf(SPEC.replace("internet: false", "internet: images")))).toContain("grafana");
     expect(render(rack).get("monitoring/grafana.yaml")).toContain("image: docker.io/grafana/grafana:");
     // Where its image cannot be had the castle stands without.
     expect(render(rack).get("flux-system/order.yaml")).toContain("name: prometheus");
@@ -187,7 +188,7 @@ registry: registry.lan/tazlab
 
   it("is silent about a quorum that one control plane never had to spare", () => {
     const alone = castleOf(
-      SPEC.replace("hypervisor: lab\n", "hypervisor: lab\nnodes: { controlPlanes: { count: 1 } }\n"),
+      SPEC.replace(/hypervisor: .*\n/, "hypervisor: lab\nnodes: { controlPlanes: { count: 1 } }\n"),
     );
     expect(text(castle)).toContain("EtcdQuorumAtRisk");
     expect(text(alone)).not.toContain("EtcdQuorumAtRisk");
@@ -212,7 +213,7 @@ describe("what the spec does not ask for", () => {
 
   it("has MetalLB answer on control planes only where there are no workers", () => {
     const few = castleOf(
-      SPEC.replace("hypervisor: lab\n", "hypervisor: lab\nnodes: { workers: { count: 0 } }\n"),
+      SPEC.replace(/hypervisor: .*\n/, "hypervisor: lab\nnodes: { workers: { count: 0 } }\n"),
     );
     expect(render(castleOf(SPEC)).get("metallb/speaker.yaml")).not.toContain("--ignore-exclude-lb");
     expect(render(few).get("metallb/speaker.yaml")).toContain("--ignore-exclude-lb");

@@ -156,7 +156,7 @@ describe("warnings", () => {
     const nodes = "nodes: { controlPlanes: { count: 1 }, workers: { count: 0 } }\n";
     expect(
       idsFor(
-        `${SHORTEST}${nodes}talos: { extensions: [a/b] }\nmonitoring: { grafana: true }\ningress: {}\ndisks: { encryption: { key: nodeID } }\n`,
+        `castle: fortress\nhypervisor: { lab: { internet: false } }\n${nodes}talos: { extensions: [a/b] }\nmonitoring: { grafana: true }\ningress: {}\ndisks: { encryption: { key: nodeID } }\n`,
       ),
     ).toEqual([
       "single-control-plane",

@@ -172,7 +172,7 @@ const secretsSection = z.union(
 const monitoringSection = section({
   prometheus: yesOrNo.describe("Prometheus, Alertmanager and the exporters. Default: false."),
   grafana: yesOrNo.describe(
-    "Grafana with castle's dashboards. Default: false. A lab has no image of it and leaves it out.",
+    "Grafana with castle's dashboards. Default: false. A lab with internet: false leaves it out.",
   ),
   metricsServer: yesOrNo.describe("metrics-server, for kubectl top and autoscalers. Default: false."),
   webhook: z

@@ -127,10 +127,11 @@ function monitoringAlone({ monitoring }: Castle): SpecWarning | undefined {
 }
 
 function grafanaInLab({ hypervisor, monitoring }: Castle): SpecWarning | undefined {
-  if (hypervisor.kind !== "lab" || monitoring?.grafana !== true) return undefined;
+  if (hypervisor.kind !== "lab" || hypervisor.internet !== false || monitoring?.grafana !== true)
+    return undefined;
   return {
     id: "grafana-in-lab",
-    message: "Grafana is left out: the lab has no image of it, and Prometheus runs without",
+    message: "Grafana is left out: hypervisor.lab.internet is false, so its image cannot be pulled",
   };
 }
 

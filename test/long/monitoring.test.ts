@@ -16,7 +16,7 @@ const PORT = 9999;
 const SPEC = `loadBalancer: { pool: 192.168.1.230-192.168.1.239 }
 ingress: { tls: { acme: letsencrypt, email: me@example.org } }
 gitops: {}
-monitoring: { prometheus: true, grafana: true, webhook: "http://192.168.1.1:${PORT}/alerts" }
+monitoring: { prometheus: true, webhook: "http://192.168.1.1:${PORT}/alerts" }
 sites: [{ name: blog, host: ${HOST}, source: ., image: registry.lan/castle/blog }]
 `;
 
@@ -89,9 +89,8 @@ describe.skipIf(!canRunLab)("a castle that is watched", () => {
     );
   }
 
-  it("rises with its monitoring, without Grafana, and says so", async () => {
-    const { exitCode, stdout, stderr } = await castle.try("up", "--install-tools");
-    expect(stdout + stderr).toContain("Grafana is left out");
+  it("rises with its monitoring", async () => {
+    const { exitCode, stderr } = await castle.try("up", "--install-tools");
     expect([exitCode, stderr.split("\n").slice(-6)]).toEqual([0, expect.anything()]);
     listener = new AlertListener(NAME, PORT);
   });

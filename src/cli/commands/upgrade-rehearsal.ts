@@ -104,12 +104,12 @@ function reportTwin(report: Report): Report {
     substeps(event.type === "warning" ? { ...event, message: `On the twin: ${event.message}` } : event);
 }
 
-/** Where the castle's nodes pull from: a lab's own registry serves images under whatever host they name. */
+/** Where the castle's nodes pull from: a lab serves its own, loaded and public images as a mirror. */
 function chooseSource(
   { castle, env: environment, signal }: CastleContext,
   infrastructure: Infrastructure,
 ): OpenRegistry {
   if (infrastructure.kind === "rack") return async (image) => openRegistry(image, { environment });
   const registry = openLabRegistry(infrastructure, castle.network, signal);
-  return () => registry;
+  return async (image) => (await registry).asMirrorOf(image.registry);
 }

@@ -10,6 +10,10 @@ export const imageErrors = {
     exit: 1,
     meaning: "An image on disk is incomplete or its content has the wrong hash.",
   },
+  "image/archive-invalid": {
+    exit: 2,
+    meaning: "An image archive is damaged or too large, or the lab cannot use an image in it.",
+  },
   "image/reference-invalid": { exit: 2, meaning: "An image reference is not registry/repository:tag." },
   "image/registry-unreachable": { exit: 4, meaning: "An image registry does not answer." },
   "image/registry-refused": { exit: 1, meaning: "An image registry answered with an error." },

@@ -143,7 +143,7 @@ export function monitoringNamespace(): Manifest {
   };
 }
 
-/** The lab's registry has no image of Grafana; spec/warnings.ts says so to the user. */
+/** A lab without internet access cannot pull Grafana; spec/warnings.ts says so to the user. */
 export function hasGrafana({ hypervisor, monitoring }: Castle): boolean {
-  return monitoring?.grafana === true && hypervisor.kind !== "lab";
+  return monitoring?.grafana === true && (hypervisor.kind !== "lab" || hypervisor.internet !== false);
 }
