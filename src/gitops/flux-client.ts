@@ -3,14 +3,8 @@ import type { ApiResponse, KubernetesApi } from "../kubernetes/api.ts";
 import { assessCondition, type Condition, conditionShape } from "../kubernetes/conditions.ts";
 
 const common = {
-  metadata: z.object({
-    name: z.string(),
-    namespace: z.string(),
-    generation: z.number().optional(),
-    labels: z.record(z.string(), z.string()).optional(),
-  }),
+  metadata: z.object({ name: z.string(), namespace: z.string(), generation: z.number().optional() }),
 };
-const reference = z.object({ kind: z.string(), name: z.string(), namespace: z.string().optional() });
 const status = {
   lastHandledReconcileAt: z.string().optional(),
   observedGeneration: z.number().optional(),
@@ -35,7 +29,7 @@ export const kustomizationShape = z.object({
   spec: z.object({
     path: z.string().optional(),
     suspend: z.boolean().optional(),
-    sourceRef: reference,
+    sourceRef: z.object({ kind: z.string(), name: z.string(), namespace: z.string().optional() }),
   }),
   status: z
     .object({
@@ -53,12 +47,16 @@ export type FluxGitRepository = z.infer<typeof gitRepositoryShape>;
 export type FluxKustomization = z.infer<typeof kustomizationShape>;
 export type FluxObject = FluxGitRepository | FluxKustomization;
 
-type FluxKind = "GitRepository" | "Kustomization";
-
-const API_PATHS: Readonly<Record<FluxKind, readonly [group: string, plural: string]>> = {
-  GitRepository: ["/apis/source.toolkit.fluxcd.io/v1", "gitrepositories"],
+const SOURCES = "/apis/source.toolkit.fluxcd.io/v1";
+const API_PATHS = {
+  GitRepository: [SOURCES, "gitrepositories"],
+  HelmChart: [SOURCES, "helmcharts"],
+  HelmRepository: [SOURCES, "helmrepositories"],
+  OCIRepository: [SOURCES, "ocirepositories"],
   Kustomization: ["/apis/kustomize.toolkit.fluxcd.io/v1", "kustomizations"],
-};
+  HelmRelease: ["/apis/helm.toolkit.fluxcd.io/v2", "helmreleases"],
+} as const;
+export type FluxKind = keyof typeof API_PATHS;
 
 /** The path of all objects of a kind. @param namespace undefined: of all namespaces */
 export function fluxListPath(kind: FluxKind, namespace?: string): string {

@@ -3,7 +3,7 @@ import { isAffected } from "./affected-components.ts";
 
 const gitops = { branch: "main", path: "clusters/fortress" };
 const concerned = (...paths: string[]) =>
-  (["traefik", "traefik-crds", "sites"] as const).filter((name) => isAffected(gitops, name, paths));
+  (["traefik", "traefik-crds", "sites"] as const).filter((name) => isAffected(gitops, name, paths, ["clusters/fortress/apps/"]));
 
 it("is a component's own whose folder or overrides changed", () => {
   expect(concerned("clusters/fortress/castle/sites/site-blog.yaml")).toEqual(["sites"]);
@@ -21,4 +21,8 @@ it("is everybody's where the file may be included by any", () => {
 it("is no component's where only castle's record of its folder changed", () => {
   expect(concerned("clusters/fortress/castle/.castle.json")).toEqual([]);
   expect(concerned()).toEqual([]);
+});
+
+it("is no component's where only an application changed", () => {
+  expect(concerned("clusters/fortress/apps/shop/release.yaml")).toEqual([]);
 });

@@ -9,7 +9,7 @@ import { reconcile, type Reconciled } from "../../lifecycle/platform/flux/reconc
 import type { Castle } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
-import { createCommand } from "../output.ts";
+import { collectWarnings, createCommand, formatWarnings } from "../output.ts";
 
 interface ReconcileFlags extends FileFlags, OutputFlags {
   /** Milliseconds. */
@@ -27,8 +27,9 @@ export const reconcileCastle = createCommand(async (context, { file, timeout }: 
       hint: "add gitops to castle.yaml, then: castle up",
     });
   }
-  const reconciled = await applyPushed(castleContext, gitops, timeout);
-  const { revision, components, unaffected, applied, suspended } = reconciled;
+  const { report, warnings } = collectWarnings(context.report);
+  const reconciled = await applyPushed({ ...castleContext, report }, gitops, timeout);
+  const { revision, components, unaffected, applied, suspended, removed } = reconciled;
   const milliseconds = Math.round(performance.now() - start);
   return {
     kind: "Reconciled",
@@ -39,9 +40,11 @@ export const reconcileCastle = createCommand(async (context, { file, timeout }: 
       unconcerned: [...unaffected],
       applied: [...applied],
       suspended: [...suspended],
+      removed: [...removed],
+      warnings,
       milliseconds,
     },
-    text: formatReconciled({ name, ...reconciled }, formatElapsed(milliseconds)),
+    text: [formatReconciled({ name, ...reconciled }, formatElapsed(milliseconds)), ...formatWarnings(warnings)].join("\n"),
   };
 });
 
@@ -67,14 +70,18 @@ async function applyPushed(
 }
 
 function formatReconciled(
-  { name, revision, components, applied, suspended }: Reconciled & { readonly name: string },
+  { name, revision, components, applied, suspended, removed }: Reconciled & { readonly name: string },
   time: string,
 ): string {
+  const results = [
+    ...(components.length === 0 ? [] : [`${components.join(", ")} applied`]),
+    ...(removed.length === 0 ? [] : [`${removed.join(", ")} removed`]),
+  ];
   return [
-    components.length === 0
+    results.length === 0
       ? `Castle ${name} is reconciled after ${time}; ${revision} has nothing new`
-      : `Castle ${name} runs ${revision}: ${components.join(", ")} healthy after ${time}`,
-    ...(components.length > 0 ? [] : [`Applied again to revert any drift: ${applied.join(", ")}`]),
+      : `Castle ${name} runs ${revision}: ${results.join("; ")} after ${time}`,
+    ...(applied.length > components.length ? [`Applied again to revert any drift: ${applied.join(", ")}`] : []),
     ...(suspended.length === 0 ? [] : [`Suspended, so not applied: ${suspended.join(", ")}`]),
   ].join("\n");
 }

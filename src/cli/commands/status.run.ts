@@ -62,25 +62,31 @@ function statusText({ castle, healthy, nodes, etcd, vip, kubernetes, platform }:
   ].join("\n");
 }
 
-function platformSummary({ revision, source, ingress }: PlatformStatus): readonly string[] {
+function platformSummary({ revision, source, ingress, applications = [] }: PlatformStatus): readonly string[] {
   const { wanted, address } = ingress;
+  const ready = applications.filter(({ state }) => state === "ready").length;
   return [
     `  Flux: ${revision ?? source}`,
     ...(wanted === undefined
       ? []
       : [`  ingress: ${address ?? "no address"}${address === wanted ? "" : `, wanted ${wanted}`}`]),
+    ...(applications.length === 0 ? [] : [`  applications: ${ready} of ${applications.length} ready`]),
   ];
 }
 
-function platformTables({ components, sites }: PlatformStatus): string {
+function platformTables({ components, sites, applications = [] }: PlatformStatus): string {
   const componentRows = components.map(({ name, ready, applying, message }) => [
     name,
     ready ? "ready" : applying ? "applying" : "not ready",
     message,
   ]);
   const siteRows = sites.map(({ name, url, certificate }) => [name, url, certificate]);
+  const appRows = applications
+    .filter(({ state }) => state !== "ready")
+    .map(({ name, state, message = "" }) => [name, state, message.split("\n")[0] ?? ""]);
   return [
     formatTable([["COMPONENT", "STATE", ""], ...componentRows]),
     ...(siteRows.length === 0 ? [] : ["", formatTable([["SITE", "URL", "CERTIFICATE"], ...siteRows])]),
+    ...(appRows.length === 0 ? [] : ["", formatTable([["APPLICATION", "STATE", ""], ...appRows]), "Next: castle doctor, castle apps"]),
   ].join("\n");
 }

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import type { App } from "../../apps/app.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { componentNames } from "../../platform/components.ts";
 import { APPLY_TIMEOUT_MINUTES } from "../../platform/flux-sync.ts";
@@ -8,6 +9,7 @@ import type { Castle } from "../../spec/castle.ts";
 import type { Secret } from "../../support/secret.ts";
 import { readCertificateStates } from "./certificates/certificate-state.ts";
 import { type FluxState, readFluxState } from "./flux/flux-state.ts";
+import { readApplications } from "./unready-apps.ts";
 import { siteUrl } from "./wait-for-pages.ts";
 
 export interface ComponentStatus {
@@ -37,6 +39,8 @@ export interface PlatformStatus {
   readonly components: readonly ComponentStatus[];
   readonly ingress: { readonly wanted?: string; readonly address?: string };
   readonly sites: readonly SiteStatus[];
+  /** They do not count for `healthy`. */
+  readonly applications?: readonly App[];
 }
 
 /** The present state of Flux, the ingress and the certificates. @throws CastleError kubernetes/… */
@@ -47,12 +51,13 @@ export async function readPlatformStatus(
 ): Promise<PlatformStatus> {
   const api = new KubernetesApi(kubeconfig);
   try {
-    const [flux, address, certificates] = await Promise.all([
+    const [flux, address, certificates, applications] = await Promise.all([
       readFluxState(api, signal),
       readIngressAddress(api, signal),
       readCertificateStates(api, castle, { now, signal }),
+      readApplications({ castle, signal }, api),
     ]);
-    const all = [...flux.sources.values()];
+    const all = componentNames(castle).flatMap((name) => flux.sources.get(name) ?? []);
     const latest = all.toSorted((one, other) =>
       (other.fetchedAt ?? "").localeCompare(one.fetchedAt ?? ""),
     )[0];
@@ -83,6 +88,7 @@ export async function readPlatformStatus(
         ...(address === undefined ? {} : { address }),
       },
       sites,
+      ...(applications === undefined ? {} : { applications }),
     };
   } finally {
     api.close();

@@ -10,6 +10,7 @@ import { FluxWatcher } from "../platform/flux/flux-wait.ts";
 import { type PlatformResult, installPlatform } from "../platform/install-platform.ts";
 import { omitMissingImages } from "../platform/missing-images.ts";
 import { type PreparedPlatform, preparePlatform } from "../platform/prepare-platform.ts";
+import { warnOfUnreadyApps } from "../platform/unready-apps.ts";
 import { saveCredential } from "../infrastructure/saved-credentials.ts";
 import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
 import { assertNothingUnfinished, markCompleted } from "../infrastructure/ledger/unfinished.ts";
@@ -152,6 +153,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
         return waitUntilHealthy(run, { ...sources, kubeconfig: await access });
       });
     await markCompleted(run);
+    await reportApplications(run, await access);
     return {
       machines: machinesAt,
       configured: await configured,
@@ -207,6 +209,12 @@ async function resumeCluster(run: CastleRun, access: Secret): Promise<void> {
   if (run.platform !== undefined) return;
   const api = new KubernetesApi(access);
   await withApiRetry(run, () => new FluxWatcher(api, run.signal).retryPulls()).finally(() => api.close());
+}
+
+async function reportApplications(run: CastleRun, access: Secret): Promise<void> {
+  if (run.castle.gitops === undefined || run.isRestore === true) return;
+  const api = new KubernetesApi(access);
+  await warnOfUnreadyApps(run, api).finally(() => api.close());
 }
 
 /** A lab creates its certificate authority with the platform, after this run has read the lab's state. */

@@ -153,7 +153,7 @@ export function findDueSources(
 ): readonly string[] {
   const active = names.filter((name) => sources.get(name)?.isSuspended === false);
   // A failed fetch may succeed now, and Flux waits longer after each failure.
-  if (tip.pushed || [...sources.values()].some(({ verdict }) => verdict.kind === "false")) return names;
+  if (tip.pushed || names.some((name) => sources.get(name)?.verdict.kind === "false")) return names;
   return active.filter(
     (name) => tip.isRestored === true || revisionCommit(sources.get(name)?.revision) !== tip.commit,
   );

@@ -1,6 +1,6 @@
 import { CastleError } from "../../../errors/castle-error.ts";
 import { ignoreSilentApi } from "../../../errors/failure.ts";
-import { FailureTimer } from "../../../gitops/flux-client.ts";
+import { adviseOnFailure, FailureTimer, isInvalidManifest, isUnknownKind } from "../../../gitops/flux-client.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import type { Verdict } from "../../../kubernetes/conditions.ts";
 import { isPullingNameServer } from "../../../kubernetes/image-pulls.ts";
@@ -14,6 +14,7 @@ import {
   allReady,
   type BranchTip,
   findDueSources,
+  type FluxComponent,
   type FluxState,
   readFluxState,
   isHandled,
@@ -183,10 +184,12 @@ export async function waitForKustomizations(
             const isDone = request === undefined || isHandled(found?.handled, request);
             const isDefined =
               name === SYNC_NAME || !components.includes(SYNC_NAME) || allReady(state, [SYNC_NAME]);
+            const isFinal = request !== undefined && isHopeless(found, components.length);
+            const gracePeriod = isFinal ? 0 : GRACE_PERIOD_MS.component;
             return {
               verdict: found?.verdict,
               answer: isDone && found?.current === true ? true : undefined,
-              gracePeriod: isDone && isDefined ? GRACE_PERIOD_MS.component : undefined,
+              gracePeriod: isDone && isDefined ? gracePeriod : undefined,
             };
           },
         });
@@ -194,6 +197,13 @@ export async function waitForKustomizations(
       }),
     ),
   );
+}
+
+/** @param applying the number of components that are being applied; another one may install a missing kind */
+function isHopeless(component: FluxComponent | undefined, applying: number): boolean {
+  if (component === undefined || component.isOutdated) return false;
+  const { words } = component.verdict;
+  return isInvalidManifest(words) || (isUnknownKind(words) && applying === 1);
 }
 
 interface Wait<T> {
@@ -243,7 +253,7 @@ async function waitForVerdict<T>(
         message: `${object} is not Ready: ${verdict.words}`,
         hint: object.startsWith("GitRepository")
           ? `castle up gives Flux the credentials of the secret store again, and CASTLE_GIT_TOKEN=USER:TOKEN castle up those that it lacks for a private HTTPS repository; ${describeCommand(object)}`
-          : describeCommand(object),
+          : (adviseOnFailure(verdict.words) ?? describeCommand(object)),
         details: { object, condition: verdict.condition },
       });
     },
@@ -263,7 +273,8 @@ async function waitForVerdict<T>(
   );
 }
 
-function describeCommand(object: string): string {
+/** @param object KIND NAMESPACE/NAME */
+export function describeCommand(object: string): string {
   const [kind = "", name = ""] = object.split(" ");
   const [namespace, simple] = name.split("/");
   return `castle kubectl -- -n ${namespace} describe ${kind.toLowerCase()} ${simple}`;

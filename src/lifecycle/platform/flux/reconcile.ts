@@ -1,23 +1,24 @@
+import { ignoreFailure } from "../../../errors/failure.ts";
 import type { Repository } from "../../../gitops/repository.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { runStep } from "../../../journal/step.ts";
 import { SYNC_NAME } from "../../../platform/flux-sync.ts";
-import { CastleError } from "../../../errors/castle-error.ts";
-import { revisionCommit } from "../../../gitops/flux-client.ts";
-import { isAffected } from "../../../platform/affected-components.ts";
 import { componentNames } from "../../../platform/components.ts";
-import type { Castle } from "../../../spec/castle.ts";
 import type { CastleRun } from "../../castle-run.ts";
-import { requestFetch, requestReconcile, type FluxComponent, type FluxState } from "./flux-state.ts";
+import { warnOfUnreadyApps } from "../unready-apps.ts";
+import { readAppObjects } from "./app-objects.ts";
+import { requestFetch, requestReconcile } from "./flux-state.ts";
 import { reconcileDependents, waitForKustomizations, waitForSources, FluxWatcher } from "./flux-wait.ts";
+import { findPendingChanges, type PendingChanges } from "./pending-changes.ts";
+import { waitForApps } from "./wait-for-apps.ts";
 
 export interface Reconciled {
   /** The revision that these components run now, BRANCH@sha1:COMMIT. */
   readonly revision: string;
-  /** The components that the pushed change affects. */
+  /** The Kustomizations that the pushed change affects: components and applications. */
   readonly components: readonly string[];
   /**
-   * The components that it does not affect: they are healthy at an earlier revision, and apply this one at Flux' next
+   * The components that it does not affect: they are at an earlier revision, and apply this one at Flux' next
    * interval.
    */
   readonly unaffected: readonly string[];
@@ -25,6 +26,8 @@ export interface Reconciled {
   readonly applied: readonly string[];
   /** The unaffected components that Flux does not apply, because they are suspended. */
   readonly suspended: readonly string[];
+  /** The Kustomizations of the applications that the push has removed. */
+  readonly removed: readonly string[];
 }
 
 /** Milliseconds between two queries. They are short because the user waits, and it takes only a second or two. */
@@ -33,7 +36,7 @@ const POLL_INTERVAL_MS = 100;
 /**
  * Makes Flux fetch a pushed change at once, for the components that it affects, and apply the others again to revert
  * drift. Waits until the affected ones are healthy, or all of them if nothing was pushed. If the repository cannot be
- * read from here, all components count as affected.
+ * read from here, all components count as affected. A push that only changes applications leaves the platform alone.
  */
 export async function reconcile(
   run: Pick<CastleRun, "castle" | "signal" | "timeout" | "report">,
@@ -41,111 +44,55 @@ export async function reconcile(
   repository: Promise<Repository>,
 ): Promise<Reconciled> {
   const { castle, signal, report } = run;
+  const watcher = new FluxWatcher(api, signal, { interval: POLL_INTERVAL_MS });
+  const { affected, apps } = await runStep(report, { id: "changes", title: "What was pushed" }, async () => {
+    const pending = await findPendingChanges(castle, repository, watcher.latest(), readAppObjects(api, signal));
+    return { ...pending, detail: describeChanges(pending) };
+  });
+  const { components } = await watcher.latest();
+  const source = { id: "source", title: "Repository fetched by Flux" };
+  const { detail: revision } = await runStep(report, source, async () => {
+    const needed = [...affected.map((name) => components.get(name)?.source ?? name), ...apps.listSources()];
+    // Even without changes, this verifies that Flux can fetch the repository.
+    const sources = needed.length === 0 ? [SYNC_NAME] : [...new Set(needed)];
+    const request = await requestFetch(api, sources, new Date(), signal);
+    return { detail: await waitForSources(run, watcher, sources, request) };
+  });
+  await applyNow(run, watcher, affected);
+  const { applied: changed, removed } = await waitForApps(run, api, apps);
+  const isPush = affected.length > 0 || apps.hasUnfetched();
+  const pushed = isPush ? [...affected, ...changed].toSorted() : [];
+  const present = (await watcher.latest()).components;
+  const unaffected = [...present.keys()].filter((name) => ![...pushed, ...removed].includes(name)).toSorted();
+  const suspended = unaffected.filter((name) => present.get(name)?.isSuspended === true);
+  const others = unaffected.filter((name) => !suspended.includes(name));
+  const platform: readonly string[] = componentNames(castle);
+  const awaited = isPush ? [] : others.filter((name) => platform.includes(name) || present.get(name)?.verdict.kind === "true");
+  await applyNow(run, watcher, awaited);
+  await warnOfUnreadyApps(run, api, ["not ready"]);
+  if (!isPush || affected.length > 0) {
+    // Nothing waits for these. Definitions are left out, because they take an API server seconds.
+    const rest = others.filter((name) => !awaited.includes(name) && !name.endsWith("-crds"));
+    await Promise.all(rest.map((name) => requestReconcile(api, name, new Date(), signal).catch(ignoreFailure)));
+  }
+  return { revision, components: pushed, unaffected, applied: [...pushed, ...awaited], suspended, removed };
+}
+
+async function applyNow(
+  run: Pick<CastleRun, "signal" | "timeout" | "report">,
+  watcher: FluxWatcher,
+  names: readonly string[],
+): Promise<void> {
+  if (names.length === 0) return;
+  const now = new Date();
+  await Promise.all(names.map((name) => requestReconcile(watcher.api, name, now, run.signal)));
   const done = new AbortController();
-  try {
-    const watcher = new FluxWatcher(api, signal, { interval: POLL_INTERVAL_MS });
-    const changes = { id: "changes", title: "What was pushed" };
-    const { affected, unaffected } = await runStep(report, changes, async () => {
-      const pending = await findPendingChanges(castle, repository, watcher.latest());
-      return { ...pending, detail: describeChanges(pending) };
-    });
-    const source = { id: "source", title: "Repository fetched by Flux" };
-    const { detail: revision } = await runStep(report, source, async () => {
-      const { components } = await watcher.latest();
-      const needed = affected.map((name) => components.get(name)?.source ?? name);
-      // Even without changes, this verifies that Flux can fetch the repository.
-      const sources = needed.length === 0 ? [SYNC_NAME] : [...new Set(needed)];
-      const request = await requestFetch(api, sources, new Date(), signal);
-      return { detail: await waitForSources(run, watcher, sources, request) };
-    });
-    const { components } = await watcher.latest();
-    const suspended = unaffected.filter((name) => components.get(name)?.isSuspended === true);
-    const others = unaffected.filter((name) => !suspended.includes(name));
-    const applied = affected.length === 0 ? others : affected;
-    const now = new Date();
-    await Promise.all(applied.map((name) => requestReconcile(api, name, now, signal)));
-    const dependents = reconcileDependents(watcher, AbortSignal.any([signal, done.signal]));
-    await waitForKustomizations(run, watcher, applied, now.toISOString());
-    done.abort();
-    await dependents;
-    // A push does not wait for these. Definitions are left out, because they take an API server seconds.
-    const rest = others.filter((name) => !applied.includes(name) && !name.endsWith("-crds"));
-    await Promise.all(rest.map((name) => requestReconcile(api, name, new Date(), signal)));
-    return { revision, components: affected, unaffected, applied, suspended };
-  } finally {
-    done.abort();
-  }
+  const dependents = reconcileDependents(watcher, AbortSignal.any([run.signal, done.signal]));
+  await waitForKustomizations(run, watcher, names, now.toISOString()).finally(() => done.abort());
+  await dependents;
 }
 
-function describeChanges({ affected, unaffected }: PendingChanges): string {
-  if (unaffected.length === 0) return "all components take it";
-  return affected.length === 0 ? "nothing new" : `${affected.join(", ")} take it`;
-}
-
-/** The changes in the castle's repository that the cluster may not run yet. */
-export interface PendingChanges {
-  /** The Kustomizations with changes to apply, sorted. */
-  readonly affected: readonly string[];
-  readonly unaffected: readonly string[];
-}
-
-/**
- * Compares the last applied revision of each Kustomization with the branch's tip. If that is impossible, all count as
- * affected.
- * @throws CastleError kubernetes/…, command/interrupted
- */
-export async function findPendingChanges(
-  castle: Castle,
-  repository: Promise<Repository>,
-  state: Promise<FluxState>,
-): Promise<PendingChanges> {
-  const [copy, { components }] = await Promise.all([readTip(repository), state]);
-  const names = [...components.keys()].toSorted();
-  if (copy === undefined) return { affected: names, unaffected: [] };
-  const own = componentNames(castle);
-  const differences = await diffRevisions(copy, [...components.values()]);
-  const needsUpdate = (name: string): boolean => {
-    const one = components.get(name);
-    const commit = revisionCommit(one?.revision);
-    if (commit === undefined || one?.verdict.kind === "false") return true;
-    const paths = differences.get(commit);
-    if (paths === undefined) return true;
-    if (commit === copy.commit) return false;
-    const component = own.find((known) => known === name);
-    // The files that a user's own Kustomization reads are unknown.
-    if (component === undefined || castle.gitops === undefined) return true;
-    return isAffected(castle.gitops, component, paths);
-  };
-  return { affected: names.filter(needsUpdate), unaffected: names.filter((name) => !needsUpdate(name)) };
-}
-
-/** The files that differ from the tip, by applied commit. */
-async function diffRevisions(
-  { repository, commit }: RepositoryTip,
-  components: readonly FluxComponent[],
-): Promise<ReadonlyMap<string, readonly string[] | undefined>> {
-  const applied = new Set(components.flatMap(({ revision }) => revisionCommit(revision) ?? []));
-  return new Map(
-    await Promise.all(
-      [...applied].map(
-        async (one) => [one, one === commit ? [] : await repository.changedFiles(one, commit)] as const,
-      ),
-    ),
-  );
-}
-
-interface RepositoryTip {
-  readonly repository: Repository;
-  readonly commit: string;
-}
-
-async function readTip(opening: Promise<Repository>): Promise<RepositoryTip | undefined> {
-  try {
-    const repository = await opening;
-    const { commit } = await repository.fetchTip();
-    return commit === undefined ? undefined : { repository, commit };
-  } catch (error) {
-    if (error instanceof CastleError && error.code.startsWith("gitops/")) return undefined;
-    throw error;
-  }
+function describeChanges({ affected, apps }: PendingChanges): string {
+  const changed = [...affected, ...(apps.hasUnfetched() ? ["applications"] : [])];
+  return changed.length === 0 ? "nothing new" : `changes for ${changed.join(", ")}`;
 }

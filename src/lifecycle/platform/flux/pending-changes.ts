@@ -1,0 +1,76 @@
+import { CastleError } from "../../../errors/castle-error.ts";
+import { revisionCommit } from "../../../gitops/flux-client.ts";
+import type { Repository } from "../../../gitops/repository.ts";
+import { isAffected } from "../../../platform/affected-components.ts";
+import { appsFolder } from "../../../platform/app-names.ts";
+import { componentNames } from "../../../platform/components.ts";
+import type { Castle } from "../../../spec/castle.ts";
+import { AppChanges, type Push } from "./app-changes.ts";
+import type { AppObject } from "./app-objects.ts";
+import type { FluxState } from "./flux-state.ts";
+
+/** The changes in the castle's repository that the cluster may not run yet. */
+export interface PendingChanges {
+  /** The components of the platform with changes to apply, sorted. */
+  readonly affected: readonly string[];
+  readonly apps: AppChanges;
+}
+
+/**
+ * Compares Flux' revisions with the branch's tip. If that is impossible, everything counts as affected.
+ * @throws CastleError kubernetes/…, command/interrupted
+ */
+export async function findPendingChanges(
+  castle: Castle,
+  repository: Promise<Repository>,
+  state: Promise<FluxState>,
+  objects: Promise<readonly AppObject[]>,
+): Promise<PendingChanges> {
+  const { gitops } = castle;
+  if (gitops === undefined) throw new Error("a castle without gitops has no repository");
+  const [tip, { components, sources }, before] = await Promise.all([readTip(repository), state, objects]);
+  const revisions = [...components.values(), ...sources.values()].map(({ revision }) => revision);
+  const [changes, entries = []] = await Promise.all([
+    Promise.all([...new Set(revisions)].map(async (one) => [one, await readPush(tip, one)] as const)),
+    tip?.repository.entries(tip, appsFolder(gitops)),
+  ]);
+  const since = (revision: string | undefined) => changes.find(([one]) => one === revision)?.[1] ?? UNKNOWN;
+  const own = componentNames(castle);
+  const pushes = new Map([...sources].map(([name, { revision }]) => [name, since(revision)]));
+  const apps = new AppChanges({ gitops, components: own, before, pushes, files: entries.map(({ path }) => path) });
+  const affected = own.filter((name) => {
+    const component = components.get(name);
+    if (component === undefined) return false;
+    const { paths, isFetched } = since(component.revision);
+    if (paths === undefined || component.verdict.kind === "false") return true;
+    return !isFetched && isAffected(gitops, name, paths, apps.listFolders());
+  });
+  return { affected: affected.toSorted(), apps };
+}
+
+const UNKNOWN: Push = { paths: undefined, isFetched: false };
+
+async function readPush(tip: RepositoryTip | undefined, revision: string | undefined): Promise<Push> {
+  const commit = revisionCommit(revision);
+  if (tip === undefined || commit === undefined) return UNKNOWN;
+  const { repository } = tip;
+  return commit === tip.commit
+    ? { paths: (await repository.changedFiles(`${commit}^`, commit)) ?? [], isFetched: true }
+    : { paths: await repository.changedFiles(commit, tip.commit), isFetched: false };
+}
+
+interface RepositoryTip {
+  readonly repository: Repository;
+  readonly commit: string;
+}
+
+async function readTip(opening: Promise<Repository>): Promise<RepositoryTip | undefined> {
+  try {
+    const repository = await opening;
+    const { commit } = await repository.fetchTip();
+    return commit === undefined ? undefined : { repository, commit };
+  } catch (error) {
+    if (error instanceof CastleError && error.code.startsWith("gitops/")) return undefined;
+    throw error;
+  }
+}
