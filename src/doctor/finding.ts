@@ -7,6 +7,8 @@ export interface Finding {
   readonly message: string;
   /** The next command, or the change to make. */
   readonly fix?: string;
+  /** The application that it is about; undefined: the nodes or the platform. */
+  readonly application?: string;
 }
 
 /** The result of a check: its findings (none: all is well), or why it has no result. */

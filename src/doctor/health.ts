@@ -1,5 +1,6 @@
 import type { Check } from "./check.ts";
 import { apidReady } from "./checks/apid-ready.ts";
+import { applications } from "./checks/applications.ts";
 import { backupAge } from "./checks/backup-age.ts";
 import { bootFinished } from "./checks/boot-finished.ts";
 import { certificates } from "./checks/certificates.ts";
@@ -50,6 +51,7 @@ const checks: readonly Check[] = [
   versions,
   certificates,
   backupAge,
+  applications,
 ];
 
 export interface CheckResult {
@@ -77,6 +79,19 @@ export function judgeHealth(examination: Examination): Health {
     return { id, title, verdict: verdict.length === 0 ? "healthy" : "findings", findings: verdict };
   });
   return { healthy: results.every(({ verdict }) => verdict === "healthy"), checks: results };
+}
+
+/** Moves the findings of each application to a result of their own, with the id CHECK/APPLICATION. */
+export function splitByApplication(results: readonly CheckResult[]): readonly CheckResult[] {
+  return results.flatMap((result) => {
+    const names = new Set(result.findings.map(({ application }) => application));
+    if (names.size === 0) return [result];
+    return Array.from(names, (name) => ({
+      ...result,
+      id: name === undefined ? result.id : `${result.id}/${name}`,
+      findings: result.findings.filter(({ application }) => application === name),
+    }));
+  });
 }
 
 function explainUnreachable(

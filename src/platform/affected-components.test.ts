@@ -3,7 +3,9 @@ import { isAffected } from "./affected-components.ts";
 
 const gitops = { branch: "main", path: "clusters/fortress" };
 const concerned = (...paths: string[]) =>
-  (["traefik", "traefik-crds", "sites"] as const).filter((name) => isAffected(gitops, name, paths, ["clusters/fortress/apps/"]));
+  (["traefik", "traefik-crds", "sites"] as const).filter((name) =>
+    isAffected(gitops, name, paths, ["clusters/fortress/apps/"]),
+  );
 
 it("is a component's own whose folder or overrides changed", () => {
   expect(concerned("clusters/fortress/castle/sites/site-blog.yaml")).toEqual(["sites"]);

@@ -29,7 +29,7 @@ export const checkHealth = createCommand(async (context, { file, output, watch }
     data: { castle, milliseconds, ...health, warnings },
     text: [
       ...health.checks.map(formatCheck),
-      `Castle ${castle} is ${health.healthy ? "healthy" : "not healthy"} (${health.checks.length} checks, ${(milliseconds / 1000).toFixed(1)} s)`,
+      `Castle ${castle} ${describeHealth(health)} (${health.checks.length} checks, ${(milliseconds / 1000).toFixed(1)} s)`,
       ...formatWarnings(warnings),
     ].join("\n"),
     exit: health.healthy ? 0 : 3,
@@ -69,6 +69,14 @@ async function runChecks(context: Context, file: string): Promise<CheckedCastle>
   };
 }
 
+function describeHealth({ healthy, checks }: Health): string {
+  if (healthy) return "is healthy";
+  const names = new Set(checks.flatMap(({ findings }) => findings.map(({ application }) => application)));
+  return names.has(undefined) || checks.some(({ verdict }) => verdict === "unknown")
+    ? "is not healthy"
+    : `has a healthy platform, but these applications have problems: ${[...names].join(", ")}`;
+}
+
 const MARKS = { healthy: "✓", findings: "✗", unknown: "?" } as const;
 
 function formatCheck({ verdict, title, findings, unknown }: CheckResult): string {
@@ -76,9 +84,10 @@ function formatCheck({ verdict, title, findings, unknown }: CheckResult): string
   return [head, ...findings.map(formatFinding)].join("\n");
 }
 
-function formatFinding({ severity, object, message, fix }: Finding): string {
+function formatFinding({ severity, object, message, fix, application }: Finding): string {
   const next = fix === undefined ? "" : `\n      → ${fix}`;
-  return `    ${severity} ${object}: ${message}${next}`;
+  const owner = application === undefined ? "" : ` (application ${application})`;
+  return `    ${severity} ${object}${owner}: ${message}${next}`;
 }
 
 function formatTime(now: Date): string {

@@ -44,7 +44,10 @@ export const reconcileCastle = createCommand(async (context, { file, timeout }: 
       warnings,
       milliseconds,
     },
-    text: [formatReconciled({ name, ...reconciled }, formatElapsed(milliseconds)), ...formatWarnings(warnings)].join("\n"),
+    text: [
+      formatReconciled({ name, ...reconciled }, formatElapsed(milliseconds)),
+      ...formatWarnings(warnings),
+    ].join("\n"),
   };
 });
 
@@ -81,7 +84,9 @@ function formatReconciled(
     results.length === 0
       ? `Castle ${name} is reconciled after ${time}; ${revision} has nothing new`
       : `Castle ${name} runs ${revision}: ${results.join("; ")} after ${time}`,
-    ...(applied.length > components.length ? [`Applied again to revert any drift: ${applied.join(", ")}`] : []),
+    ...(applied.length > components.length
+      ? [`Applied again to revert any drift: ${applied.join(", ")}`]
+      : []),
     ...(suspended.length === 0 ? [] : [`Suspended, so not applied: ${suspended.join(", ")}`]),
   ].join("\n");
 }

@@ -7,6 +7,7 @@ import { runStep } from "../../journal/step.ts";
 import { waitForWorkloads } from "../../kubernetes/unready-workloads.ts";
 import { findMissingWorkloads, type MissingWorkload } from "../../lifecycle/backup/missing-workloads.ts";
 import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { warnOfUnreadyApps } from "../../lifecycle/platform/flux/unready-apps.ts";
 import { SELF_HEALING_CHECKS } from "../../lifecycle/up/health.ts";
 import { tryPoll } from "../../support/poll.ts";
 
@@ -30,6 +31,7 @@ export function checkRestoredCastle(
       const unready = await withApiRetry(wait, () => waitForWorkloads(api, wait));
       const healthy = await waitForChecks(context, () => unready.length === 0);
       const workloads = await withApiRetry(wait, () => findMissingWorkloads(context, api, unready));
+      await warnOfUnreadyApps(context, api, []);
       return { healthy, workloads, incomplete: !healthy, detail: healthy ? "no problem" : "not healthy yet" };
     }),
   );
@@ -42,7 +44,8 @@ async function waitForChecks(context: CastleContext, isAwaited: (id: string) => 
   await tryPoll(
     async () => {
       const { checks } = judgeHealth(await examineCastle(context, { thorough: false }));
-      failing = checks.filter(({ verdict }) => verdict !== "healthy");
+      // Flux may take minutes to fetch all charts again, while the restored applications already run.
+      failing = checks.filter(({ id, verdict }) => verdict !== "healthy" && id !== "applications");
       report({ type: "progress", id: "health", message: failing.map(({ title }) => title).join("; ") });
       return failing.some(({ id }) => isAwaited(id)) ? undefined : true;
     },

@@ -69,7 +69,7 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
     await assertNoHandEdits(run);
     await restore(run, contents, location.argument);
   });
-  const { healthy, workloads } = await checkRestoredCastle(castleContext);
+  const { healthy, workloads } = await checkRestoredCastle({ ...castleContext, report });
   const milliseconds = Math.round(performance.now() - start);
   return {
     kind: "CastleRestored",
@@ -77,7 +77,9 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
     text: [
       `Castle ${castle.name} is restored to its state of ${taken}: ${contents.manifest.etcd.objects} objects after ${formatElapsed(milliseconds)}.`,
       ...formatLoss(loss, taken),
-      healthy ? "castle health finds no problem" : "Not everything is healthy yet: castle health",
+      healthy
+        ? "The nodes, the platform and all workloads are healthy"
+        : "Not everything is healthy yet: castle health",
       ...formatWarnings([
         ...warnings,
         ...workloads.map(({ object, message, command }) => ({

@@ -62,7 +62,12 @@ function statusText({ castle, healthy, nodes, etcd, vip, kubernetes, platform }:
   ].join("\n");
 }
 
-function platformSummary({ revision, source, ingress, applications = [] }: PlatformStatus): readonly string[] {
+function platformSummary({
+  revision,
+  source,
+  ingress,
+  applications = [],
+}: PlatformStatus): readonly string[] {
   const { wanted, address } = ingress;
   const ready = applications.filter(({ state }) => state === "ready").length;
   return [
@@ -87,6 +92,8 @@ function platformTables({ components, sites, applications = [] }: PlatformStatus
   return [
     formatTable([["COMPONENT", "STATE", ""], ...componentRows]),
     ...(siteRows.length === 0 ? [] : ["", formatTable([["SITE", "URL", "CERTIFICATE"], ...siteRows])]),
-    ...(appRows.length === 0 ? [] : ["", formatTable([["APPLICATION", "STATE", ""], ...appRows]), "Next: castle doctor, castle apps"]),
+    ...(appRows.length === 0
+      ? []
+      : ["", formatTable([["APPLICATION", "STATE", ""], ...appRows]), "Next: castle doctor, castle apps"]),
   ].join("\n");
 }

@@ -5,6 +5,7 @@ export const finding = z.object({
   object: z.string().meta({ description: "What it is about, for example a node" }),
   message: z.string(),
   fix: z.string().optional().meta({ description: "The next command, or the change to make" }),
+  application: z.string().optional().meta({ description: "The application that it is about, if any" }),
 });
 
 /** JSON documents of health and doctor. */

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { appShape } from "../../apps/app.ts";
 
 /** JSON documents for the platform, and parts of others. */
 
@@ -45,6 +46,7 @@ export const platformStatus = z.object({
   ),
   ingress: z.object({ wanted: z.string().optional(), address: z.string().optional() }),
   sites: z.array(siteStatus),
+  applications: z.array(appShape).optional().meta({ description: "They do not count for `healthy`" }),
 });
 
 const issuedCertificate = {
@@ -82,9 +84,10 @@ export const platformDocuments = {
     .object({
       castle: z.string(),
       revision,
-      components: z
-        .array(z.string())
-        .meta({ description: "The components that the pushed change affects; they run it" }),
+      components: z.array(z.string()).meta({
+        description:
+          "The Kustomizations of the components and applications that the push affects; they run it",
+      }),
       unconcerned: z
         .array(z.string())
         .meta({ description: "The components that it does not affect; they stay at an earlier revision" }),
@@ -94,6 +97,10 @@ export const platformDocuments = {
       suspended: z
         .array(z.string())
         .meta({ description: "The components that were not applied because they are suspended" }),
+      removed: z
+        .array(z.string())
+        .meta({ description: "The Kustomizations of the applications that were removed" }),
+      warnings: z.array(z.object({ message: z.string(), hint: z.string().optional() })),
       milliseconds: z.int().min(0).meta({ description: "Milliseconds" }),
     })
     .meta({ description: "castle reconcile" }),

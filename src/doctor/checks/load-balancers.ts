@@ -1,8 +1,12 @@
+import { TRAEFIK_NAMESPACE, TRAEFIK_SERVICE } from "../../platform/traefik.ts";
 import type { Check } from "../check.ts";
 import type { ExposedPort } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { services } from "../manifests/services.ts";
 import { objectName } from "../manifests/manifest.ts";
+import { markApplication } from "./application-name.ts";
+
+const INGRESS = `Service ${TRAEFIK_NAMESPACE}/${TRAEFIK_SERVICE}`;
 
 /** The way of a visitor, hop by hop: after a hop that fails, the next ones are not checked. */
 export const loadBalancers: Check = {
@@ -12,20 +16,21 @@ export const loadBalancers: Check = {
     if (lan.silent !== undefined) return { unknown: lan.silent };
     const { holders, exposedPorts } = lan;
     const pending = objects.silent === undefined ? services(objects.objects) : [];
-    const unheld = new Set(
-      exposedPorts.filter(({ address }) => holders?.get(address)?.length === 0).map(({ address }) => address),
-    );
+    const mark = (finding: Finding, service = finding.object) =>
+      service === INGRESS ? finding : markApplication(finding, objects, service);
     const findings = [
       ...pending
         .filter(({ type, addresses }) => type === "LoadBalancer" && addresses.length === 0)
-        .map(({ manifest }) => criticalFinding(objectName(manifest), "it has no address")),
-      ...[...unheld].map((address) => criticalFinding(address, "no machine answers ARP for it")),
-      ...exposedPorts
-        .filter(({ address }) => (holders?.get(address)?.length ?? 0) > 1)
-        .map(({ address }) =>
-          criticalFinding(address, `${holders?.get(address)?.length} machines answer ARP for it`),
-        ),
-      ...exposedPorts.filter(({ address }) => !unheld.has(address)).flatMap(checkPort),
+        .map(({ manifest }) => mark(criticalFinding(objectName(manifest), "it has no address"))),
+      ...exposedPorts.flatMap((port) => {
+        const machines = holders?.get(port.address)?.length ?? 1;
+        const isFirst = port === exposedPorts.find(({ address }) => address === port.address);
+        const answer = machines === 0 ? "no machine answers" : `${machines} machines answer`;
+        return [
+          ...(isFirst && machines !== 1 ? [criticalFinding(port.address, `${answer} ARP for it`)] : []),
+          ...(machines === 0 ? [] : checkPort(port)),
+        ].map((finding) => mark(finding, `Service ${port.service}`));
+      }),
     ];
     if (findings.length > 0) return findings;
     const unknown = objects.silent ?? lan.late;

@@ -1,7 +1,7 @@
 import type { Check } from "../check.ts";
 
 /** What every pod of the castle needs; Talos installs it. */
-const WORKLOADS = [
+export const SYSTEM_WORKLOADS = [
   { kind: "DaemonSet", name: "kube-proxy" },
   { kind: "DaemonSet", name: "kube-flannel" },
   { kind: "Deployment", name: "coredns" },
@@ -12,7 +12,7 @@ export const systemWorkloads: Check = {
   title: "kube-proxy, the pod network and CoreDNS are ready",
   judge: ({ cluster }) => {
     if (cluster.silent !== undefined) return { unknown: cluster.silent };
-    return WORKLOADS.flatMap(({ kind, name }) => {
+    return SYSTEM_WORKLOADS.flatMap(({ kind, name }) => {
       const found = cluster.workloads.find(
         (one) => one.kind === kind && one.namespace === "kube-system" && one.name === name,
       );

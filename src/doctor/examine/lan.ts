@@ -22,15 +22,17 @@ const TLS_PORTS = { "kube-apiserver": API_PORT, etcd: 2379, kubelet: 10_250 } as
  * @param until fires when no response is waited for any more: probes that follow others have the time that is left
  */
 export async function examineLan(
-  { castle, lan, signal }: Pick<Probes, "castle" | "lan" | "signal">,
+  { castle, lan, onlyIngress, signal }: Pick<Probes, "castle" | "lan" | "onlyIngress" | "signal">,
   cluster: Promise<ClusterObjects | { readonly silent: string }>,
   until: AbortSignal,
 ): Promise<LanExamination> {
   const ingressPorts = listIngressPorts(castle);
+  const otherPorts =
+    onlyIngress === true ? Promise.resolve([]) : listLoadBalancerPorts(cluster, ingressPorts);
   const [arp, ingress, others, names] = await Promise.all([
     probeArp(lan, listCastleAddresses(castle, ingressPorts), { signal, until }),
     Promise.all(ingressPorts.map((port) => probePort(castle, lan, port, signal))),
-    listLoadBalancerPorts(cluster, ingressPorts).then(async (doors) => ({
+    otherPorts.then(async (doors) => ({
       doors: await Promise.all(
         doors.map((port) => probePort(castle, lan, port, until).catch(ignoreLate({ signal, until }))),
       ),

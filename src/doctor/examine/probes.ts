@@ -41,5 +41,7 @@ export interface Probes {
   readonly store: (signal: AbortSignal) => Promise<StoreExamination>;
   /** Also what only a diagnosis needs: sockets, neighbor tables, logs, the secret store; and longer timeouts. */
   readonly thorough: boolean;
+  /** Leaves out the applications' load balancers: one that does not answer takes seconds. */
+  readonly onlyIngress?: boolean | undefined;
   readonly signal: AbortSignal;
 }

@@ -9,7 +9,7 @@ import type { Castle } from "../../spec/castle.ts";
 import type { Secret } from "../../support/secret.ts";
 import { readCertificateStates } from "./certificates/certificate-state.ts";
 import { type FluxState, readFluxState } from "./flux/flux-state.ts";
-import { readApplications } from "./unready-apps.ts";
+import { readApplications } from "./flux/unready-apps.ts";
 import { siteUrl } from "./wait-for-pages.ts";
 
 export interface ComponentStatus {

@@ -1,5 +1,6 @@
 import type { Examination } from "../../doctor/examination.ts";
 import { examine } from "../../doctor/examine/examine.ts";
+import type { Probes } from "../../doctor/examine/probes.ts";
 import { siteTrust } from "../../platform/site-trust.ts";
 import { interruptible } from "../../support/interruptible.ts";
 import type { Secret } from "../../support/secret.ts";
@@ -19,6 +20,7 @@ export interface ExaminationSources
   readonly kubeconfig: Secret | undefined;
   /** The environment for Git. */
   readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly onlyIngress?: Probes["onlyIngress"];
 }
 
 /**
@@ -51,6 +53,7 @@ export async function examineCastle(sources: ExaminationSources, thorough: boole
         : (until) => interruptible(until, readGitTip({ ...sources, signal: until }, environment)),
     store: (until) => interruptible(until, compareSecrets({ ...sources, signal: until }, kubeconfig)),
     thorough,
+    onlyIngress: sources.onlyIngress,
     signal,
   });
 }

@@ -5,7 +5,7 @@ import { type MachineState, ignoreStaticPods, machineState } from "../../talos/s
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
-import { type CheckResult, judgeHealth } from "../../doctor/health.ts";
+import { type CheckResult, judgeHealth, splitByApplication } from "../../doctor/health.ts";
 import { waitForVoters } from "./etcd-voters.ts";
 import { type ExaminationSources, examineCastle } from "./examine-castle.ts";
 import { waitForChecks } from "./node-health.ts";
@@ -69,8 +69,8 @@ const EXAMINATION_INTERVAL_MS = 1_000;
 const UNREADY_INTERVAL_MS = 5_000;
 
 /**
- * Waits until these checks pass. What still fails after two minutes becomes a warning, because the castle is up, and
- * the cause may be the user's own workloads.
+ * Waits until these checks pass for the nodes and the platform. What still fails after two minutes becomes a warning,
+ * because the castle is up.
  */
 export async function waitUntilHealthy(
   run: Pick<CastleRun, "report">,
@@ -85,9 +85,11 @@ export async function waitUntilHealthy(
       if (unready !== "") run.report({ type: "progress", id: "healthy", message: unready });
       return undefined;
     }
-    const { checks } = judgeHealth(await examineCastle(sources, false));
+    const { checks } = judgeHealth(await examineCastle({ ...sources, onlyIngress: true }, false));
     examinedAt = performance.now();
-    waiting = checks.filter(({ id, verdict }) => SELF_HEALING_CHECKS.has(id) && verdict !== "healthy");
+    waiting = splitByApplication(checks).filter(
+      ({ id, verdict }) => SELF_HEALING_CHECKS.has(id) && verdict !== "healthy",
+    );
     run.report({ type: "progress", id: "healthy", message: reasons(waiting) });
     return waiting.length === 0 ? checks.length : undefined;
   };

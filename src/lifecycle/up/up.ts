@@ -10,7 +10,7 @@ import { FluxWatcher } from "../platform/flux/flux-wait.ts";
 import { type PlatformResult, installPlatform } from "../platform/install-platform.ts";
 import { omitMissingImages } from "../platform/missing-images.ts";
 import { type PreparedPlatform, preparePlatform } from "../platform/prepare-platform.ts";
-import { warnOfUnreadyApps } from "../platform/unready-apps.ts";
+import { warnOfUnreadyApps } from "../platform/flux/unready-apps.ts";
 import { saveCredential } from "../infrastructure/saved-credentials.ts";
 import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
 import { assertNothingUnfinished, markCompleted } from "../infrastructure/ledger/unfinished.ts";

@@ -1,5 +1,5 @@
 import type { Finding } from "../../doctor/finding.ts";
-import { type CheckResult, judgeHealth } from "../../doctor/health.ts";
+import { type CheckResult, judgeHealth, splitByApplication } from "../../doctor/health.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { tryPoll } from "../../support/poll.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -29,7 +29,7 @@ const REQUIRED_CHECKS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * The checks that an upgrade can fail, and that fail now.
+ * The checks that an upgrade can fail, and that fail now. A broken application excuses neither the sites nor others.
  * @param environment for Git, whose state is part of the castle's health
  */
 export async function findFailingChecks(
@@ -51,7 +51,7 @@ export async function findFailingChecks(
     ? await listNodesWithoutDevice(run, clients)
     : [];
   const isExcused = ({ object }: Finding) => excused.some(({ name }) => name === object);
-  const failing = checks.filter(
+  const failing = splitByApplication(checks).filter(
     (check) =>
       check.id !== "boot-finished" || check.unknown !== undefined || !check.findings.every(isExcused),
   );
@@ -109,7 +109,9 @@ export async function assertStillHealthy(
   let failing: readonly CheckResult[] = [];
   const healthy = await tryPoll(
     async () => {
-      failing = (await readFailing()).filter(({ id }) => !before.has(id));
+      failing = (await readFailing()).filter(
+        ({ id }) => !before.has(id) && !before.has(id.replace(/\/.*/, "")),
+      );
       return failing.length === 0 ? true : undefined;
     },
     { ...PACE, timeout: run.timeout, signal: run.signal },

@@ -136,7 +136,7 @@ const LISTS: Readonly<Record<Exclude<keyof CertManagerObjects, "certificates">, 
 };
 
 /** By the Secret, as namespace/name; empty where cert-manager is not there yet. */
-async function readProgress(
+export async function readProgress(
   api: Api,
   signal: AbortSignal | undefined,
 ): Promise<ReadonlyMap<string, CertificateProgress>> {

@@ -59,11 +59,14 @@ export class AppChanges {
     const [root, push] = [this.#root, this.#facts.pushes.get(APPS)];
     if (root === undefined || push === undefined) return false;
     if (push.paths === undefined) return true;
-    const names = push.paths.flatMap((path) => (path.startsWith(root) ? [path.slice(root.length).split("/")] : []));
+    const names = push.paths.flatMap((path) =>
+      path.startsWith(root) ? [path.slice(root.length).split("/")] : [],
+    );
     return names.some(([folder, file]) => {
       if (file === undefined) return !push.isFetched;
       const isDeployed = objects.some(
-        ({ metadata }) => metadata.annotations[APP_ANNOTATION] === folder && metadata.deletionTimestamp === undefined,
+        ({ metadata }) =>
+          metadata.annotations[APP_ANNOTATION] === folder && metadata.deletionTimestamp === undefined,
       );
       return isDeployed !== this.#facts.files.some((path) => path.startsWith(`${root}${folder}/`));
     });
@@ -113,7 +116,8 @@ export class AppChanges {
   }
 
   #findPush({ metadata, spec: { sourceRef } }: AppObject): Push | undefined {
-    const isOwn = sourceRef?.kind === "GitRepository" && (sourceRef.namespace ?? metadata.namespace) === FLUX_NAMESPACE;
+    const isOwn =
+      sourceRef?.kind === "GitRepository" && (sourceRef.namespace ?? metadata.namespace) === FLUX_NAMESPACE;
     return isOwn ? this.#facts.pushes.get(sourceRef.name) : undefined;
   }
 
@@ -135,7 +139,8 @@ export class AppChanges {
   /** The object at the start of the command, if its spec is still the same. */
   #findUnchanged(object: AppObject): AppObject | undefined {
     return this.#facts.before.find(
-      (one) => formatObject(one) === formatObject(object) && one.metadata.generation === object.metadata.generation,
+      (one) =>
+        formatObject(one) === formatObject(object) && one.metadata.generation === object.metadata.generation,
     );
   }
 

@@ -50,7 +50,9 @@ export async function readAppObjects(api: KubernetesApi, signal: AbortSignal): P
   const objects: AppObject[] = [];
   for (const kinds of [["Kustomization"], ["HelmRelease"], SOURCE_KINDS] as const) {
     const lists = kinds.map(async (kind) =>
-      (await listItems(api, fluxListPath(kind), objectShape, signal)).map((one) => Object.assign({ kind }, one)),
+      (await listItems(api, fluxListPath(kind), objectShape, signal)).map((one) =>
+        Object.assign({ kind }, one),
+      ),
     );
     objects.push(...(await Promise.all(lists)).flat());
   }
@@ -65,7 +67,8 @@ export function findReferenced(
 ): AppObject | undefined {
   const namespace = wanted?.namespace ?? from.metadata.namespace;
   return objects.find(
-    ({ kind, metadata }) => kind === wanted?.kind && metadata.name === wanted.name && metadata.namespace === namespace,
+    ({ kind, metadata }) =>
+      kind === wanted?.kind && metadata.name === wanted.name && metadata.namespace === namespace,
   );
 }
 

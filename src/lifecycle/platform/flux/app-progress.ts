@@ -1,3 +1,4 @@
+import { quoteMessage } from "../../../doctor/quote.ts";
 import {
   annotateReconcile,
   findFailedDependency,
@@ -40,14 +41,23 @@ export class AppProgress {
   async check(object: AppObject, all: readonly AppObject[], isLast: boolean): Progress {
     const { kind, words } = assessCondition(object, "Ready");
     if (object.metadata.deletionTimestamp !== undefined)
-      return { object, words: `it is being removed${kind === "false" ? `: ${words}` : ""}`, state: "working" };
-    const dependency = findFailedDependency(object, all.filter((one) => one.kind === object.kind));
-    if (dependency !== undefined) return (await this.check(dependency, all, isLast)) ?? describe(object, "working");
+      return {
+        object,
+        words: `it is being removed${kind === "false" ? `: ${words}` : ""}`,
+        state: "working",
+      };
+    const dependency = findFailedDependency(
+      object,
+      all.filter((one) => one.kind === object.kind),
+    );
+    if (dependency !== undefined)
+      return (await this.check(dependency, all, isLast)) ?? describe(object, "working");
     if (object.kind === "HelmRelease") return this.#checkRelease(object, all);
     const fetched = findReferenced(all, object, object.spec.sourceRef)?.status.artifact?.revision;
     if (kind === "true" && object.status.lastAppliedRevision === fetched) return undefined;
     if (kind !== "false") return describe(object, "working");
-    const isDependent = isUnknownKind(words) || /namespaces "[^"]+" not found|failed calling webhook/.test(words);
+    const isDependent =
+      isUnknownKind(words) || /namespaces "[^"]+" not found|failed calling webhook/.test(words);
     return isDependent && !isLast ? describe(object, "dependent") : this.#retry(object);
   }
 
@@ -73,7 +83,8 @@ export class AppProgress {
   async #checkChart(chart: AppObject, all: readonly AppObject[]): Progress {
     const repository = findReferenced(all, chart, chart.spec.sourceRef);
     // A HelmRepository for an OCI registry has no status.
-    const isSuspect = repository !== undefined && repository.spec.type !== "oci" && readyCondition(chart)?.status !== "True";
+    const isSuspect =
+      repository !== undefined && repository.spec.type !== "oci" && readyCondition(chart)?.status !== "True";
     return (isSuspect ? await this.#retry(repository) : undefined) ?? this.#retry(chart);
   }
 
@@ -88,7 +99,12 @@ export class AppProgress {
       return kind === "true" ? undefined : describe(object, "failed");
     if (request === undefined) {
       const at = new Date().toISOString();
-      const response = await annotateReconcile(this.#api, fluxObjectPath(object.kind, metadata), at, this.#signal);
+      const response = await annotateReconcile(
+        this.#api,
+        fluxObjectPath(object.kind, metadata),
+        at,
+        this.#signal,
+      );
       if (response.status === 200) this.#requests.set(key, at);
     }
     return describe(object, "working");
@@ -96,7 +112,13 @@ export class AppProgress {
 }
 
 function describe(object: AppObject, state: Obstacle["state"]): Obstacle {
-  return { object, words: assessCondition(object, "Ready").words, state };
+  // After a rollback or the last retry, only this condition has Helm's error.
+  const release = object.status.conditions.find(
+    ({ type, status }) => type === "Released" && status === "False",
+  );
+  const { words } = assessCondition(object, "Ready");
+  const cause = state === "failed" && !EARLY_ERROR.test(words) ? release?.message : undefined;
+  return { object, words: quoteMessage(cause ?? words), state };
 }
 
 function hasAttempted({ status }: AppObject, chart: AppObject): boolean {

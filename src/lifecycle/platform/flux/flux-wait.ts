@@ -1,6 +1,11 @@
 import { CastleError } from "../../../errors/castle-error.ts";
 import { ignoreSilentApi } from "../../../errors/failure.ts";
-import { adviseOnFailure, FailureTimer, isInvalidManifest, isUnknownKind } from "../../../gitops/flux-client.ts";
+import {
+  adviseOnFailure,
+  FailureTimer,
+  isInvalidManifest,
+  isUnknownKind,
+} from "../../../gitops/flux-client.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import type { Verdict } from "../../../kubernetes/conditions.ts";
 import { isPullingNameServer } from "../../../kubernetes/image-pulls.ts";

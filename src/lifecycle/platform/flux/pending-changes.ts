@@ -37,7 +37,13 @@ export async function findPendingChanges(
   const since = (revision: string | undefined) => changes.find(([one]) => one === revision)?.[1] ?? UNKNOWN;
   const own = componentNames(castle);
   const pushes = new Map([...sources].map(([name, { revision }]) => [name, since(revision)]));
-  const apps = new AppChanges({ gitops, components: own, before, pushes, files: entries.map(({ path }) => path) });
+  const apps = new AppChanges({
+    gitops,
+    components: own,
+    before,
+    pushes,
+    files: entries.map(({ path }) => path),
+  });
   const affected = own.filter((name) => {
     const component = components.get(name);
     if (component === undefined) return false;

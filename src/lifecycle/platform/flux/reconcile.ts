@@ -5,7 +5,7 @@ import { runStep } from "../../../journal/step.ts";
 import { SYNC_NAME } from "../../../platform/flux-sync.ts";
 import { componentNames } from "../../../platform/components.ts";
 import type { CastleRun } from "../../castle-run.ts";
-import { warnOfUnreadyApps } from "../unready-apps.ts";
+import { warnOfUnreadyApps } from "./unready-apps.ts";
 import { readAppObjects } from "./app-objects.ts";
 import { requestFetch, requestReconcile } from "./flux-state.ts";
 import { reconcileDependents, waitForKustomizations, waitForSources, FluxWatcher } from "./flux-wait.ts";
@@ -46,7 +46,12 @@ export async function reconcile(
   const { castle, signal, report } = run;
   const watcher = new FluxWatcher(api, signal, { interval: POLL_INTERVAL_MS });
   const { affected, apps } = await runStep(report, { id: "changes", title: "What was pushed" }, async () => {
-    const pending = await findPendingChanges(castle, repository, watcher.latest(), readAppObjects(api, signal));
+    const pending = await findPendingChanges(
+      castle,
+      repository,
+      watcher.latest(),
+      readAppObjects(api, signal),
+    );
     return { ...pending, detail: describeChanges(pending) };
   });
   const { components } = await watcher.latest();
@@ -67,13 +72,17 @@ export async function reconcile(
   const suspended = unaffected.filter((name) => present.get(name)?.isSuspended === true);
   const others = unaffected.filter((name) => !suspended.includes(name));
   const platform: readonly string[] = componentNames(castle);
-  const awaited = isPush ? [] : others.filter((name) => platform.includes(name) || present.get(name)?.verdict.kind === "true");
+  const awaited = isPush
+    ? []
+    : others.filter((name) => platform.includes(name) || present.get(name)?.verdict.kind === "true");
   await applyNow(run, watcher, awaited);
   await warnOfUnreadyApps(run, api, ["not ready"]);
   if (!isPush || affected.length > 0) {
     // Nothing waits for these. Definitions are left out, because they take an API server seconds.
     const rest = others.filter((name) => !awaited.includes(name) && !name.endsWith("-crds"));
-    await Promise.all(rest.map((name) => requestReconcile(api, name, new Date(), signal).catch(ignoreFailure)));
+    await Promise.all(
+      rest.map((name) => requestReconcile(api, name, new Date(), signal).catch(ignoreFailure)),
+    );
   }
   return { revision, components: pushed, unaffected, applied: [...pushed, ...awaited], suspended, removed };
 }

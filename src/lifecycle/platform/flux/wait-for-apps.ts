@@ -27,7 +27,9 @@ export async function waitForApps(
   if (changes.listSources().length === 0) return { applied: [], removed: [] };
   const progress = new AppProgress(api, run.signal);
   const checkAll = async (objects: readonly AppObject[], all: readonly AppObject[], isLast: boolean) =>
-    (await Promise.all(objects.map((one) => progress.check(one, all, isLast)))).filter((one) => one !== undefined);
+    (await Promise.all(objects.map((one) => progress.check(one, all, isLast)))).filter(
+      (one) => one !== undefined,
+    );
   const checkApps = async (all: readonly AppObject[], isLast: boolean) => {
     const apps = changes.listKustomizations(all).map(async (app) => {
       const obstacle = await progress.check(app, all, isLast);
@@ -45,7 +47,9 @@ export async function waitForApps(
     );
     const objects = await waitUntilClear(run, api, async (all) => {
       const found = await checkApps(all, false);
-      return found.length > 0 && found.every(({ state }) => state === "dependent") ? checkApps(all, true) : found;
+      return found.length > 0 && found.every(({ state }) => state === "dependent")
+        ? checkApps(all, true)
+        : found;
     });
     const applied = changes.listKustomizations(objects).map(({ metadata }) => metadata.name);
     const removed = changes.listRemoved(objects).map(({ metadata }) => metadata.name);

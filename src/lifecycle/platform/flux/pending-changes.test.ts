@@ -4,7 +4,7 @@ import { CastleError } from "../../../errors/castle-error.ts";
 import type { Repository } from "../../../gitops/repository.ts";
 import { parseSpec } from "../../../spec/parse.ts";
 import type { FluxComponent, FluxState } from "./flux-state.ts";
-import { findPendingChanges } from "./reconcile.ts";
+import { findPendingChanges } from "./pending-changes.ts";
 
 const parsed = parseSpec("castle: fortress\nhypervisor: lab\ngitops: {}\n", "castle.yaml");
 if ("faults" in parsed) throw new Error("the shortest spec with a platform is valid");
@@ -37,27 +37,27 @@ beforeEach(async () => {
 });
 afterEach(() => remote.remove());
 
-const pushed = (all: readonly (readonly [string, FluxComponent])[], repository = remote.open()) =>
-  findPendingChanges(castle, repository, state(new Map(all)));
+const pushed = async (all: readonly (readonly [string, FluxComponent])[], repository = remote.open()) =>
+  (await findPendingChanges(castle, repository, state(new Map(all)), Promise.resolve([]))).affected;
 
-it("affects the component whose folder it changed, and a user's own Kustomization", async () => {
+it("affects the component whose folder it changed", async () => {
   await remote.commit({ "clusters/fortress/castle/sites/site-blog.yaml": "two" });
   const all = ["sites", "traefik", "mine"].map((name) => component(name, first));
-  expect(await pushed(all)).toEqual({ affected: ["mine", "sites"], unaffected: ["traefik"] });
+  expect(await pushed(all)).toEqual(["sites"]);
 });
 
 it("affects no component at the tip, and all that failed or run an unknown revision", async () => {
-  expect(await pushed([component("sites", first)])).toEqual({ affected: [], unaffected: ["sites"] });
+  expect(await pushed([component("sites", first)])).toEqual([]);
   const [name, failed] = component("sites", first);
   const condition = { type: "Ready", status: "False" } as const;
   const verdict = { kind: "false", words: "no", final: false, condition } as const;
-  expect(await pushed([[name, { ...failed, verdict }]])).toEqual({ affected: ["sites"], unaffected: [] });
-  expect(await pushed([component("sites", "f".repeat(40))])).toMatchObject({ affected: ["sites"] });
+  expect(await pushed([[name, { ...failed, verdict }]])).toEqual(["sites"]);
+  expect(await pushed([component("sites", "f".repeat(40))])).toEqual(["sites"]);
 });
 
 it("affects all components if the repository cannot be read from here", async () => {
   const away = Promise.reject<Repository>(
     new CastleError("gitops/unreachable", { message: "no answer", hint: "look at the server" }),
   );
-  expect(await pushed([component("sites", first)], away)).toEqual({ affected: ["sites"], unaffected: [] });
+  expect(await pushed([component("sites", first)], away)).toEqual(["sites"]);
 });

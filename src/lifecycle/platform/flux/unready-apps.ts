@@ -1,8 +1,8 @@
-import type { App } from "../../apps/app.ts";
-import { listApps } from "../../apps/list-apps.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
-import type { CastleRun } from "../castle-run.ts";
+import type { App } from "../../../apps/app.ts";
+import { listApps } from "../../../apps/list-apps.ts";
+import { ignoreFailure } from "../../../errors/failure.ts";
+import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import type { CastleRun } from "../../castle-run.ts";
 
 /** The user's applications; undefined if they cannot be read, which never fails a command. */
 export async function readApplications(
@@ -23,7 +23,11 @@ export async function warnOfUnreadyApps(
 ): Promise<void> {
   const apps = (await readApplications(run, api)) ?? [];
   for (const { name, message } of apps.filter(({ state }) => state === "failed")) {
-    run.report({ type: "warning", message: `Application ${name} has failed: ${message}`, hint: "castle doctor" });
+    run.report({
+      type: "warning",
+      message: `Application ${name} has failed: ${message}`,
+      hint: "castle doctor",
+    });
   }
   const unready = apps.filter(({ state }) => states.includes(state)).map(({ name }) => name);
   if (unready.length === 0) return;

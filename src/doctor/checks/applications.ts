@@ -1,0 +1,121 @@
+import { z } from "zod";
+import { componentNames } from "../../platform/components.ts";
+import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
+import type { Check } from "../check.ts";
+import type { Finding } from "../finding.ts";
+import { endpointsOf } from "../manifests/endpoints.ts";
+import { fluxObjects } from "../manifests/flux-objects.ts";
+import { type Manifest, objectName } from "../manifests/manifest.ts";
+import { services } from "../manifests/services.ts";
+import { quoteMessage } from "../quote.ts";
+import { isPlatform, nameApplication } from "./application-name.ts";
+
+/** Milliseconds that an order may take. */
+const ORDER_TIMEOUT_MS = 10 * 60_000;
+/** Flux reports a source that it is still fetching like one that has failed. */
+const FETCH_TIMEOUT_MS = 60_000;
+
+/** Their workloads and load balancers have checks of their own. */
+export const applications: Check = {
+  id: "applications",
+  title: "No application has a failed Flux object, certificate, webhook or API service",
+  judge: ({ castle, objects, at }) => {
+    if (objects.silent !== undefined) return { unknown: objects.silent };
+    const all = objects.objects;
+    const components = new Set(
+      componentNames(castle).map((name) => `Kustomization ${FLUX_NAMESPACE}/${name}`),
+    );
+    const failed = [...fluxObjects(all, "Kustomization"), ...fluxObjects(all, "HelmRelease")]
+      .filter(
+        ({ object, suspended, verdict }) => verdict.kind === "false" && !suspended && !components.has(object),
+      )
+      .filter(
+        ({ manifest, verdict }) =>
+          !/^(?:SourceNotReady|ArtifactFailed)/.test(verdict.words) ||
+          measureUnready(manifest, at) > FETCH_TIMEOUT_MS,
+      )
+      .map(
+        ({ manifest, object, verdict, releaseError }): Finding => ({
+          severity: "critical",
+          object,
+          message: `it is not Ready: ${quoteMessage(releaseError ?? verdict.words)}`,
+          fix: "castle doctor",
+          application: nameApplication(manifest, all),
+        }),
+      );
+    const others = all.flatMap((one) => {
+      if (isPlatform(one)) return [];
+      const finding = checkCertificate(one, at) ?? checkApiService(one) ?? checkWebhooks(one, all);
+      return finding === undefined ? [] : [{ ...finding, application: nameApplication(one, all) }];
+    });
+    return [...failed, ...others];
+  },
+};
+
+const text = z.string().default("");
+const statusShape = z.object({
+  status: z.object({
+    conditions: z.array(z.object({ type: text, status: text, message: text, lastTransitionTime: text })),
+  }),
+});
+
+function findFalseCondition({ body }: Manifest, wanted: string) {
+  return statusShape
+    .safeParse(body)
+    .data?.status.conditions.find(({ type, status }) => type === wanted && status === "False");
+}
+
+/** Milliseconds since the object stopped being Ready. */
+function measureUnready(manifest: Manifest, at: Date): number {
+  return at.getTime() - Date.parse(findFalseCondition(manifest, "Ready")?.lastTransitionTime ?? "") || 0;
+}
+
+function checkCertificate(manifest: Manifest, at: Date): Finding | undefined {
+  const ready = manifest.kind === "Certificate" ? findFalseCondition(manifest, "Ready") : undefined;
+  if (ready === undefined || measureUnready(manifest, at) < ORDER_TIMEOUT_MS) return undefined;
+  const message = `it is not issued: ${quoteMessage(ready.message)}`;
+  return { severity: "warning", object: objectName(manifest), message, fix: "castle certs" };
+}
+
+function checkApiService(manifest: Manifest): Finding | undefined {
+  const available = manifest.kind === "APIService" ? findFalseCondition(manifest, "Available") : undefined;
+  if (available === undefined) return undefined;
+  return {
+    severity: "critical",
+    object: `APIService ${manifest.name}`,
+    message: `it is not available, so Kubernetes cannot finish deleting any namespace: ${quoteMessage(available.message)}`,
+    fix: `repair its pods, or remove the application and run: castle kubectl -- delete apiservice ${manifest.name}`,
+  };
+}
+
+const webhooksShape = z.object({
+  webhooks: z.array(
+    z.object({
+      name: z.string(),
+      failurePolicy: text,
+      clientConfig: z.object({ service: z.object({ namespace: text, name: text }).optional() }),
+      rules: z.array(z.object({ resources: z.array(z.string()).default([]) })).default([]),
+    }),
+  ),
+});
+
+function checkWebhooks({ kind, name, body }: Manifest, all: readonly Manifest[]): Finding | undefined {
+  if (!kind.endsWith("WebhookConfiguration")) return undefined;
+  for (const { clientConfig, failurePolicy, rules, ...webhook } of webhooksShape.safeParse(body).data
+    ?.webhooks ?? []) {
+    if (clientConfig.service === undefined || failurePolicy === "Ignore" || rules.length === 0) continue;
+    const wanted = objectName({ kind: "Service", ...clientConfig.service });
+    const isServed = services(all.filter((one) => objectName(one) === wanted)).some(
+      (service) => service.type === "ExternalName" || endpointsOf(service, all).some(({ ready }) => ready),
+    );
+    if (isServed) continue;
+    const resources = [...new Set(rules.flatMap((rule) => rule.resources))].join(", ");
+    return {
+      severity: "critical",
+      object: `${kind} ${name}`,
+      message: `${wanted} has no ready pod, so Kubernetes refuses every change that the webhook ${webhook.name} checks (${resources})`,
+      fix: `repair its pods, or remove the application and run: castle kubectl -- delete ${kind.toLowerCase()} ${name}`,
+    };
+  }
+  return undefined;
+}
