@@ -210,6 +210,9 @@ export const documents = {
       sopsRecipient: z.string().optional().meta({
         description: "The public age key with which sops encrypts your own Secrets in Git",
       }),
+      ownSopsRecipients: z.array(z.string()).optional().meta({
+        description: "The public keys of your own age keys, with which Flux decrypts too",
+      }),
       cluster: z
         .array(z.object({ namespace: z.string(), name: z.string(), created: z.string() }))
         .meta({ description: "Secrets labelled app.kubernetes.io/managed-by: castle" }),

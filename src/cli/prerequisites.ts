@@ -106,7 +106,10 @@ async function prepareMachine(
     collectProblems(() => needsTerraform && findTerraform(context)),
   ]);
   const caches = goCacheOptions(context);
-  const mayBuild = readPartsSource(context) !== "download" || plan.unavailable.size === 0;
+  const unobtainable = [...plan.unavailable].flatMap(([name, error]) =>
+    readPartsSource(context) === "download" || store.part(name).source.kind === "release" ? [error] : [],
+  );
+  const mayBuild = unobtainable.length === 0;
   if (mayBuild) warnOfUnavailable(context, plan);
   const tools = [
     ...rest.tools,
@@ -122,10 +125,7 @@ async function prepareMachine(
   ];
   const others = await collectProblems(
     () => assertPartsIntact(store, plan),
-    () =>
-      mayBuild
-        ? assertSpace(store, plan, caches)
-        : assertNoProblems([...plan.unavailable.values()].slice(0, 1)),
+    () => (mayBuild ? assertSpace(store, plan, caches) : assertNoProblems(unobtainable.slice(0, 1))),
   );
   const canFix = problems.length + others.length === 0 && missing.every((tool) => tool.package !== undefined);
   if (!canFix || !(installTools || (await askToInstall(context, installable)))) {

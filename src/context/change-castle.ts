@@ -6,6 +6,8 @@ import { createLabInfrastructure } from "../lifecycle/infrastructure/lab.ts";
 import { createRackInfrastructure } from "../lifecycle/infrastructure/rack.ts";
 import { withCastleLock } from "../lifecycle/lock/castle-lock.ts";
 import { withLocalLock } from "../lifecycle/lock/local-lock.ts";
+import { saveOwnKeys } from "../lifecycle/platform/sops-secret.ts";
+import { readGivenKeys } from "../secrets/own-keys.ts";
 import type { CastleContext } from "./context.ts";
 import { findInfrastructure, readProxmoxToken } from "./infrastructure.ts";
 import { openLab } from "./lab.ts";
@@ -43,6 +45,7 @@ export async function changeCastle<T>(
 ): Promise<T> {
   const { castle, folder, env } = context;
   const isRaising = overwrite !== undefined;
+  const keys = isRaising && castle.gitops !== undefined ? await readGivenKeys(context) : [];
   if (isRaising) await assertConfigsValid(context);
   const home = await castleHome(folder, castle.name);
   return withLocalLock(home.lock, verb, () =>
@@ -50,7 +53,10 @@ export async function changeCastle<T>(
       const platform = await loadPlatform(recorded, overwrite);
       const opened = await openRun(recorded, home, { isRaising });
       const run = { ...opened, platform, timeout };
-      return withCastleLock({ run, verb, environment: env }, operation);
+      return withCastleLock({ run, verb, environment: env }, async (locked) => {
+        await saveOwnKeys(locked, keys);
+        return operation(locked);
+      });
     }),
   );
 }

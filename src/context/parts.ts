@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import { selectLabVersions } from "../lab/host-kernel.ts";
 import { buildCatalogue } from "../parts/catalogue.ts";
-import { manifestParts } from "../parts/manifest-parts.ts";
+import { listReleaseParts, manifestParts } from "../parts/manifest-parts.ts";
 import { allPartSets, partSets } from "../parts/part-sets.ts";
 import type { PartSet } from "../parts/part.ts";
 import { omitUnpackedImages, type PartsPlan, planParts } from "../parts/plan.ts";
@@ -14,7 +14,7 @@ import { detectHostPlatform, machineArchitecture } from "../support/architecture
 import { exists } from "../support/exists.ts";
 import type { Versions } from "../spec/versions.ts";
 import { versions } from "../versions.ts";
-import { type HostContext, resolvePaths } from "./context.ts";
+import { type CastleContext, type HostContext, resolvePaths } from "./context.ts";
 import { nodeArchitecture } from "./node-architecture.ts";
 import { readSpecFile } from "./spec-file.ts";
 
@@ -104,12 +104,15 @@ export function listRequiredParts(
   programs: readonly string[],
 ): readonly string[] {
   const store = openCastleParts(context, castle);
+  const releases = listReleaseParts(castle).map(({ name }) => name);
   if (castle.hypervisor.kind === "lab") {
     const hasSites = (castle.sites ?? []).length > 0;
-    return store.defaultParts(partSets(castle)).filter((name) => hasSites || name !== "hugo");
+    return [...store.defaultParts(partSets(castle)), ...releases].filter(
+      (name) => hasSites || name !== "hugo",
+    );
   }
   const provider = needsProviderPart(context, castle) ? ["proxmox-provider-mirror"] : [];
-  return [...rackParts(castle, store.catalogue), ...provider, ...programs];
+  return [...rackParts(castle, store.catalogue), ...releases, ...provider, ...programs];
 }
 
 /** For a rack, Terraform gets the provider from its own registry, unless downloads go through a mirror. */
@@ -183,7 +186,8 @@ async function downloadMissing(
   if (lacking !== undefined) {
     const { name, version } = lacking;
     const cause = plan.unavailable.get(name);
-    const fix = name === "tofu" ? "install Terraform or OpenTofu" : `castle parts build ${names.join(" ")}`;
+    const verb = lacking.source.kind === "release" ? "pull" : "build";
+    const fix = name === "tofu" ? "install Terraform or OpenTofu" : `castle parts ${verb} ${names.join(" ")}`;
     throw new CastleError("parts/missing", {
       message: `${name} ${version} is not in ${store.objects.root}${cause === undefined ? "" : `: ${cause.message}`}`,
       hint: cause?.hint === undefined ? fix : `${cause.hint}; or ${fix}`,
@@ -208,10 +212,10 @@ export function provideProgram(
 }
 
 /** Downloads the upstream manifests that a platform is rendered from. */
-export function provideManifests(context: HostContext): Promise<void> {
+export function provideManifests(context: CastleContext): Promise<void> {
   return provideParts(
     context,
     openParts(context),
-    manifestParts.map(({ name }) => name),
+    [...manifestParts, ...listReleaseParts(context.castle)].map(({ name }) => name),
   );
 }

@@ -1,9 +1,9 @@
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { parseImageName } from "../image/image-name.ts";
 import { openRegistry } from "../image/open-registry.ts";
 import { RegistryClient } from "../image/registry-client.ts";
 import type { ImageRecipe } from "../parts/image-recipe.ts";
-import { manifestParts } from "../parts/manifest-parts.ts";
+import { listReleaseParts, manifestParts } from "../parts/manifest-parts.ts";
 import { partSets } from "../parts/part-sets.ts";
 import { ownImageParts } from "../parts/rack-parts.ts";
 import type { PartsStore } from "../parts/store.ts";
@@ -28,7 +28,7 @@ export async function loadPlatformInputs(
   const webhook = env["CASTLE_MONITORING_WEBHOOK"];
   const token = env["CASTLE_GIT_TOKEN"];
   return {
-    manifests: await resolveManifestFolders(parts),
+    manifests: await resolveManifestFolders(parts, context.castle),
     placeholder: describePlaceholder(context, context.castle, parts),
     environment: env,
     webhook: webhook === undefined || webhook === "" ? undefined : new Secret(webhook),
@@ -55,9 +55,15 @@ export function describePlaceholder(
 }
 
 /** The folders with the upstream projects' own YAML. */
-export async function resolveManifestFolders(parts: PartsStore): Promise<PlatformInputs["manifests"]> {
+export async function resolveManifestFolders(
+  parts: PartsStore,
+  castle: Castle,
+): Promise<PlatformInputs["manifests"]> {
   const folders = await Promise.all(
-    manifestParts.map(async ({ name }) => [name, await parts.resolve(name)] as const),
+    [...manifestParts, ...listReleaseParts(castle)].map(async ({ name, source }) => {
+      const path = await parts.resolve(name);
+      return [name, source.kind === "release" ? dirname(path) : path] as const;
+    }),
   );
   return Object.fromEntries(folders);
 }

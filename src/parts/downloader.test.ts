@@ -9,6 +9,7 @@ import { packProgram, UpstreamMirror } from "../../test/fixtures/upstream-mirror
 import type { HostPlatform } from "../support/architecture.ts";
 import { metallb } from "../platform/metallb.ts";
 import { versions } from "../versions.ts";
+import { sha256 } from "../support/sha256.ts";
 import { applyPlan } from "./builder.ts";
 import { partsCatalogue } from "./catalogue.ts";
 import { Downloader } from "./downloader.ts";
@@ -65,6 +66,20 @@ test.each([
   await download(name);
   expect(mirror.requests).toEqual([]);
   expect((await readdir(root)).sort()).toEqual(["objects", "recipes"]);
+});
+
+test("Flux' release manifests are downloaded even where parts are built, and checked against its list", async () => {
+  const { store, plan, download } = open();
+  const { name, version } = store.part("flux-install");
+  const release = `/github.com/fluxcd/flux2/releases/download/${version}`;
+  const list = Buffer.from(`${sha256("kind: List")}  install.yaml\n`);
+  mirror.files.set(`${release}/flux_${version.slice(1)}_checksums.txt`, list);
+  expect(await plan([name], true)).toEqual({ downloads: [name], builds: [] });
+  mirror.files.set(`${release}/install.yaml`, Buffer.from("kind: Other"));
+  await expect(download(name)).rejects.toThrow("could not be downloaded");
+  mirror.files.set(`${release}/install.yaml`, Buffer.from("kind: List"));
+  await download(name);
+  expect(await readFile(await store.resolve(name), "utf8")).toBe("kind: List");
 });
 
 test("a Mac gets its own programs, and shares images and manifests with Linux", async () => {

@@ -1,4 +1,4 @@
-import type { ModuleFiles } from "../platform/component.ts";
+import type { ModuleFiles, PlatformSpec } from "../platform/component.ts";
 import { allComponents } from "../platform/components.ts";
 import type { PartRecipe } from "./part.ts";
 
@@ -6,6 +6,17 @@ import type { PartRecipe } from "./part.ts";
 export const manifestParts: readonly PartRecipe[] = allComponents.flatMap(([, { manifests }]) =>
   manifests === undefined ? [] : [toFilesPart(manifests)],
 );
+
+/** Manifests that are published as release files: those that this castle needs, or all. */
+export function listReleaseParts(castle?: PlatformSpec): readonly PartRecipe[] {
+  return allComponents.flatMap(([, descriptor]) => {
+    const { releaseManifests } = descriptor;
+    if (releaseManifests === undefined || (castle !== undefined && !descriptor.isEnabled(castle))) return [];
+    const { url, checksums, ...about } = releaseManifests;
+    const source = { kind: "release", file: { url, checksums } } as const;
+    return { ...about, set: "platform", needs: [], wanted: false, source };
+  });
+}
 
 export function toFilesPart({ group, folders, ...about }: ModuleFiles): PartRecipe {
   const entries = folders.flatMap(({ module, root, files }) =>

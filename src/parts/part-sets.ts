@@ -16,5 +16,5 @@ export function partSets(castle: PlatformSpec): readonly PartSet[] {
  * rendered from. The platform's programs may come while the machines boot.
  */
 export function isNeededFirst({ set, source }: Pick<Part, "set" | "source">): boolean {
-  return set === "machines" || source.kind === "module-files" || source.kind === "nginx-base";
+  return set === "machines" || ["module-files", "release", "nginx-base"].includes(source.kind);
 }

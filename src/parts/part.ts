@@ -35,8 +35,8 @@ export type PartSource =
       readonly kind: "module-files";
       readonly files: Readonly<Record<string, { readonly module: string; readonly path: string }>>;
     })
-  /** A program that is only downloaded, never built. */
-  | { readonly kind: "release" }
+  /** A file that is only downloaded, never built. */
+  | { readonly kind: "release"; readonly file?: Readonly<Record<"url" | "checksums", string>> }
   /** One C file in `parts/`, linked statically. */
   | { readonly kind: "c"; readonly file: string }
   /** The layer that images with a Debian base share, as an OCI blob. */

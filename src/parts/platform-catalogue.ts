@@ -2,7 +2,7 @@ import { ADD_ONS, type Descriptor, type Image, OWN_REGISTRY, type Program } from
 import { allComponents } from "../platform/components.ts";
 import { goProgram } from "./go-program.ts";
 import { imagePart } from "./image-part.ts";
-import { manifestParts, toFilesPart } from "./manifest-parts.ts";
+import { listReleaseParts, manifestParts, toFilesPart } from "./manifest-parts.ts";
 import type { PartRecipe, PartSet } from "./part.ts";
 import { versions } from "../versions.ts";
 
@@ -27,6 +27,7 @@ export const platformCatalogue: readonly PartRecipe[] = [
     source: { kind: "nginx-base" },
   },
   ...manifestParts,
+  ...listReleaseParts(),
   goProgram({
     name: "pebble",
     version: versions.pebble,

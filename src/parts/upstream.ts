@@ -26,6 +26,7 @@ export type Upstream = OfficialImage | ReleaseFile | Extract<PartSource, { kind:
 export function findUpstream(part: Part, host: HostPlatform): Upstream | undefined {
   const { source, version } = part;
   if (source.kind === "module-files") return source;
+  if (source.kind === "release" && source.file !== undefined) return { kind: "file", ...source.file };
   if (source.kind === "node-rootfs") return describeImage("ghcr.io/siderolabs/talos", version);
   if (source.kind !== "image") return findProgram(part, host);
   return source.recipe.own === true ? undefined : describeImage(source.recipe.repository, version);

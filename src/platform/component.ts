@@ -11,6 +11,7 @@ export const ADD_ONS = ["monitoring", "metrics-server"] as const;
 export type ComponentName =
   | "flux-system"
   | "castle-helm"
+  | "castle-flux-extras"
   | "metallb"
   | "traefik-crds"
   | "traefik"
@@ -32,6 +33,8 @@ export interface Descriptor<Images = unknown> {
   readonly images: Images & Readonly<Record<string, Image>>;
   /** Upstream's YAML, which `render` gets as `sources`. */
   readonly manifests?: ModuleFiles;
+  /** The same from a release file, which is downloaded only if the component is enabled. */
+  readonly releaseManifests?: Omit<PinnedPart, "group"> & Readonly<Record<"url" | "checksums", string>>;
   /** Parts that only tests use. */
   readonly testParts?: readonly (Program | ModuleFiles)[];
   render(input: RenderInput<Images>): ComponentFiles;

@@ -10,6 +10,7 @@ import {
   type PlatformSpec,
 } from "./component.ts";
 import { flux } from "./flux.ts";
+import { fluxExtras } from "./flux-extras.ts";
 import { fluxHelm } from "./flux-helm.ts";
 import { renderFluxSync, SYNC_NAME } from "./flux-sync.ts";
 import { metallb } from "./metallb.ts";
@@ -24,6 +25,7 @@ import { traefik, traefikDefinitions } from "./traefik.ts";
 export const descriptors = {
   "flux-system": flux,
   "castle-helm": fluxHelm,
+  "castle-flux-extras": fluxExtras,
   metallb,
   "traefik-crds": traefikDefinitions,
   traefik,

@@ -2,9 +2,11 @@ import type { Descriptor } from "./component.ts";
 import { slimDefinition } from "./definition.ts";
 import { bindClusterAdmin, renderAccess } from "./flux-access.ts";
 import { fluxController } from "./flux-controller.ts";
-import { describeImage } from "./flux.ts";
+import { renderEventArgs } from "./flux-extras.ts";
+import { renderControllers } from "./flux-kept.ts";
+import { FLUX_MANIFESTS, describeImage } from "./flux.ts";
 
-const NAME = "castle-helm";
+export const FLUX_HELM = "castle-helm";
 const HELM = "helm-controller";
 
 const IMAGES = {
@@ -24,13 +26,15 @@ export const fluxHelm: Descriptor<typeof IMAGES> = {
   isEnabled: () => true,
   dependsOn: [],
   images: IMAGES,
-  render: ({ sources, images }) => {
+  render: ({ castle, sources, images, context }) => {
     const objects = [
-      ...sources.definitions("helm.toolkit.fluxcd.io").map((one) => slimDefinition(one, NAME, HELM)),
-      ...renderAccess(sources, NAME, HELM),
-      bindClusterAdmin("flux-helm-reconciler", NAME, HELM),
+      ...sources
+        .definitions("helm.toolkit.fluxcd.io", FLUX_MANIFESTS)
+        .map((one) => slimDefinition(one, FLUX_HELM, HELM)),
+      ...renderAccess(sources, FLUX_HELM, HELM),
+      bindClusterAdmin("flux-helm-reconciler", FLUX_HELM, HELM),
       ...fluxController({
-        component: NAME,
+        component: FLUX_HELM,
         name: HELM,
         image: images.helmController,
         args: [
@@ -41,10 +45,11 @@ export const fluxHelm: Descriptor<typeof IMAGES> = {
           "--watch-configs-label-selector=owner!=helm",
           // Without DefaultToRetryOnFailure, which would ignore the rollbacks that a HelmRelease asks for.
           "--feature-gates=CancelHealthCheckOnNewRevision=true",
+          ...renderEventArgs({ castle, context }),
         ],
         artifacts: false,
       }),
     ];
-    return { files: { [`${HELM}.yaml`]: objects } };
+    return renderControllers({ [HELM]: objects }, context);
   },
 };

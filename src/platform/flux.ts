@@ -2,6 +2,7 @@ import type { ComponentFiles, Descriptor, Image, Program, RenderInput } from "./
 import { slimDefinition } from "./definition.ts";
 import { bindClusterAdmin, renderAccess } from "./flux-access.ts";
 import { FLUX_NAMESPACE, fluxController } from "./flux-controller.ts";
+import { renderEventArgs } from "./flux-extras.ts";
 import { networkPolicies } from "./flux-network.ts";
 import { SOPS_SECRET } from "./flux-sync.ts";
 import { labels } from "./labels.ts";
@@ -12,6 +13,7 @@ const NAME = "flux-system";
 const SOURCE = "source-controller";
 const KUSTOMIZE = "kustomize-controller";
 
+export const FLUX_MANIFESTS = "flux-manifests";
 const VERSION = "v1.9.6";
 
 const IMAGES = {
@@ -45,7 +47,7 @@ export const flux: Descriptor<typeof IMAGES> = {
   dependsOn: [],
   images: IMAGES,
   manifests: {
-    name: "flux-manifests",
+    name: FLUX_MANIFESTS,
     version: VERSION,
     purpose: "Flux' definitions and roles, for rendering",
     group: "flux",
@@ -90,14 +92,14 @@ function listFiles(controller: string, kinds: readonly string[], more: readonly 
   };
 }
 
-function render({ sources, images }: RenderInput<typeof IMAGES>): ComponentFiles {
+function render({ castle, sources, images, context }: RenderInput<typeof IMAGES>): ComponentFiles {
   const metadata = {
     name: FLUX_NAMESPACE,
     labels: { ...labels(NAME, "flux"), ...podSecurity("restricted") },
   };
   const definitions = [
-    ...sources.definitions("source.toolkit.fluxcd.io"),
-    ...sources.definitions("kustomize.toolkit.fluxcd.io"),
+    ...sources.definitions("source.toolkit.fluxcd.io", FLUX_MANIFESTS),
+    ...sources.definitions("kustomize.toolkit.fluxcd.io", FLUX_MANIFESTS),
   ];
   return {
     files: {
@@ -117,6 +119,7 @@ function render({ sources, images }: RenderInput<typeof IMAGES>): ComponentFiles
             "--max-retry-delay=30s",
             // castle's components are fetched all at once, also while some of the user's sources do not answer.
             "--concurrent=16",
+            ...renderEventArgs({ castle, context }),
           ],
           artifacts: true,
         }),
@@ -138,6 +141,7 @@ function render({ sources, images }: RenderInput<typeof IMAGES>): ComponentFiles
             "--feature-gates=CancelHealthCheckOnNewRevision=true,StrictPostBuildSubstitutions=false",
             // For Kustomizations in any namespace whose decryption names no Secret.
             `--sops-age-secret=${SOPS_SECRET}`,
+            ...renderEventArgs({ castle, context }),
           ],
           artifacts: false,
         }),

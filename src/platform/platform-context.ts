@@ -8,6 +8,8 @@ export interface PlatformContext {
     /** The Secret in flux-system with the credentials, in the keys that Flux' GitRepository reads. */
     readonly secret?: string;
   };
+  /** Flux controllers that the user installed: name → NAMESPACE/NAME of the Deployment. */
+  readonly keptControllers?: Readonly<Record<string, string | undefined>>;
   /** Site's name → image with tag or digest; a site that is not in it shows the placeholder. */
   readonly siteImages?: Readonly<Record<string, string>>;
   /** Stands instead of the directory that the spec names. */

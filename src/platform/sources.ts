@@ -16,10 +16,8 @@ export class SourceObjects {
   }
 
   /** The CustomResourceDefinitions of one API group, sorted by name. */
-  definitions(group: string): readonly Manifest[] {
-    const found = this.#objects
-      .filter(({ manifest }) => manifest.kind === "CustomResourceDefinition" && groupOf(manifest) === group)
-      .map(({ manifest }) => manifest);
+  definitions(group: string, project = ""): readonly Manifest[] {
+    const found = this.all(project, "CustomResourceDefinition").filter((one) => groupOf(one) === group);
     if (found.length === 0) throw new Error(`the sources hold no CustomResourceDefinition of ${group}`);
     return found.sort((one, other) => (one.metadata.name < other.metadata.name ? -1 : 1));
   }

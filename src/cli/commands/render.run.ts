@@ -77,7 +77,7 @@ async function renderPlatformFiles(
   if (platform === undefined) return [];
   const { secret } = await readGitAccess({ store: openSecretStore(context) }, platform);
   await provideManifests(context);
-  const manifests = await resolveManifestFolders(openCastleParts(context, castle));
+  const manifests = await resolveManifestFolders(openCastleParts(context, castle), castle);
   const { folder } = await renderManifests(castle, manifests, platform, secret !== undefined);
   return [
     ...[...folder.files].map(([path, content]) => [`${folder.path}/${path}`, content] as const),

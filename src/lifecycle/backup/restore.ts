@@ -9,6 +9,7 @@ import type { CastleRun } from "../castle-run.ts";
 import { markRestoreStarted } from "../infrastructure/ledger/unfinished.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
+import { saveClusterKeys } from "../platform/sops-secret.ts";
 import { reset } from "../reset/reset.ts";
 import { type UpResult, up } from "../up/up.ts";
 import { readEtcd } from "./read-etcd.ts";
@@ -33,7 +34,7 @@ export async function restore(
     await store.put(lost);
     return { detail: names.length === 0 ? `${store.description} has them all` : `${names.length} put back` };
   });
-  await saveCertificates(run);
+  await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
   await markRestoreStarted(run, backup);
   await reset(run);
   return up({ ...run, snapshot, isRestore: true });

@@ -6,6 +6,7 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
+import { saveClusterKeys } from "../platform/sops-secret.ts";
 import { createTerraform } from "../infrastructure/machines.ts";
 import { reset } from "../reset/reset.ts";
 import { type UpResult, up } from "../up/up.ts";
@@ -27,7 +28,7 @@ export async function shiftCastle(run: CastleRun, edit: SpecEdit): Promise<UpRes
   if (edit.text !== edit.before) await assertAddressesFree(run, edit.castle);
   if (changesNodeAddresses(run, edit)) {
     if ((await run.store.get("talosconfig")) !== undefined) {
-      await saveCertificates(run);
+      await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
       await reset(run);
     }
     const step = { id: "machines-gone", title: "Machines deleted at the old addresses" };

@@ -11,9 +11,10 @@ import { writeSiteImage } from "../../image/site-image.ts";
 import { platformImages } from "../../platform/platform-context.ts";
 import { prepareCertManager } from "./certificates/move-to-cert-manager.ts";
 import { buildIssuerSecrets } from "./certificates/issuer-secrets.ts";
-import { type PlatformManifests, renderManifests } from "./gitops/manifests.ts";
+import { type PlatformManifests, renderForRepository } from "./gitops/manifests.ts";
 import { type GitAccess, ensureGitAccess, openRepository } from "./gitops/git-access.ts";
 import { type PublishedManifests, publishManifests } from "./gitops/publish-manifests.ts";
+import { restoreManifests } from "./gitops/saved-manifests.ts";
 import { buildWebhookObjects } from "./cluster-secrets.ts";
 
 /** The part of the platform that exists before the cluster: manifests in Git and images in the registry. */
@@ -28,7 +29,7 @@ export interface PreparedPlatform {
 
 /** Renders the platform and publishes it to the repository. Nothing in the cluster is touched. */
 export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): Promise<PreparedPlatform> {
-  const { castle, report } = run;
+  const { report } = run;
   const step = { id: "gitops", title: "Platform in the GitOps repository" };
   return runStep(report, step, async () => {
     const webhook = await buildWebhookObjects(run, inputs.webhook);
@@ -38,17 +39,26 @@ export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): P
     const registry = run.ownImages?.registry ?? openLabRegistry(endpoints);
     const placeholder =
       registry === undefined ? undefined : pushPlaceholder(run, inputs.placeholder, registry);
-    const [manifests, repository] = await Promise.all([
-      renderManifests(castle, inputs.manifests, endpoints, access.secret !== undefined),
+    const [repository] = await Promise.all([
       openRepository(run, inputs.environment, endpoints, access),
       placeholder,
     ]);
-    await prepareCertManager(run, repository, endpoints);
-    const publication = await publishManifests(run, repository, manifests, inputs.overwrite).catch(
-      (error: unknown) => {
-        throw addDeployKeyHint(error, access);
-      },
-    );
+    const publish = async () => {
+      await restoreManifests(run, repository);
+      const tip = await repository.fetchTip();
+      const [manifests] = await Promise.all([
+        renderForRepository(run, { ...inputs, endpoints, access, repository, tip }),
+        prepareCertManager(run, repository, endpoints),
+      ]);
+      return { manifests, publication: await publishManifests(run, repository, manifests, inputs.overwrite) };
+    };
+    const { manifests, publication } = await publish().catch((error: unknown) => {
+      throw addDeployKeyHint(error, access);
+    });
+    for (const { name, deployment, reason } of manifests.own) {
+      const title = deployment === undefined ? `castle manages ${name} now` : `Your own ${name} is kept`;
+      await runStep(report, { id: `own-${name}`, title }, () => Promise.resolve({ detail: reason }));
+    }
     const { commit = "", pushed } = publication;
     const detail = `${pushed ? "pushed" : "unchanged"} ${commit.slice(0, 8)}`;
     return { endpoints, access, manifests, publication, secrets, detail };

@@ -2,6 +2,7 @@ import { rm } from "node:fs/promises";
 import { runStep } from "../../journal/step.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
+import { saveClusterKeys } from "../platform/sops-secret.ts";
 import { saveManifests } from "../platform/gitops/saved-manifests.ts";
 import { forgetCastle } from "../infrastructure/discovery.ts";
 import { createTerraform } from "../infrastructure/machines.ts";
@@ -17,7 +18,7 @@ export async function down(
   environment: Readonly<Record<string, string | undefined>>,
 ): Promise<readonly string[]> {
   const { home, report, signal } = run;
-  await Promise.all([saveCertificates(run), saveManifests(run, environment)]);
+  await Promise.all([saveCertificates(run), saveClusterKeys(run), saveManifests(run, environment)]);
   const { deleted } = await runStep(report, { id: "machines", title: "Machines deleted" }, async () => {
     const deleted = await createTerraform(run).destroy(signal);
     return { deleted, detail: deleted.length === 0 ? "there were none" : deleted.join(", ") };

@@ -1,5 +1,6 @@
 import type { CastleRun } from "../castle-run.ts";
 import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
+import { saveClusterKeys } from "../platform/sops-secret.ts";
 import { markRestoreFinished } from "../infrastructure/ledger/unfinished.ts";
 import { type UpResult, up } from "../up/up.ts";
 import { runStep } from "../../journal/step.ts";
@@ -19,7 +20,7 @@ export async function rebuild(
   { newIdentity }: { readonly newIdentity: boolean } = { newIdentity: false },
 ): Promise<UpResult> {
   if ((await run.store.get("talosconfig")) !== undefined) {
-    await saveCertificates(run);
+    await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
     await reset(run);
   }
   await markRestoreFinished(run);

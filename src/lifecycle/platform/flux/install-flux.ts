@@ -7,6 +7,7 @@ import { type KubernetesObject, objectName } from "../../../kubernetes/object.ts
 import { waitForNames, waitForPodNetwork } from "../../../kubernetes/pod-network.ts";
 import { Resources } from "../../../kubernetes/resources.ts";
 import type { CastleRun } from "../../castle-run.ts";
+import { isFallback } from "../../../platform/flux-kept.ts";
 import { SYNC_NAME } from "../../../platform/flux-sync.ts";
 import { ignoreFailure } from "../../../errors/failure.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
@@ -91,7 +92,8 @@ async function applyMissing(
   );
   const missing = flux.filter(
     (object, index) =>
-      current[index] === undefined || (mayLackImages && differs(imagesShape, object, current[index])),
+      current[index] === undefined ||
+      (mayLackImages && !isFallback(object) && differs(imagesShape, object, current[index])),
   );
   const moved = flux.filter((object, index) => isMoved(object, current[index]));
   for (const object of missing) installed.add(objectName(object));

@@ -3,6 +3,8 @@ import { join, relative } from "node:path";
 import type { GeneratedFolder, PreservedParts } from "../../../gitops/generated-folder.ts";
 import { componentNames, platformComponents } from "../../../platform/components.ts";
 import type { ComponentName } from "../../../platform/component.ts";
+import type { Repository, Tip } from "../../../gitops/repository.ts";
+import { FLUX_EXTRAS } from "../../../platform/flux-extras.ts";
 import type { Manifest } from "../../../platform/manifest.ts";
 import { renderOverrides } from "../../../platform/overrides.ts";
 import { renderComponents } from "../../../platform/render.ts";
@@ -15,8 +17,9 @@ import { CastleError } from "../../../errors/castle-error.ts";
 import { isSameImage } from "../../../image/image-name.ts";
 import { splitReference } from "../../../gitops/edit/reference-parts.ts";
 import type { PlatformEndpoints } from "../../infrastructure.ts";
-import type { PlatformInputs } from "../../castle-run.ts";
-import { GIT_SECRET } from "./git-access.ts";
+import type { CastleRun, PlatformInputs } from "../../castle-run.ts";
+import { findOwnControllers, type OwnController } from "../flux/kept-controllers.ts";
+import { GIT_SECRET, type GitAccess } from "./git-access.ts";
 
 /** The platform for this spec and infrastructure. */
 export interface PlatformManifests {
@@ -31,11 +34,31 @@ export interface PlatformManifests {
   readonly components: readonly ComponentName[];
 }
 
+interface RenderSources extends Pick<PlatformInputs, "manifests"> {
+  readonly endpoints: PlatformEndpoints;
+  readonly access: GitAccess;
+  readonly repository: Repository;
+  readonly tip: Tip;
+}
+
+/** Renders the platform around what the user already has in the repository and in the cluster. */
+export async function renderForRepository(
+  run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
+  { manifests, endpoints, access, repository, tip }: RenderSources,
+): Promise<PlatformManifests & { readonly own: readonly OwnController[] }> {
+  const own = await findOwnControllers(run, repository, await repository.entries(tip));
+  const keptControllers = Object.fromEntries(own.map(({ name, deployment }) => [name, deployment]));
+  const place = { ...endpoints, keptControllers };
+  return { ...(await renderManifests(run.castle, manifests, place, access.secret !== undefined)), own };
+}
+
+type Surroundings = PlatformEndpoints & Pick<PlatformContext, "keptControllers">;
+
 /** @param hasCredentials whether Flux needs credentials to read the repository */
 export async function renderManifests(
   castle: Castle,
   manifests: PlatformInputs["manifests"],
-  endpoints: PlatformEndpoints,
+  endpoints: Surroundings,
   hasCredentials: boolean,
 ): Promise<PlatformManifests> {
   const { gitops } = castle;
@@ -48,7 +71,10 @@ export async function renderManifests(
   const bootstrapObjects = components.flatMap(({ name, files }) =>
     Object.values(files)
       .flat()
-      .filter(({ kind }) => name === "flux-system" || kind === "CustomResourceDefinition")
+      // Flux stalls on every event until notification-controller runs.
+      .filter(
+        ({ kind }) => name === "flux-system" || name === FLUX_EXTRAS || kind === "CustomResourceDefinition",
+      )
       .map((object) => labelAsApplied(object, name)),
   );
   return {
@@ -64,10 +90,11 @@ export async function renderManifests(
 }
 
 function toPlatformContext(
-  { repository, acme }: PlatformEndpoints,
+  { repository, acme, keptControllers = {} }: Surroundings,
   hasCredentials: boolean,
 ): PlatformContext {
   return {
+    keptControllers,
     repository: { url: repository.inside, ...(hasCredentials ? { secret: GIT_SECRET } : {}) },
     ...(acme === undefined
       ? {}

@@ -5,7 +5,7 @@ import { generatedFolder } from "../../../platform/flux-sync.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { runStep } from "../../../journal/step.ts";
 import type { CastleRun, PlatformInputs } from "../../castle-run.ts";
-import { renderManifests } from "./manifests.ts";
+import { renderForRepository } from "./manifests.ts";
 import { openRepository, readGitAccess } from "./git-access.ts";
 import { withPreviousPath, handEditedError } from "./publish-manifests.ts";
 
@@ -47,11 +47,9 @@ export async function planPlatform(run: PlanRun, inputs: PlatformInputs): Promis
   });
   if (endpoints === undefined) return planNewPlatform(run.castle);
   const access = await readGitAccess(run, endpoints, { token: inputs.gitToken });
-  const [{ folder }, repository] = await Promise.all([
-    renderManifests(run.castle, inputs.manifests, endpoints, access.secret !== undefined),
-    openRepository(run, inputs.environment, endpoints, access),
-  ]);
+  const repository = await openRepository(run, inputs.environment, endpoints, access);
   const tip = await repository.fetchTip();
+  const { folder } = await renderForRepository(run, { ...inputs, endpoints, access, repository, tip });
   const options = { message: "", overwrite: false };
   const plan = await planFolder(repository, tip, { folder: withPreviousPath(run, folder), options });
   switch (plan.kind) {

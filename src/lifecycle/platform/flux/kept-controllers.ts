@@ -1,0 +1,166 @@
+import { z } from "zod";
+import { fluxListPath } from "../../../gitops/flux-client.ts";
+import type { Repository } from "../../../gitops/repository.ts";
+import type { TreeEntry } from "../../../gitops/tree-entry.ts";
+import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import { readIfExists, readResource } from "../../../kubernetes/read-resource.ts";
+import { appsFolder, listTrees } from "../../../platform/app-names.ts";
+import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
+import { FLUX_EXTRAS, listExtraControllers } from "../../../platform/flux-extras.ts";
+import { FLUX_HELM } from "../../../platform/flux-helm.ts";
+import { keptFile } from "../../../platform/flux-kept.ts";
+import { generatedFolder, overridesFolder } from "../../../platform/flux-sync.ts";
+import { COMPONENT_LABEL } from "../../../platform/labels.ts";
+import type { GitopsSettings } from "../../../spec/castle.ts";
+import type { CastleRun } from "../../castle-run.ts";
+import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
+
+/** A Flux controller that the user installed, now or at the last run. */
+export interface OwnController {
+  readonly name: string;
+  /** NAMESPACE/NAME. Undefined: it is gone, and castle's replaces it. */
+  readonly deployment: string | undefined;
+  /** For people. */
+  readonly reason: string;
+}
+
+interface Controller {
+  readonly name: string;
+  readonly component: string;
+}
+
+/** Path → text. */
+type Files = ReadonlyMap<string, string>;
+
+/**
+ * Looks for the user's own installations of the controllers that castle would add. The cluster has none during a rebuild,
+ * so the repository counts too.
+ * @param entries all files of the repository
+ */
+export async function findOwnControllers(
+  run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
+  repository: Pick<Repository, "contents">,
+  entries: readonly TreeEntry[],
+): Promise<readonly OwnController[]> {
+  const { gitops } = run.castle;
+  if (gitops === undefined) return [];
+  const generated = generatedFolder(gitops);
+  const [cluster, manifests, records] = await Promise.all([
+    queryRunningCluster(run, readCluster),
+    readFiles(
+      repository,
+      entries.filter(({ path }) => isUserManifest(gitops, path)),
+    ),
+    readFiles(
+      repository,
+      entries.filter(({ path }) => path.endsWith(keptFile(""))),
+    ),
+  ]);
+  const hasPath = (start: string) => entries.some(({ path }) => path.startsWith(start));
+  const controllers = [
+    { name: "helm-controller", component: FLUX_HELM },
+    ...listExtraControllers(run.castle).map((name) => ({ name, component: FLUX_EXTRAS })),
+  ];
+  return controllers.flatMap(({ name, component }) => {
+    const folder = `${generated}/${component}`;
+    const recorded = records.get(`${folder}/${keptFile(name)}`)?.trim();
+    const inGit = findInFiles(name, manifests);
+    if (cluster !== undefined) {
+      const gone = { name, deployment: undefined, reason: "found none of yours in the cluster or in Git" };
+      return findInCluster({ name, component }, cluster) ?? inGit ?? (recorded === undefined ? [] : gone);
+    }
+    if (recorded !== undefined) return keep(name, `an earlier run found ${recorded}`, recorded);
+    const isAdded = hasPath(`${generated}/`) && !hasPath(`${folder}/${name}.yaml`);
+    return inGit ?? (isAdded ? keep(name, "if you have one; the next castle up asks the cluster") : []);
+  });
+}
+
+function keep(name: string, reason: string, deployment = `${FLUX_NAMESPACE}/${name}`): OwnController {
+  return { name, deployment, reason };
+}
+
+const metadataShape = z.object({
+  name: z.string(),
+  namespace: z.string(),
+  labels: z.record(z.string(), z.string()).default({}),
+});
+const containerShape = z.object({ image: z.string(), args: z.array(z.string()).default([]) });
+const podShape = z.object({ spec: z.object({ containers: z.array(containerShape) }) });
+const deploymentList = z.object({
+  items: z.array(z.object({ metadata: metadataShape, spec: z.object({ template: podShape }) })),
+});
+const statusShape = z.object({
+  inventory: z.object({ entries: z.array(z.object({ id: z.string() })) }).optional(),
+});
+const inventoryList = z.object({
+  items: z.array(z.object({ metadata: metadataShape, status: statusShape.optional() })),
+});
+
+interface Cluster {
+  readonly deployments: z.infer<typeof deploymentList>["items"];
+  readonly kustomizations: z.infer<typeof inventoryList>["items"];
+}
+
+/** Undefined: the cluster has no Flux yet. */
+async function readCluster(api: KubernetesApi, signal: AbortSignal): Promise<Cluster | undefined> {
+  const [deployments, kustomizations] = await Promise.all([
+    readResource(api, { path: "/apis/apps/v1/deployments", shape: deploymentList, signal }),
+    readIfExists(api, { path: fluxListPath("Kustomization"), shape: inventoryList, signal }),
+  ]);
+  if (kustomizations === undefined) return undefined;
+  return { deployments: deployments.items, kustomizations: kustomizations.items };
+}
+
+function findInCluster({ name, component }: Controller, cluster: Cluster): OwnController | undefined {
+  // While two Kustomizations apply one Deployment, its labels name only the last one.
+  const id = `${FLUX_NAMESPACE}_${name}_apps_Deployment`;
+  const owner = cluster.kustomizations.find(
+    ({ metadata, status }) =>
+      metadata.name !== component && status?.inventory?.entries.some((entry) => entry.id === id) === true,
+  );
+  if (owner !== undefined) return keep(name, `the Kustomization ${qualifyName(owner)} applies it`);
+  const others = cluster.deployments.filter(({ metadata }) => metadata.labels[COMPONENT_LABEL] !== component);
+  const found =
+    others.find((one) => qualifyName(one) === `${FLUX_NAMESPACE}/${name}`) ??
+    others.find(({ spec }) => spec.template.spec.containers.some((one) => servesCluster(one, name)));
+  if (found === undefined) return undefined;
+  return keep(name, `the Deployment ${qualifyName(found)} is not castle's`, qualifyName(found));
+}
+
+function qualifyName({ metadata }: { readonly metadata: z.infer<typeof metadataShape> }): string {
+  return `${metadata.namespace}/${metadata.name}`;
+}
+
+/** A shard, or a controller for one namespace, does not replace castle's. */
+function servesCluster({ image, args }: z.infer<typeof containerShape>, name: string): boolean {
+  const isLimited = args.some((arg) => /^--watch-(?:all-namespaces=false|label-selector=[^!])/.test(arg));
+  return !isLimited && new RegExp(`flux.*[/-]${name}(?:[:@]|$)`).test(image);
+}
+
+/** The overrides of the controllers' own components only patch castle's. */
+function isUserManifest(gitops: GitopsSettings, path: string): boolean {
+  const isIn = (folder: string) => path.startsWith(`${folder}/`);
+  const overrides = overridesFolder(gitops);
+  return (
+    /\.ya?ml$/.test(path) &&
+    [overrides, appsFolder(gitops), ...listTrees(gitops)].some(isIn) &&
+    ![generatedFolder(gitops), `${overrides}/${FLUX_HELM}`, `${overrides}/${FLUX_EXTRAS}`].some(isIn)
+  );
+}
+
+async function readFiles(
+  repository: Pick<Repository, "contents">,
+  entries: readonly TreeEntry[],
+): Promise<Files> {
+  const contents = await repository.contents(entries.map(({ id }) => id));
+  return new Map(entries.map(({ path, id }) => [path, contents.get(id)?.toString("utf8") ?? ""]));
+}
+
+/** Finds the controller's image, or upstream's manifests as a remote resource, outside of comments. */
+function findInFiles(name: string, files: Files): OwnController | undefined {
+  const image = String.raw`(?:- )?image: \S*fluxcd/${name}\b`;
+  const remote = String.raw`- \S*github\.com/fluxcd/(?:${name}/|flux2/+manifests/bases/${name})`;
+  const pattern = new RegExp(`^ *(?:${image}|${remote})`, "m");
+  const [path] = [...files].find(([, text]) => pattern.test(text)) ?? [];
+  return path === undefined ? undefined : keep(name, `${path} installs it`);
+}
