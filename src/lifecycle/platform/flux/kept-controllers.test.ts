@@ -58,6 +58,11 @@ it.each<[string, State, (string | undefined)[]]>([
   ["Rancher's does not count", running([deployment("tools/helm", { image: "rancher/helm-controller" })]), []],
   ["one in the overrides is kept", { files: { "c/overrides/flux-system/helm.yaml": MANIFEST } }, [USUAL]],
   ["a remote one in a tree is kept", { files: { "tree/kustomization.yaml": REMOTE } }, [USUAL]],
+  [
+    "a complete Flux does not count",
+    { files: { "tree/gotk.yaml": MANIFEST + MANIFEST.replace("helm", "source") } },
+    [],
+  ],
   ["a comment does not count", { files: { "tree/kustomization.yaml": `# ${REMOTE}` } }, []],
   ["another cluster's does not count", { files: { "other/helm.yaml": MANIFEST } }, []],
   ["a patch of castle's does not count", { files: { "c/overrides/castle-helm/image.yaml": MANIFEST } }, []],

@@ -156,11 +156,15 @@ async function readFiles(
   return new Map(entries.map(({ path, id }) => [path, contents.get(id)?.toString("utf8") ?? ""]));
 }
 
-/** Finds the controller's image, or upstream's manifests as a remote resource, outside of comments. */
+/**
+ * Finds the controller's image, or upstream's manifests as a remote resource, outside of comments. A complete Flux from
+ * `flux bootstrap` does not count: castle replaces all of it, because its controllers must be of one release.
+ */
 function findInFiles(name: string, files: Files): OwnController | undefined {
   const image = String.raw`(?:- )?image: \S*fluxcd/${name}\b`;
   const remote = String.raw`- \S*github\.com/fluxcd/(?:${name}/|flux2/+manifests/bases/${name})`;
   const pattern = new RegExp(`^ *(?:${image}|${remote})`, "m");
-  const [path] = [...files].find(([, text]) => pattern.test(text)) ?? [];
+  const [path] =
+    [...files].find(([, text]) => pattern.test(text) && !text.includes("fluxcd/source-controller:")) ?? [];
   return path === undefined ? undefined : keep(name, `${path} installs it`);
 }
