@@ -1,5 +1,6 @@
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { Applications } from "./applications.tsx";
 import { Hint, SpecFile } from "./commands.tsx";
 import { type Seen, useCastle } from "./connection.ts";
 import { Findings } from "./findings.tsx";
@@ -61,6 +62,11 @@ function App() {
         <PresentRun runs={seen.runs} now={now} />
         <Nodes nodes={seen.nodes} now={now} />
         <Findings findings={seen.findings} isWorking={seen.verdict.state === "working"} />
+        {seen.apps.length > 0 && (
+          <div class={isSilent ? "cards stale" : "cards"}>
+            <Applications apps={seen.apps} />
+          </div>
+        )}
         <div class={isSilent ? "cards stale" : "cards"}>
           {seen.sites.length > 0 && (
             <Card title="Sites">
@@ -72,7 +78,7 @@ function App() {
             </Card>
           )}
           {seen.components.length > 0 && (
-            <Card title="Run by Flux">
+            <Card title="Platform">
               <ul class="chips">
                 {seen.components.map(({ name, ready, applying, message }) => (
                   <li key={name} title={message}>

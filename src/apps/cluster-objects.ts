@@ -25,9 +25,13 @@ export const metadataShape = z.object({
 });
 export type Metadata = z.infer<typeof metadataShape>;
 
-const fluxShape = z.object({
+export const HELM_API = "/apis/helm.toolkit.fluxcd.io/v2";
+
+export const fluxShape = z.object({
   metadata: metadataShape,
-  spec: z.object({ suspend: z.boolean().default(false) }).prefault({}),
+  spec: z
+    .object({ suspend: z.boolean().default(false), prune: z.boolean().optional(), deletionPolicy: text })
+    .prefault({}),
   status: z
     .object({
       conditions: list(conditionShape),
@@ -100,7 +104,7 @@ export async function readClusterObjects(api: Pick<KubernetesApi, "call">, signa
   const [kustomizations, releases, services, ingresses, httpRoutes, ingressRoutes, ...workloads] =
     await Promise.all([
       readKind("Kustomization", fluxListPath("Kustomization"), fluxShape),
-      readKind("HelmRelease", "/apis/helm.toolkit.fluxcd.io/v2/helmreleases", fluxShape),
+      readKind("HelmRelease", `${HELM_API}/helmreleases`, fluxShape),
       read("/api/v1/services", serviceShape),
       read("/apis/networking.k8s.io/v1/ingresses", ingressShape),
       read("/apis/gateway.networking.k8s.io/v1/httproutes", httpRouteShape),

@@ -1,6 +1,7 @@
 import { buildApplication, buildRouteMap } from "@stricli/core";
 import manifest from "../../package.json" with { type: "json" };
 import { kubeconfigCommand, talosconfigCommand } from "./commands/access.ts";
+import { appRoutes, appsCommand } from "./commands/apps.ts";
 import { backupCommand, backupsCommand } from "./commands/backup.ts";
 import { certsCommand } from "./commands/certs.ts";
 import { completionCommand } from "./commands/completion.ts";
@@ -45,6 +46,8 @@ const root = buildRouteMap<string, CommandLine>({
     plan: planCommand,
     up: upCommand,
     reconcile: reconcileCommand,
+    app: appRoutes,
+    apps: appsCommand,
     open: openCommand,
     down: downCommand,
     reset: resetCommand,

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { ADD_ONS } from "../platform/component.ts";
+import { appDocuments } from "./documents/apps.ts";
 import { backupDocuments } from "./documents/backup.ts";
 import { dashboardDocuments } from "./documents/dashboard.ts";
 import { doctorDocuments } from "./documents/doctor.ts";
@@ -64,6 +65,7 @@ const nodeStatus = z.object({
 });
 
 export const documents = {
+  ...appDocuments,
   ...backupDocuments,
   ...dashboardDocuments,
   ...doctorDocuments,

@@ -10,6 +10,7 @@ import { NodeClients } from "../lifecycle/infrastructure/node-clients.ts";
 import { nodeEvents } from "../lifecycle/nodes/events.ts";
 import { readCastleStatus } from "../lifecycle/nodes/status.ts";
 import type { CastleNode } from "../spec/castle.ts";
+import { readLinkedApps } from "./apps.ts";
 import type { CastleContext } from "./context.ts";
 import { createMetricsReader } from "./dashboard-metrics.ts";
 import { createRunReader } from "./dashboard-runs.ts";
@@ -69,6 +70,7 @@ export function openDashboardSources(first: CastleContext): DashboardSources & {
       };
     },
     pages: (signal) => visitSites(context, signal),
+    apps: (signal) => readLinkedApps({ ...context, signal }),
     metrics: (signal) => readMetrics(context, signal),
     boots: (signal) => readBoots(context, signal),
     runs: () => readRuns(context),

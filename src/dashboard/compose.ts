@@ -11,6 +11,7 @@ const SOURCES = [
   ["status", "the nodes and Kubernetes"],
   ["health", "the checks of castle health"],
   ["pages", "the sites' pages"],
+  ["apps", "the applications"],
   ["runs", "castle's journal"],
   ["metrics", "Prometheus"],
 ] as const;
@@ -30,6 +31,7 @@ export function composeDashboard(
     verdict: judge(castle, { nodes, findings, events }, readings),
     nodes,
     sites: (castle.sites ?? []).map((site) => describeSite(site, readings)),
+    apps: readings.apps.value ?? [],
     components:
       status.value?.platform?.components.map(({ name, ready, applying, message }) => ({
         name,

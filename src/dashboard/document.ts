@@ -1,3 +1,4 @@
+import type { App } from "../apps/app.ts";
 import type { Finding } from "../doctor/finding.ts";
 
 /** All that the dashboard's page shows of one castle, and `castle dashboard -o json` prints. Times are ISO 8601. */
@@ -6,7 +7,8 @@ export interface DashboardDocument {
   readonly verdict: DashboardVerdict;
   readonly nodes: readonly DashboardNode[];
   readonly sites: readonly DashboardSite[];
-  /** What Flux runs. */
+  readonly apps: readonly DashboardApp[];
+  /** The platform. */
   readonly components: readonly {
     readonly name: string;
     readonly ready: boolean;
@@ -26,6 +28,11 @@ export interface DashboardDocument {
   readonly silent: readonly DashboardSilence[];
   /** The spec's path, for the commands that are shown; absent: commands find it by themselves. */
   readonly file?: string;
+}
+
+export interface DashboardApp extends App {
+  /** What a browser on this machine opens, by address. */
+  readonly links: Readonly<Record<string, string>>;
 }
 
 export interface DashboardSilence {

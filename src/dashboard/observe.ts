@@ -33,6 +33,7 @@ export function observeFacts(
       return observeHealth(readings, known, now);
     case "spec":
     case "pages":
+    case "apps":
     case "runs":
     case "metrics":
       return [];

@@ -1,7 +1,7 @@
 import type { CheckResult } from "../doctor/health.ts";
 import type { CastleStatus } from "../lifecycle/nodes/status.ts";
 import type { Castle } from "../spec/castle.ts";
-import type { DashboardBackups, DashboardNode, DashboardRun, SitePage } from "./document.ts";
+import type { DashboardApp, DashboardBackups, DashboardNode, DashboardRun, SitePage } from "./document.ts";
 import type { Samples } from "./samples.ts";
 
 /** A machine as the hypervisor sees it. */
@@ -57,6 +57,7 @@ export interface Readings {
   readonly health: Reading<HealthReading>;
   /** By the site's name. */
   readonly pages: Reading<ReadonlyMap<string, PageReading>>;
+  readonly apps: Reading<readonly DashboardApp[]>;
   readonly runs: Reading<readonly DashboardRun[]>;
   /** When each node that answers was started, by its name. */
   readonly boots: Reading<ReadonlyMap<string, Date>>;
@@ -72,6 +73,7 @@ export const NO_READINGS: Readings = {
   status: {},
   health: {},
   pages: {},
+  apps: {},
   runs: {},
   boots: {},
   metrics: {},

@@ -10,6 +10,7 @@ const INTERVALS: Readonly<Record<Source, number>> = {
   runs: 1_000,
   status: 30_000,
   pages: 30_000,
+  apps: 30_000,
   metrics: 60_000,
   health: 90_000,
   boots: 300_000,
@@ -22,6 +23,7 @@ const FAILED_INTERVAL_MS = 5_000;
 const DEPENDENT: ReadonlyMap<Source, number> = new Map([
   ["status", 0],
   ["pages", 0],
+  ["apps", 0],
   ["boots", 0],
   ["health", 15_000],
 ]);

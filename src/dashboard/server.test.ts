@@ -22,6 +22,7 @@ const watcher = new DashboardWatcher(castle, {
     status: () => Promise.reject(new Error("no answer")),
     health: never,
     pages: async () => new Map([["blog", { page: {}, picture }]]),
+    apps: never,
     runs: never,
     boots: never,
     metrics: never,

@@ -18,7 +18,7 @@ export type DashboardSources = {
 /** What the verdict needs. */
 const FIRST: readonly Source[] = ["spec", "machines", "runs", "status"];
 /** They wait for the first status, so that this has the processor for itself. */
-const LATER: readonly Source[] = ["pages", "metrics", "health", "boots"];
+const LATER: readonly Source[] = ["pages", "apps", "metrics", "health", "boots"];
 /** Milliseconds for which readings are shown to a page that opens later; nobody looks meanwhile. */
 const KEPT_MS = 30_000;
 

@@ -1,3 +1,4 @@
+import { appErrors } from "./catalogue/app.ts";
 import { backupErrors } from "./catalogue/backup.ts";
 import { buildErrors } from "./catalogue/build.ts";
 import { commandErrors } from "./catalogue/command.ts";
@@ -21,6 +22,7 @@ import { talosErrors } from "./catalogue/talos.ts";
 import type { CatalogueEntry } from "./exit-code.ts";
 
 const entries = {
+  ...appErrors,
   ...backupErrors,
   ...commandErrors,
   ...downloadErrors,

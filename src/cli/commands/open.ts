@@ -3,9 +3,9 @@ import { aliases, fileFlag, outputFlag, switchFlag } from "../flags.ts";
 
 export const openCommand = buildCommand({
   docs: {
-    brief: "Print the URL of a site for a browser on this machine",
+    brief: "Print the URL of a site or an application for a browser on this machine",
     fullDescription:
-      "For a rack it is the site's own address. For a lab it is http://SITE.localhost:PORT/, which browsers resolve without /etc/hosts; castle verifies the site's certificate on the way.",
+      "For a rack it is its own address. For a lab it is http://NAME.localhost:PORT/, which browsers resolve without /etc/hosts; castle verifies its certificate on the way.",
   },
   parameters: {
     flags: {
@@ -19,8 +19,9 @@ export const openCommand = buildCommand({
       parameters: [
         {
           parse: String,
-          brief: "A site of the spec; optional if there is only one",
-          placeholder: "SITE",
+          brief:
+            "A site, or an application by its name, NAMESPACE/NAME or host; optional if there is only one site",
+          placeholder: "NAME",
           optional: true,
         },
       ],

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { appShape } from "../../apps/app.ts";
 import { finding } from "./doctor.ts";
 import { siteStatus } from "./platform.ts";
 
@@ -66,6 +67,11 @@ const castle = z.object({
             .meta({ description: "Path of the page's picture or icon on the same host" }),
         })
         .optional(),
+    }),
+  ),
+  apps: z.array(
+    appShape.extend({
+      links: z.record(z.string(), z.string()).describe("What a browser on this machine opens, by address"),
     }),
   ),
   components: z.array(z.object({ name: z.string(), ready: z.boolean(), message: z.string() })),

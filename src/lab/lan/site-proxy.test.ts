@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { createServer as createPlainServer, get } from "node:http";
 import { type Server, createServer } from "node:https";
@@ -141,4 +142,41 @@ it("opens again on the same port", async () => {
   proxy = opened();
   await proxy.resume();
   expect(await browse(port, "blog.localhost")).toMatchObject({ status: 200 });
+});
+
+it("keeps earlier names, and redirects from one to another", async () => {
+  await proxy.setSites([{ name: "login", host: "login.lan", address: "127.0.0.1", secure: true }]);
+  const port = await proxy.setSites(SITES);
+  ingress.removeAllListeners("request").on("request", (_, response) => {
+    response
+      .writeHead(302, { location: "https://login.lan:443/?a", "set-cookie": `a=b; Domain=${HOST}; Secure` })
+      .end();
+  });
+  const [response] = await once(
+    get({ host: "127.0.0.1", port, headers: { host: "blog.localhost" } }),
+    "response",
+  );
+  expect(response.headers).toMatchObject({
+    location: `http://login.localhost:${port}/?a`,
+    "set-cookie": ["a=b; Secure"],
+  });
+});
+
+it.each([
+  ["http://blog.localhost", `https://${HOST}`],
+  ["http://blog.localhost.example.org", "http://blog.localhost.example.org"],
+])("passes a WebSocket from %s on, until the proxy closes", async (origin, seen) => {
+  ingress.on("upgrade", ({ headers }, socket) => {
+    socket.write(
+      `HTTP/1.1 101 OK\r\nconnection: upgrade\r\nupgrade: websocket\r\nseen: ${headers.host} ${headers.origin}\r\n\r\n`,
+    );
+    socket.on("error", () => {}).pipe(socket);
+  });
+  const port = await proxy.setSites(SITES);
+  const headers = { host: "blog.localhost", origin, connection: "upgrade", upgrade: "websocket" };
+  const [response, socket] = await once(get({ host: "127.0.0.1", port, headers }), "upgrade");
+  expect(response.headers.seen).toBe(`${HOST} ${seen}`);
+  socket.write("ping");
+  expect(String(await once(socket, "data"))).toBe("ping");
+  await Promise.all([once(socket, "close"), proxy.close()]);
 });

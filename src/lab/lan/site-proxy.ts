@@ -7,7 +7,7 @@ import {
   createServer,
   request,
 } from "node:http";
-import { pipeline } from "node:stream";
+import { type Duplex, pipeline } from "node:stream";
 import { connect } from "node:tls";
 import { z } from "zod";
 import { writeFileAtomic } from "../../support/write-file.ts";
@@ -27,8 +27,8 @@ export interface SiteProxyOptions {
   readonly port?: number;
 }
 
-/** Milliseconds that the ingress has to accept, and to begin its answer. */
-const RESPONSE_TIMEOUT_MS = 5_000;
+/** Milliseconds that the ingress has to accept. An answer may take as long as the browser waits. */
+const CONNECT_TIMEOUT_MS = 5_000;
 
 const noteShape = z.object({
   port: z.int().min(0).max(65_535).default(0),
@@ -45,6 +45,8 @@ export class SiteProxy {
   #server: Server | undefined;
   #port = 0;
   #sites: readonly ProxiedSite[] = [];
+  /** WebSockets, which the server no longer closes by itself. */
+  readonly #upgraded = new Set<Duplex>();
 
   constructor(options: SiteProxyOptions) {
     this.#options = options;
@@ -59,15 +61,16 @@ export class SiteProxy {
     await this.setSites(sites);
   }
 
-  /** Serves these sites, and no others. @returns the port on 127.0.0.1 */
+  /** Serves these sites, and the earlier ones with other names. @returns the port on 127.0.0.1 */
   async setSites(sites: readonly ProxiedSite[]): Promise<number> {
-    this.#sites = sites;
+    this.#sites = [...sites, ...this.#sites.filter(({ name }) => !sites.some((site) => site.name === name))];
     if (this.#server === undefined) {
       const server = createServer((incoming, response) => void this.#serve(incoming, response));
+      server.on("upgrade", (incoming, socket, head) => void this.#upgrade(incoming, socket, head));
       this.#port = await listenOnLoopback(server, this.#port).catch(() => listenOnLoopback(server, 0));
       this.#server = server;
     }
-    const note = { port: this.#port, sites };
+    const note = { port: this.#port, sites: this.#sites };
     await writeFileAtomic(this.#options.file, `${JSON.stringify(note, undefined, 2)}\n`);
     return this.#port;
   }
@@ -77,15 +80,45 @@ export class SiteProxy {
     this.#server = undefined;
     if (server === undefined) return;
     server.closeAllConnections();
+    for (const socket of this.#upgraded) socket.destroy();
     await new Promise((resolve) => server.close(resolve));
   }
 
+  #findSite({ headers: { host = "" } }: IncomingMessage): ProxiedSite | undefined {
+    const name = /^(.*)\.localhost(?::\d+)?$/.exec(host)?.[1];
+    return this.#sites.find((one) => one.name === name);
+  }
+
+  /** Passes a WebSocket's handshake on, and then the bytes in both directions. */
+  async #upgrade(incoming: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
+    this.#upgraded.add(socket);
+    socket.on("close", () => this.#upgraded.delete(socket)).on("error", () => socket.destroy());
+    const site = this.#findSite(incoming);
+    const connection = site && (await this.#connect(site).catch(() => undefined));
+    if (site === undefined || connection === undefined) {
+      socket
+        .resume()
+        .end(`HTTP/1.1 ${site ? "502 Bad Gateway" : "404 Not Found"}\r\nconnection: close\r\n\r\n`);
+      return;
+    }
+    const headers = Object.entries(rewriteRequest(site, incoming.headers)).map(
+      ([key, value]) => `${key}: ${String(value)}\r\n`,
+    );
+    connection.write(`${incoming.method} ${incoming.url} HTTP/1.1\r\n${headers.join("")}\r\n`, "latin1");
+    connection.write(head);
+    pipeline(socket, connection, () => undefined);
+    pipeline(connection, socket, () => socket.destroy());
+  }
+
   async #serve(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
-    const name = (incoming.headers.host ?? "").replace(/:\d+$/, "").replace(/\.localhost$/, "");
-    const site = this.#sites.find((one) => one.name === name);
+    const site = this.#findSite(incoming);
     if (site === undefined) {
       const known = this.#sites.map((one) => `http://${one.name}.localhost:${this.#port}/`);
-      sendText(response, 404, `No site of this castle is called ${name}. There are: ${known.join(", ")}`);
+      sendText(
+        response,
+        404,
+        `No site or application of this castle is at ${incoming.headers.host}. There are: ${known.join(", ")}`,
+      );
       return;
     }
     try {
@@ -95,17 +128,15 @@ export class SiteProxy {
         createConnection: () => connection,
         method,
         path,
-        headers: { ...headers, host: site.host, connection: "close" },
+        headers: { ...rewriteRequest(site, headers), connection: "close" },
         signal: closeSignal(response),
       });
-      outgoing.setTimeout(RESPONSE_TIMEOUT_MS, () =>
-        outgoing.destroy(new Error(`nothing came within ${RESPONSE_TIMEOUT_MS / 1000} s`)),
-      );
       outgoing.on("error", (error) =>
         sendText(response, 502, `${site.host} does not answer: ${error.message}`),
       );
       outgoing.on("response", (upstream) => {
-        response.writeHead(upstream.statusCode ?? 502, this.#rewriteHeaders(site, upstream.headers));
+        response.writeHead(upstream.statusCode ?? 502, this.#rewriteResponse(site, upstream.headers));
+        response.flushHeaders();
         pipeline(upstream, response, () => undefined);
       });
       pipeline(incoming, outgoing, () => undefined);
@@ -117,7 +148,7 @@ export class SiteProxy {
 
   async #connect({ host, address, secure }: ProxiedSite) {
     const { socket: agent, port = secure ? 443 : 80 } = this.#options;
-    const socket = await dialMachine(agent, { address, port }, { timeout: RESPONSE_TIMEOUT_MS });
+    const socket = await dialMachine(agent, { address, port }, { timeout: CONNECT_TIMEOUT_MS });
     // The agent's answer was read from it, which leaves it paused.
     if (!secure) return socket.resume();
     const ca = this.#options.roots();
@@ -129,16 +160,35 @@ export class SiteProxy {
     return secured;
   }
 
-  /** Rewrites the ingress' own address in its response, so that the browser stays at the proxy's. */
-  #rewriteHeaders({ name, host }: ProxiedSite, headers: IncomingHttpHeaders): OutgoingHttpHeaders {
-    const { location, "strict-transport-security": _, connection: _own, ...rest } = headers;
-    if (location === undefined) return rest;
-    const here = `http://${name}.localhost:${this.#port}`;
+  /** Rewrites the real hosts in a response, so that the browser stays at the proxy and keeps the cookies. */
+  #rewriteResponse(site: ProxiedSite, headers: IncomingHttpHeaders): OutgoingHttpHeaders {
+    const { "strict-transport-security": _, connection: _own, ...rest } = headers;
+    const location = headers.location?.replace(
+      /^(?:https?:)?\/\/([^/?#:]+)(?::\d+)?(?=[/?#]|$)/,
+      (origin, host) => {
+        const target = [site, ...this.#sites].find((one) => one.host === host);
+        return target === undefined ? origin : `http://${target.name}.localhost:${this.#port}`;
+      },
+    );
+    const cookies = headers["set-cookie"]?.map((cookie) => cookie.replace(/;\s*domain=[^;]*/i, ""));
     return {
       ...rest,
-      location: location.replace(new RegExp(`^https?://${escapeRegExp(host)}(?=[/?#]|$)`), here),
+      ...(location === undefined ? {} : { location }),
+      ...(cookies && { "set-cookie": cookies }),
     };
   }
+}
+
+/** Applications compare Origin and Referer with their host. Those of other pages stay as they are. */
+function rewriteRequest({ host, secure }: ProxiedSite, headers: IncomingHttpHeaders): IncomingHttpHeaders {
+  const here = `http://${headers.host}`;
+  const rewritten = { ...headers, host };
+  for (const key of ["origin", "referer"] as const) {
+    const value = headers[key] ?? "";
+    if (`${value}/`.startsWith(`${here}/`))
+      rewritten[key] = `${secure ? "https" : "http"}://${host}${value.slice(here.length)}`;
+  }
+  return rewritten;
 }
 
 /** Fires when the browser goes away. */
@@ -155,8 +205,4 @@ function sendText(response: ServerResponse, status: number, text: string): void 
   }
   response.writeHead(status, { "content-type": "text/plain; charset=utf-8" });
   response.end(`${text}\n`);
-}
-
-function escapeRegExp(text: string): string {
-  return text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
 }

@@ -1,0 +1,231 @@
+import { stringify } from "yaml";
+import { APPS } from "../../platform/app-names.ts";
+import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
+import type { ChartReference } from "./chart-reference.ts";
+
+/** Texts by their path in an application's folder. */
+export type Files = Readonly<Record<string, string>>;
+
+export const INGRESS_FILE = "ingress.yaml";
+
+/** Quotes what Kubernetes would not read as a string, such as `no` or 1.10. */
+function quote(text: string): string {
+  return stringify(text, { compat: "yaml-1.1", lineWidth: 0 }).trimEnd();
+}
+
+function renderHead(apiVersion: string, kind: string, name: string): string {
+  return `apiVersion: ${apiVersion}
+kind: ${kind}
+metadata:
+  name: ${quote(name)}
+  namespace: ${quote(name)}`;
+}
+
+function renderNamespace(name: string): string {
+  return `# Deleting this file deletes the namespace and everything in it, including its volumes.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: ${quote(name)}
+  labels:
+    # baseline allows root in a container. Host paths and the host's network need privileged.
+    pod-security.kubernetes.io/enforce: baseline
+    pod-security.kubernetes.io/warn: baseline
+`;
+}
+
+export function renderImageApp(name: string, image: string, port: number): Files {
+  const label = `app.kubernetes.io/name: ${quote(name)}`;
+  return {
+    "namespace.yaml": renderNamespace(name),
+    "deployment.yaml": `${renderHead("apps/v1", "Deployment", name)}
+spec:
+  replicas: 1
+  selector:
+    matchLabels:
+      ${label}
+  template:
+    metadata:
+      labels:
+        ${label}
+    spec:
+      automountServiceAccountToken: false
+      # Kubernetes would set NAME_PORT to a URL, which many programs read as their own setting.
+      enableServiceLinks: false
+      containers:
+        - name: ${quote(name)}
+          # To upgrade, change the tag and push.
+          image: ${quote(image)}
+          # env:
+          #   - { name: TZ, value: UTC }
+          ports:
+            - name: main
+              containerPort: ${port}
+          # The pod gets requests once it accepts connections.
+          readinessProbe:
+            tcpSocket:
+              port: main
+            periodSeconds: 2
+          resources:
+            requests:
+              cpu: 10m
+              memory: 32Mi
+`,
+    "service.yaml": `# Other pods reach the application at ${name}.${name}.svc:${port}.
+${renderHead("v1", "Service", name)}
+spec:
+  selector:
+    ${label}
+  ports:
+    - port: ${port}
+      targetPort: main
+`,
+  };
+}
+
+export interface ChartSettings {
+  readonly chart: ChartReference;
+  /** YAML text. */
+  readonly values: string | undefined;
+  /** The OCI registry uses plain HTTP. */
+  readonly insecure: boolean;
+}
+
+const SOURCE_KINDS = { oci: "OCIRepository", helm: "HelmRepository", git: "GitRepository" } as const;
+const UPGRADE = "# To upgrade, change the next line and push.";
+
+/** The version or commit that a folder's files ask for. */
+export function findPin(files: Files): string | undefined {
+  return new RegExp(String.raw`${UPGRADE}\n *(?:version|tag|commit): "?([-\w.+]+)`).exec(
+    Object.values(files).join(""),
+  )?.[1];
+}
+
+/** @param pin what Flux resolved a branch or a missing version to */
+export function renderChartApp(name: string, settings: ChartSettings, pin?: string): Files {
+  const { chart, values } = settings;
+  return {
+    "namespace.yaml": renderNamespace(name),
+    ...(chart.kind === "local"
+      ? {}
+      : {
+          "source.yaml": `${renderHead("source.toolkit.fluxcd.io/v1", SOURCE_KINDS[chart.kind], name)}
+spec:
+  interval: 1h
+  url: ${chart.url}
+  # For a private source, add an encrypted Secret with the login to this folder.
+  # secretRef: { name: ${name}-login }
+${renderSourceRef(settings, pin)}`,
+        }),
+    "release.yaml": `${renderHead("helm.toolkit.fluxcd.io/v2", "HelmRelease", name)}
+spec:
+  interval: 10m
+${renderChart(name, chart, pin)}
+  # A failed attempt is repeated without uninstalling, so that volumes stay.
+  install:
+    strategy: { name: RetryOnFailure, retryInterval: 1m }
+  upgrade:
+    strategy: { name: RetryOnFailure, retryInterval: 1m }
+    crds: CreateReplace
+  # Passwords belong in this Secret, under the key values.yaml. Encrypt it with SOPS and add it to this folder.
+  valuesFrom:
+    - { kind: Secret, name: ${name}-values, optional: true }
+  # The chart's settings, as in a values.yaml.
+  values:${values === undefined ? " {}" : `\n${values.replace(/^(?=.)/gm, "    ")}`}
+`,
+  };
+}
+
+function renderSourceRef(
+  { chart: { kind, version }, insecure }: ChartSettings,
+  pin: string | undefined,
+): string {
+  if (kind === "helm") return "";
+  const ref = `  ref:\n    ${UPGRADE}\n   `;
+  if (kind === "oci") {
+    // A tag cannot contain the plus sign of a version.
+    const tag = (version ?? pin)?.replace("+", "_");
+    return `${insecure ? "  insecure: true\n" : ""}  layerSelector:
+    mediaType: application/vnd.cncf.helm.chart.content.v1.tar+gzip
+    operation: copy
+${ref} ${tag === undefined ? 'semver: "*"' : `tag: ${quote(tag)}`}
+`;
+  }
+  const name = version ?? "main";
+  if (/^[\da-f]{40}$/.test(name)) return `${ref} commit: ${quote(name)}\n`;
+  if (name.startsWith("refs/tags/") || /^v?\d[\d.]*$|\d\.\d+\.\d/.test(name)) {
+    return `${ref} tag: ${quote(name.replace("refs/tags/", ""))}\n`;
+  }
+  return `${ref} ${pin === undefined ? "" : `commit: ${quote(pin)}\n    `}branch: ${quote(name)}\n`;
+}
+
+function renderChart(
+  name: string,
+  { kind, chart, version }: ChartReference,
+  pin: string | undefined,
+): string {
+  if (kind === "oci") return `  chartRef: { kind: OCIRepository, name: ${quote(name)} }`;
+  const source =
+    kind === "local"
+      ? `kind: GitRepository, name: ${APPS}, namespace: ${FLUX_NAMESPACE}`
+      : `kind: ${SOURCE_KINDS[kind]}, name: ${quote(name)}`;
+  const upgrade = {
+    helm: `${UPGRADE}\n      version: ${quote(version ?? pin ?? "*")}`,
+    git: "reconcileStrategy: Revision",
+    local: "# To upgrade, raise the version in the chart's Chart.yaml and push.",
+  };
+  return `  chart:
+    spec:
+      chart: ${quote(chart)}
+      ${upgrade[kind]}
+      sourceRef: { ${source} }`;
+}
+
+export interface Backend {
+  readonly service: string;
+  readonly port: number;
+}
+
+/** @param issuer undefined: the host needs no certificate of its own */
+export function renderIngress(
+  name: string,
+  host: string,
+  { service, port }: Backend,
+  issuer: string | undefined,
+): Files {
+  const annotations = `
+  annotations:
+    # cert-manager orders and renews a certificate for the hosts under tls.
+    cert-manager.io/cluster-issuer: ${quote(issuer ?? "")}`;
+  const tls = `
+  tls:
+    - hosts: [${host}]
+      secretName: ${ingressName(name)}-tls`;
+  return {
+    [INGRESS_FILE]: `# Everyone who reaches the ingress can reach the application. Delete this file to keep it inside the cluster.
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: ${ingressName(name)}
+  namespace: ${quote(name)}${issuer === undefined ? "" : annotations}
+spec:
+  ingressClassName: traefik${issuer === undefined ? "" : tls}
+  rules:
+    - host: ${host}
+      http:
+        paths:
+          - path: /
+            pathType: Prefix
+            backend:
+              service:
+                name: ${quote(service)}
+                port:
+                  number: ${port}
+`,
+  };
+}
+
+/** Not the name of the release, which a chart's own Ingress usually has. */
+export function ingressName(name: string): string {
+  return `${name}-external`;
+}

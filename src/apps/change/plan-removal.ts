@@ -1,0 +1,112 @@
+import { z } from "zod";
+import { CastleError } from "../../errors/castle-error.ts";
+import {
+  type ClusterObjects,
+  type Deployer,
+  isDeployedBy,
+  listItems,
+  type Metadata,
+} from "../cluster-objects.ts";
+import type { AppRun } from "./app-run.ts";
+import { assertNotSuspended } from "./flux.ts";
+import { findOwned, objectShape, REMOVAL_ANNOTATION } from "./ownership.ts";
+
+export const PRUNE = "kustomize.toolkit.fluxcd.io/prune";
+
+/** What goes with an application's folder. */
+export interface Removal {
+  /** The folder's Kustomization first. */
+  readonly deployers: readonly Deployer[];
+  readonly namespaces: string[];
+  /** The claims. `kept`: the data stays, because the volume's reclaim policy is Retain. */
+  readonly volumes: { namespace: string; name: string; size: string; kept: boolean }[];
+}
+
+const claimShape = objectShape.extend({
+  spec: z.object({
+    volumeName: z.string().optional(),
+    resources: z.object({ requests: z.object({ storage: z.string() }) }),
+  }),
+});
+const volumeShape = objectShape.extend({ spec: z.object({ persistentVolumeReclaimPolicy: z.string() }) });
+
+/** @throws CastleError app/taken if another application would be deleted too, app/not-enabled */
+export async function planRemoval(
+  { api, name, signal }: Pick<AppRun, "name" | "signal"> & { readonly api: Pick<AppRun["api"], "call"> },
+  objects: ClusterObjects,
+): Promise<Removal> {
+  const { deployers, isOwn } = findOwned(objects, name);
+  for (const one of deployers) assertNotSuspended(one.kind, one);
+  const [allNamespaces, claims, volumes] = await Promise.all([
+    listItems(api, "/api/v1/namespaces", objectShape, signal),
+    listItems(api, "/api/v1/persistentvolumeclaims", claimShape, signal),
+    listItems(api, "/api/v1/persistentvolumes", volumeShape, signal),
+  ]);
+  const isPruned = findOwned(objects, name, prunesObjects).isOwn;
+  const goes = (object: { metadata: Metadata }) => isPruned(object) && !isProtected(object.metadata);
+  const namespaces = allNamespaces
+    .filter((one) => goes(one) || one.metadata.annotations[REMOVAL_ANNOTATION] === name)
+    .map(({ metadata }) => metadata.name);
+  const active = [...objects.kustomizations, ...objects.releases].filter(
+    ({ metadata }) => metadata.deletionTimestamp === undefined,
+  );
+  for (const object of [...active, ...objects.workloads, ...claims]) {
+    const { metadata } = object;
+    if (!namespaces.includes(metadata.namespace) || isOwn(object)) continue;
+    const owner = active.find((one) => isDeployedBy(metadata, one));
+    if (owner === undefined) continue;
+    throw new CastleError("app/taken", {
+      message: `Removing ${name} would delete the namespace ${metadata.namespace}, where the ${owner.kind} ${owner.metadata.name} keeps ${metadata.name}`,
+      hint: `remove that first, or keep the namespace: add the annotation ${PRUNE}: disabled to its manifest and push`,
+    });
+  }
+  const retained = volumes.filter(({ spec }) => spec.persistentVolumeReclaimPolicy === "Retain");
+  return {
+    deployers,
+    namespaces,
+    volumes: claims
+      .filter((claim) => namespaces.includes(claim.metadata.namespace) || goes(claim))
+      .map(({ metadata: { namespace, name }, spec }) => ({
+        namespace,
+        name,
+        size: spec.resources.requests.storage,
+        kept: retained.some(({ metadata }) => metadata.name === spec.volumeName),
+      })),
+  };
+}
+
+function isProtected({ labels, annotations }: Metadata): boolean {
+  const marks = { ...labels, ...annotations };
+  return (
+    [PRUNE, "kustomize.toolkit.fluxcd.io/reconcile"].some(
+      (key) => marks[key]?.toLowerCase() === "disabled",
+    ) ||
+    marks["kustomize.toolkit.fluxcd.io/ssa"]?.toLowerCase() === "ignore" ||
+    (marks["helm.sh/resource-policy"] === "keep" && "helm.toolkit.fluxcd.io/name" in marks)
+  );
+}
+
+function prunesObjects({
+  metadata,
+  spec: { prune = true, deletionPolicy = "MirrorPrune" },
+}: Deployer): boolean {
+  return !isProtected(metadata) && (deletionPolicy === "MirrorPrune" ? prune : deletionPolicy !== "Orphan");
+}
+
+/** Completes "This will". */
+export function describeRemoval(
+  folder: string,
+  { namespaces, volumes }: Pick<Removal, "namespaces" | "volumes">,
+): string {
+  const objects =
+    namespaces.length === 0 ? "what it deploys" : `everything in the namespace ${namespaces.join(", ")}`;
+  const claims = volumes.map(
+    ({ namespace, name, size, kept }) =>
+      `${namespace}/${name} (${size}, ${kept ? "its data is retained" : "its data is lost"})`,
+  );
+  const data =
+    claims.length === 0
+      ? " (no volumes)"
+      : `, including the ${claims.length === 1 ? "volume" : "volumes"} ${claims.join(", ")}`;
+  return `remove ${folder} from Git and delete ${objects}${data}`;
+}

@@ -1,0 +1,103 @@
+import { z } from "zod";
+import { CastleError } from "../../errors/castle-error.ts";
+import { runStep } from "../../journal/step.ts";
+import type { ApiCall } from "../../kubernetes/api.ts";
+import { assessCondition, conditionShape } from "../../kubernetes/conditions.ts";
+import { readIfExists, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+import { type Deployer, readClusterObjects } from "../cluster-objects.ts";
+import { type AppRun, waitInStep } from "./app-run.ts";
+import { checkFlux, requestFetch, watchFailure } from "./flux.ts";
+import { commitFolder, readFolder } from "./folder.ts";
+import { REMOVAL_ANNOTATION } from "./ownership.ts";
+import { describeRemoval, planRemoval, PRUNE, type Removal } from "./plan-removal.ts";
+
+/**
+ * Removes an application's folder and waits until its objects are gone. A second run continues.
+ * @throws CastleError app/…, lifecycle/needs-yes, gitops/…, kubernetes/…
+ */
+export async function removeApp(run: AppRun): Promise<Removal & { readonly commit?: string }> {
+  const { api, name, folder, report, signal } = run;
+  await checkFlux(run);
+  const [before, objects] = await Promise.all([readFolder(run), readClusterObjects(api, signal)]);
+  const removal = await planRemoval(run, objects);
+  const { deployers, namespaces } = removal;
+  const files = Object.keys(before.files);
+  if (files.length + deployers.length + namespaces.length === 0) {
+    throw new CastleError("app/not-found", {
+      message: `The GitOps repository has no folder ${folder}`,
+      hint: "castle apps lists the applications; remove those from other folders in Git",
+    });
+  }
+  if (run.dryRun) return removal;
+  await run.confirm(describeRemoval(folder, removal));
+  const { commit } = await runStep(report, { id: "app-commit", title: "Committed" }, async () => {
+    const changes = Object.fromEntries(files.map((file) => [file, undefined]));
+    const commit = await commitFolder(run, before, changes, `Remove the application ${name}`);
+    return { commit, detail: commit.slice(0, 7) };
+  });
+  // Flux would delete a namespace together with its HelmRelease. Helm would then lose its record of the release,
+  // skip the chart's hooks and leave its cluster-wide objects behind.
+  await changeNamespaces(run, namespaces, {
+    method: "PATCH",
+    contentType: "application/merge-patch+json",
+    body: { metadata: { annotations: { [PRUNE]: "disabled", [REMOVAL_ANNOTATION]: name } } },
+  });
+  await requestFetch(run);
+  await waitForUninstall(run, removal);
+  await changeNamespaces(run, namespaces, { method: "DELETE" });
+  for (const namespace of namespaces) await waitForNamespace(run, namespace);
+  return { ...removal, commit };
+}
+
+async function changeNamespaces(
+  { api, signal }: AppRun,
+  names: readonly string[],
+  call: Omit<ApiCall, "path">,
+): Promise<void> {
+  for (const name of names) {
+    const path = `/api/v1/namespaces/${name}?fieldManager=castle-request`;
+    const response = await api.call({ ...call, path, signal });
+    if (response.status >= 300 && response.status !== 404) throw unexpectedResponseError(path, response);
+  }
+}
+
+function identify({ kind, metadata }: Deployer): string {
+  return `${kind} ${metadata.namespace}/${metadata.name}`;
+}
+
+async function waitForUninstall(run: AppRun, { deployers, namespaces }: Removal): Promise<void> {
+  const own = deployers.map(identify);
+  const noteFailure = watchFailure();
+  await waitInStep(run, { id: "app-uninstall", title: "Removed by Flux" }, async () => {
+    const { releases, kustomizations } = await readClusterObjects(run.api, run.signal);
+    // The folder's Kustomization marks all that it prunes before it goes.
+    const left = [...releases, ...kustomizations].find((one) =>
+      one.metadata.deletionTimestamp === undefined
+        ? identify(one) === own[0]
+        : own.includes(identify(one)) || namespaces.includes(one.metadata.namespace),
+    );
+    if (left === undefined) return { detail: own.join(", ") || "nothing was left" };
+    const { words } = assessCondition(left, "Ready");
+    noteFailure(
+      /^(?:Uninstall|Prune)Failed/.test(words) ? `${identify(left)}: ${words}` : await checkFlux(run),
+    );
+    return `${identify(left)} still exists`;
+  });
+}
+
+const namespaceShape = z.object({ status: z.object({ conditions: z.array(conditionShape).default([]) }) });
+
+async function waitForNamespace(run: AppRun, name: string): Promise<void> {
+  const { api, signal } = run;
+  await waitInStep(run, { id: `namespace-${name}`, title: "Namespace deleted" }, async () => {
+    const found = await readIfExists(api, {
+      path: `/api/v1/namespaces/${name}`,
+      shape: namespaceShape,
+      signal,
+    });
+    if (found === undefined) return { detail: name };
+    return (
+      found.status.conditions.findLast(({ status }) => status === "True")?.message ?? `${name} is terminating`
+    );
+  });
+}

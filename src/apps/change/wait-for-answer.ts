@@ -1,0 +1,97 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { FailureTimer } from "../../gitops/flux-client.ts";
+import { readProgress } from "../../lifecycle/platform/certificates/certificate-state.ts";
+import { ingressAddress } from "../../platform/pool.ts";
+import { siteTrust } from "../../platform/site-trust.ts";
+import { createWebEndpoint } from "../../publish/delivery/site-endpoint.ts";
+import { type AppRun, waitInStep } from "./app-run.ts";
+import { coversHost, selectIssuer } from "./host.ts";
+import type { Backend } from "./manifests.ts";
+
+/** The time for Traefik to serve a ready application that waits for no certificate. */
+const ROUTE_TIMEOUT_MS = 30_000;
+/** Each replica of Traefik learns of a route by itself, so one answer is not enough. */
+const REQUESTS = 4;
+const MAX_PAGE_BYTES = 32 * 1024 * 1024;
+
+type Run = Pick<AppRun, "castle" | "name" | "folder" | "report" | "timeout" | "signal"> & {
+  readonly api: Pick<AppRun["api"], "call" | "fetch">;
+  readonly infrastructure: Pick<AppRun["infrastructure"], "reach" | "roots">;
+};
+
+/**
+ * Requests the URL at the ingress until the application itself answers, with a valid certificate.
+ * @returns the HTTP status
+ * @throws CastleError app/failed, app/timed-out
+ */
+export async function waitForAnswer(run: Run, url: string, backend: Backend | undefined): Promise<number> {
+  const { api, castle, infrastructure, name, folder, signal } = run;
+  const { hostname: host, pathname, protocol } = new URL(url);
+  const secure = protocol === "https:";
+  const at = await infrastructure.reach(ingressAddress(castle) ?? host, secure ? 443 : 80);
+  const trust = siteTrust(castle, infrastructure.roots);
+  const { request } = createWebEndpoint({
+    host,
+    secure,
+    at,
+    ...trust,
+    keepAlive: false,
+    maxBytes: MAX_PAGE_BYTES,
+  });
+  // Traefik's 404 is that of Go's library, which many applications send as well.
+  const sendsSame404 = async () => {
+    if (backend === undefined) return false;
+    const path = `/api/v1/namespaces/${name}/services/${backend.service}:${backend.port}/proxy${pathname}`;
+    return api.fetch({ path, accept: "*/*", signal }).then(isGo404, ignoreFailure);
+  };
+  const visit = async (): Promise<number | string> => {
+    let status = 0;
+    for (let count = 0; count < REQUESTS; count += 1) {
+      const response = await request(pathname, signal);
+      status = response.status;
+      if (status >= 500) return `${url} answers with HTTP ${status}`;
+      if (isGo404(response) && !(await sendsSame404())) return `Traefik has no route for ${url}`;
+    }
+    return status;
+  };
+  const timer = new FailureTimer();
+  const { status } = await waitInStep(run, { id: "app-answer", title: `Answer from ${url}` }, async () => {
+    const certificates = [...(await readProgress(api, signal)).values()].filter(({ hosts }) =>
+      coversHost(hosts, host),
+    );
+    const certificate = certificates.find(({ state }) => state === "valid") ?? certificates[0];
+    if (certificate?.state === "failed") {
+      throw new CastleError("app/failed", {
+        message: `${name} runs, but the certificate for ${host} failed: ${certificate.error}`,
+        hint: "check the host's DNS record; castle certs shows the next attempt",
+      });
+    }
+    if (certificate?.state === "pending") {
+      timer.reset();
+      return `certificate: ${certificate.message}`;
+    }
+    const issuer = certificate === undefined ? selectIssuer(castle, host) : undefined;
+    const answer =
+      issuer !== undefined && !trust.verified
+        ? `${host} has no certificate`
+        : await visit().catch((error: unknown) => {
+            if (isFailure(error)) return error.message;
+            throw error;
+          });
+    if (typeof answer === "number") return { status: answer, detail: `HTTP ${answer}` };
+    if (!timer.hasLasted(ROUTE_TIMEOUT_MS)) return answer;
+    throw new CastleError("app/failed", {
+      message: `${name} runs, but ${answer}`,
+      hint:
+        issuer === undefined
+          ? `check in ${folder} that the Ingress has the class traefik and that its port serves plain HTTP`
+          : `give its Ingress a tls section and the annotation cert-manager.io/cluster-issuer: ${issuer}, or switch the chart's Ingress off in the values`,
+    });
+  });
+  return status;
+}
+
+function isGo404({ status, bytes }: { readonly status: number; readonly bytes: Uint8Array }): boolean {
+  return status === 404 && Buffer.from("404 page not found\n").equals(bytes);
+}

@@ -1,0 +1,51 @@
+import { diagnoseNamespace } from "../../doctor/diagnose-namespace.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { listUnreadyPods } from "../../kubernetes/unready-pods.ts";
+import { readClusterObjects } from "../cluster-objects.ts";
+import { describeApps } from "../list-apps.ts";
+import { type AppRun, waitInStep } from "./app-run.ts";
+
+const DIAGNOSIS_INTERVAL_MS = 3_000;
+/** The failed pods of an earlier version stay until the new ones are ready. */
+const EARLIER_FAILURE_MS = 60_000;
+
+export function diagnoseApp({ api, castle, name, signal }: AppRun) {
+  return diagnoseNamespace(api, { namespace: name, castle, signal });
+}
+
+/**
+ * Waits until the release and the workloads are ready.
+ * @param earlier the failures before the change
+ * @throws CastleError app/failed as soon as the cause is known, app/timed-out
+ */
+export function waitUntilReady(run: AppRun, earlier: readonly { readonly message: string }[]) {
+  const { api, castle, name, folder, signal } = run;
+  const start = performance.now();
+  let diagnosedAt = start;
+  let pods = "";
+  return waitInStep(run, { id: "app-ready", title: "Ready" }, async () => {
+    const objects = await readClusterObjects(api, signal);
+    const app = describeApps(objects, castle).find((one) => one.folder === folder);
+    if (app?.state === "ready") return { detail: app.version ?? "", version: app.version, objects };
+    if (performance.now() - diagnosedAt >= DIAGNOSIS_INTERVAL_MS) {
+      const ignored = performance.now() - start < EARLIER_FAILURE_MS ? earlier : [];
+      const found = (await diagnoseApp(run)).find(
+        ({ message }) => !ignored.some((one) => one.message === message),
+      );
+      if (found !== undefined) {
+        const next = `${folder} stays in Git: correct the files or the flags and run the command again, or undo it: castle app remove ${name}`;
+        throw new CastleError("app/failed", {
+          message: [`${found.object}: ${found.message}`, ...found.evidence].join("\n    "),
+          hint: [found.fix, next].filter(Boolean).join("\n  → "),
+        });
+      }
+      const pod = (await listUnreadyPods(api, signal, name)).find(({ owner }) => owner !== undefined);
+      pods =
+        pod === undefined
+          ? ""
+          : ` (${pod.hasStarted ? "it runs but fails its readiness probe; is the port right?" : pod.reason})`;
+      diagnosedAt = performance.now();
+    }
+    return `${app?.message ?? app?.state ?? "Flux does not list it"}${pods}`;
+  });
+}

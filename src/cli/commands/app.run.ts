@@ -1,0 +1,142 @@
+import { resolve } from "node:path";
+import { addApp, type AddedApp } from "../../apps/change/add-app.ts";
+import type { AppRun } from "../../apps/change/app-run.ts";
+import { parseChartReference } from "../../apps/change/chart-reference.ts";
+import type { ChartSettings } from "../../apps/change/manifests.ts";
+import { type Image, parseImage } from "../../apps/change/image.ts";
+import { assertValidName } from "../../apps/change/ownership.ts";
+import { describeRemoval } from "../../apps/change/plan-removal.ts";
+import { removeApp } from "../../apps/change/remove-app.ts";
+import { maskSecrets, readValues } from "../../apps/change/values.ts";
+import { changeApp, readImagePort } from "../../context/change-app.ts";
+import { loadCastle } from "../../context/spec-file.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { RESERVED_FOLDERS } from "../../platform/app-names.ts";
+import { ingressAddress } from "../../platform/pool.ts";
+import { formatElapsed } from "../../support/format.ts";
+import { confirm } from "../confirm.ts";
+import type { Context } from "../context.ts";
+import type { FileFlags, OutputFlags, RegistryFlags, YesFlags } from "../flags.ts";
+import { createCommand } from "../output.ts";
+
+interface ChangeFlags extends FileFlags, OutputFlags, YesFlags {
+  readonly dryRun: boolean;
+  /** Milliseconds. */
+  readonly timeout: number;
+}
+
+interface AddFlags extends ChangeFlags, RegistryFlags {
+  readonly image?: string;
+  readonly chart?: string;
+  readonly host?: string;
+  readonly port?: number;
+  readonly values?: string;
+  readonly allowPlainSecrets: boolean;
+}
+
+function toOptions(context: Context, { timeout, dryRun, yes }: ChangeFlags, verb: string, name: string) {
+  return { verb, name, timeout, dryRun, confirm: (what: string) => confirm(context, yes, what) };
+}
+
+export const add = createCommand(async (context, flags: AddFlags, name: string) => {
+  const start = performance.now();
+  assertValidName(name);
+  const source = await readSource(context, flags);
+  const castleContext = await loadCastle(context, flags.file);
+  return changeApp(castleContext, toOptions(context, flags, "app add", name), async (run) => {
+    const { castle, folder, dryRun } = run;
+    const added = await addApp(run, {
+      host: flags.host,
+      port: flags.port,
+      ...("chart" in source
+        ? source
+        : { image: source.text, findPort: () => readImagePort(castleContext, run, source) }),
+    });
+    const files = Object.fromEntries(
+      Object.entries(added.files).map(([file, text]) => [file, maskSecrets(text)]),
+    );
+    const milliseconds = Math.round(performance.now() - start);
+    return {
+      kind: "AppAdded",
+      data: { castle: castle.name, name, folder, dryRun, ...added, files, milliseconds },
+      text: dryRun ? formatFiles(folder, files) : formatAdded(run, added, formatElapsed(milliseconds)),
+    } as const;
+  });
+});
+
+async function readSource(
+  context: Context,
+  { image, chart, values, allowPlainSecrets }: AddFlags,
+): Promise<Image | ChartSettings> {
+  if (image !== undefined && chart === undefined && values === undefined) return parseImage(image);
+  if (image !== undefined || chart === undefined) {
+    throw new CastleError("command/usage", {
+      message:
+        image !== undefined && chart === undefined
+          ? "--values needs --chart"
+          : "Give either --image or --chart",
+      hint: "castle app add --help",
+    });
+  }
+  const reference = parseChartReference(chart);
+  return {
+    chart: reference,
+    values:
+      values === undefined ? undefined : await readValues(resolve(context.cwd, values), allowPlainSecrets),
+    insecure: context.insecureRegistries?.includes(reference.url.split("/")[2] ?? "") ?? false,
+  };
+}
+
+function formatFiles(folder: string, files: AddedApp["files"]): string {
+  const documents = Object.entries(files).map(([file, text]) => `--- # ${folder}/${file}\n${text}`);
+  if (documents.length === 0) return `# ${folder} already has these files.`;
+  const later =
+    "release.yaml" in files
+      ? " Once the chart is installed, its version is pinned and its web Service gets an Ingress."
+      : "";
+  return `${documents.join("")}# Nothing was committed.${later}`;
+}
+
+function formatAdded(
+  { castle, name, folder }: AppRun,
+  { url, localUrl, services = [] }: AddedApp,
+  time: string,
+): string {
+  const isLab = castle.hypervisor.kind === "lab";
+  const lines =
+    url === undefined
+      ? [
+          `${name} is ready after ${time}. It has no web Service to publish, so it got no Ingress`,
+          ...services.map((service) => `  In the cluster: ${service}`),
+        ]
+      : [
+          `${name} answers at ${url} after ${time}`,
+          isLab
+            ? `  In your browser: ${localUrl}`
+            : `  Its DNS record has to lead to ${ingressAddress(castle)}`,
+        ];
+  const clone = isLab ? "; to clone it: castle lab manifests FOLDER" : "";
+  return [...lines, `  Its manifests: ${folder} in the GitOps repository${clone}`].join("\n");
+}
+
+export const remove = createCommand(async (context, flags: ChangeFlags, name: string) => {
+  const start = performance.now();
+  // A folder that was pushed by hand may have a name that `add` refuses.
+  if (!/^[\p{L}\w][-\p{L}\w. ]{0,254}$/u.test(name) || RESERVED_FOLDERS.includes(name)) assertValidName(name);
+  const castleContext = await loadCastle(context, flags.file);
+  return changeApp(castleContext, toOptions(context, flags, "app remove", name), async (run) => {
+    const { castle, folder, dryRun } = run;
+    const { deployers: _, ...removed } = await removeApp(run);
+    const milliseconds = Math.round(performance.now() - start);
+    const volumes = removed.volumes.map(
+      (one) => `\n  Volume ${one.namespace}/${one.name} (${one.size}): ${one.kept ? "retained" : "deleted"}`,
+    );
+    return {
+      kind: "AppRemoved",
+      data: { castle: castle.name, name, folder, dryRun, ...removed, milliseconds },
+      text: dryRun
+        ? `This would ${describeRemoval(folder, removed)}`
+        : `${name} is removed after ${formatElapsed(milliseconds)}${volumes.join("")}`,
+    } as const;
+  });
+});

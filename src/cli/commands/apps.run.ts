@@ -1,0 +1,38 @@
+import type { App } from "../../apps/app.ts";
+import { readApps } from "../../context/apps.ts";
+import { loadCastle } from "../../context/spec-file.ts";
+import type { FileFlags, OutputFlags } from "../flags.ts";
+import { createCommand } from "../output.ts";
+import { formatTable } from "../table.ts";
+
+export const showApps = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
+  const castleContext = await loadCastle(context, file);
+  const { name } = castleContext.castle;
+  const apps = await readApps(castleContext);
+  return {
+    kind: "CastleApps",
+    data: { castle: name, apps },
+    text:
+      apps.length === 0
+        ? `Flux runs nothing in ${name}. It needs gitops in the spec, then: castle up`
+        : formatApps(apps),
+    exit: apps.some(isBroken) ? 3 : 0,
+  };
+});
+
+function isBroken({ state }: App): boolean {
+  return state === "failed" || state === "not ready";
+}
+
+function formatApps(apps: readonly App[]): string {
+  const rows = apps.flatMap(
+    ({ name, namespace, platform, version = "-", state, addresses: [first = "-", ...others] }) => [
+      [platform ? `${name} (platform)` : name, namespace, version, state, first],
+      ...others.map((address) => ["", "", "", "", address]),
+    ],
+  );
+  const notes = apps.flatMap(({ name, message }) => (message === undefined ? [] : `${name}: ${message}`));
+  if (apps.some(isBroken)) notes.push("castle doctor shows causes and fixes");
+  if (apps.every(({ platform }) => platform)) notes.push("Add your own: castle app add NAME --image REF");
+  return `${formatTable([["NAME", "NAMESPACE", "VERSION", "STATE", "ADDRESS"], ...rows])}\n\n${notes.join("\n")}`.trimEnd();
+}

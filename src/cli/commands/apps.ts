@@ -1,0 +1,98 @@
+import { buildCommand, buildRouteMap } from "@stricli/core";
+import type { CommandLine } from "../context.ts";
+import {
+  aliases,
+  aliasesWithYes,
+  dryRunFlag,
+  fileFlag,
+  insecureRegistryFlag,
+  outputFlag,
+  parseWholeNumber,
+  switchFlag,
+  timeoutFlag,
+  yesFlag,
+} from "../flags.ts";
+
+export const appsCommand = buildCommand({
+  docs: {
+    brief: "List everything that Flux runs, with version, state and address",
+    fullDescription:
+      "Lists the Kustomizations and HelmReleases of all namespaces: your applications, then the platform. Exit code 3 if one has failed or its workloads are not ready.",
+  },
+  parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
+  loader: async () => (await import("./apps.run.ts")).showApps,
+});
+
+function textFlag(placeholder: string, brief: string) {
+  return { kind: "parsed", parse: String, brief, placeholder, optional: true } as const;
+}
+
+function parsePort(text: string): number {
+  const port = parseWholeNumber(text);
+  if (port >= 1 && port <= 65_535) return port;
+  throw new Error("a port is a number from 1 to 65535");
+}
+
+const changeFlags = {
+  ...fileFlag,
+  ...outputFlag,
+  ...yesFlag,
+  ...dryRunFlag,
+  timeout: { ...timeoutFlag.timeout, brief: "Timeout of a single wait" },
+} as const;
+const name = {
+  parse: String,
+  brief: "The name of the application and its folder",
+  placeholder: "NAME",
+} as const;
+
+const addCommand = buildCommand({
+  docs: {
+    brief: "Deploy an image or a Helm chart, and wait until it answers over HTTPS",
+    fullDescription:
+      "Commits plain manifests to PATH/apps/NAME in the GitOps repository, for the namespace NAME. They are yours to edit, and an edited file is never overwritten. An application without a web port is done when it is ready. Run the command again to continue after an interruption.",
+  },
+  parameters: {
+    flags: {
+      image: textFlag("REF", "A container image, such as nginx:1.27"),
+      chart: textFlag(
+        "REF",
+        "oci://HOST/PATH[:VERSION], https://REPOSITORY/CHART[@VERSION], https://HOST/REPOSITORY.git//FOLDER[@REF], or ./FOLDER of the GitOps repository",
+      ),
+      host: textFlag(
+        "HOST",
+        "Default: NAME.CASTLE.lan in a lab, otherwise NAME under a wildcard of ingress.hosts",
+      ),
+      port: {
+        ...textFlag("N", "The HTTP port of the container, or of the chart's Service. Default: detected"),
+        parse: parsePort,
+      },
+      values: textFlag("FILE", "The chart's values"),
+      allowPlainSecrets: switchFlag("Commit values that look like passwords"),
+      ...insecureRegistryFlag,
+      ...changeFlags,
+    },
+    aliases: aliasesWithYes,
+    positional: { kind: "tuple", parameters: [name] },
+  },
+  loader: async () => (await import("./app.run.ts")).add,
+});
+
+const removeCommand = buildCommand({
+  docs: {
+    brief: "Remove an application with its namespace and volumes",
+    fullDescription:
+      "Names the volumes and asks first. Then removes PATH/apps/NAME from the GitOps repository, and waits until Helm has uninstalled its releases and its namespace is gone.",
+  },
+  parameters: {
+    flags: changeFlags,
+    aliases: aliasesWithYes,
+    positional: { kind: "tuple", parameters: [name] },
+  },
+  loader: async () => (await import("./app.run.ts")).remove,
+});
+
+export const appRoutes = buildRouteMap<string, CommandLine>({
+  docs: { brief: "Add and remove your own applications" },
+  routes: { add: addCommand, remove: removeCommand },
+});
