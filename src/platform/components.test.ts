@@ -6,9 +6,9 @@ import { renderComponents } from "./render.ts";
 const images = allComponents.flatMap(([, { images }]) => Object.values(images));
 const pinned = [
   ...images.flatMap(({ lab }) => lab?.program ?? []).filter((program) => program.package !== "."),
-  ...allComponents.flatMap(([, { manifests }]) =>
-    manifests === undefined ? [] : [{ ...manifests, package: manifests.folders[0]?.module }],
-  ),
+  ...allComponents
+    .flatMap(([, { manifests = [], testParts = [] }]) => [manifests, testParts].flat())
+    .map((part) => ("folders" in part ? { ...part, package: part.folders[0]?.module } : part)),
 ];
 
 it.each(pinned)("pins the version of $name in go.mod", async ({ name, group, version, package: path }) => {
