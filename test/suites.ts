@@ -94,9 +94,10 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "apps",
-    tests: ["test/contract/apps-folder"],
+    tests: ["test/contract/apps-folder", "test/contract/flux"],
     covers: ["src/apps/**", "src/{platform,cli/commands}/app*", "src/platform/{flux*,metrics-server.ts}"],
     sets: PLATFORM,
+    parts: [...API_SERVER, "source-controller", "kustomize-controller", "helm-controller"],
   },
   {
     name: "recovery",

@@ -10,6 +10,7 @@ interface FluxController {
   readonly name: string;
   readonly image: string;
   readonly args: readonly string[];
+  readonly memoryLimit?: string;
   /** Whether it keeps artifacts and serves them to other controllers. */
   readonly artifacts: boolean;
 }
@@ -55,7 +56,7 @@ export function fluxController(controller: FluxController): Manifest[] {
   ];
 }
 
-function podSpec({ name, image, args, artifacts }: FluxController) {
+function podSpec({ name, image, args, memoryLimit = "1Gi", artifacts }: FluxController) {
   const volumes = artifacts ? { data: "/data", tmp: "/tmp" } : { tmp: "/tmp" };
   return {
     containers: [
@@ -91,7 +92,7 @@ function podSpec({ name, image, args, artifacts }: FluxController) {
           periodSeconds: 2,
         },
         resources: {
-          limits: { memory: "1Gi" },
+          limits: { memory: memoryLimit },
           requests: { cpu: artifacts ? "50m" : "100m", memory: "64Mi" },
         },
         securityContext: restrictedContainer,

@@ -47,6 +47,8 @@ export const fluxHelm: Descriptor<typeof IMAGES> = {
           "--feature-gates=CancelHealthCheckOnNewRevision=true",
           ...renderEventArgs({ castle, context }),
         ],
+        // Each worker holds a whole chart, and a rebuild installs all of them at once.
+        memoryLimit: "2Gi",
         artifacts: false,
       }),
     ];

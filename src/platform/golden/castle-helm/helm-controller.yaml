@@ -173,7 +173,7 @@ spec:
             periodSeconds: 2
           resources:
             limits:
-              memory: 1Gi
+              memory: 2Gi
             requests:
               cpu: 100m
               memory: 64Mi

@@ -1,0 +1,171 @@
+import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { z } from "zod";
+import { applyObjects } from "../../src/kubernetes/apply.ts";
+import { platformComponents } from "../../src/platform/components.ts";
+import type { Manifest } from "../../src/platform/manifest.ts";
+import { SourceObjects } from "../../src/platform/sources.ts";
+import { run } from "../../src/support/run.ts";
+import { type ApiServer, freePorts, openApiServer, start } from "../fixtures/api-server.ts";
+import { installCondaPackage } from "../fixtures/conda.ts";
+import { serveOnLoopback } from "../fixtures/loopback-server.ts";
+import { canRunLab, part } from "../fixtures/parts.ts";
+import { readPlatformSources } from "../fixtures/read-platform-sources.ts";
+import { openRegistry, REGISTRY_LOGIN } from "../fixtures/registry.ts";
+import { fortress } from "../fixtures/talos/castle.ts";
+
+const SOURCE = "source.toolkit.fluxcd.io/v1";
+const EVENTUALLY = { interval: 500, timeout: 100_000 };
+/** Longer than a test, so that nothing happens only because time has passed. */
+const NEVER = { interval: "1h", timeout: "1h" };
+const FROM_OCI = { kind: "OCIRepository", name: "demo" };
+
+/** No controller binds the claim, so a release with `stuck` never becomes healthy. */
+const TEMPLATE = `apiVersion: v1
+kind: ConfigMap
+metadata: { name: {{ .Release.Name }} }
+data: { text: {{ .Values.text | default "first" }} }
+{{ if .Values.stuck }}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: { name: {{ .Release.Name }} }
+spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Mi } } }
+{{ end }}`;
+
+let folder: string;
+let server: ApiServer;
+let registryHost: string;
+const cleanups: (() => Promise<void>)[] = [];
+
+function apply(apiVersion: string, kind: string, name: string, fields: object) {
+  return applyObjects(server.api, [
+    { apiVersion, kind, metadata: { name, namespace: "default" }, ...fields },
+  ]);
+}
+
+function applyRelease(name: string, spec: object) {
+  return apply("helm.toolkit.fluxcd.io/v2", "HelmRelease", name, { spec: { ...NEVER, ...spec } });
+}
+
+async function readText(name: string) {
+  const { body } = await server.api.call({ path: `/api/v1/namespaces/default/configmaps/${name}` });
+  return z.object({ data: z.object({ text: z.string() }) }).safeParse(body).data?.data.text;
+}
+
+async function publishChart() {
+  const registry = await openRegistry({ isPrivate: true });
+  cleanups.push(() => registry.close());
+  registryHost = registry.host;
+  const { username, password } = REGISTRY_LOGIN;
+  const login = JSON.stringify({ auths: { [registry.host]: { auth: btoa(`${username}:${password}`) } } });
+  await mkdir(join(folder, "demo/templates"), { recursive: true });
+  await mkdir(join(folder, "demo/plain"));
+  const files = {
+    "login.json": login,
+    "demo/Chart.yaml": "{ apiVersion: v2, name: demo, version: 1.0.0 }",
+    "demo/templates/all.yaml": TEMPLATE,
+    "demo/plain/all.yaml":
+      "apiVersion: v1\nkind: ConfigMap\nmetadata: { name: plain }\ndata: { text: first }",
+  };
+  for (const [path, text] of Object.entries(files)) await writeFile(join(folder, path), text);
+  const helm = join(await installCondaPackage("kubernetes-helm"), "helm");
+  const push = `push demo-1.0.0.tgz oci://${registry.host} --plain-http --registry-config login.json`;
+  for (const command of ["package demo", "repo index .", push])
+    await run(helm, command.split(" "), { cwd: folder });
+  await apply("v1", "Secret", "login", {
+    type: "kubernetes.io/dockerconfigjson",
+    stringData: { ".dockerconfigjson": login },
+  });
+}
+
+const podShape = z.object({
+  spec: z.object({ containers: z.tuple([z.object({ args: z.array(z.string()) })]) }),
+});
+
+async function startController({ metadata: { name }, spec }: Manifest) {
+  const [{ args }] = z.object({ template: podShape }).parse(spec).template.spec.containers;
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+  const storage = [`--storage-path=${folder}`, `--storage-addr=${address}`, `--storage-adv-addr=${address}`];
+  const local = ["--enable-leader-election=false", "--metrics-addr=0", "--health-addr=0"];
+  const all = [...args, ...local, ...(name === "source-controller" ? storage : [])];
+  const env = { KUBECONFIG: join(folder, "kubeconfig"), HOME: folder, TMPDIR: folder };
+  cleanups.push(await start(await part(name), join(folder, `${name}.log`), all, env));
+}
+
+describe.skipIf(!canRunLab)("Flux' controllers with the flags that castle renders", () => {
+  const access = { interval: "1h", insecure: true, secretRef: { name: "login" } };
+
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), "castle-flux-"));
+    cleanups.push(() => rm(folder, { recursive: true }));
+    server = await openApiServer();
+    cleanups.push(() => server.close());
+    await writeFile(join(folder, "kubeconfig"), server.kubeconfig.reveal());
+    const castle = { ...fortress, gitops: { branch: "main", path: "cluster" } };
+    const objects = platformComponents(castle, new SourceObjects(await readPlatformSources()), {
+      repository: { url: "" },
+    })
+      .filter(({ name }) => name === "flux-system" || name === "castle-helm")
+      .flatMap(({ files }) => Object.values(files).flat());
+    const ofKind = (wanted: string) => objects.filter(({ kind }) => kind === wanted);
+    await applyObjects(server.api, ofKind("CustomResourceDefinition"));
+    for (const deployment of ofKind("Deployment")) await startController(deployment);
+    await publishChart();
+    const spec = { ...access, url: `oci://${registryHost}/demo`, ref: { tag: "1.0.0" } };
+    await apply(SOURCE, FROM_OCI.kind, FROM_OCI.name, { spec });
+  });
+
+  afterAll(async () => {
+    for (const cleanup of cleanups.toReversed()) await cleanup();
+  });
+
+  it("installs charts from a Helm repository and from a private registry", async () => {
+    const { url } = await serveOnLoopback((request, response) => {
+      void readFile(join(folder, basename(request.url ?? ""))).then((content) => response.end(content));
+    });
+    const repositories = { http: { url }, oci: { ...access, type: "oci", url: `oci://${registryHost}` } };
+    for (const [name, spec] of Object.entries(repositories)) {
+      await apply(SOURCE, "HelmRepository", name, { spec });
+      await applyRelease(name, {
+        chart: { spec: { chart: "demo", sourceRef: { kind: "HelmRepository", name } } },
+      });
+      await expect.poll(() => readText(name), EVENTUALLY).toBe("first");
+    }
+  });
+
+  it("works on twenty stuck releases at once, and upgrades one when its ConfigMap changes", async () => {
+    const names = Array.from({ length: 20 }, (_, index) => `stuck-${index}`);
+    await apply("v1", "ConfigMap", "stuck-0-values", { data: { "values.yaml": "text: first" } });
+    for (const name of names) {
+      const valuesFrom = [{ kind: "ConfigMap", name: `${name}-values`, optional: true }];
+      await applyRelease(name, { chartRef: FROM_OCI, values: { stuck: true }, valuesFrom });
+    }
+    for (const name of names) await expect.poll(() => readText(name), EVENTUALLY).toBe("first");
+    await apply("v1", "ConfigMap", "stuck-0-values", { data: { "values.yaml": "text: second" } });
+    await expect.poll(() => readText("stuck-0"), EVENTUALLY).toBe("second");
+  });
+
+  it("works on forty stuck Kustomizations at once", async () => {
+    const healthChecks = [
+      { apiVersion: "apps/v1", kind: "Deployment", name: "absent", namespace: "default" },
+    ];
+    const common = {
+      ...NEVER,
+      healthChecks,
+      path: "demo/plain",
+      prune: false,
+      sourceRef: FROM_OCI,
+      targetNamespace: "default",
+    };
+    const suffixes = Array.from({ length: 40 }, (_, index) => `-${index}`);
+    for (const nameSuffix of suffixes)
+      await apply("kustomize.toolkit.fluxcd.io/v1", "Kustomization", `stuck${nameSuffix}`, {
+        spec: { ...common, nameSuffix },
+      });
+    for (const suffix of suffixes)
+      await expect.poll(() => readText(`plain${suffix}`), EVENTUALLY).toBe("first");
+  });
+});
