@@ -3,6 +3,7 @@ import { refusal, StubApi, type StubResponse } from "../../../test/fixtures/stub
 import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import { findChangedObjects, readContent } from "./cluster-objects.ts";
 import { findRefused, findUnservedVersions } from "./refused-objects.ts";
+import { listImages } from "./supply-images.ts";
 import { createTwinSpec } from "./twin-spec.ts";
 import { dropUnmetBudgets } from "./unmet-budgets.ts";
 import { findBrokenWorkloads, lacksImage, settleWorkloads } from "./workloads.ts";
@@ -189,4 +190,14 @@ test("only the budgets of what does not run on the twin are taken out of the dra
     "PodDisruptionBudget shop/db: not all of its pods run",
   ]);
   expect(deleted).toEqual(["/apis/policy/v1/namespaces/shop/poddisruptionbudgets/db"]);
+});
+
+test("an image that no node ever pulled is not needed for the twin", async () => {
+  const items = Object.entries({ cart: "sha256:1", typo: "" }).map(([image, imageID]) => ({
+    spec: { containers: [{ name: "web", image }] },
+    status: { containerStatuses: [{ name: "web", imageID }] },
+  }));
+  const stub = await StubApi.open(() => ({ body: { items } }));
+  stubs.push(stub);
+  expect(await listImages(stub.api, signal)).toEqual(["cart"]);
 });

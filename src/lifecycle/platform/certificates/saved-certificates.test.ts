@@ -7,6 +7,7 @@ import { serverCertificate } from "../../../lab/hypervisor/certificate.ts";
 import { Secret } from "../../../support/secret.ts";
 import { serializeCertificate } from "./certificate.ts";
 import { restoreCertificates } from "./saved-certificates.ts";
+import { restoreWorkloadCertificates, saveWorkloadCertificates } from "./workload-certificates.ts";
 
 const SITE = { name: "blog", host: "blog.lan" };
 const directory = "https://192.168.1.1:14000/dir";
@@ -54,4 +55,30 @@ it("a kept certificate comes back where its root is believed: today's, the one k
 it("one under a root that the authority has lost stays away, so that another is ordered", async () => {
   expect(await restored(stranger)).toEqual([]);
   expect(await restored(stranger, stranger)).toEqual([]);
+});
+
+it("a chart's certificate is saved beside a stuck one, and a terminating namespace is no error", async () => {
+  const items = ["issued", "stuck"].map((secretName) => ({
+    metadata: { namespace: "shop", labels: { "helm.toolkit.fluxcd.io/name": "shop" } },
+    spec: { secretName, issuerRef: { kind: "ClusterIssuer", name: "ca.lan" } },
+  }));
+  const metadata = { annotations: { "cert-manager.io/issuer-name": "ca.lan" } };
+  const call = async ({ method = "GET", path = "" }) => ({
+    status: method === "GET" ? 200 : 403,
+    body: {
+      items,
+      metadata,
+      data: path.endsWith("/issued") ? { "tls.crt": btoa(certificate), "tls.key": "" } : {},
+    },
+    warnings: [],
+  });
+  const context = {
+    api: { call },
+    store: memoryStore(new Map()),
+    sites: [],
+    issuer: "ca.lan",
+    now: new Date(),
+  };
+  expect(await saveWorkloadCertificates(context)).toEqual(["shop_issued"]);
+  expect(await restoreWorkloadCertificates(context)).toEqual([]);
 });
