@@ -133,7 +133,7 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "backup",
-    tests: ["test/contract/backup-snapshot", "test/e2e/{backup,restore-platform}"],
+    tests: ["test/contract/{backup-snapshot,dead-webhooks}", "test/e2e/{backup,restore-platform}"],
     covers: [
       "src/backup/**",
       "src/lifecycle/{backup,lock}/**",

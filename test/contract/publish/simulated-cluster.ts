@@ -83,7 +83,7 @@ export class SimulatedCluster {
       }
       case "pods": {
         const metadata = { name: `web-${tag}`, namespace: WEB.namespace, uid: `p-${tag}` };
-        const containerStatuses = [{ name: "web", ready: !isRefused, imageID: image }];
+        const containerStatuses = [{ name: "web", image, ready: !isRefused, imageID: image }];
         return { metadata, spec: template.spec, status: { containerStatuses } };
       }
       default:
