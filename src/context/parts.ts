@@ -186,8 +186,8 @@ async function downloadMissing(
   if (lacking !== undefined) {
     const { name, version } = lacking;
     const cause = plan.unavailable.get(name);
-    const verb = lacking.source.kind === "release" ? "pull" : "build";
-    const fix = name === "tofu" ? "install Terraform or OpenTofu" : `castle parts ${verb} ${names.join(" ")}`;
+    const command = lacking.source.kind === "release" ? "import ARCHIVE" : `build ${names.join(" ")}`;
+    const fix = name === "tofu" ? "install Terraform or OpenTofu" : `castle parts ${command}`;
     throw new CastleError("parts/missing", {
       message: `${name} ${version} is not in ${store.objects.root}${cause === undefined ? "" : `: ${cause.message}`}`,
       hint: cause?.hint === undefined ? fix : `${cause.hint}; or ${fix}`,

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
-import { parseAllDocuments } from "yaml";
+import { parse, parseAllDocuments, stringify } from "yaml";
+import { z } from "zod";
 import { type CastleCommand, EVENTUALLY } from "../castle-command.ts";
 import { ManifestsClone } from "../manifests-clone.ts";
 
@@ -18,6 +19,7 @@ export function testOwnController(context: () => CastleCommand): void {
     const manifests = await ManifestsClone.open(castle);
     const overrides = `clusters/${castle.name}/overrides/flux-system`;
     const scaffold = await manifests.read(`${overrides}/kustomization.yaml`);
+    const component = z.looseObject({ resources: z.array(z.string()).optional() }).parse(parse(scaffold));
     const generated = await manifests.read(`clusters/${castle.name}/castle/castle-helm/helm-controller.yaml`);
     const own = parseAllDocuments(generated).filter((one) =>
       /^(?:Custom|Deployment)/.test(String(one.get("kind"))),
@@ -25,7 +27,10 @@ export function testOwnController(context: () => CastleCommand): void {
     for (const object of own) object.deleteIn(["metadata", "labels"]);
     await manifests.pushFiles({
       [`${overrides}/helm.yaml`]: own.map((object) => object.toString({ directives: true })).join(""),
-      [`${overrides}/kustomization.yaml`]: `${scaffold}resources: [helm.yaml]\n`,
+      [`${overrides}/kustomization.yaml`]: stringify({
+        ...component,
+        resources: [...(component.resources ?? []), "helm.yaml"],
+      }),
     });
 
     await castle.run("up");
