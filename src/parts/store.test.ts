@@ -277,8 +277,13 @@ describe("the catalogue", () => {
     const everything = store.defaultParts(allPartSets);
     const built = new Set((await store.missing(everything)).map(({ name }) => name));
     const names = partsCatalogue.map(({ name }) => name);
-    // Only machines without Terraform need the first, and only tests the others.
-    expect(names.filter((name) => !built.has(name))).toEqual(["tofu", "promtool", "metrics-server-chart"]);
+    // For machines without Terraform, for optional Flux controllers, and for tests.
+    expect(names.filter((name) => !built.has(name))).toEqual([
+      "tofu",
+      "flux-install",
+      "promtool",
+      "metrics-server-chart",
+    ]);
   });
 
   it("makes nothing of the platform for a castle that ends at its nodes", async () => {

@@ -17,7 +17,7 @@ it.each(pinned)("pins the version of $name in go.mod", async ({ name, group, ver
     `${path}/`.startsWith(`${module}/`),
   );
   // Prometheus 3.13 is the module v0.313.
-  expect(found.at(-1)?.[2]).toBe(name === "prometheus" ? version.replace("v3.", "v0.3") : version);
+  expect(found.at(-1)?.[2]).toBe(name.startsWith("prom") ? version.replace("v3.", "v0.3") : version);
 });
 
 it("has no two images with the same key", () => {
