@@ -34,7 +34,7 @@ export const fluxShape = z.object({
     .prefault({}),
   status: z
     .object({
-      conditions: list(conditionShape),
+      conditions: list(conditionShape.extend({ lastTransitionTime: text })),
       observedGeneration: z.number().optional(),
       lastAppliedRevision: text,
       lastAttemptedRevision: text,

@@ -58,6 +58,18 @@ it.each([
   ]);
 });
 
+it("gives a release a minute to get its chart", async () => {
+  const helmreleases = [Date.now(), 0].map((time, index) => {
+    const condition = {
+      ...FAILED.conditions[0],
+      reason: "SourceNotReady",
+      lastTransitionTime: new Date(time).toISOString(),
+    };
+    return buildObject(`a/r${index}`, {}, { status: { conditions: [condition] } });
+  });
+  expect(await list({ helmreleases })).toMatchObject([{ state: "applying" }, { state: "failed" }]);
+});
+
 it("shows the release that lists the folders only when it fails", async () => {
   const id = "flux-system/castle-apps";
   expect(await list({ helmreleases: [buildObject(id, {}, { status: READY })] })).toEqual([]);

@@ -1,3 +1,4 @@
+import { quoteMessage } from "../doctor/quote.ts";
 import { revisionCommit } from "../gitops/flux-client.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import { assessCondition } from "../kubernetes/conditions.ts";
@@ -15,6 +16,9 @@ import {
   readClusterObjects,
   type Workload,
 } from "./cluster-objects.ts";
+
+/** Flux reports a source that it is still fetching like one that has failed. */
+const SOURCE_GRACE_MS = 60_000;
 
 type Health = Pick<App, "state" | "message">;
 
@@ -86,7 +90,7 @@ function findVersion({ kind, status }: Deployer, workloads: readonly Workload[])
     const [release] = status.history;
     return release === undefined
       ? status.lastAttemptedRevision
-      : `${release.chartName}@${release.chartVersion}`;
+      : `${release.chartName}@${release.chartVersion?.split("+")[0]}`;
   }
   const images = workloads.flatMap(({ spec }) => spec.template.spec.containers[0]?.image ?? []);
   // A digest is only shown for an image without a tag.
@@ -100,14 +104,21 @@ function findVersion({ kind, status }: Deployer, workloads: readonly Workload[])
 
 function assessDeployer(deployer: Deployer): Health {
   const { metadata, spec, status } = deployer;
-  const { kind, words: message } = assessCondition(deployer, "Ready");
+  const { kind, words } = assessCondition(deployer, "Ready");
+  const find = (type: string) => status.conditions.find((one) => one.type === type);
+  const message = quoteMessage(
+    words.startsWith("RetriesExceeded") ? (find("Released")?.message ?? words) : words,
+  );
   if (metadata.deletionTimestamp !== undefined)
     return { state: "removing", ...(kind === "false" ? { message } : {}) };
   if (spec.suspend) return { state: "suspended" };
+  const age = Date.now() - Date.parse(find("Ready")?.lastTransitionTime ?? "");
+  if (/^SourceNotReady|Source artifact not found/.test(words) && age < SOURCE_GRACE_MS)
+    return { state: "applying", message };
   if (kind !== "waiting") return kind === "true" ? { state: "ready" } : { state: "failed", message };
   // A Kustomization is Unknown during each of its periodic runs.
   const isRoutine =
-    status.conditions.some((one) => one.type === "Ready" && one.status === "Unknown") &&
+    find("Ready")?.status === "Unknown" &&
     status.history[0]?.lastReconciledStatus === "ReconciliationSucceeded" &&
     status.lastAppliedRevision === status.lastAttemptedRevision;
   return isRoutine ? { state: "ready" } : { state: "applying", message };

@@ -1,5 +1,6 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
+import { listUnreadyPods, retryFailedPulls } from "../../kubernetes/unready-pods.ts";
 import { saveNewCertificates } from "../../lifecycle/platform/certificates/saved-certificates.ts";
 import { buildDnsRecords } from "../../lifecycle/platform/dns-records.ts";
 import { siteIssuer } from "../../platform/issuers.ts";
@@ -9,7 +10,7 @@ import { type ClusterObjects, readClusterObjects } from "../cluster-objects.ts";
 import { describeApps } from "../list-apps.ts";
 import { openLocalUrls } from "../local-urls.ts";
 import type { AppRun } from "./app-run.ts";
-import { applyCommit, checkFlux, readResolvedVersion } from "./flux.ts";
+import { applyCommit, checkFlux, readResolvedVersion, refetchChart } from "./flux.ts";
 import { commitFolder, type FolderState, isEdited, planFiles, readFolder, wasCreatedAs } from "./folder.ts";
 import { needsHairpin, selectHost, selectIssuer } from "./host.ts";
 import {
@@ -71,7 +72,7 @@ export async function addApp(run: AppRun, request: ChartRequest | ImageRequest):
 
   await confirmReplacing(run, before, Object.keys(files));
   const isNew = Object.keys(before.files).length === 0;
-  const earlier = isNew || Object.keys(files).length === 0 ? [] : await diagnoseApp(run);
+  const earlier = isNew ? [] : await retryFailures(run, request);
   if (host !== undefined) await announceHost(run, objects, host);
   const message = `${isNew ? "Add" : "Update"} the application ${name}`;
   const commit = await deploy(run, before, files, { id: "app", message });
@@ -83,6 +84,15 @@ export async function addApp(run: AppRun, request: ChartRequest | ImageRequest):
     version: ready.version,
     ...(await visitApp(run, host, request.port)),
   };
+}
+
+/** @returns the failures that an earlier run has left */
+async function retryFailures(run: AppRun, request: ChartRequest | ImageRequest) {
+  const { api, name, signal } = run;
+  const failures = await diagnoseApp(run);
+  if ("chart" in request) await refetchChart(run, request.chart);
+  await retryFailedPulls(api, await listUnreadyPods(api, signal, name), signal);
+  return failures;
 }
 
 async function planImage(run: AppRun, request: ImageRequest, objects: ClusterObjects): Promise<Files> {
@@ -232,7 +242,7 @@ async function visitApp(
   const { url } = route;
   await announceHost(run, objects, route.host);
   const backend = selectBackend(services, port) ?? selectBackend(services, services[0]?.spec.ports[0]?.port);
-  const status = await waitForAnswer(run, url, backend);
+  const status = await waitForAnswer(run, route, backend);
   const issuer = siteIssuer(castle, undefined)?.name;
   if (issuer !== undefined) {
     const { sites = [] } = castle;

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { quoteMessage } from "../../doctor/quote.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { annotateReconcile, FailureTimer, fluxObjectPath, revisionCommit } from "../../gitops/flux-client.ts";
 import { assessCondition } from "../../kubernetes/conditions.ts";
@@ -55,7 +56,7 @@ export function watchFailure(): (failure: string | undefined) => void {
   return (failure) => {
     if (failure === undefined) timer.reset();
     else if (timer.hasLasted(FAILURE_GRACE_MS)) {
-      throw new CastleError("app/failed", { message: failure, hint: "castle doctor" });
+      throw new CastleError("app/failed", { message: quoteMessage(failure), hint: "castle doctor" });
     }
   };
 }
@@ -86,8 +87,21 @@ export async function applyCommit(run: AppRun, commit: string, id: string): Prom
     }
     const { kind, words } = assessCondition(object, "Ready");
     if (kind === "false") noteFailure(`Flux cannot apply ${run.folder}: ${words}`);
-    return words;
+    return quoteMessage(words);
   });
+}
+
+function sourcePath(namespace: string, source: string): string {
+  return `/apis/source.toolkit.fluxcd.io/v1/namespaces/${namespace}/${source}`;
+}
+
+/** Has Flux fetch a chart now: after failures it pauses for minutes, and a repository's index may lack a new version. */
+export async function refetchChart(
+  { api, name, now, signal }: AppRun,
+  { kind }: ChartReference,
+): Promise<void> {
+  if (kind === "local") return;
+  await annotateReconcile(api, sourcePath(name, `${kind}repositories/${name}`), now().toISOString(), signal);
 }
 
 const artifactShape = z.object({
@@ -101,7 +115,7 @@ export async function readResolvedVersion(
 ): Promise<string | undefined> {
   if (kind === "local") return undefined;
   const source = kind === "helm" ? `helmcharts/${name}-${name}` : `${kind}repositories/${name}`;
-  const path = `/apis/source.toolkit.fluxcd.io/v1/namespaces/${name}/${source}`;
+  const path = sourcePath(name, source);
   const revision = (await readIfExists(api, { path, shape: artifactShape, signal }))?.status.artifact
     ?.revision;
   return kind === "git" ? revisionCommit(revision) : revision?.split("@")[0];

@@ -111,7 +111,7 @@ export function renderChartApp(name: string, settings: ChartSettings, pin?: stri
       : {
           "source.yaml": `${renderHead("source.toolkit.fluxcd.io/v1", SOURCE_KINDS[chart.kind], name)}
 spec:
-  interval: 1h
+  interval: 10m
   url: ${chart.url}
   # For a private source, add an encrypted Secret with the login to this folder.
   # secretRef: { name: ${name}-login }

@@ -7,6 +7,7 @@ import { serveObjects } from "../../../test/fixtures/app-cluster.ts";
 import { parseRack } from "../../../test/fixtures/rack-castle.ts";
 import { serverCertificate } from "../../lab/hypervisor/certificate.ts";
 import { listenOnLoopback } from "../../lab/lan/loopback.ts";
+import { metadataShape } from "../cluster-objects.ts";
 import { waitForAnswer } from "./wait-for-answer.ts";
 
 const GO_404 = "404 page not found\n";
@@ -34,7 +35,11 @@ async function visit(status: number, body: string, direct = 200, host = "shop.la
     timeout: 0,
     signal: new AbortController().signal,
   };
-  return waitForAnswer(run, `https://${host}/`, { service: "shop", port: 80 });
+  return waitForAnswer(
+    run,
+    { url: `https://${host}/`, metadata: metadataShape.parse({ name: "shop" }) },
+    { service: "shop", port: 80 },
+  );
 }
 
 it.each([200, 302, 401, 404])("accepts the application's %i", async (status) => {

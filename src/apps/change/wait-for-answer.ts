@@ -5,6 +5,7 @@ import { readProgress } from "../../lifecycle/platform/certificates/certificate-
 import { ingressAddress } from "../../platform/pool.ts";
 import { siteTrust } from "../../platform/site-trust.ts";
 import { createWebEndpoint } from "../../publish/delivery/site-endpoint.ts";
+import type { Route } from "../addresses.ts";
 import { type AppRun, waitInStep } from "./app-run.ts";
 import { coversHost, selectIssuer } from "./host.ts";
 import type { Backend } from "./manifests.ts";
@@ -25,7 +26,11 @@ type Run = Pick<AppRun, "castle" | "name" | "folder" | "report" | "timeout" | "s
  * @returns the HTTP status
  * @throws CastleError app/failed, app/timed-out
  */
-export async function waitForAnswer(run: Run, url: string, backend: Backend | undefined): Promise<number> {
+export async function waitForAnswer(
+  run: Run,
+  { url, metadata }: Pick<Route, "url" | "metadata">,
+  backend: Backend | undefined,
+): Promise<number> {
   const { api, castle, infrastructure, name, folder, signal } = run;
   const { hostname: host, pathname, protocol } = new URL(url);
   const secure = protocol === "https:";
@@ -55,6 +60,9 @@ export async function waitForAnswer(run: Run, url: string, backend: Backend | un
     }
     return status;
   };
+  const ordersCertificate = Object.keys(metadata.annotations).some((key) =>
+    /^cert-manager.io\/.*issuer$/.test(key),
+  );
   const timer = new FailureTimer();
   const { status } = await waitInStep(run, { id: "app-answer", title: `Answer from ${url}` }, async () => {
     const certificates = [...(await readProgress(api, signal)).values()].filter(({ hosts }) =>
@@ -67,9 +75,9 @@ export async function waitForAnswer(run: Run, url: string, backend: Backend | un
         hint: "check the host's DNS record; castle certs shows the next attempt",
       });
     }
-    if (certificate?.state === "pending") {
+    if (certificate === undefined ? ordersCertificate : certificate.state === "pending") {
       timer.reset();
-      return `certificate: ${certificate.message}`;
+      return `certificate: ${certificate?.message ?? "cert-manager has not created it yet"}`;
     }
     const issuer = certificate === undefined ? selectIssuer(castle, host) : undefined;
     const answer =

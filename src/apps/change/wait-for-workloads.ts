@@ -1,5 +1,6 @@
 import { diagnoseNamespace } from "../../doctor/diagnose-namespace.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { CONTAINER_CREATING } from "../../kubernetes/image-pulls.ts";
 import { listUnreadyPods } from "../../kubernetes/unready-pods.ts";
 import { readClusterObjects } from "../cluster-objects.ts";
 import { describeApps } from "../list-apps.ts";
@@ -7,7 +8,7 @@ import { type AppRun, waitInStep } from "./app-run.ts";
 
 const DIAGNOSIS_INTERVAL_MS = 3_000;
 /** The failed pods of an earlier version stay until the new ones are ready. */
-const EARLIER_FAILURE_MS = 60_000;
+const EARLIER_FAILURE_MS = 30_000;
 
 export function diagnoseApp({ api, castle, name, signal }: AppRun) {
   return diagnoseNamespace(api, { namespace: name, castle, signal });
@@ -20,15 +21,17 @@ export function diagnoseApp({ api, castle, name, signal }: AppRun) {
  */
 export function waitUntilReady(run: AppRun, earlier: readonly { readonly message: string }[]) {
   const { api, castle, name, folder, signal } = run;
-  const start = performance.now();
-  let diagnosedAt = start;
+  let startedAt = performance.now();
+  let diagnosedAt = startedAt;
   let pods = "";
   return waitInStep(run, { id: "app-ready", title: "Ready" }, async () => {
     const objects = await readClusterObjects(api, signal);
     const app = describeApps(objects, castle).find((one) => one.folder === folder);
     if (app?.state === "ready") return { detail: app.version ?? "", version: app.version, objects };
     if (performance.now() - diagnosedAt >= DIAGNOSIS_INTERVAL_MS) {
-      const ignored = performance.now() - start < EARLIER_FAILURE_MS ? earlier : [];
+      const unready = await listUnreadyPods(api, signal, name);
+      if (unready.some(({ reason }) => reason === CONTAINER_CREATING)) startedAt = performance.now();
+      const ignored = performance.now() - startedAt < EARLIER_FAILURE_MS ? earlier : [];
       const found = (await diagnoseApp(run)).find(
         ({ message }) => !ignored.some((one) => one.message === message),
       );
@@ -39,7 +42,7 @@ export function waitUntilReady(run: AppRun, earlier: readonly { readonly message
           hint: [found.fix, next].filter(Boolean).join("\n  → "),
         });
       }
-      const pod = (await listUnreadyPods(api, signal, name)).find(({ owner }) => owner !== undefined);
+      const pod = unready.find(({ owner }) => owner !== undefined);
       pods =
         pod === undefined
           ? ""

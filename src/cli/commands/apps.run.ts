@@ -31,7 +31,9 @@ function formatApps(apps: readonly App[]): string {
       ...others.map((address) => ["", "", "", "", address]),
     ],
   );
-  const notes = apps.flatMap(({ name, message }) => (message === undefined ? [] : `${name}: ${message}`));
+  const notes = apps.flatMap(({ name, message }) =>
+    message === undefined || message.startsWith("Progressing") ? [] : `${name}: ${message}`,
+  );
   if (apps.some(isBroken)) notes.push("castle doctor shows causes and fixes");
   if (apps.every(({ platform }) => platform)) notes.push("Add your own: castle app add NAME --image REF");
   return `${formatTable([["NAME", "NAMESPACE", "VERSION", "STATE", "ADDRESS"], ...rows])}\n\n${notes.join("\n")}`.trimEnd();
