@@ -1,6 +1,6 @@
 import { z } from "zod";
 
-/** The worst first. `not ready` is about workloads, `failed` about Flux. */
+/** The worst first. `not ready` is about workloads and certificates, `failed` about Flux. */
 export const APP_STATES = ["removing", "suspended", "failed", "not ready", "applying", "ready"] as const;
 
 /** A Kustomization, a HelmRelease, or a Kustomization together with its only HelmRelease. */

@@ -94,6 +94,11 @@ const ingressRouteShape = z.object({
   spec: z.object({ routes: list(z.object({ match: z.string() })), tls: z.object({}).nullish() }),
 });
 
+const certificateShape = z.object({
+  metadata: metadataShape,
+  status: z.object({ conditions: list(conditionShape), lastFailureTime: text }).prefault({}),
+});
+
 export type ClusterObjects = Awaited<ReturnType<typeof readClusterObjects>>;
 
 /** Reads Flux' objects and what they deploy, with one request for each kind. @throws CastleError kubernetes/… */
@@ -101,18 +106,27 @@ export async function readClusterObjects(api: Pick<KubernetesApi, "call">, signa
   const read = <T>(path: string, item: z.ZodType<T>) => listItems(api, path, item, signal);
   const readKind = async <T, const K>(kind: K, path: string, item: z.ZodType<T>) =>
     (await read(path, item)).map((object) => Object.assign({ kind }, object));
-  const [kustomizations, releases, services, ingresses, httpRoutes, ingressRoutes, ...workloads] =
-    await Promise.all([
-      readKind("Kustomization", fluxListPath("Kustomization"), fluxShape),
-      readKind("HelmRelease", `${HELM_API}/helmreleases`, fluxShape),
-      read("/api/v1/services", serviceShape),
-      read("/apis/networking.k8s.io/v1/ingresses", ingressShape),
-      read("/apis/gateway.networking.k8s.io/v1/httproutes", httpRouteShape),
-      read("/apis/traefik.io/v1alpha1/ingressroutes", ingressRouteShape),
-      ...["Deployment", "StatefulSet", "DaemonSet"].map((kind) =>
-        readKind(kind, `/apis/apps/v1/${kind.toLowerCase()}s`, workloadShape),
-      ),
-    ]);
+  const [
+    kustomizations,
+    releases,
+    services,
+    ingresses,
+    httpRoutes,
+    ingressRoutes,
+    certificates,
+    ...workloads
+  ] = await Promise.all([
+    readKind("Kustomization", fluxListPath("Kustomization"), fluxShape),
+    readKind("HelmRelease", `${HELM_API}/helmreleases`, fluxShape),
+    read("/api/v1/services", serviceShape),
+    read("/apis/networking.k8s.io/v1/ingresses", ingressShape),
+    read("/apis/gateway.networking.k8s.io/v1/httproutes", httpRouteShape),
+    read("/apis/traefik.io/v1alpha1/ingressroutes", ingressRouteShape),
+    read("/apis/cert-manager.io/v1/certificates", certificateShape),
+    ...["Deployment", "StatefulSet", "DaemonSet"].map((kind) =>
+      readKind(kind, `/apis/apps/v1/${kind.toLowerCase()}s`, workloadShape),
+    ),
+  ]);
   return {
     kustomizations,
     releases,
@@ -120,6 +134,7 @@ export async function readClusterObjects(api: Pick<KubernetesApi, "call">, signa
     ingresses,
     httpRoutes,
     ingressRoutes,
+    certificates,
     workloads: workloads.flat(),
   };
 }

@@ -58,6 +58,15 @@ it.each([
   ]);
 });
 
+it("is not ready if its certificate has failed", async () => {
+  const certificates = [
+    buildObject("web/tls", labelOwner("web"), { status: { lastFailureTime: "2026-01-01T00:00:00Z" } }),
+  ];
+  expect(await list({ kustomizations: [buildFolder("web")], certificates })).toMatchObject([
+    { state: "not ready" },
+  ]);
+});
+
 it("gives a release a minute to get its chart", async () => {
   const helmreleases = [Date.now(), 0].map((time, index) => {
     const condition = {

@@ -1,7 +1,7 @@
 import { quoteMessage } from "../doctor/quote.ts";
 import { revisionCommit } from "../gitops/flux-client.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
-import { assessCondition } from "../kubernetes/conditions.ts";
+import { assessCondition, reportsReady } from "../kubernetes/conditions.ts";
 import { APP_ANNOTATION, APPS, appsFolder } from "../platform/app-names.ts";
 import { componentNames } from "../platform/components.ts";
 import { FLUX_NAMESPACE } from "../platform/flux-controller.ts";
@@ -54,7 +54,11 @@ export function describeApps(objects: ClusterObjects, castle: Castle): App[] {
         : { folder: `${appsFolder(castle.gitops)}/${folder}` }),
       objects: deployers.map(({ kind, metadata: { namespace, name } }) => ({ kind, namespace, name })),
       ...(version === undefined ? {} : { version }),
-      ...selectWorst([...deployers.map(assessDeployer), ...workloads.map(assessWorkload)]),
+      ...selectWorst([
+        ...deployers.map(assessDeployer),
+        ...workloads.map(assessWorkload),
+        ...objects.certificates.filter(isOwn).map(assessCertificate),
+      ]),
       addresses: [...new Set([...urls, ...listLoadBalancers(objects.services.filter(isOwn))])],
     };
   };
@@ -136,6 +140,14 @@ function assessWorkload({ kind, metadata, spec, status }: Workload): Health {
     return { state: "not ready", message: `${name}: the pods of its new version are not ready` };
   }
   return { state: "ready" };
+}
+
+function assessCertificate({ metadata, status }: ClusterObjects["certificates"][number]): Health {
+  if (status.lastFailureTime === undefined || reportsReady(status.conditions)) return { state: "ready" };
+  return {
+    state: "not ready",
+    message: `Certificate ${metadata.name} was not issued; castle certs shows why`,
+  };
 }
 
 function selectWorst(all: readonly Health[]): Health {

@@ -11,7 +11,7 @@ import { describeApps } from "../list-apps.ts";
 import { openLocalUrls } from "../local-urls.ts";
 import type { AppRun } from "./app-run.ts";
 import { applyCommit, checkFlux, readResolvedVersion, refetchChart } from "./flux.ts";
-import { commitFolder, type FolderState, isEdited, planFiles, readFolder, wasCreatedAs } from "./folder.ts";
+import { commitFolder, type FolderState, isEdited, planFiles, readFolder } from "./folder.ts";
 import { needsHairpin, selectHost, selectIssuer } from "./host.ts";
 import {
   type Backend,
@@ -106,11 +106,14 @@ async function planImage(run: AppRun, request: ImageRequest, objects: ClusterObj
 
 /** Keeps the version that an earlier run pinned for the same chart, so that new values upgrade nothing. */
 function planChart(name: string, request: ChartRequest, existing: Files): Files {
-  const pinned = renderChartApp(name, request, findPin(existing));
-  const isSameChart =
-    wasCreatedAs(existing["source.yaml"], pinned["source.yaml"] ?? "") &&
-    (request.chart.kind !== "helm" || existing["release.yaml"]?.includes(` chart: ${request.chart.chart}\n`));
-  return isSameChart ? pinned : renderChartApp(name, request);
+  const { kind, url, chart, version } = request.chart;
+  const lines = [
+    `url: ${url}`,
+    ...{ oci: [], local: [], helm: [`chart: ${chart}`], git: [`branch: ${version ?? "main"}`] }[kind],
+  ];
+  const text = Object.values(existing).join("").replaceAll('"', "");
+  const isSameChart = lines.every((line) => text.includes(` ${line}\n`));
+  return renderChartApp(name, request, isSameChart ? findPin(existing) : undefined);
 }
 
 function planIngress(

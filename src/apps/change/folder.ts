@@ -21,7 +21,7 @@ export function isEdited(text: string): boolean {
 }
 
 /** Whether the file was created with this content, even if it has been edited since. */
-export function wasCreatedAs(text: string | undefined, body: string): boolean {
+function wasCreatedAs(text: string | undefined, body: string): boolean {
   return HEADER.exec(text ?? "")?.[1] === checksum(body);
 }
 

@@ -82,7 +82,7 @@ export async function findImagePort(
       if (cause.code !== "image/not-found") return assumeDefault(cause.message);
       throw new CastleError(cause.code, {
         message: `The image ${image.text} was not found for linux/${architecture}`,
-        hint: "check its name and tag (a lab without internet access needs castle lab load); --port skips this check",
+        hint: "check its name and tag; if only the nodes can find it, --port skips this check",
         cause,
       });
     });

@@ -55,7 +55,8 @@ async function changeNamespaces(
   call: Omit<ApiCall, "path">,
 ): Promise<void> {
   for (const name of names) {
-    const path = `/api/v1/namespaces/${name}?fieldManager=castle-request`;
+    // Flux removes the fields of every manager whose name starts with "castle".
+    const path = `/api/v1/namespaces/${name}?fieldManager=app-removal`;
     const response = await api.call({ ...call, path, signal });
     if (response.status >= 300 && response.status !== 404) throw unexpectedResponseError(path, response);
   }

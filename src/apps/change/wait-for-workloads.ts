@@ -26,7 +26,8 @@ export function waitUntilReady(run: AppRun, earlier: readonly { readonly message
   let pods = "";
   return waitInStep(run, { id: "app-ready", title: "Ready" }, async () => {
     const objects = await readClusterObjects(api, signal);
-    const app = describeApps(objects, castle).find((one) => one.folder === folder);
+    // Certificates have their own wait.
+    const app = describeApps({ ...objects, certificates: [] }, castle).find((one) => one.folder === folder);
     if (app?.state === "ready") return { detail: app.version ?? "", version: app.version, objects };
     if (performance.now() - diagnosedAt >= DIAGNOSIS_INTERVAL_MS) {
       const unready = await listUnreadyPods(api, signal, name);
