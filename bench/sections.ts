@@ -1,3 +1,4 @@
+import { appsSection } from "./apps.ts";
 import { dashboardSection } from "./dashboard.ts";
 import { failoverSection } from "./failover.ts";
 import { ghostsSection } from "./ghosts.ts";
@@ -21,6 +22,7 @@ export const sections: readonly Section[] = [
   platformSection,
   releaseSection,
   reconcileSection,
+  appsSection,
   failoverSection,
   movesSection,
   workerLossSection,

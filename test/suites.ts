@@ -94,9 +94,10 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "apps",
-    tests: ["test/contract/apps-folder", "test/contract/flux"],
+    tests: ["test/contract/apps-folder", "test/contract/flux", "test/e2e/apps"],
     covers: ["src/apps/**", "src/{platform,cli/commands}/app*", "src/platform/{flux*,metrics-server.ts}"],
-    sets: PLATFORM,
+    sets: [...PLATFORM, "metrics-server"],
+    parts: ["metrics-server-chart"],
     parts: [...API_SERVER, "source-controller", "kustomize-controller", "helm-controller"],
   },
   {

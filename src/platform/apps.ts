@@ -5,20 +5,27 @@ import { APPS, appsFolder, hasAppsFolder, listTrees } from "./app-names.ts";
 import { appsChart, FOLDERS_FILE } from "./apps-chart.ts";
 import type { Descriptor } from "./component.ts";
 import { FLUX_NAMESPACE } from "./flux-controller.ts";
+import { listExtraControllers } from "./flux-extras.ts";
 import { generatedFolder, SOPS_SECRET, SYNC_NAME } from "./flux-sync.ts";
 import { labels } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
 
 /** Starts the user's applications. It is healthy when their Flux objects exist, whatever state these are in. */
-export const apps = {
+export const apps: Descriptor = {
   isEnabled: () => true,
   dependsOn: ["castle-helm", "metallb", "traefik", "cert-manager"],
   images: {},
-  render({ castle }) {
+  render({ castle, context }) {
     const { gitops } = castle;
     if (gitops === undefined) return { files: {} };
     const hasFolder = hasAppsFolder(gitops);
-    const trees = listTrees(gitops).map((path) => renderTree(gitops, path));
+    const controllers = [
+      "source-controller",
+      "kustomize-controller",
+      "helm-controller",
+      ...listExtraControllers(castle),
+    ].filter((name) => context.keptControllers?.[name] === undefined);
+    const trees = listTrees(gitops).map((path) => renderTree(path, controllers));
     return {
       files: {
         "ownership.yaml": renderOwnershipPolicy(castle),
@@ -28,7 +35,7 @@ export const apps = {
       extraFiles: hasFolder ? appsChart : {},
     };
   },
-} satisfies Descriptor;
+};
 
 const sourceRef = { kind: "GitRepository", name: APPS };
 
@@ -69,15 +76,16 @@ function renderFolders(gitops: GitopsSettings): Manifest {
   };
 }
 
-function renderTree({ components = [] }: GitopsSettings, path: string): Manifest {
+/** @param controllers those that castle installs */
+function renderTree(path: string, controllers: readonly string[]): Manifest {
   const slug = path.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
   const name = `tree-${slug.slice(-40)}-${sha256(path).slice(0, 6)}`;
-  const controllers = ["source-controller", "kustomize-controller", "helm-controller", ...components];
+  const webhooks = controllers.includes("notification-controller") ? "|webhooks" : "";
   const ofFlux = "app.kubernetes.io/part-of=flux";
   // What `flux bootstrap` has written into the tree, and castle installs itself.
   const bootstrapped = [
     { kind: "(Namespace|GitRepository|Kustomization)", name: SYNC_NAME },
-    { kind: "NetworkPolicy", name: "allow-(egress|scraping)", labelSelector: ofFlux },
+    { kind: "NetworkPolicy", name: `allow-(egress|scraping${webhooks})`, labelSelector: ofFlux },
     { labelSelector: `${ofFlux},app.kubernetes.io/component in (${controllers.join(",")})` },
   ];
   const patch = "$patch: delete\napiVersion: v1\nkind: Any\nmetadata: { name: any }\n";

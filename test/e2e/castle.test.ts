@@ -7,6 +7,7 @@ import { labCgroup } from "../../src/lab/machine/names.ts";
 import { run } from "../../src/support/run.ts";
 import { versions } from "../../src/versions.ts";
 import { canRunLab } from "../fixtures/parts.ts";
+import { testChartFromGit } from "./apps/web-chart.ts";
 import { testDoctorOnHealthy } from "./broken-cluster/broken-cluster.ts";
 import { CastleCommand, EVENTUALLY, raisedShape } from "./castle-command.ts";
 import { type Node, bootsOf, etcdctl, nodesOf, resolveInCluster, waitForStatus } from "./cluster.ts";
@@ -212,6 +213,8 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
   describe("with the example blog", () => {
     testPublications(() => castle, INGRESS);
   });
+
+  testChartFromGit(() => castle, INGRESS);
 
   describe("in the dashboard", () => {
     testDashboard(() => castle, INGRESS);

@@ -12,6 +12,7 @@ import { platformImages } from "../../platform/platform-context.ts";
 import { prepareCertManager } from "./certificates/move-to-cert-manager.ts";
 import { buildIssuerSecrets } from "./certificates/issuer-secrets.ts";
 import { type PlatformManifests, renderForRepository } from "./gitops/manifests.ts";
+import { describeTakenFolder } from "./gitops/apps-folder.ts";
 import { type GitAccess, ensureGitAccess, openRepository } from "./gitops/git-access.ts";
 import { type PublishedManifests, publishManifests } from "./gitops/publish-manifests.ts";
 import { restoreManifests } from "./gitops/saved-manifests.ts";
@@ -59,6 +60,8 @@ export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): P
       const title = deployment === undefined ? `castle manages ${name} now` : `Your own ${name} is kept`;
       await runStep(report, { id: `own-${name}`, title }, () => Promise.resolve({ detail: reason }));
     }
+    const { gitops } = run.castle;
+    if (manifests.isAppsTaken && gitops !== undefined) report(describeTakenFolder(gitops));
     const { commit = "", pushed } = publication;
     const detail = `${pushed ? "pushed" : "unchanged"} ${commit.slice(0, 8)}`;
     return { endpoints, access, manifests, publication, secrets, detail };

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
 import { fluxListPath } from "../../../gitops/flux-client.ts";
 import { RECORD_FILE } from "../../../gitops/folder-record.ts";
+import type { StepEvent } from "../../../journal/step.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { readIfExists } from "../../../kubernetes/read-resource.ts";
 import {
@@ -38,6 +39,15 @@ export function isAppsFolderTaken(gitops: GitopsSettings, paths: Paths): boolean
   const files = listFiles(paths, appsFolder(gitops)).filter((path) => /\.ya?ml$/.test(path));
   if (files.length === 0 || files.includes(APPS_MARKER)) return false;
   return files.some((path) => !path.includes("/")) || listFiles(paths, overridesFolder(gitops)).length > 0;
+}
+
+export function describeTakenFolder(gitops: GitopsSettings): StepEvent {
+  const folder = appsFolder(gitops);
+  return {
+    type: "warning",
+    message: `${folder} already has manifests of yours, so castle does not deploy it unasked`,
+    hint: `set gitops.apps to [${appsFolderEntry(gitops)}] to deploy each folder, to [${folder}] to apply it as one tree, or to [] to leave it alone`,
+  };
 }
 
 /**

@@ -19,6 +19,7 @@ import { splitReference } from "../../../gitops/edit/reference-parts.ts";
 import type { PlatformEndpoints } from "../../infrastructure.ts";
 import type { CastleRun, PlatformInputs } from "../../castle-run.ts";
 import { findOwnControllers, type OwnController } from "../flux/kept-controllers.ts";
+import { isAppsFolderTaken } from "./apps-folder.ts";
 import { GIT_SECRET, type GitAccess } from "./git-access.ts";
 
 /** The platform for this spec and infrastructure. */
@@ -45,11 +46,20 @@ interface RenderSources extends Pick<PlatformInputs, "manifests"> {
 export async function renderForRepository(
   run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
   { manifests, endpoints, access, repository, tip }: RenderSources,
-): Promise<PlatformManifests & { readonly own: readonly OwnController[] }> {
-  const own = await findOwnControllers(run, repository, await repository.entries(tip));
+): Promise<PlatformManifests & { readonly own: readonly OwnController[]; readonly isAppsTaken: boolean }> {
+  const entries = await repository.entries(tip);
+  const { gitops } = run.castle;
+  const paths = entries.map(({ path }) => path);
+  const isAppsTaken = gitops !== undefined && isAppsFolderTaken(gitops, paths);
+  const castle = isAppsTaken ? { ...run.castle, gitops: { ...gitops, apps: [] } } : run.castle;
+  const own = await findOwnControllers({ ...run, castle }, repository, entries);
   const keptControllers = Object.fromEntries(own.map(({ name, deployment }) => [name, deployment]));
   const place = { ...endpoints, keptControllers };
-  return { ...(await renderManifests(run.castle, manifests, place, access.secret !== undefined)), own };
+  return {
+    ...(await renderManifests(castle, manifests, place, access.secret !== undefined)),
+    own,
+    isAppsTaken,
+  };
 }
 
 type Surroundings = PlatformEndpoints & Pick<PlatformContext, "keptControllers">;

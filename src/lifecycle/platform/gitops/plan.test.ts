@@ -12,7 +12,7 @@ import { castleHome } from "../../home.ts";
 import { renderManifests } from "./manifests.ts";
 import { openRepository } from "./git-access.ts";
 import { publishManifests } from "./publish-manifests.ts";
-import { assertNoHandEdits } from "./plan.ts";
+import { assertNoHandEdits, planPlatform } from "./plan.ts";
 
 const SPEC = `castle: fortress
 hypervisor: { proxmox: { endpoint: "https://pve.lan:8006", node: pve } }
@@ -79,4 +79,13 @@ it("an operation that wipes nodes stops before that at manual changes in castle'
 it("a repository that does not answer is a warning, and prevents no rescue", async () => {
   await assertNoHandEdits(await runOn("http://127.0.0.1:9/k8s.git"));
   expect(events).toContainEqual(expect.objectContaining({ type: "warning" }));
+});
+
+it("a Kustomize tree in the folder apps is neither deployed nor changed", async () => {
+  const run = await runOn(remote.url);
+  const listPaths = async () =>
+    (await planPlatform(run, run.platform)).changes.map(({ path }) => path).join();
+  expect(await listPaths()).toMatch(/folders\.yaml.*\/apps\/Chart\.yaml/);
+  await remote.commit({ "clusters/fortress/apps/kustomization.yaml": "resources: []\n" });
+  expect(await listPaths()).not.toMatch(/folders\.yaml|\/apps\//);
 });

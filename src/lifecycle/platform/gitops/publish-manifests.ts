@@ -16,7 +16,6 @@ import type { CastleRun } from "../../castle-run.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
 import { assertAppsKept, isAppsFolderActive, readRunningFolders } from "./apps-folder.ts";
 import type { PlatformManifests } from "./manifests.ts";
-import { restoreManifests } from "./saved-manifests.ts";
 
 export interface PublishedManifests {
   /** The branch's tip, which contains the platform. */
@@ -29,12 +28,11 @@ export interface PublishedManifests {
  * @throws CastleError platform/hand-edited, gitops/…
  */
 export async function publishManifests(
-  run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal" | "report">,
+  run: QueryRun,
   repository: Repository,
   { folder }: PlatformManifests,
   overwrite: boolean,
 ): Promise<PublishedManifests> {
-  await restoreManifests(run, repository);
   const outcome = await publishFolder(repository, withPreviousPath(run, folder), {
     message: `castle ${run.castle.name}: platform as its spec says\n`,
     overwrite,

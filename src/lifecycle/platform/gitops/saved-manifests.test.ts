@@ -8,7 +8,7 @@ import { parseSpec } from "../../../spec/parse.ts";
 import { Secret } from "../../../support/secret.ts";
 import { createRackInfrastructure } from "../../infrastructure/rack.ts";
 import { castleHome } from "../../home.ts";
-import { saveManifests } from "./saved-manifests.ts";
+import { restoreManifests, saveManifests } from "./saved-manifests.ts";
 import { openRepository } from "./git-access.ts";
 import { publishManifests } from "./publish-manifests.ts";
 
@@ -59,6 +59,7 @@ async function publish(run: Awaited<ReturnType<typeof labRun>>) {
   );
   const files = new Map([["sites/blog.yaml", toBytes("image: placeholder\n")]]);
   const scaffolds = new Map([[OVERRIDE, toBytes("kind: Component\n")]]);
+  await restoreManifests(run, repository);
   return publishManifests(
     run,
     repository,
