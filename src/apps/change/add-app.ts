@@ -2,11 +2,11 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
 import { listUnreadyPods, retryFailedPulls } from "../../kubernetes/unready-pods.ts";
 import { saveNewCertificates } from "../../lifecycle/platform/certificates/saved-certificates.ts";
-import { buildDnsRecords } from "../../lifecycle/platform/dns-records.ts";
 import { siteIssuer } from "../../platform/issuers.ts";
 import { ingressAddress } from "../../platform/pool.ts";
 import { listRoutes, type Route } from "../addresses.ts";
 import { type ClusterObjects, readClusterObjects } from "../cluster-objects.ts";
+import { announceHosts, renewLabAccounts } from "../lab-authority.ts";
 import { describeApps } from "../list-apps.ts";
 import { openLocalUrls } from "../local-urls.ts";
 import type { AppRun } from "./app-run.ts";
@@ -25,7 +25,7 @@ import {
   renderIngress,
 } from "./manifests.ts";
 import { assertHostFree, assertNameFree, findOwned } from "./ownership.ts";
-import { isInternalPort, selectBackend } from "./ports.ts";
+import { isInternalPort, isSecurePort, selectBackend } from "./ports.ts";
 import { waitForAnswer } from "./wait-for-answer.ts";
 import { diagnoseApp, waitUntilReady } from "./wait-for-workloads.ts";
 
@@ -73,7 +73,8 @@ export async function addApp(run: AppRun, request: ChartRequest | ImageRequest):
   await confirmReplacing(run, before, Object.keys(files));
   const isNew = Object.keys(before.files).length === 0;
   const earlier = isNew ? [] : await retryFailures(run, request);
-  if (host !== undefined) await announceHost(run, objects, host);
+  if (host !== undefined) await announceHosts(run, objects, [host]);
+  await renewLabAccounts(run, api);
   const message = `${isNew ? "Add" : "Update"} the application ${name}`;
   const commit = await deploy(run, before, files, { id: "app", message });
   const ready = await waitUntilReady(run, earlier);
@@ -100,7 +101,9 @@ async function planImage(run: AppRun, request: ImageRequest, objects: ClusterObj
   const isInternal = host === undefined && (isInternalPort(port) || run.castle.ingress === undefined);
   return {
     ...renderImageApp(run.name, image, port),
-    ...(isInternal ? {} : planIngress(run, objects, host, { service: run.name, port })),
+    ...(isInternal
+      ? {}
+      : planIngress(run, objects, host, { service: run.name, port, secure: isSecurePort(port) })),
   };
 }
 
@@ -214,23 +217,6 @@ async function deploy(
   return commit;
 }
 
-/** A lab's certificate authority finds hosts outside CASTLE.lan only if the lab's name server has them. */
-async function announceHost(
-  { castle, infrastructure }: AppRun,
-  objects: ClusterObjects,
-  host: string,
-): Promise<void> {
-  const address = ingressAddress(castle);
-  if (address === undefined || host.endsWith(`.${castle.name}.lan`)) return;
-  const hosts = [host, ...listRoutes(objects, castle).map((route) => route.host)].filter(
-    (one) => !one.includes("*"),
-  );
-  await infrastructure.announce?.({
-    ...Object.fromEntries(hosts.map((one) => [one, address])),
-    ...buildDnsRecords(castle),
-  });
-}
-
 /** Waits for the application's page if it has one, and saves its certificate for a rebuild. */
 async function visitApp(
   run: AppRun,
@@ -243,7 +229,7 @@ async function visitApp(
   const route = routes.find((one) => one.host === host) ?? routes[0];
   if (route === undefined) return { services: addresses };
   const { url } = route;
-  await announceHost(run, objects, route.host);
+  await announceHosts(run, objects);
   const backend = selectBackend(services, port) ?? selectBackend(services, services[0]?.spec.ports[0]?.port);
   const status = await waitForAnswer(run, route, backend);
   const issuer = siteIssuer(castle, undefined)?.name;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parse } from "yaml";
+import { parse, parseAllDocuments } from "yaml";
 import { parseChartReference } from "./chart-reference.ts";
 import { findPin, renderChartApp, renderImageApp, renderIngress } from "./manifests.ts";
 
@@ -51,6 +51,17 @@ it.each(["stable/shop", "https://c.lan", "https://c.lan/shop-1.0.0.tgz", "./../s
 
 it("refuses a login without repeating it", () => {
   expect(() => parseChartReference("https://me:hunter2@c.lan/shop")).toThrow(/^(?!.*hunter2).*login/);
+});
+
+it("reaches a backend that serves HTTPS", () => {
+  const files = renderIngress("a", "a.lan", { service: "web", port: 443, secure: true }, "ca");
+  const [transport, route, certificate] = parseAllDocuments(files["ingress.yaml"] ?? "").map((one) =>
+    one.toJS(),
+  );
+  expect(route.spec).toMatchObject({
+    routes: [{ services: [{ name: "web", scheme: "https", serversTransport: transport.metadata.name }] }],
+    tls: { secretName: certificate.spec.secretName },
+  });
 });
 
 it("quotes a name that Kubernetes would read as a boolean", () => {

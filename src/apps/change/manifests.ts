@@ -13,12 +13,12 @@ function quote(text: string): string {
   return stringify(text, { compat: "yaml-1.1", lineWidth: 0 }).trimEnd();
 }
 
-function renderHead(apiVersion: string, kind: string, name: string): string {
+function renderHead(apiVersion: string, kind: string, name: string, namespace = name): string {
   return `apiVersion: ${apiVersion}
 kind: ${kind}
 metadata:
   name: ${quote(name)}
-  namespace: ${quote(name)}`;
+  namespace: ${quote(namespace)}`;
 }
 
 function renderNamespace(name: string): string {
@@ -184,15 +184,21 @@ function renderChart(
 export interface Backend {
   readonly service: string;
   readonly port: number;
+  /** The port serves HTTPS. */
+  readonly secure?: boolean;
 }
+
+const EXPOSURE =
+  "# Everyone who reaches the ingress can reach the application. Delete this file to keep it inside the cluster.";
 
 /** @param issuer undefined: the host needs no certificate of its own */
 export function renderIngress(
   name: string,
   host: string,
-  { service, port }: Backend,
+  { service, port, secure = false }: Backend,
   issuer: string | undefined,
 ): Files {
+  if (secure) return { [INGRESS_FILE]: renderSecureRoute(name, host, { service, port }, issuer) };
   const annotations = `
   annotations:
     # cert-manager orders and renews a certificate for the hosts under tls.
@@ -202,12 +208,8 @@ export function renderIngress(
     - hosts: [${host}]
       secretName: ${ingressName(name)}-tls`;
   return {
-    [INGRESS_FILE]: `# Everyone who reaches the ingress can reach the application. Delete this file to keep it inside the cluster.
-apiVersion: networking.k8s.io/v1
-kind: Ingress
-metadata:
-  name: ${ingressName(name)}
-  namespace: ${quote(name)}${issuer === undefined ? "" : annotations}
+    [INGRESS_FILE]: `${EXPOSURE}
+${renderHead("networking.k8s.io/v1", "Ingress", ingressName(name), name)}${issuer === undefined ? "" : annotations}
 spec:
   ingressClassName: traefik${issuer === undefined ? "" : tls}
   rules:
@@ -223,6 +225,38 @@ spec:
                   number: ${port}
 `,
   };
+}
+
+/** An Ingress would need annotations on the Service for this, and that belongs to the chart. */
+function renderSecureRoute(
+  app: string,
+  host: string,
+  { service, port }: Backend,
+  issuer: string | undefined,
+): string {
+  const name = ingressName(app);
+  const certificate = `  tls:
+    secretName: ${name}-tls
+---
+${renderHead("cert-manager.io/v1", "Certificate", name, app)}
+spec:
+  dnsNames: [${host}]
+  issuerRef: { kind: ClusterIssuer, name: ${quote(issuer ?? "")} }
+  secretName: ${name}-tls
+`;
+  return `${EXPOSURE}
+${renderHead("traefik.io/v1alpha1", "ServersTransport", name, app)}
+spec:
+  # The application serves HTTPS itself, usually with a self-signed certificate. To verify that, use rootCAs instead.
+  insecureSkipVerify: true
+---
+${renderHead("traefik.io/v1alpha1", "IngressRoute", name, app)}
+spec:
+  routes:
+    - match: Host(\`${host}\`)
+      services:
+        - { name: ${quote(service)}, port: ${port}, scheme: https, serversTransport: ${name} }
+${issuer === undefined ? "" : certificate}`;
 }
 
 /** Not the name of the release, which a chart's own Ingress usually has. */

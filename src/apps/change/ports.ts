@@ -12,13 +12,17 @@ export function isInternalPort(port: number): boolean {
   return INTERNAL_PORTS.has(port);
 }
 
+export function isSecurePort(port: number): boolean {
+  return port % 1000 === 443;
+}
+
 /** The most likely web port of those that an image exposes. */
 export function selectPort(ports: readonly number[]): number | undefined {
   const sorted = ports.toSorted((a, b) => a - b);
   return (
     WEB_PORTS.find((port) => ports.includes(port)) ??
     sorted.find(isDatabasePort) ??
-    sorted.find((port) => !isInternalPort(port) && port % 1000 !== 443) ??
+    sorted.find((port) => !isInternalPort(port) && !isSecurePort(port)) ??
     sorted[0]
   );
 }
@@ -45,9 +49,10 @@ export function selectBackend(services: readonly Service[], wanted: number | und
         role === "" || /-(?:web|ui|frontend|server)$/.test(role),
         port === 80,
       ];
-      return [{ service, port, rank: merits.reduce((rank, merit) => 2 * rank + Number(merit), 0) }];
+      const secure = isSecurePort(port) || name.startsWith("https") || appProtocol === "https";
+      return [{ service, port, secure, rank: merits.reduce((rank, merit) => 2 * rank + Number(merit), 0) }];
     }),
   );
   const [best] = candidates.sort((a, b) => b.rank - a.rank || a.service.length - b.service.length);
-  return best === undefined ? undefined : { service: best.service, port: best.port };
+  return best;
 }

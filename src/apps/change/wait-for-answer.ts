@@ -47,7 +47,7 @@ export async function waitForAnswer(
   // Traefik's 404 is that of Go's library, which many applications send as well.
   const sendsSame404 = async () => {
     if (backend === undefined) return false;
-    const path = `/api/v1/namespaces/${name}/services/${backend.service}:${backend.port}/proxy${pathname}`;
+    const path = `/api/v1/namespaces/${name}/services/${backend.secure ? "https:" : ""}${backend.service}:${backend.port}/proxy${pathname}`;
     return api.fetch({ path, accept: "*/*", signal }).then(isGo404, ignoreFailure);
   };
   const visit = async (): Promise<number | string> => {
@@ -93,7 +93,7 @@ export async function waitForAnswer(
       message: `${name} runs, but ${answer}`,
       hint:
         issuer === undefined
-          ? `check in ${folder} that the Ingress has the class traefik and that its port serves plain HTTP`
+          ? `check in ${folder} that the Ingress has the class traefik and the right port`
           : `give its Ingress a tls section and the annotation cert-manager.io/cluster-issuer: ${issuer}, or switch the chart's Ingress off in the values`,
     });
   });

@@ -64,7 +64,10 @@ const addCommand = buildCommand({
         "Default: NAME.CASTLE.lan in a lab, otherwise NAME under a wildcard of ingress.hosts",
       ),
       port: {
-        ...textFlag("N", "The HTTP port of the container, or of the chart's Service. Default: detected"),
+        ...textFlag(
+          "N",
+          "The HTTP or HTTPS port of the container, or of the chart's Service. Default: detected",
+        ),
         parse: parsePort,
       },
       values: textFlag("FILE", "The chart's values"),

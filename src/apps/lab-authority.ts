@@ -1,0 +1,46 @@
+import type { KubernetesApi } from "../kubernetes/api.ts";
+import type { CastleRun } from "../lifecycle/castle-run.ts";
+import { buildDnsRecords } from "../lifecycle/platform/dns-records.ts";
+import { listIssuers } from "../platform/issuers.ts";
+import { ingressAddress } from "../platform/pool.ts";
+import { listRoutes } from "./addresses.ts";
+import type { ClusterObjects } from "./cluster-objects.ts";
+
+type Run = Pick<CastleRun, "castle" | "infrastructure" | "signal">;
+
+/** A lab's certificate authority finds hosts outside CASTLE.lan only if the lab's name server has them. */
+export async function announceHosts(
+  { castle, infrastructure }: Run,
+  objects: ClusterObjects,
+  more: readonly string[] = [],
+): Promise<void> {
+  const address = ingressAddress(castle);
+  const hosts = [...more, ...listRoutes(objects, castle).map(({ host }) => host)].filter(
+    (host) => /^[a-z\d][-a-z\d.]{0,251}[a-z\d]$/.test(host) && !host.endsWith(`.${castle.name}.lan`),
+  );
+  if (address === undefined || hosts.length === 0) return;
+  await infrastructure.announce?.({
+    ...Object.fromEntries(hosts.map((host) => [host, address])),
+    ...buildDnsRecords(castle),
+  });
+}
+
+/**
+ * A lab's certificate authority forgets its accounts when it restarts. cert-manager registers its key again if the
+ * issuer's status has no account; an account that still exists stays the same.
+ */
+export async function renewLabAccounts(
+  { castle, infrastructure, signal }: Run,
+  api: Pick<KubernetesApi, "call">,
+): Promise<void> {
+  if (infrastructure.kind !== "lab") return;
+  for (const { name } of listIssuers(castle, undefined)) {
+    await api.call({
+      method: "PATCH",
+      path: `/apis/cert-manager.io/v1/clusterissuers/${name}/status?fieldManager=castle`,
+      contentType: "application/merge-patch+json",
+      body: { status: { acme: { uri: null } } },
+      signal,
+    });
+  }
+}
