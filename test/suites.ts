@@ -97,8 +97,13 @@ const regularSuites: readonly Suite[] = [
     tests: ["test/contract/apps-folder", "test/contract/flux", "test/e2e/apps"],
     covers: ["src/apps/**", "src/{platform,cli/commands}/app*", "src/platform/{flux*,metrics-server.ts}"],
     sets: [...PLATFORM, "metrics-server"],
-    parts: ["metrics-server-chart"],
-    parts: [...API_SERVER, "source-controller", "kustomize-controller", "helm-controller"],
+    parts: [
+      ...API_SERVER,
+      "metrics-server-chart",
+      "source-controller",
+      "kustomize-controller",
+      "helm-controller",
+    ],
   },
   {
     name: "recovery",
