@@ -69,15 +69,12 @@ export async function waitForAnswer(
       coversHost(hosts, host),
     );
     const certificate = certificates.find(({ state }) => state === "valid") ?? certificates[0];
-    if (certificate?.state === "failed") {
-      throw new CastleError("app/failed", {
-        message: `${name} runs, but the certificate for ${host} failed: ${certificate.error}`,
-        hint: "check the host's DNS record; castle certs shows the next attempt",
-      });
-    }
+    if (certificate?.state === "failed") throw certificateError(name, host, certificate.error);
     if (certificate === undefined ? ordersCertificate : certificate.state === "pending") {
-      timer.reset();
-      return `certificate: ${certificate?.message ?? "cert-manager has not created it yet"}`;
+      const { message = "cert-manager has not created it yet" } = certificate ?? {};
+      if (!message.includes("no such host")) timer.reset();
+      else if (timer.hasLasted(ROUTE_TIMEOUT_MS)) throw certificateError(name, host, message);
+      return `certificate: ${message}`;
     }
     const issuer = certificate === undefined ? selectIssuer(castle, host) : undefined;
     const answer =
@@ -98,6 +95,13 @@ export async function waitForAnswer(
     });
   });
   return status;
+}
+
+function certificateError(name: string, host: string, reason = ""): CastleError {
+  return new CastleError("app/failed", {
+    message: `${name} runs, but ${host} got no certificate: ${reason}`,
+    hint: "check the host's DNS record, then run the command again; castle certs shows the state",
+  });
 }
 
 function isGo404({ status, bytes }: { readonly status: number; readonly bytes: Uint8Array }): boolean {
