@@ -21,9 +21,13 @@ export function Applications({ apps }: { readonly apps: readonly DashboardApp[] 
             <Mark mood={MOODS[state]} /> <b>{name}</b> <span class="quiet">{version}</span>
             {addresses.map((address) => (
               <div key={address}>
-                <a href={links[address]} target="_blank" rel="noreferrer">
-                  {address.replace(/^https?:\/\/|\/$/g, "")}
-                </a>
+                {links[address] === undefined ? (
+                  address
+                ) : (
+                  <a href={links[address]} target="_blank" rel="noreferrer">
+                    {address.replace(/^https?:\/\/|\/$/g, "")}
+                  </a>
+                )}
               </div>
             ))}
             {state !== "ready" && (
