@@ -64,7 +64,7 @@ const dependent = (name: string, on: string, message = `dependency 'shop/${on}' 
 test.each([
   [
     "add the source",
-    withChart("web", "SourceUnavailable", 'HelmRepository.source.toolkit.fluxcd.io "charts" not found'),
+    withChart("web", "SourceUnavailable", 'HelmRepository.source.toolkit.fluxcd.io "charts" not found', 5),
   ],
   ["chart's name", withChart("web", "InvalidChartReference", "no chart name found")],
   [
@@ -76,6 +76,7 @@ test.each([
   ["valuesFrom", [release("web", [notReady("ValuesError", 'secrets "values" not found')])]],
   ["spec.timeout", [rolledBack(TIMEOUT)]],
   ["spec.timeout", [rolledBack("context deadline exceeded")]],
+  ["spec.timeout", [rolledBack("context canceled")]],
   ["add the dependency", [dependent("web", "db", 'helmreleases.helm.toolkit.fluxcd.io "db" not found')]],
   ["cycle", [dependent("web", "db"), dependent("db", "web")]],
   ["helm-controller does not run", [release("web", undefined), release("db", undefined)]],
@@ -114,6 +115,7 @@ test("a crash explains every layer that waits for it", () => {
   ).toMatchObject([
     {
       disease: "crash-loop",
+      application: "shop",
       evidence: expect.arrayContaining(["application shop: folder apps/shop in Git"]),
       symptoms: ["Kustomization flux-system/app-shop", "HelmRelease shop/web", "HelmRelease shop/cart"],
     },

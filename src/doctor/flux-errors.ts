@@ -9,7 +9,7 @@ import {
 
 /** Flux or Helm has applied the objects, and they did not become ready. */
 export const UNHEALTHY =
-  /health check failed|timeout waiting for|timed out waiting for|stalled resources|not ready\. status:|with chart \S+ (?:client rate limiter[^:]*: )?context deadline exceeded/;
+  /health check failed|timeout waiting for|timed out waiting for|stalled resources|not ready\. status:|with chart \S+ (?:client rate limiter[^:]*: )?context (?:deadline exceeded|canceled)/;
 export const MISSING_SOURCE =
   /source\.toolkit\.fluxcd\.io "\S+" not found|source \S+ not found(?<!artifact not found)/i;
 export const MISSING_DEPENDENCY = /^DependencyNotReady: .*not found/;
@@ -18,7 +18,10 @@ export const MISSING_DEPENDENCY = /^DependencyNotReady: .*not found/;
 const FIXES: readonly (readonly [RegExp, string])[] = [
   [MISSING_SOURCE, "add the source, or correct kind, name and namespace in the reference to it"],
   [MISSING_DEPENDENCY, "add the dependency, or correct dependsOn"],
-  [/no chart name found|no chart found|unable to locate any tags/, "correct the chart's name"],
+  [
+    /no chart name found|invalid chart reference: stat |unable to locate any tags/,
+    "correct the chart's name or path",
+  ],
   [
     /chart with version matching|no chart version found|locate a version matching|no match found for semver/,
     "choose a version that the repository has",
@@ -45,6 +48,7 @@ const FIXES: readonly (readonly [RegExp, string])[] = [
     /no matches for kind/,
     "correct apiVersion and kind, or install their CustomResourceDefinition from another folder",
   ],
+  [/failed calling webhook/, "repair the pods behind that webhook"],
   [/violates PodSecurity/, POD_SECURITY_FIX],
   [
     /is immutable|updates to statefulset spec/,
@@ -54,7 +58,7 @@ const FIXES: readonly (readonly [RegExp, string])[] = [
   [/^BuildFailed|dry-run failed/, "correct the manifest and push; castle doctor FOLDER checks a checkout"],
   [
     UNHEALTHY,
-    "check the readiness probes and logs of its pods; raise spec.timeout if they only start slowly",
+    "check the readiness probes and logs of its pods; raise spec.timeout if they only start slowly. A change to spec starts another attempt",
   ],
   [/secrets? "\S+" not found/i, "create that Secret, or correct the reference to it"],
 ];

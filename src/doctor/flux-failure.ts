@@ -35,7 +35,7 @@ export function diagnoseFluxObject(
 /** @param failed the object that has the error: `flux` itself, or its HelmChart */
 export function diagnoseFailure(input: DoctorInput, flux: FluxObject, failed = flux): DiagnosisBody {
   const { object, manifest, revision } = flux;
-  const { verdict, releaseError, source, since } = failed;
+  const { verdict, releaseError, source } = failed;
   const words = releaseError ?? verdict.words;
   const isStalled = verdict.kind === "false" && verdict.final;
   const lacksSource = NO_ARTIFACT.test(words) || MISSING_SOURCE.test(words);
@@ -53,8 +53,7 @@ export function diagnoseFailure(input: DoctorInput, flux: FluxObject, failed = f
         : object,
     explainedBy: source !== undefined && lacksSource ? [source] : awaited,
     ...(unready.length === 0 ? {} : { symptoms: unready }),
-    isOnlySymptom:
-      lacksSource && measureAge(input, since) < (MISSING_SOURCE.test(words) ? SETTLE_MS : PATIENCE_MS),
+    isOnlySymptom: lacksSource && mayGetSource(input, failed),
     message: `${isStalled ? "it is stalled" : "it is not Ready"}: ${words}`,
     evidence: [...(words === verdict.words ? [] : [verdict.words]), `last revision ${revision ?? "none"}`],
     fix:
@@ -67,6 +66,13 @@ export function diagnoseFailure(input: DoctorInput, flux: FluxObject, failed = f
       `-n ${manifest.namespace} describe ${manifest.kind.toLowerCase()} ${manifest.name}`,
     ),
   };
+}
+
+function mayGetSource(input: DoctorInput, { verdict, source, since, created }: FluxObject): boolean {
+  const isMissing =
+    MISSING_SOURCE.test(verdict.words) && !input.manifests.some((one) => objectName(one) === source);
+  // Each retry of a HelmChart renews the time of its condition.
+  return isMissing ? measureAge(input, created) < SETTLE_MS : measureAge(input, since) < PATIENCE_MS;
 }
 
 function isSource({ manifest }: FluxObject): boolean {

@@ -15,7 +15,7 @@ const CREDENTIALS: readonly RegExp[] = [
   /(:\/\/)[^\s/]+(?=@)/g,
   new RegExp(`(${SECRET_NAME.source}=)${VALUE}`, "gi"),
   /\b((?:Bearer|Basic) )[\w.~+/=-]{8,}/g,
-  /()\b(?:eyJ[\w-]+\.[\w.-]+|AGE-SECRET-KEY-\w+)/g,
+  /()(?<![\w-])(?:eyJ[\w-]+\.[\w.-]+|AGE-SECRET-KEY-\w+)/g,
 ];
 /** In a controller's message these would hide the cause: "failed to fetch token: 403". */
 const LOGGED_CREDENTIALS: readonly RegExp[] = [

@@ -1,3 +1,4 @@
+import { isPlatform, nameApplication } from "./checks/application-name.ts";
 import type { Diagnosis, DiagnosisBody, DoctorInput } from "./disease.ts";
 import { objectName } from "./manifests/manifest.ts";
 import { quoteMessage } from "./quote.ts";
@@ -20,8 +21,11 @@ export function reduceToCauses(input: DoctorInput, candidates: readonly Candidat
       const applications = objects
         .flatMap((object) => manifests.get(object) ?? [])
         .flatMap((manifest) => describeApplication(input, manifest) ?? []);
+      const manifest = manifests.get(root.object);
+      const isApplication = manifest !== undefined && applications.length > 0 && !isPlatform(manifest);
       return {
         ...diagnosis,
+        ...(isApplication ? { application: nameApplication(manifest, input.manifests) } : {}),
         severity: group.some((one) => one.severity === "critical" && one.isOnlySymptom !== true)
           ? "critical"
           : "warning",

@@ -47,7 +47,12 @@ function diagnoseReference(input: DoctorInput, pod: LivePod, reference: Referenc
   if (keys !== "absent") {
     return reference.keys
       .filter((key) => !keys.includes(key))
-      .map((key) => describe(`${target} has no key ${key}`, `add the key to the ${kind}, or correct ${use}`));
+      .map((key) =>
+        describe(
+          `${target} has no key ${key}`,
+          `add the key to the ${kind}, or correct the reference in ${use}`,
+        ),
+      );
   }
   const certificates = input.manifests.filter(
     (one) =>
@@ -60,7 +65,7 @@ function diagnoseReference(input: DoctorInput, pod: LivePod, reference: Referenc
     {
       ...describe(
         `${target} does not exist`,
-        `create the ${kind} in namespace ${namespace}, or correct ${use}`,
+        `create the ${kind} in namespace ${namespace}, or correct the reference in ${use}`,
       ),
       explainedBy: certificates.map((one) => `certificate-stuck ${objectName(one)}`),
       isOnlySymptom: certificates.length > 0,
