@@ -5,6 +5,7 @@ import {
   diagnoseObjects,
   notReady,
   pod,
+  warning,
 } from "../../test/fixtures/examination/application.ts";
 import { object } from "../../test/fixtures/examination/platform.ts";
 
@@ -99,6 +100,26 @@ test.each([
   const [found] = diagnoseObjects(application(notReady(reason, message)));
   expect(found?.fix).toContain(fix);
   expect(found?.evidence).toContain("application shop: folder apps/shop in Git");
+});
+
+test.each([
+  ["is reported while Flux retries", 60, ["it is not Ready: BuildFailed: invalid YAML"]],
+  ["is forgotten after a push", 5, []],
+])("a Kustomization's last error %s", (_, fetched, messages) => {
+  const repository = object({
+    apiVersion: "source.toolkit.fluxcd.io/v1",
+    kind: "GitRepository",
+    name: "home",
+    namespace,
+    spec: {},
+    status: {
+      artifact: { revision: "main" },
+      conditions: [{ ...notReady("Succeeded", "", fetched), status: "True" }],
+    },
+  });
+  const retrying = application({ type: "Ready", status: "Unknown", reason: "Progressing" });
+  const found = diagnoseObjects(repository, retrying, warning(retrying, "BuildFailed", "invalid YAML"));
+  expect(found.map(({ message }) => message)).toEqual(messages);
 });
 
 const deployment = object({

@@ -1,8 +1,10 @@
+import { reportsReady } from "../kubernetes/conditions.ts";
 import { FLUX_NAMESPACE } from "../platform/flux-controller.ts";
 import { SETTLE_MS, measureAge } from "./age.ts";
 import type { DiagnosisBody, DoctorInput } from "./disease.ts";
 import { MISSING_DEPENDENCY, MISSING_SOURCE, UNHEALTHY, suggestFluxFix } from "./flux-errors.ts";
 import { type FluxObject, findFluxOwner } from "./manifests/flux-objects.ts";
+import { listLivePods } from "./manifests/live-pods.ts";
 import { objectName } from "./manifests/manifest.ts";
 import { addGitHint, kubectlCommand, patchCommand } from "./remedy.ts";
 
@@ -18,7 +20,7 @@ const CONTROLLERS: Readonly<Record<string, string>> = {
 
 /**
  * Why a source, a Kustomization or a HelmRelease does not follow Git.
- * @param peers all objects of its kind
+ * @param peers all objects of its controller
  */
 export function diagnoseFluxObject(
   input: DoctorInput,
@@ -40,8 +42,9 @@ export function diagnoseFailure(input: DoctorInput, flux: FluxObject, failed = f
   const isStalled = verdict.kind === "false" && verdict.final;
   const lacksSource = NO_ARTIFACT.test(words) || MISSING_SOURCE.test(words);
   const awaited = UNHEALTHY.test(words) ? listDeployed(input, flux) : [];
-  // Flux lists what is not ready as KIND/NAMESPACE/NAME.
-  const unready = awaited.filter((one) => words.includes(`${one.replace(" ", "/")} `));
+  const unready = listLivePods(input.manifests)
+    .flatMap(({ workload, conditions }) => (reportsReady(conditions) ? [] : objectName(workload)))
+    .filter((workload) => awaited.includes(workload));
   return {
     severity: "critical",
     object,

@@ -2,6 +2,7 @@ import { componentNames } from "../../platform/components.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import type { DoctorInput, Disease, DiagnosisBody } from "../disease.ts";
 import { diagnoseFluxObject } from "../flux-failure.ts";
+import { indexWarnings } from "../manifests/events.ts";
 import { type FluxObject, fluxObjects } from "../manifests/flux-objects.ts";
 import { addGitHint, patchCommand } from "../remedy.ts";
 
@@ -11,15 +12,40 @@ export const flux: Disease = {
   requiredKinds: ["GitRepository", "Kustomization"],
   diagnose: (input) => {
     const chartSources = input.at === undefined ? [] : (["HelmRepository", "OCIRepository"] as const);
-    return (["GitRepository", ...chartSources, "Kustomization"] as const).flatMap((kind) =>
-      fluxObjects(input.manifests, kind).flatMap((one, _, peers) =>
-        kind === "Kustomization" && isExplainedByStore(input, one)
-          ? []
-          : (diagnoseBranch(input, one) ?? diagnoseFluxObject(input, one, peers) ?? []),
-      ),
+    const sources = (["GitRepository", ...chartSources] as const).flatMap((kind) =>
+      fluxObjects(input.manifests, kind),
     );
+    const kustomizations = fluxObjects(input.manifests, "Kustomization");
+    return [
+      ...sources.flatMap(
+        (one) => diagnoseBranch(input, one) ?? diagnoseFluxObject(input, one, sources) ?? [],
+      ),
+      ...recallFailures(input, kustomizations, sources)
+        .filter((one) => !isExplainedByStore(input, one))
+        .flatMap((one) => diagnoseFluxObject(input, one, kustomizations) ?? []),
+    ];
   },
 };
+
+/** While a Kustomization retries a revision, its status only says Progressing. The error is still in an event. */
+function recallFailures(
+  { manifests }: DoctorInput,
+  kustomizations: readonly FluxObject[],
+  sources: readonly FluxObject[],
+): readonly FluxObject[] {
+  const findWarnings = indexWarnings(manifests);
+  return kustomizations.map((one) => {
+    const source = sources.find(({ object }) => object === one.source);
+    if (!one.verdict.words.startsWith("Progressing") || source?.revision === one.revision) return one;
+    const event = findWarnings(one.manifest).find(
+      ({ lastTimestamp }) => Number(lastTimestamp) > Number(source?.since),
+    );
+    if (event === undefined) return one;
+    const { reason, message } = event;
+    const condition = { type: "Ready", status: "False", reason, message } as const;
+    return { ...one, verdict: { kind: "false", words: `${reason}: ${message}`, final: false, condition } };
+  });
+}
 
 /** A fault of a Secret that the store knows better is diagnosed there. */
 function isExplainedByStore({ examination }: DoctorInput, kustomization: FluxObject): boolean {
