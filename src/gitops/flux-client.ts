@@ -80,8 +80,8 @@ export function annotateReconcile(
 ): Promise<ApiResponse> {
   return api.call({
     method: "PATCH",
-    // With its own field manager, because Flux takes over castle's fields.
-    path: `${path}?fieldManager=castle-request`,
+    // Flux removes the fields of every manager whose name starts with "castle".
+    path: `${path}?fieldManager=requested-by-castle`,
     body: { metadata: { annotations: { "reconcile.fluxcd.io/requestedAt": requestedAt } } },
     contentType: "application/merge-patch+json",
     signal,
