@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { z } from "zod";
 import { appShape } from "../../../src/apps/app.ts";
 import { renderScaffold } from "../../../src/platform/overrides.ts";
@@ -85,9 +85,8 @@ export async function plantBrokenApps(castle: CastleCommand): Promise<() => Prom
   expect((await castle.try("reconcile")).stderr).toMatch(
     /An application failed: .*(?:BuildFailed|set a tag)/,
   );
-  await expect
-    .poll(() => listBroken(castle), EVENTUALLY)
-    .toEqual(["broken-chart: failed", "broken-pods: not ready", "broken-yaml: failed"]);
+  const states = ["broken-chart: failed", "broken-pods: not ready", "broken-yaml: failed"];
+  await vi.waitFor(async () => expect(await listBroken(castle)).toEqual(states), EVENTUALLY);
   return async () => {
     await clone.pushFiles(Object.fromEntries(NAMES.map((name) => [`${apps}/${name}`, undefined])));
     await castle.run("reconcile");
