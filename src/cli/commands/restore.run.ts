@@ -8,6 +8,7 @@ import { changeCastle } from "../../context/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { findInfrastructure } from "../../context/infrastructure.ts";
 import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts";
+import { isolateRestoredRack } from "../../context/lab-uplink.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
@@ -65,6 +66,7 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
   const { installTools, overwrite, timeout } = flags;
   await (await ensurePrerequisites(castleContext, installTools)).platform;
   const { report, warnings } = collectWarnings(castleContext.report);
+  await isolateRestoredRack({ ...castleContext, report }, castle.hypervisor, contents.spec);
   await changeCastle({ ...castleContext, report }, { verb: "restore", overwrite, timeout }, async (run) => {
     await assertNoHandEdits(run);
     await restore(run, contents, location.argument);
