@@ -9,7 +9,7 @@ import { KubernetesApi } from "../kubernetes/api.ts";
 import { savePullLogin } from "../lifecycle/platform/cluster-secrets.ts";
 import { FLUX_NAMESPACE } from "../platform/flux-controller.ts";
 import { generatedFolder, overridesFolder, SYNC_NAME } from "../platform/flux-sync.ts";
-import { platformImages } from "../platform/platform-context.ts";
+import { platformImages } from "../platform/components.ts";
 import { ingressAddress } from "../platform/pool.ts";
 import { siteNamespace } from "../platform/site-names.ts";
 import { siteTrust } from "../platform/site-trust.ts";

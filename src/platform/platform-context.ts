@@ -1,5 +1,3 @@
-export { platformImages } from "./components.ts";
-
 /** What the platform needs besides the spec: where this castle's repository, images and CA are. */
 export interface PlatformContext {
   readonly repository: {

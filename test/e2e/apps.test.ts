@@ -7,7 +7,7 @@ import { canRunLab, part } from "../fixtures/parts.ts";
 import { Upstreams } from "../fixtures/upstreams.ts";
 import { plantBrokenApps, testBrokenApps } from "./apps/broken.ts";
 import { testFailures } from "./apps/failures.ts";
-import { testLoad } from "./apps/load.ts";
+import { expectLoadedPage, testLoad } from "./apps/load.ts";
 import { testMetrics } from "./apps/metrics.ts";
 import { testOwnController } from "./apps/own-controller.ts";
 import { expectOwnKeyDecrypts, testOwnKey } from "./apps/own-key.ts";
@@ -148,6 +148,7 @@ describe.skipIf(!canRunLab)("applications in a lab", () => {
     const pages = { hello: "Welcome", helm: "from 1.1.0", oci: "from 1.1.0", usage: "system:anonymous" };
     for (const [name, text] of Object.entries(pages))
       await expect.poll(() => readPage(name), EVENTUALLY).toContain(text);
+    await expectLoadedPage(castle, "oci");
     await expectOwnKeyDecrypts(castle);
     await expectFoldersApplied(castle);
     expect(await countOrders(castle)).toBe(orders);

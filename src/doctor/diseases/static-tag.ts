@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { isMovingTag } from "../../image/moving-tag.ts";
-import { platformImages } from "../../platform/platform-context.ts";
+import { platformImages } from "../../platform/components.ts";
 import type { Disease, DiagnosisBody } from "../disease.ts";
 import { type HelmValues, collectHelmValues } from "../helm-values.ts";
 import { podTemplates } from "../manifests/pods.ts";

@@ -8,7 +8,7 @@ import type { PlatformEndpoints } from "../infrastructure.ts";
 import { parseImageReference } from "../../image/image-reference.ts";
 import { pushImage } from "../../image/image-push.ts";
 import { writeSiteImage } from "../../image/site-image.ts";
-import { platformImages } from "../../platform/platform-context.ts";
+import { platformImages } from "../../platform/components.ts";
 import { prepareCertManager } from "./certificates/move-to-cert-manager.ts";
 import { buildIssuerSecrets } from "./certificates/issuer-secrets.ts";
 import { type PlatformManifests, renderForRepository } from "./gitops/manifests.ts";

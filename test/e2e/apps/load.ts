@@ -26,7 +26,7 @@ export function testLoad(context: () => CastleCommand): void {
   );
 }
 
-async function expectLoadedPage(castle: CastleCommand, page: string): Promise<void> {
+export async function expectLoadedPage(castle: CastleCommand, page: string): Promise<void> {
   const pod = `loaded-${page}`;
   await castle.kubectl("run", pod, `--image=${IMAGE}`, "--image-pull-policy=Always");
   onTestFinished(async () => {

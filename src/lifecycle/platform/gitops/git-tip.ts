@@ -3,7 +3,7 @@ import { findImage } from "../../../gitops/edit/image-edit.ts";
 import { isSameImage } from "../../../image/image-name.ts";
 import { generatedFolder } from "../../../platform/flux-sync.ts";
 import { siteNamespace } from "../../../platform/site-names.ts";
-import { platformImages } from "../../../platform/platform-context.ts";
+import { platformImages } from "../../../platform/components.ts";
 import { splitReference } from "../../../gitops/edit/reference-parts.ts";
 import { CastleError } from "../../../errors/castle-error.ts";
 import type { Castle } from "../../../spec/castle.ts";

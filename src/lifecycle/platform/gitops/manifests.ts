@@ -1,7 +1,7 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join, relative } from "node:path";
 import type { GeneratedFolder, PreservedParts } from "../../../gitops/generated-folder.ts";
-import { componentNames, platformComponents } from "../../../platform/components.ts";
+import { componentNames, platformComponents, platformImages } from "../../../platform/components.ts";
 import type { ComponentName } from "../../../platform/component.ts";
 import type { Repository, Tip } from "../../../gitops/repository.ts";
 import { FLUX_EXTRAS } from "../../../platform/flux-extras.ts";
@@ -9,7 +9,7 @@ import type { Manifest } from "../../../platform/manifest.ts";
 import { renderOverrides } from "../../../platform/overrides.ts";
 import { renderComponents } from "../../../platform/render.ts";
 import { SourceObjects } from "../../../platform/sources.ts";
-import { type PlatformContext, platformImages } from "../../../platform/platform-context.ts";
+import type { PlatformContext } from "../../../platform/platform-context.ts";
 import { generatedFolder, labelAsApplied } from "../../../platform/flux-sync.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { findImage, writeImage, type YamlFile } from "../../../gitops/edit/image-edit.ts";
