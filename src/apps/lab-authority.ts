@@ -1,12 +1,20 @@
+import { ignoreSilentApi } from "../errors/failure.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import type { CastleRun } from "../lifecycle/castle-run.ts";
 import { buildDnsRecords } from "../lifecycle/platform/dns-records.ts";
 import { listIssuers } from "../platform/issuers.ts";
 import { ingressAddress } from "../platform/pool.ts";
 import { listRoutes } from "./addresses.ts";
-import type { ClusterObjects } from "./cluster-objects.ts";
+import { type ClusterObjects, readClusterObjects } from "./cluster-objects.ts";
 
 type Run = Pick<CastleRun, "castle" | "infrastructure" | "signal">;
+
+/** Lets a lab's certificate authority serve the applications that are in the cluster. */
+export async function prepareLabAuthority(run: Run, api: Pick<KubernetesApi, "call">): Promise<void> {
+  if (run.infrastructure.kind !== "lab") return;
+  const hosts = readClusterObjects(api, run.signal).then((objects) => announceHosts(run, objects));
+  await Promise.all([hosts, renewLabAccounts(run, api)]).catch(ignoreSilentApi);
+}
 
 /** A lab's certificate authority finds hosts outside CASTLE.lan only if the lab's name server has them. */
 export async function announceHosts(

@@ -1,7 +1,9 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import { FailureTimer } from "../../gitops/flux-client.ts";
+import type { CertificateProgress } from "../../kubernetes/certificate-progress.ts";
 import { readProgress } from "../../lifecycle/platform/certificates/certificate-state.ts";
+import { FailedOrders, orderAgain } from "../../lifecycle/platform/certificates/wait-for-certificates.ts";
 import { ingressAddress } from "../../platform/pool.ts";
 import { siteTrust } from "../../platform/site-trust.ts";
 import { createWebEndpoint } from "../../publish/delivery/site-endpoint.ts";
@@ -63,13 +65,20 @@ export async function waitForAnswer(
   const ordersCertificate = Object.keys(metadata.annotations).some((key) =>
     /^cert-manager.io\/.*issuer$/.test(key),
   );
+  const orders = new FailedOrders((failed: CertificateProgress & { host: string }) =>
+    orderAgain(api, failed, signal),
+  );
   const timer = new FailureTimer();
   const { status } = await waitInStep(run, { id: "app-answer", title: `Answer from ${url}` }, async () => {
     const certificates = [...(await readProgress(api, signal)).values()].filter(({ hosts }) =>
       coversHost(hosts, host),
     );
     const certificate = certificates.find(({ state }) => state === "valid") ?? certificates[0];
-    if (certificate?.state === "failed") throw certificateError(name, host, certificate.error);
+    if (certificate?.state === "failed") {
+      if (await orders.findRefusal([{ ...certificate, host }]))
+        throw certificateError(name, host, certificate.error);
+      return "certificate: ordering again";
+    }
     if (certificate === undefined ? ordersCertificate : certificate.state === "pending") {
       const { message = "cert-manager has not created it yet" } = certificate ?? {};
       if (!message.includes("no such host")) timer.reset();

@@ -1,3 +1,4 @@
+import { prepareLabAuthority } from "../../apps/lab-authority.ts";
 import { z } from "zod";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
@@ -83,7 +84,7 @@ export async function installPlatform(
       done.abort(),
     );
     const pages = waitForSites(run, watcher, certificates, { nodes, restored }).then(elapsed);
-    await Promise.all([components, pages, folder]);
+    await Promise.all([components.then(() => prepareLabAuthority(run, api)), pages, folder]);
     await withApiRetry(run, () => reportOptionalWorkload(run, api));
     const urls = await run.infrastructure.siteUrls(castle.sites ?? [], ingressAddress(castle));
     return { revision, pages: await pages, urls };

@@ -39,7 +39,9 @@ export async function waitForCertificates(
   let last = "cert-manager has not begun yet";
   let unknownSince: number | undefined;
   let savedCount = 0;
-  const orders = new FailedOrders(({ site }) => orderAgain(watcher.api, siteNamespace(site), signal));
+  const orders = new FailedOrders(({ site }) =>
+    orderAgain(watcher.api, { namespace: siteNamespace(site), name: SITE }, signal),
+  );
   const idle = new IdleOrders(watcher.api, signal);
   const issuer = siteIssuer(castle, undefined);
   const issuers = new IssuerWatcher(watcher.api, signal);
@@ -105,19 +107,19 @@ export async function waitForCertificates(
 }
 
 /** cert-manager orders once more, whatever time it would have let pass. */
-async function orderAgain(
+export async function orderAgain(
   api: Pick<KubernetesApi, "call">,
-  namespace: string,
+  { namespace, name }: { readonly namespace: string; readonly name: string },
   signal: AbortSignal,
 ): Promise<void> {
-  const path = `/apis/cert-manager.io/v1/namespaces/${namespace}/certificates/${SITE}`;
+  const path = `/apis/cert-manager.io/v1/namespaces/${namespace}/certificates/${name}`;
   const found = await readIfExists(api, { path, shape: certificateShape, signal });
   const others = (found?.status.conditions ?? []).filter(({ type }) => type !== "Issuing");
   const issuing = {
     type: "Issuing",
     status: "True",
     reason: "ManuallyTriggered",
-    message: "castle up orders again",
+    message: "castle orders again",
     lastTransitionTime: new Date().toISOString().replace(/\.\d+/, ""),
   };
   await api.call({
@@ -179,17 +181,17 @@ function unresolvedError(castle: Castle, host: string, reason: string): CastleEr
  * Finds hosts that will not get a certificate. The first failure may be of an earlier run, whose cause is mended by now,
  * or temporary, and cert-manager lets at least a quarter of an hour pass: so castle has it order again, once.
  */
-export class FailedOrders {
-  readonly #orderAgain: (failed: CertificateState) => Promise<unknown>;
+export class FailedOrders<T extends Pick<CertificateState, "host" | "error" | "nextTry"> = CertificateState> {
+  readonly #orderAgain: (failed: T) => Promise<unknown>;
   /** The failure after which an order was repeated, by host. */
   readonly #repeated = new Map<string, string | undefined>();
 
-  constructor(orderAgain: (failed: CertificateState) => Promise<unknown>) {
+  constructor(orderAgain: (failed: T) => Promise<unknown>) {
     this.#orderAgain = orderAgain;
   }
 
   /** @returns the first failure that is final */
-  async findRefusal(failed: readonly CertificateState[]): Promise<CertificateState | undefined> {
+  async findRefusal(failed: readonly T[]): Promise<T | undefined> {
     for (const one of failed) {
       // Further orders would extend the rate limit.
       if (isLimited(one)) return one;
