@@ -49,7 +49,7 @@ export const appsSection: Section = {
         }
         return [{ what: "castle app add --image", unit: "s", values, byHand, wanted: "aim: 30 s" }];
       },
-      () => castle.remove().finally(() => upstreams.close()),
+      () => upstreams.close().then(() => castle.remove()),
     );
   },
 };

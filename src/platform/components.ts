@@ -37,6 +37,7 @@ export const descriptors = {
   "castle-apps": apps,
 } satisfies Record<ComponentName, Descriptor>;
 
+// oxlint-disable-next-line typescript/no-unsafe-type-assertion -- Object.entries widens the keys
 export const allComponents = Object.entries(descriptors) as readonly (readonly [ComponentName, Descriptor])[];
 
 /** The components that this spec enables, Flux first. */
@@ -82,5 +83,6 @@ export function platformImages({ registry }: Pick<Castle, "registry">): Platform
         ? ownImage(registry, repository.slice(OWN_REGISTRY.length), tag)
         : `${repository}:${tag}`,
     ]);
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- Object.fromEntries widens the keys
   return Object.fromEntries(references) as PlatformImages;
 }

@@ -31,22 +31,27 @@ export function resolvePlatform(spec: Spec, { kind, pool }: Outline): Platform {
         ...(ingress.hosts === undefined ? {} : { hosts: ingress.hosts }),
       },
     }),
-    ...(gitops && {
-      gitops: {
-        ...(gitops.repository === undefined ? {} : { repository: gitops.repository }),
-        ...(gitops.ca === undefined ? {} : { ca: gitops.ca }),
-        branch: gitops.branch ?? "main",
-        path: gitops.path ?? `clusters/${castle}`,
-        ...(gitops.apps === undefined ? {} : { apps: gitops.apps }),
-        ...(gitops.components === undefined ? {} : { components: gitops.components }),
-      },
-    }),
+    ...(gitops && { gitops: resolveGitops(castle, gitops) }),
     secrets: secrets(spec.secrets),
     ...(backup && { backup: backups(backup) }),
     ...(monitoring && { monitoring: monitors(monitoring) }),
     sites: (spec.sites ?? (whole ? [{ name: LAB_SITE, host: `${LAB_SITE}.${castle}.lan` }] : [])).map(
       (site) => resolveSite(castle, site),
     ),
+  };
+}
+
+function resolveGitops(
+  castle: string,
+  { repository, ca, branch, path, apps, components }: NonNullable<Spec["gitops"]>,
+) {
+  return {
+    ...(repository === undefined ? {} : { repository }),
+    ...(ca === undefined ? {} : { ca }),
+    branch: branch ?? "main",
+    path: path ?? `clusters/${castle}`,
+    ...(apps === undefined ? {} : { apps }),
+    ...(components === undefined ? {} : { components }),
   };
 }
 

@@ -51,10 +51,10 @@ it("Helm creates one Kustomization for each folder, whatever it is called or hol
   const objects = parseObjects(
     (await run(helm, ["template", chart, "-f", join(root, "values.json")])).stdout,
   );
-  expect(objects.map(({ spec }) => spec.path).sort()).toEqual(
+  expect(objects.map(({ spec }): string => spec.path).sort()).toEqual(
     apps.map((name) => `./home/apps/${name}`).sort(),
   );
-  expect(objects.map(({ metadata }) => metadata.annotations["castle.dev/app"]).sort()).toEqual(
+  expect(objects.map(({ metadata }): string => metadata.annotations["castle.dev/app"]).sort()).toEqual(
     apps.toSorted(),
   );
   const names = new Set(objects.map(({ metadata }) => metadata.name));

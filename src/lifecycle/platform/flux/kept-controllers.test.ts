@@ -78,6 +78,7 @@ it.each<[string, State, (string | undefined)[]]>([
   };
   const run = {
     castle: { ...fortress, gitops: { branch: "main", path: "c", apps: ["tree"] } },
+    // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- only the API is used
     infrastructure: infrastructure as Infrastructure,
     store: memoryStore(new Map([["kubeconfig", stub.kubeconfig]])),
     signal: new AbortController().signal,
