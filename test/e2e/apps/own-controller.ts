@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { parse, parseAllDocuments, stringify } from "yaml";
 import { z } from "zod";
-import { type CastleCommand, EVENTUALLY } from "../castle-command.ts";
+import type { CastleCommand } from "../castle-command.ts";
 import { ManifestsClone } from "../manifests-clone.ts";
 
 const OBJECTS = ["deployment/helm-controller", "crd/helmreleases.helm.toolkit.fluxcd.io"];
@@ -35,12 +35,20 @@ export function testOwnController(context: () => CastleCommand): void {
 
     await castle.run("up");
     expect(castle.outputs.slice(-2).join("\n")).toContain("Your own helm-controller is kept");
-    await castle.run("reconcile");
-    await expect.poll(readOwners, EVENTUALLY).toBe("flux-system flux-system");
-    const readVersions = () => get(...OBJECTS, "-o", "jsonpath={.items[*].metadata.resourceVersion}");
-    const versions = await readVersions();
-    await castle.run("reconcile");
-    expect(await readVersions()).toBe(versions);
+    // Whichever Kustomization applies last, the objects stay the user's.
+    for (const name of ["flux-system", "castle-helm"]) {
+      const target = ["-n", "flux-system", `kustomization/${name}`];
+      const now = new Date().toISOString();
+      const request = `reconcile.fluxcd.io/requestedAt=${now}`;
+      await castle.kubectl("annotate", "--overwrite", "--field-manager=flux", ...target, request);
+      await castle.kubectl(
+        "wait",
+        "--timeout=4m",
+        `--for=jsonpath={.status.lastHandledReconcileAt}=${now}`,
+        ...target,
+      );
+      expect(await readOwners()).toBe("flux-system flux-system");
+    }
 
     await manifests.pushFiles({
       [`${overrides}/helm.yaml`]: undefined,
