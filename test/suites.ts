@@ -95,7 +95,11 @@ const regularSuites: readonly Suite[] = [
   {
     name: "apps",
     tests: ["test/contract/apps-folder", "test/contract/flux", "test/e2e/apps"],
-    covers: ["src/apps/**", "src/{platform,cli/commands}/app*", "src/platform/{flux*,metrics-server.ts}"],
+    covers: [
+      "src/{apps,lifecycle/apps,lab/uplink}/**",
+      "src/{platform,cli/commands}/app*",
+      "src/platform/{flux*,metrics-server.ts}",
+    ],
     sets: [...PLATFORM, "metrics-server"],
     parts: [
       ...API_SERVER,

@@ -1,5 +1,5 @@
 import { listApps } from "../apps/list-apps.ts";
-import { openLocalUrls } from "../apps/local-urls.ts";
+import { openLocalUrls } from "../lifecycle/apps/local-urls.ts";
 import { withKubernetesApi } from "./access.ts";
 import type { CastleContext } from "./context.ts";
 import { requireInfrastructure } from "./infrastructure.ts";

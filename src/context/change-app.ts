@@ -1,5 +1,5 @@
-import type { AppRun } from "../apps/change/app-run.ts";
-import { findImagePort, type Image } from "../apps/change/image.ts";
+import type { AppRun } from "../lifecycle/apps/app-run.ts";
+import { findImagePort, type Image } from "../lifecycle/apps/image.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { openRegistry } from "../image/open-registry.ts";
 import { RegistryClient } from "../image/registry-client.ts";

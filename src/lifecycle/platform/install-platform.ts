@@ -1,4 +1,4 @@
-import { prepareLabAuthority } from "../../apps/lab-authority.ts";
+import { prepareLabAuthority } from "./lab-authority.ts";
 import { z } from "zod";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";

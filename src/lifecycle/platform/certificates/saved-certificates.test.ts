@@ -82,3 +82,17 @@ it("a chart's certificate is saved beside a stuck one, and a terminating namespa
   expect(await saveWorkloadCertificates(context)).toEqual(["shop_issued"]);
   expect(await restoreWorkloadCertificates(context)).toEqual([]);
 });
+
+it.each([
+  ["a new cluster gets", 404, ["shop/tls"]],
+  ["a running cluster does not get", 200, []],
+])("%s the missing namespace of a saved certificate", async (_, fluxStatus, expected) => {
+  const saved = { namespace: "shop", secret: "tls", issuer: "ca.lan", chain: certificate, key: "" };
+  const store = memoryStore(new Map([["certificate-shop_tls", new Secret(JSON.stringify(saved))]]));
+  const call = async ({ method = "GET", path = "" }) => {
+    const status = path.includes("kustomizations") ? fluxStatus : 404;
+    return { status: method === "GET" ? status : 201, body: {}, warnings: [] };
+  };
+  const context = { api: { call }, store, sites: [], issuer: "ca.lan", now: new Date(), roots: undefined };
+  expect(await restoreWorkloadCertificates(context)).toEqual(expected);
+});

@@ -1,6 +1,9 @@
 import { z } from "zod";
 import { isFailure } from "../../../errors/failure.ts";
+import { fluxObjectPath } from "../../../gitops/flux-client.ts";
 import { readIfExists } from "../../../kubernetes/read-resource.ts";
+import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
+import { SYNC_NAME } from "../../../platform/flux-sync.ts";
 import { ISSUER_ANNOTATION, ISSUER_KIND } from "../../../platform/issuers.ts";
 import { siteNamespace } from "../../../platform/site-names.ts";
 import type { SecretName } from "../../../secrets/store.ts";
@@ -72,11 +75,15 @@ export async function saveWorkloadCertificates(context: CertificateContext): Pro
 /** @returns the names of the Secrets that were put into the cluster, as namespace/name */
 export async function restoreWorkloadCertificates(context: CertificateContext): Promise<readonly string[]> {
   const { api, issuer, now, roots, signal } = context;
+  const exists = async (path: string) => (await api.call({ path, signal })).status === 200;
+  const sync = fluxObjectPath("Kustomization", { namespace: FLUX_NAMESPACE, name: SYNC_NAME });
   const restored = await Promise.all(
     (await readWorkloadCertificates(context)).map(async (saved) => {
       if (saved.issuer !== issuer || validUntil(saved, now) === undefined) return [];
       if (roots !== undefined && !isIssuedBy(saved, `${roots}\n${saved.roots ?? ""}`)) return [];
       const { namespace, secret, chain, key } = saved;
+      // Where Flux already runs, a missing namespace was removed with its application.
+      if ((await exists(sync)) && !(await exists(`/api/v1/namespaces/${namespace}`))) return [];
       const made = await createTlsSecret(
         api,
         { namespace, name: secret },

@@ -2,8 +2,8 @@ import { diagnoseNamespace } from "../../doctor/diagnose-namespace.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { CONTAINER_CREATING } from "../../kubernetes/image-pulls.ts";
 import { listUnreadyPods } from "../../kubernetes/unready-pods.ts";
-import { readClusterObjects } from "../cluster-objects.ts";
-import { describeApps } from "../list-apps.ts";
+import { readClusterObjects } from "../../apps/cluster-objects.ts";
+import { describeApps } from "../../apps/list-apps.ts";
 import { type AppRun, waitInStep } from "./app-run.ts";
 
 const DIAGNOSIS_INTERVAL_MS = 3_000;

@@ -1,7 +1,7 @@
-import type { Infrastructure } from "../lifecycle/infrastructure.ts";
-import { ingressAddress } from "../platform/pool.ts";
-import type { Castle } from "../spec/castle.ts";
-import type { App } from "./app.ts";
+import type { Infrastructure } from "../infrastructure.ts";
+import { ingressAddress } from "../../platform/pool.ts";
+import type { Castle } from "../../spec/castle.ts";
+import type { App } from "../../apps/app.ts";
 
 /**
  * Maps the applications' URLs to those for a browser on this machine. In a lab, that adds them to the site proxy: an

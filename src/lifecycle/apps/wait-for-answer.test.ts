@@ -7,7 +7,7 @@ import { serveObjects } from "../../../test/fixtures/app-cluster.ts";
 import { parseRack } from "../../../test/fixtures/rack-castle.ts";
 import { serverCertificate } from "../../lab/hypervisor/certificate.ts";
 import { listenOnLoopback } from "../../lab/lan/loopback.ts";
-import { metadataShape } from "../cluster-objects.ts";
+import { metadataShape } from "../../apps/cluster-objects.ts";
 import { waitForAnswer } from "./wait-for-answer.ts";
 
 const GO_404 = "404 page not found\n";

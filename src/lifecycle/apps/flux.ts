@@ -6,7 +6,7 @@ import { assessCondition } from "../../kubernetes/conditions.ts";
 import { readIfExists } from "../../kubernetes/read-resource.ts";
 import { appKustomization, APPS } from "../../platform/app-names.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
-import { fluxShape, HELM_API } from "../cluster-objects.ts";
+import { fluxShape, HELM_API } from "../../apps/cluster-objects.ts";
 import { type AppRun, waitInStep } from "./app-run.ts";
 import type { ChartReference } from "./chart-reference.ts";
 

@@ -1,4 +1,4 @@
-import type { Service } from "../cluster-objects.ts";
+import type { Service } from "../../apps/cluster-objects.ts";
 import type { Backend } from "./manifests.ts";
 
 /** The most likely first. */

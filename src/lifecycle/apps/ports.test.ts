@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { metadataShape } from "../cluster-objects.ts";
+import { metadataShape } from "../../apps/cluster-objects.ts";
 import { selectBackend, selectPort } from "./ports.ts";
 
 it.each([

@@ -7,7 +7,7 @@ import {
   serveObjects,
 } from "../../../test/fixtures/app-cluster.ts";
 import { parseRack } from "../../../test/fixtures/rack-castle.ts";
-import { readClusterObjects } from "../cluster-objects.ts";
+import { readClusterObjects } from "../../apps/cluster-objects.ts";
 import { assertHostFree, assertNameFree, REMOVAL_ANNOTATION } from "./ownership.ts";
 import { describeRemoval, planRemoval, PRUNE } from "./plan-removal.ts";
 

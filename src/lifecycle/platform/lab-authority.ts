@@ -1,11 +1,11 @@
-import { ignoreSilentApi } from "../errors/failure.ts";
-import type { KubernetesApi } from "../kubernetes/api.ts";
-import type { CastleRun } from "../lifecycle/castle-run.ts";
-import { buildDnsRecords } from "../lifecycle/platform/dns-records.ts";
-import { listIssuers } from "../platform/issuers.ts";
-import { ingressAddress } from "../platform/pool.ts";
-import { listRoutes } from "./addresses.ts";
-import { type ClusterObjects, readClusterObjects } from "./cluster-objects.ts";
+import { ignoreSilentApi } from "../../errors/failure.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { buildDnsRecords } from "./dns-records.ts";
+import { listIssuers } from "../../platform/issuers.ts";
+import { ingressAddress } from "../../platform/pool.ts";
+import { listRoutes } from "../../apps/addresses.ts";
+import { type ClusterObjects, readClusterObjects } from "../../apps/cluster-objects.ts";
 
 type Run = Pick<CastleRun, "castle" | "infrastructure" | "signal">;
 

@@ -5,7 +5,7 @@ import type { ApiCall } from "../../kubernetes/api.ts";
 import { assessCondition, conditionShape } from "../../kubernetes/conditions.ts";
 import { readIfExists, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
 import { Secret } from "../../support/secret.ts";
-import { type Deployer, readClusterObjects } from "../cluster-objects.ts";
+import { type Deployer, readClusterObjects } from "../../apps/cluster-objects.ts";
 import { type AppRun, waitInStep } from "./app-run.ts";
 import { checkFlux, requestFetch, watchFailure } from "./flux.ts";
 import { commitFolder, readFolder } from "./folder.ts";

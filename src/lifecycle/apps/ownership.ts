@@ -5,7 +5,7 @@ import { readIfExists } from "../../kubernetes/read-resource.ts";
 import { APP_ANNOTATION, appKustomization, RESERVED_FOLDERS } from "../../platform/app-names.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import { siteNamespace } from "../../platform/site-names.ts";
-import { listRoutes } from "../addresses.ts";
+import { listRoutes } from "../../apps/addresses.ts";
 import {
   type ClusterObjects,
   type Deployer,
@@ -13,8 +13,8 @@ import {
   listItems,
   type Metadata,
   metadataShape,
-} from "../cluster-objects.ts";
-import { describeApps } from "../list-apps.ts";
+} from "../../apps/cluster-objects.ts";
+import { describeApps } from "../../apps/list-apps.ts";
 import type { AppRun } from "./app-run.ts";
 
 /** On a namespace that `castle app remove` has yet to delete, with the application's name. */

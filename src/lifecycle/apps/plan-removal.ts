@@ -6,7 +6,7 @@ import {
   isDeployedBy,
   listItems,
   type Metadata,
-} from "../cluster-objects.ts";
+} from "../../apps/cluster-objects.ts";
 import type { AppRun } from "./app-run.ts";
 import { assertNotSuspended } from "./flux.ts";
 import { findOwned, objectShape, REMOVAL_ANNOTATION } from "./ownership.ts";

@@ -2,7 +2,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import type { Repository } from "../../gitops/repository.ts";
 import { runStep, type Step, type StepResult } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import type { CastleRun } from "../castle-run.ts";
 import { poll } from "../../support/poll.ts";
 
 /** What adding or removing an application works with. */
