@@ -96,11 +96,11 @@ const regularSuites: readonly Suite[] = [
     name: "apps",
     tests: ["test/contract/apps-folder", "test/contract/flux", "test/e2e/apps"],
     covers: [
-      "src/{apps,lifecycle/apps,lab/uplink}/**",
+      "src/{apps,doctor/diseases,lifecycle/apps,lab/uplink}/**",
       "src/{platform,cli/commands}/app*",
       "src/platform/{flux*,metrics-server.ts}",
     ],
-    sets: [...PLATFORM, "metrics-server"],
+    sets: [...PLATFORM, "castle-metrics"],
     parts: [
       ...API_SERVER,
       "metrics-server-chart",
@@ -195,7 +195,7 @@ export const longSuites: readonly Suite[] = [
       "src/context/{parts,programs}.ts",
       ".github/**",
     ],
-    sets: [...PLATFORM, "metrics-server"],
+    sets: [...PLATFORM, "castle-metrics"],
     parts: ["terraform-provider-proxmox"],
   },
   {

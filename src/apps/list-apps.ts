@@ -1,4 +1,4 @@
-import { quoteMessage } from "../doctor/quote.ts";
+import { quoteMessage } from "../support/quote.ts";
 import { revisionCommit } from "../gitops/flux-client.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import { assessCondition, reportsReady } from "../kubernetes/conditions.ts";

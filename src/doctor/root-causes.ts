@@ -1,7 +1,7 @@
 import { isPlatform, nameApplication } from "./checks/application-name.ts";
 import type { Diagnosis, DiagnosisBody, DoctorInput } from "./disease.ts";
 import { objectName } from "./manifests/manifest.ts";
-import { quoteMessage } from "./quote.ts";
+import { quoteMessage } from "../support/quote.ts";
 import { describeApplication } from "./remedy.ts";
 
 type Candidate = DiagnosisBody & Pick<Diagnosis, "disease">;

@@ -26,6 +26,6 @@ it("asks for the monitoring only where it is wanted", () => {
 
 it("only a castle with metrics-server needs its parts", () => {
   const monitoring = { prometheus: false, grafana: false, metricsServer: true };
-  expect(partSets({ gitops, monitoring })).toEqual(["machines", "platform", "metrics-server"]);
+  expect(partSets({ gitops, monitoring })).toEqual(["machines", "platform", "castle-metrics"]);
   expect(partSets({ monitoring })).toEqual(["machines"]);
 });

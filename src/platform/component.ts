@@ -5,7 +5,7 @@ import type { PlatformContext } from "./platform-context.ts";
 import type { SourceObjects } from "./sources.ts";
 
 /** Each of these has its own set of parts, so a lab without the component does not need its images. */
-export const ADD_ONS = ["monitoring", "metrics-server"] as const;
+export const ADD_ONS = ["monitoring", "castle-metrics"] as const;
 
 /** Names the folder, the Flux Kustomization and the folder of the user's overrides. */
 export type ComponentName =

@@ -33,7 +33,7 @@ export const descriptors = {
   "cert-manager": certManager,
   sites,
   monitoring,
-  "metrics-server": metricsServer,
+  "castle-metrics": metricsServer,
   "castle-apps": apps,
 } satisfies Record<ComponentName, Descriptor>;
 
@@ -43,6 +43,20 @@ export const allComponents = Object.entries(descriptors) as readonly (readonly [
 /** The components that this spec enables, Flux first. */
 export function componentNames(castle: PlatformSpec): readonly ComponentName[] {
   return allComponents.flatMap(([name, descriptor]) => (descriptor.isEnabled(castle) ? [name] : []));
+}
+
+const FOR_APPLICATIONS: readonly ComponentName[] = ["castle-helm", "castle-apps"];
+
+/**
+ * The components that a healthy cluster has. One that an older castle raised lacks those for applications until its next
+ * `castle up`.
+ */
+export function listExpectedComponents(
+  castle: PlatformSpec,
+  present: ReadonlyMap<string, unknown>,
+): readonly ComponentName[] {
+  const isOlder = present.has(SYNC_NAME) && !FOR_APPLICATIONS.some((name) => present.has(name));
+  return componentNames(castle).filter((name) => !isOlder || !FOR_APPLICATIONS.includes(name));
 }
 
 /** The components with their objects; none without gitops. */

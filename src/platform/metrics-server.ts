@@ -8,7 +8,7 @@ const VERSION = "v0.8.1";
 const MODULE = "sigs.k8s.io/metrics-server";
 /** The namespace and the roles do not have upstream's names, so Flux never overwrites or prunes a user's installation. */
 const namespace = "castle-metrics";
-const metadata = { name: NAME, namespace, labels: labels(NAME, NAME) };
+const metadata = { name: NAME, namespace, labels: labels(namespace, NAME) };
 const HTTPS = { name: "https", containerPort: 10250, protocol: "TCP" };
 const RBAC = "rbac.authorization.k8s.io";
 
@@ -145,7 +145,7 @@ function renderDeployment(image: string): Manifest {
     metadata,
     spec: {
       replicas: 1,
-      selector: { matchLabels: selector(NAME, NAME) },
+      selector: { matchLabels: selector(namespace, NAME) },
       template: {
         metadata: { labels: metadata.labels },
         spec: {
@@ -164,7 +164,7 @@ function renderDeployment(image: string): Manifest {
 function renderServices(): readonly Manifest[] {
   const ports = [{ name: HTTPS.name, port: 443, protocol: "TCP", targetPort: HTTPS.name }];
   return [
-    { apiVersion: "v1", kind: "Service", metadata, spec: { ports, selector: selector(NAME, NAME) } },
+    { apiVersion: "v1", kind: "Service", metadata, spec: { ports, selector: selector(namespace, NAME) } },
     {
       apiVersion: "apiregistration.k8s.io/v1",
       kind: "APIService",

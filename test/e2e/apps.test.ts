@@ -56,6 +56,7 @@ describe.skipIf(!canRunLab)("applications in a lab", () => {
         patches: [{ patch: JSON.stringify(upstreams.trustPatch) }],
       }),
     });
+    await manifests.pushBranch("without-apps");
     await castle.run("reconcile");
   });
   afterAll(async () => {
@@ -157,15 +158,17 @@ describe.skipIf(!canRunLab)("applications in a lab", () => {
     await removeBroken();
   });
 
-  it("deletes no application when gitops.apps or gitops.path is edited", async () => {
+  it("deletes no application when gitops.apps, branch or path is edited", async () => {
     const readPods = () =>
       castle.kubectl("-n", "helm", "get", "pods", "-o", "jsonpath={.items[*].metadata.uid}");
     const before = await readPods();
-    await castle.spec(renderSpec(`apps: [${TREE}]`));
-    expect(await castle.try("up")).toMatchObject({
-      exitCode: 3,
-      stderr: expect.stringContaining("platform/apps-dropped"),
-    });
+    for (const gitops of [`apps: [${TREE}]`, "branch: without-apps"]) {
+      await castle.spec(renderSpec(gitops));
+      expect(await castle.try("up")).toMatchObject({
+        exitCode: 3,
+        stderr: expect.stringContaining("platform/apps-dropped"),
+      });
+    }
     await castle.spec(renderSpec("path: moved"));
     await castle.run("up");
     await expect

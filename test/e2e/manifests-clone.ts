@@ -32,6 +32,11 @@ export class ManifestsClone {
     return readFile(join(this.#folder, path), "utf8");
   }
 
+  /** Creates a branch at the clone's present commit. */
+  async pushBranch(name: string): Promise<void> {
+    await this.#git("push", "-q", "origin", `HEAD:refs/heads/${name}`);
+  }
+
   /** Commits one file and pushes. @returns the commit */
   push(path: string, content: string): Promise<string> {
     return this.pushFiles({ [path]: content });

@@ -19,7 +19,7 @@ beforeAll(async () => {
   mirror = await UpstreamMirror.start();
   await mirrorParts(mirror, [
     "terraform-provider-proxmox",
-    ...partsStore.defaultParts(["machines", "platform", "metrics-server"]),
+    ...partsStore.defaultParts(["machines", "platform", "castle-metrics"]),
   ]);
   await mirrorDebian(mirror);
   const tofu = await readFile(join(await installCondaPackage("opentofu"), "tofu"));

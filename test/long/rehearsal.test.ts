@@ -142,7 +142,7 @@ describe.skipIf(!canRunLab)("the rehearsal of a bare castle", () => {
   it("names what only the new versions show, on the twin", { timeout: HOUR_MS }, async () => {
     const images = join(castle.labs.state, "registry/docker/registry/v2/repositories");
     await cp(join(images, "pause"), join(images, "tea"), { recursive: true });
-    await apply(bound, deployment("tea", { image: "registry.k8s.io/tea:3.10" }));
+    await apply(bound, deployment("tea", { image: "castle.local/tea:3.10" }));
     await rm(join(images, "tea"), { recursive: true });
     const map = await castle.kubectl("-n", "kube-system", "get", "configmap", "coredns", "-o", "json");
     const edited = await castle.file("coredns.json", JSON.parse(map.replace("cache 30", "cache 31")));
@@ -150,7 +150,7 @@ describe.skipIf(!canRunLab)("the rehearsal of a bare castle", () => {
     const { rehearsal } = await rehearse(castle, 3);
     const objects = rehearsal?.findings.map(({ object }) => object);
     expect(new Set(objects)).toEqual(
-      new Set(["registry.k8s.io/tea:3.10", "Deployment store/bound", "ConfigMap kube-system/coredns"]),
+      new Set(["castle.local/tea:3.10", "Deployment store/bound", "ConfigMap kube-system/coredns"]),
     );
   });
 });

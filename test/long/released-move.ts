@@ -2,6 +2,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { platformImages } from "../../src/platform/components.ts";
+import { testChartFromGit } from "../e2e/apps/web-chart.ts";
 import { BlogCastle, type Released } from "../e2e/blog-castle.ts";
 import { CastleCommand, EVENTUALLY } from "../e2e/castle-command.ts";
 import { bootsOf, nodesOf, systemsOf } from "../e2e/cluster.ts";
@@ -46,6 +47,11 @@ export function testMoveFrom(origin: Release): void {
     );
   }
 
+  it.runIf(origin === "d1d6586")("is healthy before the move, and says how to get applications", async () => {
+    expect(await castle.run("status")).toContain("is healthy");
+    expect((await castle.try("app", "add", "web", "--image", "web:1")).stderr).toContain("castle up");
+  });
+
   it("moves to the current platform by castle up: no restart, no new certificate, no lost request", async () => {
     const nodes = await nodesOf(castle);
     const look = async () => ({
@@ -68,6 +74,8 @@ export function testMoveFrom(origin: Release): void {
     await castle.kubectl("-n", "site-blog", "wait", "certificates", "--all", "--for=condition=Ready");
     expect(await castle.kubectl("get", "deployments", "-A", "-o", "name")).not.toContain("acme");
   });
+
+  testChartFromGit(() => castle, "192.168.1.230");
 
   it("serves the Gateway API with the new definitions", async () => {
     const metadata = { name: "moved", namespace: "site-blog" };

@@ -7,7 +7,7 @@ import { endpointsOf } from "../manifests/endpoints.ts";
 import { fluxObjects } from "../manifests/flux-objects.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
 import { services } from "../manifests/services.ts";
-import { quoteMessage } from "../quote.ts";
+import { quoteMessage } from "../../support/quote.ts";
 import { isPlatform, nameApplication } from "./application-name.ts";
 
 /** Milliseconds that an order may take. */

@@ -1,4 +1,4 @@
-import { componentNames } from "../../platform/components.ts";
+import { listExpectedComponents } from "../../platform/components.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import type { Check } from "../check.ts";
 import type { Finding } from "../finding.ts";
@@ -16,7 +16,7 @@ export const flux: Check = {
     const wanted = git === undefined || git.silent !== undefined ? undefined : git.revision;
     const sources = indexByName(objects.objects, "GitRepository");
     const kustomizations = indexByName(objects.objects, "Kustomization");
-    const names = componentNames(castle);
+    const names = listExpectedComponents(castle, sources);
     const fetched = names.flatMap((name) => sources.get(name)?.revision ?? []);
     const findings = [
       ...oncePerMessage(

@@ -8,7 +8,7 @@ import { listBlockedPods } from "../diseases/missing-config.ts";
 import type { PodDetails } from "../manifests/cluster-objects.ts";
 import { objectName } from "../manifests/manifest.ts";
 import { type Reference, listReferences, listVariables } from "../manifests/pod-references.ts";
-import { SECRET_NAME, quoteLog } from "../quote.ts";
+import { SECRET_NAME, quoteLog } from "../../support/quote.ts";
 
 /** For all details together: a kubelet that does not answer must not delay the diagnosis. */
 const TIMEOUT_MS = 5_000;

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { quoteMessage } from "../../doctor/quote.ts";
+import { quoteMessage } from "../../support/quote.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { annotateReconcile, FailureTimer, fluxObjectPath, revisionCommit } from "../../gitops/flux-client.ts";
 import { assessCondition } from "../../kubernetes/conditions.ts";

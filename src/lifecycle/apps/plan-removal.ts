@@ -1,3 +1,4 @@
+import { posix } from "node:path";
 import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import {
@@ -6,6 +7,7 @@ import {
   isDeployedBy,
   listItems,
   type Metadata,
+  metadataShape,
 } from "../../apps/cluster-objects.ts";
 import type { AppRun } from "./app-run.ts";
 import { assertNotSuspended } from "./flux.ts";
@@ -60,6 +62,16 @@ export async function planRemoval(
       hint: `remove that first, or keep the namespace: add the annotation ${PRUNE}: disabled to its manifest and push`,
     });
   }
+  const other = (await listInstances(api, goes, signal)).find(
+    (one) => !isOwn(one) && !namespaces.includes(one.metadata.namespace),
+  );
+  if (other !== undefined) {
+    const { kind, metadata } = other;
+    throw new CastleError("app/taken", {
+      message: `Removing ${name} would delete the definition of ${kind}, and with it the ${kind} ${posix.join(metadata.namespace, metadata.name)}`,
+      hint: `remove these first: castle kubectl -- get ${kind.toLowerCase()} -A`,
+    });
+  }
   const retained = volumes.filter(({ spec }) => spec.persistentVolumeReclaimPolicy === "Retain");
   return {
     deployers,
@@ -73,6 +85,37 @@ export async function planRemoval(
         kept: retained.some(({ metadata }) => metadata.name === spec.volumeName),
       })),
   };
+}
+
+const DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const definitionShape = objectShape.extend({
+  spec: z.object({
+    group: z.string(),
+    names: z.object({ plural: z.string() }),
+    versions: z.array(z.object({ name: z.string(), storage: z.boolean() })),
+  }),
+});
+const instanceShape = z.object({
+  kind: z.string(),
+  metadata: metadataShape.extend({ ownerReferences: z.array(z.unknown()).default([]) }),
+});
+
+/** The objects that Kubernetes deletes with their definitions, except those that a controller created. */
+async function listInstances(
+  api: Pick<AppRun["api"], "call">,
+  goes: (object: { metadata: Metadata }) => boolean,
+  signal: AppRun["signal"],
+) {
+  const definitions = (await listItems(api, DEFINITIONS, definitionShape, signal)).filter(goes).filter(
+    // Helm never deletes those of a chart's crds folder, and does not annotate them.
+    ({ metadata: { labels, annotations } }) =>
+      !("helm.toolkit.fluxcd.io/name" in labels) || "meta.helm.sh/release-name" in annotations,
+  );
+  const lists = definitions.map(({ spec: { group, names, versions } }) => {
+    const version = versions.find(({ storage }) => storage)?.name;
+    return listItems(api, `/apis/${group}/${version}/${names.plural}`, instanceShape, signal);
+  });
+  return (await Promise.all(lists)).flat().filter(({ metadata }) => metadata.ownerReferences.length === 0);
 }
 
 function isProtected({ labels, annotations }: Metadata): boolean {

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import type { ApiCall } from "../../kubernetes/api.ts";
 import { assessCondition, conditionShape } from "../../kubernetes/conditions.ts";
@@ -31,17 +32,22 @@ export async function removeApp(run: AppRun): Promise<Removal & { readonly commi
   }
   if (run.dryRun) return removal;
   await run.confirm(describeRemoval(folder, removal));
+  // Flux would delete a namespace together with its HelmRelease. Helm would then lose its record of the release,
+  // skip the chart's hooks and leave its cluster-wide objects behind.
+  const annotate = (prune: string | null, removal: string | null) =>
+    changeNamespaces(run, namespaces, {
+      method: "PATCH",
+      contentType: "application/merge-patch+json",
+      body: { metadata: { annotations: { [PRUNE]: prune, [REMOVAL_ANNOTATION]: removal } } },
+    });
+  await annotate("disabled", name);
   const { commit } = await runStep(report, { id: "app-commit", title: "Committed" }, async () => {
     const changes = Object.fromEntries(files.map((file) => [file, undefined]));
     const commit = await commitFolder(run, before, changes, `Remove the application ${name}`);
     return { commit, detail: commit.slice(0, 7) };
-  });
-  // Flux would delete a namespace together with its HelmRelease. Helm would then lose its record of the release,
-  // skip the chart's hooks and leave its cluster-wide objects behind.
-  await changeNamespaces(run, namespaces, {
-    method: "PATCH",
-    contentType: "application/merge-patch+json",
-    body: { metadata: { annotations: { [PRUNE]: "disabled", [REMOVAL_ANNOTATION]: name } } },
+  }).catch(async (error: unknown) => {
+    await annotate(null, null).catch(ignoreFailure);
+    throw error;
   });
   await requestFetch(run);
   await waitForUninstall(run, removal);
@@ -64,7 +70,7 @@ async function changeNamespaces(
   }
 }
 
-/** `castle up` would create the namespaces again for their saved certificates. A store can only overwrite. */
+/** A rebuild would create the namespaces again for their saved certificates. A store can only overwrite. */
 async function forgetCertificates({ store }: AppRun, namespaces: readonly string[]): Promise<void> {
   const saved = (await store.list()).filter(({ name }) =>
     namespaces.some((one) => name.startsWith(`certificate-${one}_`)),

@@ -19,6 +19,7 @@ import { waitForCertificates } from "./certificates/wait-for-certificates.ts";
 import { restorePullSecrets, buildFluxSecrets } from "./cluster-secrets.ts";
 import { fetchDueSources, waitForKustomizations, waitForSources, FluxWatcher } from "./flux/flux-wait.ts";
 import { holdFluxFolder, installFlux } from "./flux/install-flux.ts";
+import { assertFoldersExist, readRunningFolders } from "./gitops/apps-folder.ts";
 import type { PreparedPlatform } from "./prepare-platform.ts";
 import { waitAfterRestore } from "./wait-after-restore.ts";
 import { waitForPages } from "./wait-for-pages.ts";
@@ -58,7 +59,13 @@ export async function installPlatform(
       await withApiRetry(run, () => watcher.retryPulls());
       // A new lab serves only the current images, and the backup may be from an older castle.
       const mayLackImages = isRestore && castle.hypervisor.kind === "lab";
-      const flux = await installFlux(run, api, { flux: manifests.flux, secrets, mayLackImages }, nodes);
+      const checkMove = () => checkAppsFollow(run, api, prepared);
+      const flux = await installFlux(
+        run,
+        api,
+        { flux: manifests.flux, secrets, mayLackImages, checkMove },
+        nodes,
+      );
       // Then the other components' pods cannot start either, until Flux has replaced them.
       if (mayLackImages && flux.installed > 0) tolerated.push(...manifests.components);
       return { ...flux, detail: flux.installed === 0 ? "stands" : `${flux.installed} objects installed` };
@@ -91,6 +98,17 @@ export async function installPlatform(
   } finally {
     api.close();
   }
+}
+
+/** The cluster may not have answered before the push, and another branch may have fewer applications. */
+async function checkAppsFollow(
+  { castle: { gitops }, signal }: CastleRun,
+  api: KubernetesApi,
+  { repository, publication }: PreparedPlatform,
+): Promise<void> {
+  if (gitops === undefined) return;
+  const paths = (await repository.entries(publication)).map(({ path }) => path);
+  assertFoldersExist(gitops, paths, await readRunningFolders(api, signal));
 }
 
 async function waitForSites(

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
+import type { Repository } from "../../gitops/repository.ts";
 import { RegistryClient } from "../../image/registry-client.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesObject } from "../../kubernetes/object.ts";
@@ -22,6 +23,7 @@ import { buildWebhookObjects } from "./cluster-secrets.ts";
 export interface PreparedPlatform {
   readonly endpoints: PlatformEndpoints;
   readonly access: GitAccess;
+  readonly repository: Repository;
   readonly manifests: PlatformManifests;
   readonly publication: PublishedManifests;
   /** castle's own objects for monitoring and issuers. */
@@ -64,7 +66,7 @@ export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): P
     if (manifests.isAppsTaken && gitops !== undefined) report(describeTakenFolder(gitops));
     const { commit = "", pushed } = publication;
     const detail = `${pushed ? "pushed" : "unchanged"} ${commit.slice(0, 8)}`;
-    return { endpoints, access, manifests, publication, secrets, detail };
+    return { endpoints, access, repository, manifests, publication, secrets, detail };
   });
 }
 

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { App } from "../../apps/app.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
-import { componentNames } from "../../platform/components.ts";
+import { listExpectedComponents } from "../../platform/components.ts";
 import { APPLY_TIMEOUT_MINUTES } from "../../platform/flux-sync.ts";
 import { ingressAddress } from "../../platform/pool.ts";
 import { TRAEFIK_NAMESPACE, TRAEFIK_SERVICE } from "../../platform/traefik.ts";
@@ -57,13 +57,14 @@ export async function readPlatformStatus(
       readCertificateStates(api, castle, { now, signal }),
       readApplications({ castle, signal }, api),
     ]);
-    const all = componentNames(castle).flatMap((name) => flux.sources.get(name) ?? []);
+    const names = listExpectedComponents(castle, flux.sources);
+    const all = names.flatMap((name) => flux.sources.get(name) ?? []);
     const latest = all.toSorted((one, other) =>
       (other.fetchedAt ?? "").localeCompare(one.fetchedAt ?? ""),
     )[0];
     const refused = all.find(({ verdict }) => verdict.kind === "false");
     const wanted = castle.ingress === undefined ? undefined : ingressAddress(castle);
-    const states = componentNames(castle).map((name) => assessComponent(flux, name, now));
+    const states = names.map((name) => assessComponent(flux, name, now));
     const sites = (castle.sites ?? []).map(
       ({ name, host }): SiteStatus => ({
         name,

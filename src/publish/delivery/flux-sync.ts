@@ -17,6 +17,7 @@ import {
 import { assessCondition } from "../../kubernetes/conditions.ts";
 import { readIfExists } from "../../kubernetes/read-resource.ts";
 import { poll } from "../../support/poll.ts";
+import { quoteMessage } from "../../support/quote.ts";
 import type { DeliveryCluster } from "./delivery.ts";
 
 /** Milliseconds in which an error of Flux does not count: it retries every few seconds. */
@@ -210,7 +211,7 @@ function checkKustomization(one: FluxKustomization): readonly string[] {
 function notReadyReason(one: FluxObject): string | undefined {
   const ready = readyCondition(one);
   if (ready?.status !== "False") return undefined;
-  return `${fluxObjectName(one)} is not ready: ${ready.reason ?? ""}: ${ready.message ?? ""}`;
+  return `${fluxObjectName(one)} is not ready: ${ready.reason ?? ""}: ${quoteMessage(ready.message ?? "")}`;
 }
 
 function describe(kind: string, { metadata: { namespace, name } }: FluxObject): string {

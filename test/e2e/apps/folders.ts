@@ -58,4 +58,9 @@ export function testFolders(getCastle: () => CastleCommand): void {
     expect((await castle.try("apps")).stdout).not.toContain("same-name");
     expect(await castle.kubectl("get", "namespace/traefik")).toContain("Active");
   });
+
+  it("refuses to remove an operator whose definitions other applications use", async () => {
+    const { stderr } = await getCastle().try("app", "remove", "operator", "--yes");
+    expect(stderr).toContain("and with it the Database in-folder");
+  });
 }

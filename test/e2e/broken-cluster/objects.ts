@@ -237,6 +237,7 @@ export function expectedDiagnoses(castle: string, excluded: string): readonly st
     "flux: GitRepository flux-system/flux-system",
     "flux: Kustomization ward/asleep",
     "flux: Kustomization ward/lost",
+    "image-pull: Deployment ward/moving",
     "ingress-port: IngressRoute ward/astray",
     "load-balancer-address: Service ward/far",
     `load-balancer-silent: Node ${excluded}`,

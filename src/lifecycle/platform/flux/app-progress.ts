@@ -1,4 +1,4 @@
-import { quoteMessage } from "../../../doctor/quote.ts";
+import { quoteMessage } from "../../../support/quote.ts";
 import {
   annotateReconcile,
   findFailedDependency,

@@ -15,6 +15,7 @@ import { SYNC_NAME } from "../../../platform/flux-sync.ts";
 import { poll, stretchInterval, tryPoll } from "../../../support/poll.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
+import { quoteMessage } from "../../../support/quote.ts";
 import {
   allReady,
   type BranchTip,
@@ -241,7 +242,7 @@ async function waitForVerdict<T>(
       if (state === undefined) return undefined;
       const { verdict, answer, gracePeriod } = read(state);
       if (verdict === undefined) return undefined;
-      last = verdict.words;
+      last = quoteMessage(verdict.words);
       if (verdict.kind === "true") {
         failure.reset();
         return answer;
@@ -255,7 +256,7 @@ async function waitForVerdict<T>(
         return undefined;
       }
       throw new CastleError("kubernetes/not-ready", {
-        message: `${object} is not Ready: ${verdict.words}`,
+        message: `${object} is not Ready: ${last}`,
         hint: object.startsWith("GitRepository")
           ? `castle up gives Flux the credentials of the secret store again, and CASTLE_GIT_TOKEN=USER:TOKEN castle up those that it lacks for a private HTTPS repository; ${describeCommand(object)}`
           : (adviseOnFailure(verdict.words) ?? describeCommand(object)),

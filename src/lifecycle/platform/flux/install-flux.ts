@@ -21,6 +21,8 @@ interface Bootstrap {
   readonly secrets: readonly KubernetesObject[];
   /** Whether the cluster may name images of Flux that are gone, so that Flux cannot start and update itself. */
   readonly mayLackImages?: boolean;
+  /** Throws if Flux must not be pointed to another repository, branch or path. */
+  readonly checkMove?: () => Promise<void>;
 }
 
 interface InstalledFlux {
@@ -83,7 +85,7 @@ const TIMED_KINDS: ReadonlySet<string> = new Set([
 
 async function applyMissing(
   api: KubernetesApi,
-  { flux, secrets, mayLackImages = false }: Bootstrap,
+  { flux, secrets, mayLackImages = false, checkMove }: Bootstrap,
   { nodes, installed, signal, timeout }: InstallContext,
 ): Promise<void> {
   const resources = new Resources(api);
@@ -96,6 +98,7 @@ async function applyMissing(
       (mayLackImages && !isFallback(object) && differs(imagesShape, object, current[index])),
   );
   const moved = flux.filter((object, index) => isMoved(object, current[index]));
+  if (moved.length > 0) await checkMove?.();
   for (const object of missing) installed.add(objectName(object));
   const ofKind = (wanted: string) => missing.filter(({ kind }) => kind === wanted);
   const others = missing.filter(({ kind }) => !TIMED_KINDS.has(kind));

@@ -72,9 +72,7 @@ export async function reconcile(
   const suspended = unaffected.filter((name) => present.get(name)?.isSuspended === true);
   const others = unaffected.filter((name) => !suspended.includes(name));
   const platform: readonly string[] = componentNames(castle);
-  const awaited = isPush
-    ? []
-    : others.filter((name) => platform.includes(name) || present.get(name)?.verdict.kind === "true");
+  const awaited = isPush ? [] : others.filter((name) => platform.includes(name));
   await applyNow(run, watcher, awaited);
   await warnOfUnreadyApps(run, api, ["not ready"]);
   if (!isPush || affected.length > 0) {

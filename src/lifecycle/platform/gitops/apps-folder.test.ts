@@ -9,6 +9,7 @@ const WIKI = "home/apps/wiki/all.yaml";
 it.each([
   ["prepared before the first up", [WIKI, "home/apps/README.md"], false],
   ["one Kustomize tree", [WIKI, "home/apps/kustomization.yaml"], true],
+  ["a chart of the user's", ["home/apps/Chart.yaml", "home/apps/templates/wiki.yaml"], true],
   ["used beside an older castle", [...WRITTEN, WIKI], true],
   ["absent beside an older castle", WRITTEN, false],
   ["restored in a new lab", [...WRITTEN.slice(1), WIKI, "home/apps/Chart.yaml"], false],

@@ -37,7 +37,8 @@ export function isAppsFolderActive(gitops: GitopsSettings, paths: Paths): boolea
 export function isAppsFolderTaken(gitops: GitopsSettings, paths: Paths): boolean {
   if (gitops.apps !== undefined || isAppsFolderActive(gitops, paths)) return false;
   const files = listFiles(paths, appsFolder(gitops)).filter((path) => /\.ya?ml$/.test(path));
-  if (files.length === 0 || files.includes(APPS_MARKER)) return false;
+  const isOwnChart = files.some((path) => path === "values.yaml" || path.startsWith("templates/"));
+  if (files.length === 0 || (files.includes(APPS_MARKER) && !isOwnChart)) return false;
   return files.some((path) => !path.includes("/")) || listFiles(paths, overridesFolder(gitops)).length > 0;
 }
 
@@ -64,17 +65,28 @@ export async function assertAppsKept(
   const isWanted = hasAppsFolder(gitops);
   const isNewPlace = !paths.includes(`${generatedFolder(gitops)}/${RECORD_FILE}`);
   if (!isNewPlace && (isWanted || !isActive)) return;
-  const folders = listFiles(paths, appsFolder(gitops))
-    .flatMap((path) => /^([^./][^/]*)\//.exec(path)?.[1] ?? [])
-    .filter((name) => !RESERVED_FOLDERS.includes(name));
-  const running = (await readRunning()) ?? (isActive ? [...new Set(folders)] : []);
+  const running = (await readRunning()) ?? (isActive ? listFolders(gitops, paths) : []);
+  assertFoldersExist(gitops, paths, running);
+}
+
+function listFolders(gitops: GitopsSettings, paths: Paths): readonly string[] {
+  const names = listFiles(paths, appsFolder(gitops)).flatMap(
+    (path) => /^([^./][^/]*)\//.exec(path)?.[1] ?? [],
+  );
+  return [...new Set(names)].filter((name) => !RESERVED_FOLDERS.includes(name));
+}
+
+/** @throws CastleError platform/apps-dropped if Flux would not find these applications among these files */
+export function assertFoldersExist(gitops: GitopsSettings, paths: Paths, running: readonly string[]): void {
+  const isWanted = hasAppsFolder(gitops);
+  const folders = listFolders(gitops, paths);
   const dropped = running.filter((name) => !isWanted || !folders.includes(name));
   if (dropped.length === 0) return;
   const [cause, fix] = isWanted
     ? [`${appsFolder(gitops)} on branch ${gitops.branch} does not have them`, "copy their folders there"]
     : ["gitops.apps does not list their folder", `add ${appsFolderEntry(gitops)} to gitops.apps`];
   throw new CastleError("platform/apps-dropped", {
-    message: `Flux would delete the applications ${dropped.join(", ")}: ${cause}. Nothing was written`,
+    message: `Flux would delete the applications ${dropped.join(", ")}: ${cause}. They keep running`,
     hint: `${fix}; or undo the edit of castle.yaml and remove each first: castle app remove ${dropped[0]}`,
     details: { apps: dropped },
   });
