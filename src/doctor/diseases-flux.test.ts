@@ -76,6 +76,10 @@ test.each([
   ["correct the values", [rolledBack("execution error at (web/templates/web.yaml:4:9): host is required")]],
   ["valuesFrom", [release("web", [notReady("ValuesError", 'secrets "values" not found')])]],
   ["spec.timeout", [rolledBack(TIMEOUT)]],
+  [
+    "spec.timeout",
+    [rolledBack("client rate limiter Wait returned an error: rate: Wait(n=1) would exceed context deadline")],
+  ],
   ["spec.timeout", [rolledBack("context deadline exceeded")]],
   ["spec.timeout", [rolledBack("context canceled")]],
   ["add the dependency", [dependent("web", "db", 'helmreleases.helm.toolkit.fluxcd.io "db" not found')]],

@@ -9,7 +9,7 @@ import {
 
 /** Flux or Helm has applied the objects, and they did not become ready. */
 export const UNHEALTHY =
-  /health check failed|timeout waiting for|timed out waiting for|stalled resources|not ready\. status:|with chart \S+ (?:client rate limiter[^:]*: )?context (?:deadline exceeded|canceled)/;
+  /health check failed|timeout waiting for|timed out waiting for|stalled resources|not ready\. status:|with chart \S+ (?:client rate limiter|context (?:deadline exceeded|canceled))/;
 export const MISSING_SOURCE =
   /source\.toolkit\.fluxcd\.io "\S+" not found|source \S+ not found(?<!artifact not found)/i;
 export const MISSING_DEPENDENCY = /^DependencyNotReady: .*not found/;

@@ -13,10 +13,10 @@ it.each([
 
 /** Code that only runs for a lab, or checks for one before it names a command of the lab. */
 const LAB_ONLY = [
-  /^lab\/(?!parts)/,
+  /^lab\//,
   /^cli\/(?:commands|documents)\/lab\b/,
   /^context\/lab\.ts/,
-  /\/(?:console-hint|missing-workloads|watch-consoles|render\.run)\.ts/,
+  /\/(?:console-hint|missing-workloads|watch-consoles|render\.run|app\.run|diseases\/image-pull)\.ts/,
 ];
 
 it("no message that a rack can reach suggests castle lab", () => {
