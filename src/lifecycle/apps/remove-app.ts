@@ -5,8 +5,8 @@ import { runStep } from "../../journal/step.ts";
 import type { ApiCall } from "../../kubernetes/api.ts";
 import { assessCondition, conditionShape } from "../../kubernetes/conditions.ts";
 import { readIfExists, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
-import { Secret } from "../../support/secret.ts";
 import { type Deployer, readClusterObjects } from "../../apps/cluster-objects.ts";
+import { forgetWorkloadCertificates } from "../platform/certificates/workload-certificates.ts";
 import { type AppRun, waitInStep } from "./app-run.ts";
 import { checkFlux, requestFetch, watchFailure } from "./flux.ts";
 import { commitFolder, readFolder } from "./folder.ts";
@@ -51,7 +51,7 @@ export async function removeApp(run: AppRun): Promise<Removal & { readonly commi
   });
   await requestFetch(run);
   await waitForUninstall(run, removal);
-  await forgetCertificates(run, namespaces);
+  await forgetWorkloadCertificates(run, namespaces);
   await changeNamespaces(run, namespaces, { method: "DELETE" });
   for (const namespace of namespaces) await waitForNamespace(run, namespace);
   return { ...removal, commit };
@@ -68,15 +68,6 @@ async function changeNamespaces(
     const response = await api.call({ ...call, path, signal });
     if (response.status >= 300 && response.status !== 404) throw unexpectedResponseError(path, response);
   }
-}
-
-/** A rebuild would create the namespaces again for their saved certificates. A store can only overwrite. */
-async function forgetCertificates({ store }: AppRun, namespaces: readonly string[]): Promise<void> {
-  const saved = (await store.list()).filter(({ name }) =>
-    namespaces.some((one) => name.startsWith(`certificate-${one}_`)),
-  );
-  if (saved.length > 0)
-    await store.put(Object.fromEntries(saved.map(({ name }) => [name, new Secret("{}")])));
 }
 
 function identify({ kind, metadata }: Deployer): string {

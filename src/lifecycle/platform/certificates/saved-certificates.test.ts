@@ -7,7 +7,11 @@ import { serverCertificate } from "../../../lab/hypervisor/certificate.ts";
 import { Secret } from "../../../support/secret.ts";
 import { serializeCertificate } from "./certificate.ts";
 import { restoreCertificates } from "./saved-certificates.ts";
-import { restoreWorkloadCertificates, saveWorkloadCertificates } from "./workload-certificates.ts";
+import {
+  forgetWorkloadCertificates,
+  restoreWorkloadCertificates,
+  saveWorkloadCertificates,
+} from "./workload-certificates.ts";
 
 const SITE = { name: "blog", host: "blog.lan" };
 const directory = "https://192.168.1.1:14000/dir";
@@ -95,4 +99,12 @@ it.each([
   };
   const context = { api: { call }, store, sites: [], issuer: "ca.lan", now: new Date(), roots: undefined };
   expect(await restoreWorkloadCertificates(context)).toEqual(expected);
+});
+
+it("forgets the certificates of one namespace only", async () => {
+  const kept = new Map(
+    ["certificate-shop_tls", "certificate-shop-2_tls"].map((name) => [name, new Secret("saved")]),
+  );
+  await forgetWorkloadCertificates({ store: memoryStore(kept) }, ["shop"]);
+  expect([...kept.values()].map((value) => value.reveal())).toEqual(["{}", "saved"]);
 });

@@ -77,13 +77,15 @@ export async function restoreWorkloadCertificates(context: CertificateContext): 
   const { api, issuer, now, roots, signal } = context;
   const exists = async (path: string) => (await api.call({ path, signal })).status === 200;
   const sync = fluxObjectPath("Kustomization", { namespace: FLUX_NAMESPACE, name: SYNC_NAME });
+  const all = await readWorkloadCertificates(context);
+  const hasFlux = all.length > 0 && (await exists(sync));
   const restored = await Promise.all(
-    (await readWorkloadCertificates(context)).map(async (saved) => {
+    all.map(async (saved) => {
       if (saved.issuer !== issuer || validUntil(saved, now) === undefined) return [];
       if (roots !== undefined && !isIssuedBy(saved, `${roots}\n${saved.roots ?? ""}`)) return [];
       const { namespace, secret, chain, key } = saved;
       // Where Flux already runs, a missing namespace was removed with its application.
-      if ((await exists(sync)) && !(await exists(`/api/v1/namespaces/${namespace}`))) return [];
+      if (hasFlux && !(await exists(`/api/v1/namespaces/${namespace}`))) return [];
       const made = await createTlsSecret(
         api,
         { namespace, name: secret },
@@ -98,6 +100,17 @@ export async function restoreWorkloadCertificates(context: CertificateContext): 
     }),
   );
   return restored.flat();
+}
+
+/** A rebuild would create the namespaces again for their saved certificates. A store can only overwrite. */
+export async function forgetWorkloadCertificates(
+  { store }: Pick<CertificateContext, "store">,
+  namespaces: readonly string[],
+): Promise<void> {
+  const prefixes = namespaces.map((namespace) => storeName({ namespace, secret: "" }));
+  const saved = (await store.list()).filter(({ name }) => prefixes.some((one) => name.startsWith(one)));
+  if (saved.length > 0)
+    await store.put(Object.fromEntries(saved.map(({ name }) => [name, new Secret("{}")])));
 }
 
 export async function readWorkloadCertificates({
