@@ -178,6 +178,7 @@ func TestFluxIsReadyOnlyInItsNewestGeneration(t *testing.T) {
 		fluxKinds[1].path: `{"items":[
 			{"metadata":{"namespace":"flux-system","name":"old","generation":2},"spec":{"suspend":true},"status":{"observedGeneration":1,"conditions":[{"type":"Ready","status":"True"}]}},
 			{"metadata":{"namespace":"flux-system","name":"broken","generation":1},"status":{"observedGeneration":1,"conditions":[{"type":"Ready","status":"False"}]}}]}`,
+		fluxKinds[2].path: `{"items":[{"metadata":{"namespace":"flux-system","name":"chart","generation":1},"status":{"observedGeneration":1,"conditions":[{"type":"Ready","status":"False"}]}}]}`,
 	}
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer token of the pod" {
@@ -204,6 +205,7 @@ func TestFluxIsReadyOnlyInItsNewestGeneration(t *testing.T) {
 		"castle_flux_ready"+of("Kustomization", "old")+"0",
 		"castle_flux_suspended"+of("Kustomization", "old")+"1",
 		"castle_flux_ready"+of("Kustomization", "broken")+"0",
+		"castle_flux_ready"+of("HelmRelease", "chart")+"0",
 		`castle_source_up{source="flux"} 1`)
 }
 

@@ -44,6 +44,7 @@ type list struct {
 var fluxKinds = []struct{ kind, path string }{
 	{"GitRepository", "/apis/source.toolkit.fluxcd.io/v1/gitrepositories"},
 	{"Kustomization", "/apis/kustomize.toolkit.fluxcd.io/v1/kustomizations"},
+	{"HelmRelease", "/apis/helm.toolkit.fluxcd.io/v2/helmreleases"},
 }
 
 func (f *flux) collect(ctx context.Context) ([]sample, error) {

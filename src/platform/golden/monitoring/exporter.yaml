@@ -32,6 +32,12 @@ rules:
       - kustomizations
     verbs:
       - list
+  - apiGroups:
+      - helm.toolkit.fluxcd.io
+    resources:
+      - helmreleases
+    verbs:
+      - list
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -113,7 +119,7 @@ spec:
     spec:
       containers:
         - name: exporter
-          image: castle.local/exporter:v1
+          image: castle.local/exporter:v2
           ports:
             - name: http
               containerPort: 8080
