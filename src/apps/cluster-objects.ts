@@ -25,8 +25,6 @@ export const metadataShape = z.object({
 });
 export type Metadata = z.infer<typeof metadataShape>;
 
-export const HELM_API = "/apis/helm.toolkit.fluxcd.io/v2";
-
 export const fluxShape = z.object({
   metadata: metadataShape,
   spec: z
@@ -39,7 +37,9 @@ export const fluxShape = z.object({
       lastAppliedRevision: text,
       lastAttemptedRevision: text,
       /** Newest first. */
-      history: list(z.object({ lastReconciledStatus: text, chartName: text, chartVersion: text })),
+      history: list(
+        z.object({ lastReconciledStatus: text, chartName: text, chartVersion: text, metadata: strings }),
+      ),
     })
     .prefault({}),
 });
@@ -117,7 +117,7 @@ export async function readClusterObjects(api: Pick<KubernetesApi, "call">, signa
     ...workloads
   ] = await Promise.all([
     readKind("Kustomization", fluxListPath("Kustomization"), fluxShape),
-    readKind("HelmRelease", `${HELM_API}/helmreleases`, fluxShape),
+    readKind("HelmRelease", fluxListPath("HelmRelease"), fluxShape),
     read("/api/v1/services", serviceShape),
     read("/apis/networking.k8s.io/v1/ingresses", ingressShape),
     read("/apis/gateway.networking.k8s.io/v1/httproutes", httpRouteShape),

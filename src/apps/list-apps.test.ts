@@ -3,6 +3,7 @@ import {
   buildDeployment,
   buildFolder,
   buildObject,
+  buildRetry,
   labelOwner,
   READY,
   serveObjects,
@@ -49,6 +50,8 @@ it.each([
   ["not ready", {}, {}],
   ["not ready", {}, { readyReplicas: 1, replicas: 2, updatedReplicas: 1 }],
   ["failed", { status: FAILED }, {}],
+  ["failed", { status: buildRetry() }, undefined],
+  ["applying", { status: buildRetry("main@sha1:2") }, undefined],
   ["suspended", { spec: { suspend: true } }, undefined],
   ["applying", { status: {} }, undefined],
 ])("is %s with %j and the workload %j", async (state, fields, status) => {
@@ -65,6 +68,15 @@ it("is not ready if its certificate has failed", async () => {
   expect(await list({ kustomizations: [buildFolder("web")], certificates })).toMatchObject([
     { state: "not ready" },
   ]);
+});
+
+it("quotes Helm's error after a rollback", async () => {
+  const conditions = [
+    { type: "Ready", status: "False", reason: "RollbackSucceeded", message: "rolled back" },
+    { type: "Released", status: "False", message: "field is immutable" },
+  ];
+  const helmreleases = [buildObject("a/b", {}, { status: { conditions } })];
+  expect(await list({ helmreleases })).toMatchObject([{ state: "failed", message: "field is immutable" }]);
 });
 
 it("gives a release a minute to get its chart", async () => {

@@ -1,7 +1,8 @@
 import { quoteMessage } from "../support/quote.ts";
 import { revisionCommit } from "../gitops/flux-client.ts";
+import { assessFluxObject, findReleaseError, isFetchingSource } from "../gitops/flux-verdict.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
-import { assessCondition, reportsReady } from "../kubernetes/conditions.ts";
+import { reportsReady } from "../kubernetes/conditions.ts";
 import { APP_ANNOTATION, APPS, appsFolder } from "../platform/app-names.ts";
 import { componentNames } from "../platform/components.ts";
 import { FLUX_NAMESPACE } from "../platform/flux-controller.ts";
@@ -16,9 +17,6 @@ import {
   readClusterObjects,
   type Workload,
 } from "./cluster-objects.ts";
-
-/** Flux reports a source that it is still fetching like one that has failed. */
-const SOURCE_GRACE_MS = 60_000;
 
 type Health = Pick<App, "state" | "message">;
 
@@ -108,21 +106,19 @@ function findVersion({ kind, status }: Deployer, workloads: readonly Workload[])
 
 function assessDeployer(deployer: Deployer): Health {
   const { metadata, spec, status } = deployer;
-  const { kind, words } = assessCondition(deployer, "Ready");
-  const find = (type: string) => status.conditions.find((one) => one.type === type);
-  const message = quoteMessage(
-    words.startsWith("RetriesExceeded") ? (find("Released")?.message ?? words) : words,
-  );
+  const verdict = assessFluxObject(deployer);
+  const { kind } = verdict;
+  const ready = status.conditions.find(({ type }) => type === "Ready");
+  const message = quoteMessage(findReleaseError(deployer, verdict) ?? verdict.words);
   if (metadata.deletionTimestamp !== undefined)
     return { state: "removing", ...(kind === "false" ? { message } : {}) };
   if (spec.suspend) return { state: "suspended" };
-  const age = Date.now() - Date.parse(find("Ready")?.lastTransitionTime ?? "");
-  if (/^SourceNotReady|Source artifact not found/.test(words) && age < SOURCE_GRACE_MS)
-    return { state: "applying", message };
+  const age = Date.now() - Date.parse(ready?.lastTransitionTime ?? "");
+  if (isFetchingSource(verdict, age)) return { state: "applying", message };
   if (kind !== "waiting") return kind === "true" ? { state: "ready" } : { state: "failed", message };
   // A Kustomization is Unknown during each of its periodic runs.
   const isRoutine =
-    find("Ready")?.status === "Unknown" &&
+    ready?.status === "Unknown" &&
     status.history[0]?.lastReconciledStatus === "ReconciliationSucceeded" &&
     status.lastAppliedRevision === status.lastAttemptedRevision;
   return isRoutine ? { state: "ready" } : { state: "applying", message };

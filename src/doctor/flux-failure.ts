@@ -1,3 +1,4 @@
+import { FETCH_TIMEOUT_MS, NO_ARTIFACT } from "../gitops/flux-verdict.ts";
 import { reportsReady } from "../kubernetes/conditions.ts";
 import { FLUX_NAMESPACE } from "../platform/flux-controller.ts";
 import { SETTLE_MS, measureAge } from "./age.ts";
@@ -8,10 +9,8 @@ import { listLivePods } from "./manifests/live-pods.ts";
 import { objectName } from "./manifests/manifest.ts";
 import { addGitHint, kubectlCommand, patchCommand } from "./remedy.ts";
 
-/** How long a controller may take to look at a new object, or to fetch a source. */
-const PATIENCE_MS = 60_000;
-
-const NO_ARTIFACT = /^SourceNotReady|source is not ready|artifact not found|no artifact available/i;
+/** How long a controller may take to look at a new object. */
+const QUEUE_TIMEOUT_MS = 60_000;
 
 const CONTROLLERS: Readonly<Record<string, string>> = {
   HelmRelease: "helm-controller",
@@ -75,7 +74,7 @@ function mayGetSource(input: DoctorInput, { verdict, source, since, created }: F
   const isMissing =
     MISSING_SOURCE.test(verdict.words) && !input.manifests.some((one) => objectName(one) === source);
   // Each retry of a HelmChart renews the time of its condition.
-  return isMissing ? measureAge(input, created) < SETTLE_MS : measureAge(input, since) < PATIENCE_MS;
+  return isMissing ? measureAge(input, created) < SETTLE_MS : measureAge(input, since) < FETCH_TIMEOUT_MS;
 }
 
 function isSource({ manifest }: FluxObject): boolean {
@@ -111,7 +110,7 @@ function diagnoseUnseen(
   peers: readonly FluxObject[],
 ): DiagnosisBody | undefined {
   const age = measureAge(input, created);
-  if (created === undefined || age < PATIENCE_MS) return undefined;
+  if (created === undefined || age < QUEUE_TIMEOUT_MS) return undefined;
   const controller = CONTROLLERS[manifest.kind] ?? "source-controller";
   return {
     severity: "critical",
@@ -121,7 +120,7 @@ function diagnoseUnseen(
     // A controller works on a few objects at a time, for minutes each, and the others queue.
     isOnlySymptom: peers.some(
       ({ verdict, since }) =>
-        verdict.words.startsWith("Progressing") && measureAge(input, since) < 10 * PATIENCE_MS,
+        verdict.words.startsWith("Progressing") && measureAge(input, since) < 10 * QUEUE_TIMEOUT_MS,
     ),
     message: `Flux has never looked at it in ${Math.round(age / 60_000)} minutes`,
     evidence: [`${object}: made ${created.toISOString()}, no status`],

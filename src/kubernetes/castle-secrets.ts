@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import type { KubernetesApi } from "./api.ts";
+import { METADATA_ONLY } from "./read-resource.ts";
 import type { KubernetesObject } from "./object.ts";
 
 export interface ClusterSecret {
@@ -39,8 +40,6 @@ export function ownSecret(
 }
 
 const SELECTOR = `app.kubernetes.io/managed-by=${OWN_LABELS["app.kubernetes.io/managed-by"]}`;
-/** Names without content: the values never leave the API server. */
-const METADATA_ONLY = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
 
 /** The Secrets that castle itself put into the cluster, sorted. @throws CastleError kubernetes/… */
 export async function listCastleSecrets(

@@ -5,10 +5,14 @@ import type { ApiResponse, KubernetesApi } from "./api.ts";
 /** What the API server says in its own name. */
 const refusalShape = z.object({ kind: z.literal("Status"), message: z.string().optional() });
 
+/** Accepts a list without the content of its objects. The server still reads and decrypts each of them. */
+export const METADATA_ONLY = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
+
 export interface ReadOptions<T> {
   readonly path: string;
   readonly shape: z.ZodType<T>;
   readonly signal: AbortSignal | undefined;
+  readonly accept?: string;
   /** Milliseconds. */
   readonly timeout?: number;
 }

@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { buildRetry } from "../../../test/fixtures/app-cluster.ts";
 import { object, platformExamination } from "../../../test/fixtures/examination/platform.ts";
 import { APP_ANNOTATION } from "../../platform/app-names.ts";
 import { clusterState } from "../examine/cluster.ts";
@@ -52,6 +53,11 @@ function listFailing(added: Parameters<typeof object>[0]): readonly string[] {
 
 it.each([
   ["a failed Kustomization", { ...folder, ...failed("Ready") }, ["applications/shop"]],
+  [
+    "a Kustomization that repeats its health checks",
+    { ...folder, status: buildRetry() },
+    ["applications/shop"],
+  ],
   ["a failed HelmRelease", { ...release, ...failed("Ready") }, ["applications/shop"]],
   ["a suspended HelmRelease", { ...release, ...failed("Ready"), spec: { suspend: true } }, []],
   ["a Deployment in kube-system", deployment, ["workloads/shop"]],

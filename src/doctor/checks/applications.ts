@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { isFetchingSource } from "../../gitops/flux-verdict.ts";
 import { componentNames } from "../../platform/components.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import type { Check } from "../check.ts";
@@ -12,8 +13,6 @@ import { isPlatform, nameApplication } from "./application-name.ts";
 
 /** Milliseconds that an order may take. */
 const ORDER_TIMEOUT_MS = 10 * 60_000;
-/** Flux reports a source that it is still fetching like one that has failed. */
-const FETCH_TIMEOUT_MS = 60_000;
 
 /** Their workloads and load balancers have checks of their own. */
 export const applications: Check = {
@@ -29,11 +28,7 @@ export const applications: Check = {
       .filter(
         ({ object, suspended, verdict }) => verdict.kind === "false" && !suspended && !components.has(object),
       )
-      .filter(
-        ({ manifest, verdict }) =>
-          !/^(?:SourceNotReady|ArtifactFailed)/.test(verdict.words) ||
-          measureUnready(manifest, at) > FETCH_TIMEOUT_MS,
-      )
+      .filter(({ manifest, verdict }) => !isFetchingSource(verdict, measureUnready(manifest, at)))
       .map(
         ({ manifest, object, verdict, releaseError }): Finding => ({
           severity: "critical",

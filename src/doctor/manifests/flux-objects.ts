@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { type Verdict, assessCondition, conditionShape, observedShape } from "../../kubernetes/conditions.ts";
+import { assessFluxObject, findReleaseError } from "../../gitops/flux-verdict.ts";
+import { type Verdict, conditionShape } from "../../kubernetes/conditions.ts";
 import { lenientList } from "./lenient.ts";
 import type { Manifest } from "./manifest.ts";
 import { objectName } from "./manifest.ts";
@@ -9,8 +10,16 @@ const Reference = z.object({
   name: z.string(),
   namespace: z.string().optional(),
 });
+const Attempt = z
+  .object({
+    chartVersion: z.string(),
+    status: z.string(),
+    lastReconciledStatus: z.string(),
+    metadata: z.record(z.string(), z.string()),
+  })
+  .partial();
 const Flux = z.object({
-  metadata: z.object({ creationTimestamp: z.iso.datetime().optional() }),
+  metadata: z.object({ creationTimestamp: z.iso.datetime().optional(), generation: z.number().optional() }),
   spec: z.object({
     suspend: z.boolean().default(false),
     type: z.string().optional(),
@@ -24,8 +33,9 @@ const Flux = z.object({
       observedGeneration: z.number().optional(),
       artifact: z.object({ revision: z.string() }).optional(),
       lastAppliedRevision: z.string().optional(),
+      lastAttemptedRevision: z.string().optional(),
       helmChart: z.string().optional(),
-      history: lenientList(z.object({ chartVersion: z.string(), status: z.literal("deployed") })),
+      history: lenientList(Attempt),
       conditions: lenientList(conditionShape.extend({ lastTransitionTime: z.coerce.date().optional() })),
     })
     .prefault({}),
@@ -60,26 +70,24 @@ export function fluxObjects(
   return manifests.flatMap((manifest): FluxObject[] => {
     // Kustomize's own file is of that kind as well.
     if (manifest.kind !== kind || !manifest.apiVersion.includes(".toolkit.fluxcd.io/")) return [];
-    const [found, observed] = [
-      Flux.safeParse(manifest.body).data,
-      observedShape.safeParse(manifest.body).data,
-    ];
-    if (found === undefined || observed === undefined) return [];
+    const found = Flux.safeParse(manifest.body).data;
+    if (found === undefined) return [];
     const { metadata, spec, status } = found;
     // A HelmRepository of this type only holds settings, and never gets a status.
     if (spec.type === "oci") return [];
-    const verdict = assessCondition(observed, "Ready");
+    const verdict = assessFluxObject(found);
+    const deployed = status.history.find((one) => one.status === "deployed");
     return [
       {
         manifest,
         object: objectName(manifest),
         suspended: spec.suspend,
         created: metadata.creationTimestamp === undefined ? undefined : new Date(metadata.creationTimestamp),
-        seen: (status.observedGeneration ?? -1) >= 0 || observed.status?.conditions !== undefined,
+        seen: (status.observedGeneration ?? -1) >= 0 || status.conditions.length > 0,
         verdict,
         since: status.conditions.find(({ type }) => type === "Ready")?.lastTransitionTime,
         releaseError: findReleaseError(found, verdict),
-        revision: status.artifact?.revision ?? status.lastAppliedRevision ?? status.history[0]?.chartVersion,
+        revision: status.artifact?.revision ?? status.lastAppliedRevision ?? deployed?.chartVersion,
         branch: spec.ref?.branch,
         source: findSource(found, manifest),
         dependencies: spec.dependsOn.map(({ name, namespace = manifest.namespace }) =>
@@ -95,14 +103,6 @@ function findSource({ spec, status }: z.infer<typeof Flux>, manifest: Manifest):
   if (reference === undefined) return status.helmChart && `HelmChart ${status.helmChart}`;
   const { kind = "GitRepository", namespace = manifest.namespace, name } = reference;
   return objectName({ kind, namespace, name });
-}
-
-function findReleaseError({ status }: z.infer<typeof Flux>, { words }: Verdict): string | undefined {
-  if (!/^(?:RetriesExceeded|MissingRollbackTarget|(?:Rollback|Uninstall)Succeeded)/.test(words))
-    return undefined;
-  return status.conditions.find(
-    (one) => ["Released", "TestSuccess"].includes(one.type) && one.status === "False",
-  )?.message;
 }
 
 /** The HelmRelease or Kustomization that applied an object, by Flux's labels. */

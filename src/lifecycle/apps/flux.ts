@@ -6,12 +6,12 @@ import { assessCondition } from "../../kubernetes/conditions.ts";
 import { readIfExists } from "../../kubernetes/read-resource.ts";
 import { appKustomization, APPS } from "../../platform/app-names.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
-import { fluxShape, HELM_API } from "../../apps/cluster-objects.ts";
+import { fluxShape } from "../../apps/cluster-objects.ts";
 import { type AppRun, waitInStep } from "./app-run.ts";
 import type { ChartReference } from "./chart-reference.ts";
 
 const SOURCE = fluxObjectPath("GitRepository", { namespace: FLUX_NAMESPACE, name: APPS });
-const FOLDER_LIST = `${HELM_API}/namespaces/${FLUX_NAMESPACE}/helmreleases/${APPS}`;
+const FOLDER_LIST = fluxObjectPath("HelmRelease", { namespace: FLUX_NAMESPACE, name: APPS });
 /** Until Flux has tried again, it shows the failure from before the commit. */
 const FAILURE_GRACE_MS = 8_000;
 

@@ -9,6 +9,8 @@ import {
   type Metadata,
   metadataShape,
 } from "../../apps/cluster-objects.ts";
+import { METADATA_ONLY, readIfExists } from "../../kubernetes/read-resource.ts";
+import { mapLimit } from "../../support/map-limit.ts";
 import type { AppRun } from "./app-run.ts";
 import { assertNotSuspended } from "./flux.ts";
 import { findOwned, objectShape, REMOVAL_ANNOTATION } from "./ownership.ts";
@@ -106,16 +108,23 @@ async function listInstances(
   goes: (object: { metadata: Metadata }) => boolean,
   signal: AppRun["signal"],
 ) {
-  const definitions = (await listItems(api, DEFINITIONS, definitionShape, signal)).filter(goes).filter(
+  // The schemas of all definitions can be tens of megabytes.
+  const shape = z.object({ items: z.array(objectShape) });
+  const all = await readIfExists(api, { path: DEFINITIONS, accept: METADATA_ONLY, shape, signal });
+  const definitions = (all?.items ?? []).filter(goes).filter(
     // Helm never deletes those of a chart's crds folder, and does not annotate them.
     ({ metadata: { labels, annotations } }) =>
       !("helm.toolkit.fluxcd.io/name" in labels) || "meta.helm.sh/release-name" in annotations,
   );
-  const lists = definitions.map(({ spec: { group, names, versions } }) => {
+  const lists = await mapLimit(definitions, 4, async ({ metadata }) => {
+    const path = `${DEFINITIONS}/${metadata.name}`;
+    const definition = await readIfExists(api, { path, shape: definitionShape, signal });
+    if (definition === undefined) return [];
+    const { group, names, versions } = definition.spec;
     const version = versions.find(({ storage }) => storage)?.name;
     return listItems(api, `/apis/${group}/${version}/${names.plural}`, instanceShape, signal);
   });
-  return (await Promise.all(lists)).flat().filter(({ metadata }) => metadata.ownerReferences.length === 0);
+  return lists.flat().filter(({ metadata }) => metadata.ownerReferences.length === 0);
 }
 
 function isProtected({ labels, annotations }: Metadata): boolean {

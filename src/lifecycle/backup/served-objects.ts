@@ -3,6 +3,7 @@ import { REGISTRY, type Keys } from "../../backup/snapshot/history.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
+import { METADATA_ONLY } from "../../kubernetes/read-resource.ts";
 import { discoverKinds, type Kind, listObjects } from "../../kubernetes/kinds.ts";
 import type { Secret } from "../../support/secret.ts";
 
@@ -22,8 +23,6 @@ const listShape = z.object({
     .nullable(),
 });
 
-/** Asks for names without content. The server reads and decrypts each object all the same. */
-const METADATA_ONLY = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
 /** Kinds that etcd stores under another name. Source: k8s.io/kubernetes, pkg/registry. */
 const ETCD_PREFIXES: Readonly<Record<string, string>> = {
   nodes: "minions",

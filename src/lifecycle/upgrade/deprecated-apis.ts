@@ -2,7 +2,7 @@ import { z } from "zod";
 import type { Finding } from "../../doctor/finding.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+import { unexpectedResponseError, METADATA_ONLY } from "../../kubernetes/read-resource.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { minorOf } from "../../spec/versions.ts";
@@ -119,9 +119,6 @@ const objectsShape = z.object({
     }),
   ),
 });
-
-/** The objects' own records are all that counts, not their content. */
-const METADATA_ONLY = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
 
 /** Who wrote objects in this version, by the objects' own records; clients that only read leave none. */
 async function listWriters(
