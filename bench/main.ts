@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { partsCatalogue } from "../src/parts/catalogue.ts";
 import { PartsStore } from "../src/parts/store.ts";
+import { CastleCommand } from "../test/e2e/castle-command.ts";
 import { withCleanup } from "./ending.ts";
 import { benchOptions } from "./options.ts";
 import { type Answer, document, table } from "./report.ts";
@@ -23,7 +24,9 @@ const options = benchOptions(
 );
 const installation = fileURLToPath(new URL("..", import.meta.url));
 const interrupted = new AbortController();
-for (const name of ["SIGINT", "SIGTERM"] as const) process.once(name, () => interrupted.abort());
+// Not `once`: without a listener, the process would exit before the section has removed its lab.
+for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => interrupted.abort());
+CastleCommand.signal = interrupted.signal;
 
 const cache = process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache");
 const store = new PartsStore({
@@ -37,6 +40,7 @@ const answers: Answer[] = [];
 const readyByHand: number[] = [];
 for (const section of sections) {
   if (options.sections.length > 0 && !options.sections.includes(section.name)) continue;
+  interrupted.signal.throwIfAborted();
   const folder = await mkdtemp(join(tmpdir(), `castle-bench-${section.name}-`));
   const bench = {
     installation,

@@ -1,3 +1,4 @@
+import { waitUntilIdle } from "../test/e2e/blog-castle.ts";
 import { CastleCommand } from "../test/e2e/castle-command.ts";
 import { ManifestsClone } from "../test/e2e/manifests-clone.ts";
 import { componentOverride } from "../test/e2e/person-git.ts";
@@ -98,6 +99,7 @@ async function pushAgain(
   for (let count = 1; count <= runs; count += 1) {
     const run: number[] = [];
     for (const { component, override } of CHANGES) {
+      await waitUntilIdle(castle);
       await manifests.push(`clusters/${NAME}/overrides/${component}/kustomization.yaml`, override(count));
       const start = performance.now();
       await castle.run("reconcile");

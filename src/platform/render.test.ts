@@ -51,7 +51,7 @@ function manifests(castle: Castle): Manifest[] {
 }
 
 function ownImages(castle: Castle): string[] {
-  const found = text(castle).matchAll(/image: (\S*(?:exporter|placeholder):v1)$/gm);
+  const found = text(castle).matchAll(/image: (\S*(?:exporter|placeholder):v\d+)$/gm);
   return [...found].map(([, name = ""]) => name);
 }
 

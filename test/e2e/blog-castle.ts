@@ -148,23 +148,8 @@ export class BlogCastle {
   }
 
   /** Every release leaves work behind: old pods end, and Flux' other components take the new revision. */
-  async waitUntilIdle(): Promise<void> {
-    const ask = (namespace: string, kind: string, field: string) =>
-      this.castle.kubectl("-n", namespace, "get", kind, "-o", `jsonpath={.items[*].${field}}`);
-    await poll(
-      async () => {
-        const [ending, applied] = await Promise.all([
-          ask("site-blog", "pods", "metadata.deletionTimestamp"),
-          ask("flux-system", "kustomizations", "status.lastAppliedRevision"),
-        ]);
-        return ending === "" && new Set(applied.split(" ")).size === 1 ? true : undefined;
-      },
-      {
-        interval: COMMAND_INTERVAL_MS,
-        timeout: 120_000,
-        onTimeout: () => new Error("the castle does not come to rest"),
-      },
-    );
+  waitUntilIdle(): Promise<void> {
+    return waitUntilIdle(this.castle);
   }
 
   /** How many rollouts the site's Deployment has had. */
@@ -215,4 +200,23 @@ export class BlogCastle {
     if (git === undefined) throw new Error("the lab was raised with a platform and has no Git server");
     return git.author;
   }
+}
+
+export async function waitUntilIdle(castle: CastleCommand): Promise<void> {
+  const ask = (namespace: string, kind: string, field: string) =>
+    castle.kubectl("-n", namespace, "get", kind, "-o", `jsonpath={.items[*].${field}}`);
+  await poll(
+    async () => {
+      const [ending, applied] = await Promise.all([
+        ask("site-blog", "pods", "metadata.deletionTimestamp"),
+        ask("flux-system", "kustomizations", "status.lastAppliedRevision"),
+      ]);
+      return ending === "" && new Set(applied.split(" ")).size === 1 ? true : undefined;
+    },
+    {
+      interval: COMMAND_INTERVAL_MS,
+      timeout: 120_000,
+      onTimeout: () => new Error("the castle does not come to rest"),
+    },
+  );
 }

@@ -39,6 +39,8 @@ export class CastleCommand {
   readonly #outputs: string[] = [];
   /** Called before a command that had to succeed throws. */
   static onFailure: ((castle: CastleCommand) => Promise<void>) | undefined;
+  /** Once it is aborted, `run` throws. `remove` still works. */
+  static signal: AbortSignal | undefined;
   static readonly #prepared: CastleCommand[] = [];
 
   private constructor(folder: string, name: string, states = join(folder, "labs")) {
@@ -132,6 +134,7 @@ export class CastleCommand {
 
   /** @returns standard output @throws Error with all that castle said, where it did not end with 0 */
   async run(...args: readonly string[]): Promise<string> {
+    CastleCommand.signal?.throwIfAborted();
     const { exitCode, stdout, stderr } = await this.try(...args);
     if (exitCode === 0) return stdout;
     const pressure = await describePressure();
