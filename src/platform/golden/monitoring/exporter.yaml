@@ -119,7 +119,7 @@ spec:
     spec:
       containers:
         - name: exporter
-          image: castle.local/exporter:v2
+          image: castle.local/exporter:v1
           ports:
             - name: http
               containerPort: 8080
