@@ -21,7 +21,7 @@ export function reportsReady(
   return conditions.some(({ type, status }) => type === "Ready" && status === "True");
 }
 
-export const observedShape = z.object({
+const observedShape = z.object({
   metadata: z.object({ generation: z.number().optional() }),
   status: z
     .looseObject({
