@@ -154,6 +154,12 @@ export interface Network {
   /** Time servers; none means that the nodes keep Talos' default. */
   readonly ntp: readonly string[];
   readonly vlan?: number;
+  /** The pod network, from network.cni or from the patches that turn flannel off. */
+  readonly cni: "flannel" | "cilium" | "none";
+  /** Whether Talos deploys kube-proxy. */
+  readonly kubeProxy: boolean;
+  /** Whether Talos deploys CoreDNS. */
+  readonly coreDns: boolean;
 }
 
 export type Role = "controlplane" | "worker";
@@ -162,6 +168,10 @@ export interface CastleNode {
   /** Host name in Talos and Kubernetes, and the machine's name in Proxmox, for example fortress-cp-1. */
   readonly name: string;
   readonly role: Role;
+  /** controlPlanes, workers, or a key of nodes.pools. */
+  readonly pool: string;
+  /** Whether pods run here: true for workers, and for control planes without Kubernetes' own taint. */
+  readonly workloads: boolean;
   readonly address: string;
   /** Upper case, Proxmox' own prefix: BC:24:11:xx:xx:xx. Derived from castle and node name. */
   readonly mac: string;
@@ -173,8 +183,63 @@ export interface CastleNode {
   readonly memory: number;
   /** GiB */
   readonly disk: number;
+  /** Absent: the hypervisor's. */
+  readonly datastore?: string;
+  /** Absent: x86-64-v2-AES. */
+  readonly cpuType?: string;
+  /** Absent: Proxmox' default, i440fx. */
+  readonly machine?: "q35" | "i440fx";
+  /** Absent: bios. */
+  readonly firmware?: "bios" | "uefi";
+  /** Besides the system disk. */
+  readonly disks: readonly DataDisk[];
+  /** Besides the first network card. */
+  readonly nics: readonly NetworkCard[];
+  readonly pci: readonly PciDevice[];
+  readonly usb: readonly UsbDevice[];
+  /** The topology labels of its host, with the user's on top. */
+  readonly labels: Readonly<Record<string, string>>;
+  readonly taints: readonly Taint[];
+  /** talos.extensions and the node's own. */
+  readonly extensions: readonly string[];
   /** Talos machine config patches of this node alone: strategic merge documents. */
   readonly patches: readonly MachinePatch[];
+}
+
+export interface DataDisk {
+  /** GiB */
+  readonly size: number;
+  /** Absent: the node's. */
+  readonly datastore?: string;
+}
+
+export interface NetworkCard {
+  readonly mac: string;
+  readonly bridge: string;
+  readonly vlan?: number;
+  readonly mtu?: number;
+  /** With its prefix, for example 10.0.40.21/24. */
+  readonly address?: string;
+  /** With neither DHCP nor an address, the card is left to the user's patches. */
+  readonly dhcp: boolean;
+}
+
+export interface PciDevice {
+  readonly mapping: string;
+  readonly pcie?: boolean;
+  readonly rombar?: boolean;
+  readonly mdev?: string;
+}
+
+export interface UsbDevice {
+  readonly mapping: string;
+  readonly usb3?: boolean;
+}
+
+export interface Taint {
+  readonly key: string;
+  readonly value?: string;
+  readonly effect: "NoSchedule" | "PreferNoSchedule" | "NoExecute";
 }
 
 export type MachinePatch = Readonly<Record<string, unknown>>;
@@ -217,4 +282,6 @@ export interface TalosSettings {
   readonly patches: readonly MachinePatch[];
   /** Official system extensions by name, for example siderolabs/qemu-guest-agent. */
   readonly extensions: readonly string[];
+  /** Part of the image's schematic. */
+  readonly kernelArgs: readonly string[];
 }

@@ -22,6 +22,7 @@ export function resolve(spec: Spec, outline: Outline): Castle {
       version: version ?? DEFAULT_TALOS,
       patches: patches ?? [],
       extensions: extensions ?? [],
+      kernelArgs: [],
       ...(discovery === undefined ? {} : { discovery }),
     },
     kubernetes: { version: spec.kubernetes?.version ?? defaultKubernetes(version ?? DEFAULT_TALOS) },
@@ -45,6 +46,9 @@ function resolveNetwork(spec: Spec, outline: Outline): Network {
     dns: dns ?? [gateway],
     ntp: ntp ?? [],
     ...(vlan === undefined ? {} : { vlan }),
+    cni: "flannel",
+    kubeProxy: true,
+    coreDns: true,
   };
 }
 
@@ -102,6 +106,8 @@ function resolveNodes(spec: Spec, outline: Outline, { kind, hosts }: Hypervisor)
     return {
       name,
       role,
+      pool: role === "worker" ? "workers" : "controlPlanes",
+      workloads: role === "worker",
       address: formatAddress(address),
       mac: known(macs.get(name)),
       vmid: vmId(spec.castle, { role, index }, from),
@@ -109,6 +115,13 @@ function resolveNodes(spec: Spec, outline: Outline, { kind, hosts }: Hypervisor)
       cores: groupSpec?.cores ?? usual.cores,
       memory: known(parseSize(groupSpec?.memory ?? usual.memory)),
       disk: known(parseSize(groupSpec?.disk ?? usual.disk)) / 1024,
+      disks: [],
+      nics: [],
+      pci: [],
+      usb: [],
+      labels: {},
+      taints: [],
+      extensions: spec.talos?.extensions ?? [],
       patches: spec.nodes?.patches?.[name] ?? [],
     };
   });

@@ -11,6 +11,15 @@ function node(role: CastleNode["role"], index: number): CastleNode {
     cores: role === "controlplane" ? 2 : 4,
     memory: role === "controlplane" ? 4096 : 8192,
     disk: role === "controlplane" ? 20 : 50,
+    pool: role === "worker" ? "workers" : "controlPlanes",
+    workloads: role === "worker",
+    disks: [],
+    nics: [],
+    pci: [],
+    usb: [],
+    labels: {},
+    taints: [],
+    extensions: [],
     patches: [],
   };
 }
@@ -26,6 +35,9 @@ export function testCastle(change: Partial<Castle> = {}): Castle {
       vip: "192.168.1.210",
       dns: ["192.168.1.1"],
       ntp: [],
+      cni: "flannel",
+      kubeProxy: true,
+      coreDns: true,
     },
     nodes: [
       ...[1, 2, 3].map((index) => node("controlplane", index)),
@@ -39,7 +51,7 @@ export function testCastle(change: Partial<Castle> = {}): Castle {
       imageDatastore: "local",
       bridge: "vmbr0",
     },
-    talos: { version: "v1.11.5", patches: [], extensions: [] },
+    talos: { version: "v1.11.5", patches: [], extensions: [], kernelArgs: [] },
     kubernetes: { version: "v1.34.4" },
     ...change,
   };

@@ -118,7 +118,7 @@ export function createThrowawaySpec(castle: Castle): Castle {
     nodes: [createThrowawayNode(name, first)],
     hypervisor,
     // Patches and extensions are for machines that a lab does not have.
-    talos: { version: castle.talos.version, patches: [], extensions: [] },
+    talos: { version: castle.talos.version, patches: [], extensions: [], kernelArgs: [] },
     kubernetes: castle.kubernetes,
     secrets: { kind: "file" },
     sites: [],
@@ -137,6 +137,15 @@ function createThrowawayNode(castle: string, first: CastleNode): CastleNode {
     cores: 2,
     memory: 2048,
     disk: 10,
+    pool: first.pool,
+    workloads: false,
+    disks: [],
+    nics: [],
+    pci: [],
+    usb: [],
+    labels: {},
+    taints: [],
+    extensions: [],
     patches: [],
   };
 }

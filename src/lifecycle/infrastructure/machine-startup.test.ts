@@ -1,22 +1,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, test } from "vitest";
+import { fortressNode } from "../../../test/fixtures/talos/castle.ts";
 import { machineAddress } from "../../infra/address.ts";
 import type { StepEvent } from "../../journal/step.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { MachineStartup } from "./machine-startup.ts";
 
-const nodes = ["cp-1", "worker-1"].map((name) => ({
-  name,
-  role: "worker" as const,
-  address: "",
-  mac: "",
-  vmid: 0,
-  host: "",
-  cores: 1,
-  memory: 1,
-  disk: 1,
-  patches: [],
-}));
+const nodes = ["cp-1", "worker-1"].map((name) => ({ ...fortressNode("worker", 1), name }));
 
 test("a node is late only after its machine has run for the whole timeout", async () => {
   const startup = new MachineStartup(nodes, () => undefined);

@@ -11,7 +11,7 @@ import type { Versions } from "../../spec/versions.ts";
 export function createTwinSpec(castle: Castle, running: Versions): Castle {
   const { name, network, hypervisor, nodes, talos } = castle;
   const isInLab = hypervisor.kind === "lab";
-  const { cidr, prefix, gateway, vip, vipWarden } = network;
+  const { cidr, prefix, gateway, vip, vipWarden, cni, kubeProxy, coreDns } = network;
   return {
     name,
     network: {
@@ -24,6 +24,9 @@ export function createTwinSpec(castle: Castle, running: Versions): Castle {
         : { vipWarden: ownImage(undefined, "vip-warden", versions.vipWarden) }),
       dns: [gateway],
       ntp: [],
+      cni,
+      kubeProxy,
+      coreDns,
     },
     nodes: isInLab ? nodes : nodes.map(keepPortablePatches),
     hypervisor: throwawayHypervisor(castle, { purpose: "twin", hosts: hypervisor.hosts }),
@@ -31,6 +34,7 @@ export function createTwinSpec(castle: Castle, running: Versions): Castle {
       version: running.talos,
       patches: isInLab ? talos.patches : selectPortable(talos.patches),
       extensions: [],
+      kernelArgs: [],
     },
     kubernetes: { version: running.kubernetes },
     secrets: { kind: "file" },
