@@ -144,7 +144,9 @@ export const documents = {
   CastleRaised: z
     .object({
       castle: z.string(),
-      vip: z.string(),
+      vip: z
+        .string()
+        .meta({ description: "The address of the API: the VIP or, without one, the control plane's" }),
       nodes: z.array(z.string()),
       milliseconds: z.object({
         machines: milliseconds,
@@ -175,7 +177,14 @@ export const documents = {
       healthy: z.boolean(),
       nodes: z.array(nodeStatus),
       etcd: z.object({ voters: z.array(z.string()), leader: z.string().optional() }),
-      vip: z.object({ address: z.string(), holder: z.string().optional() }),
+      vip: z.object({
+        address: z.string(),
+        holder: z.string().optional(),
+        off: z
+          .literal(true)
+          .optional()
+          .meta({ description: "There is no VIP; the address is the control plane's" }),
+      }),
       kubernetes: z
         .string()
         .optional()

@@ -9,5 +9,7 @@ export interface Check {
   readonly title: string;
   /** The nodes whose machine API it needs: if none of them answered, the result is unknown. */
   readonly requires?: "nodes" | "control planes";
+  /** Absent: it applies to every castle. */
+  readonly appliesTo?: (castle: Examination["castle"]) => boolean;
   readonly judge: (examination: Examination) => Verdict;
 }

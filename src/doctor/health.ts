@@ -71,7 +71,8 @@ export interface Health {
 
 /** Runs all checks on an examination. */
 export function judgeHealth(examination: Examination): Health {
-  const results = checks.map(({ id, title, requires, judge }): CheckResult => {
+  const applicable = checks.filter(({ appliesTo }) => appliesTo?.(examination.castle) ?? true);
+  const results = applicable.map(({ id, title, requires, judge }): CheckResult => {
     const verdict = explainUnreachable(requires, examination) ?? judge(examination);
     if ("unknown" in verdict) {
       return { id, title, verdict: "unknown", findings: [], unknown: verdict.unknown };

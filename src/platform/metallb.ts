@@ -24,7 +24,7 @@ const IMAGES = {
 
 /** MetalLB in its native layer-2 mode, no FRR, no BGP session, and the castle's addresses. */
 export const metallb: Descriptor<typeof IMAGES> = {
-  isEnabled: ({ loadBalancer }) => loadBalancer !== undefined,
+  isEnabled: ({ loadBalancer }) => loadBalancer !== undefined && loadBalancer.provider === undefined,
   dependsOn: [],
   images: IMAGES,
   manifests: {

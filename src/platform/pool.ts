@@ -6,7 +6,7 @@ import type { Castle } from "../spec/castle.ts";
  * and a rebuilt castle is found where the old one was.
  */
 export function ingressAddress({ loadBalancer }: Castle): string | undefined {
-  return loadBalancer?.pool.split("-")[0];
+  return loadBalancer?.pool?.split("-")[0];
 }
 
 /** How many of a pool's addresses are probed: a pool is rarely longer, and probing a whole network would take long. */

@@ -10,9 +10,16 @@ export interface Castle {
   readonly hypervisor: Hypervisor;
   readonly talos: TalosSettings;
   readonly kubernetes: { readonly version: string };
-  /** FIRST-LAST, both included. */
-  readonly loadBalancer?: { readonly pool: string };
+  readonly loadBalancer?: {
+    /** Absent: MetalLB. */
+    readonly provider?: "cilium" | "external";
+    /** FIRST-LAST, both included. Only an external load balancer can be without. */
+    readonly pool?: string;
+  };
   readonly ingress?: {
+    /** Absent: the first of the pool, or any that an external load balancer assigns. */
+    readonly address?: string;
+    readonly service?: IngressService;
     readonly tls?: CertificateSettings;
     /** Hosts of HTTPRoutes, which castle's Gateway has a certificate for; the first label may be a `*`. */
     readonly hosts?: readonly string[];
@@ -29,6 +36,14 @@ export interface Castle {
   readonly upgrade?: { readonly checks: readonly UpgradeCheck[] };
   readonly disks?: { readonly encryption?: DiskEncryption };
   readonly sites?: readonly Site[];
+}
+
+/** The user's settings for the Service of the ingress. */
+interface IngressService {
+  readonly annotations?: Readonly<Record<string, string>> | undefined;
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+  readonly loadBalancerClass?: string | undefined;
+  readonly externalTrafficPolicy?: "Cluster" | "Local" | undefined;
 }
 
 interface CertificateSettings extends IssuerSettings {
@@ -143,7 +158,8 @@ export interface Network {
   readonly cidr: string;
   readonly prefix: number;
   readonly gateway: string;
-  readonly vip: string;
+  /** Absent: there is one control plane, and the API is at its address. See `apiAddress`. */
+  readonly vip?: string;
   /**
    * The image of the warden that lets the VIP leave a dead control plane within seconds; undefined: none runs, and Talos
    * takes up to a minute.

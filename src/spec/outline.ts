@@ -57,6 +57,7 @@ function pool(draft: Draft, labNetwork: Cidr | undefined): AddressRange | undefi
   const path = ["loadBalancer", "pool"];
   const text = draft.text(path);
   if (text !== undefined) return parseRange(text);
+  if (draft.text(["loadBalancer", "provider"]) === "external") return undefined;
   const wanted = draft.has(["gitops"]) || draft.has(["loadBalancer"]);
   return labNetwork === undefined || !wanted || draft.has(path) || !draft.isIntact(path)
     ? undefined

@@ -24,7 +24,7 @@ export function resolvePlatform(spec: Spec, { kind, pool }: Outline): Platform {
     ...(disks?.encryption && {
       disks: { encryption: { key: disks.encryption.key, state: disks.encryption.state ?? false } },
     }),
-    ...(pool && { loadBalancer: { pool: `${formatAddress(pool.first)}-${formatAddress(pool.last)}` } }),
+    ...resolveLoadBalancer(spec, pool),
     ...(ingress && {
       ingress: {
         ...(ingress.tls === undefined ? {} : { tls: certificates(ingress.tls) }),
@@ -38,6 +38,17 @@ export function resolvePlatform(spec: Spec, { kind, pool }: Outline): Platform {
     sites: (spec.sites ?? (whole ? [{ name: LAB_SITE, host: `${LAB_SITE}.${castle}.lan` }] : [])).map(
       (site) => resolveSite(castle, site),
     ),
+  };
+}
+
+function resolveLoadBalancer({ loadBalancer }: Spec, pool: Outline["pool"]): Pick<Castle, "loadBalancer"> {
+  const provider = loadBalancer?.provider ?? "metallb";
+  if (pool === undefined && provider !== "external") return {};
+  return {
+    loadBalancer: {
+      ...(provider === "metallb" ? {} : { provider }),
+      ...(pool && { pool: `${formatAddress(pool.first)}-${formatAddress(pool.last)}` }),
+    },
   };
 }
 

@@ -41,7 +41,7 @@ function resolveNetwork(spec: Spec, outline: Outline): Network {
     cidr: `${formatAddress(cidr.base)}/${cidr.prefix}`,
     prefix: cidr.prefix,
     gateway,
-    vip: formatAddress(known(outline.vip)),
+    ...(outline.vip === undefined ? {} : { vip: formatAddress(outline.vip) }),
     ...(vipWarden === undefined ? {} : { vipWarden }),
     dns: dns ?? [gateway],
     ntp: ntp ?? [],

@@ -72,8 +72,11 @@ const networkSection = section({
     "The network of the nodes. Lab default: 192.168.1.0/24.",
   ),
   gateway: address.describe("The nodes' default gateway. Lab default: the network's first address."),
-  vip: address.describe(
-    "The address of the Kubernetes API, held by one control plane at a time. Lab default: .210.",
+  vip: text(
+    new RegExp(`^off$|${addressPattern.source}`),
+    "an IPv4 address such as 192.168.1.210, or off",
+  ).describe(
+    "The address of the Kubernetes API, held by one control plane at a time, or off: the API is at the only control plane's address. Rack default with one control plane: off. Lab default: .210.",
   ),
   vipWarden: z
     .union([z.literal("off"), text(taggedImagePattern, wardenExpected)], { error: wardenExpected })
@@ -242,7 +245,9 @@ export const siteSection = section({
 export const specSchema = section({
   castle: castleName.describe("The castle's name: nodes, machines and state are named after it."),
   network: networkSection
-    .describe("The nodes' IPv4 network. A rack requires `cidr`, `gateway` and `vip`.")
+    .describe(
+      "The nodes' IPv4 network. A rack requires `cidr` and `gateway`, and `vip` for several control planes.",
+    )
     .optional(),
   nodes: nodesSection
     .describe("The machines of the cluster. On a rack their addresses have no default.")
@@ -257,13 +262,21 @@ export const specSchema = section({
     )
     .optional(),
   loadBalancer: section({
+    provider: z
+      .enum(["metallb", "cilium", "external"], { error: "metallb, cilium or external" })
+      .describe(
+        "What assigns and announces the addresses. cilium needs `network.cni: cilium`; external is a load balancer that you install yourself, and needs no `pool`. Default: metallb.",
+      )
+      .optional(),
     pool: text(rangePattern, "FIRST-LAST, such as 192.168.1.230-192.168.1.239")
       .describe(
         "The addresses that services of type LoadBalancer get, as FIRST-LAST. Lab default: .230 to .239.",
       )
       .optional(),
   })
-    .describe("Installs MetalLB; needs `gitops`. Default: only in a lab with `gitops`.")
+    .describe(
+      "Addresses for Services of type LoadBalancer; needs `gitops`. Default: only in a lab with `gitops`.",
+    )
     .optional(),
   ingress: ingressSection
     .describe("Installs Traefik; needs `gitops` and `loadBalancer`. Default: only in a lab with `gitops`.")

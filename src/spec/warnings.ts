@@ -69,7 +69,8 @@ function noWorkers({ nodes }: Castle): SpecWarning | undefined {
 }
 
 /** KubePrism, the way to the API that each node keeps for itself, learns the control planes from discovery alone. */
-function noDiscovery({ nodes, talos }: Castle): SpecWarning | undefined {
+function noDiscovery({ network, nodes, talos }: Castle): SpecWarning | undefined {
+  if (network.vip === undefined) return undefined;
   if (talos.discovery !== "off" || !nodes.some(({ role }) => role === "worker")) return undefined;
   return {
     id: "discovery-off",

@@ -15,7 +15,7 @@ import {
   tryTalosctl,
   withScratchFolder,
 } from "./talosctl.ts";
-import { API_PORT } from "../spec/control-planes.ts";
+import { API_PORT, apiAddress } from "../spec/control-planes.ts";
 import { minorOf } from "../spec/versions.ts";
 
 /** What goes into the configurations and must be the same each time. */
@@ -71,7 +71,7 @@ export async function generateRoles(
     "gen",
     "config",
     castle.name,
-    `https://${castle.network.vip}:${API_PORT}`,
+    `https://${apiAddress(castle)}:${API_PORT}`,
     `--with-secrets=${join(folder, "secrets.yaml")}`,
     `--output=${join(folder, "roles")}`,
     `--talos-version=${configContract(castle.talos.version)}`,

@@ -1,5 +1,5 @@
 import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
-import { API_PORT } from "../spec/control-planes.ts";
+import { API_PORT, apiAddress } from "../spec/control-planes.ts";
 import type { Secret } from "../support/secret.ts";
 import { labInstaller, type NodeEnvironment } from "./node-environment.ts";
 import { monitoringAccess, monitoringArgs } from "./monitoring.ts";
@@ -36,7 +36,7 @@ function machine(castle: Castle, node: CastleNode, environment: NodeEnvironment)
   const pods = node.role === "controlplane" ? vipWarden(castle) : [];
   return {
     // Forwards end on the loopback of the machine that castle runs on.
-    certSANs: [LOOPBACK, ...(node.role === "controlplane" ? [castle.network.vip] : [])],
+    certSANs: [LOOPBACK, ...(node.role === "controlplane" ? [apiAddress(castle)] : [])],
     network: network(castle, node),
     ...time(castle, environment),
     ...(Object.keys(environment.mirrors).length === 0
@@ -71,7 +71,7 @@ function network({ network: { prefix, gateway, vip, dns } }: Castle, node: Castl
         dhcp: false,
         addresses: [`${node.address}/${prefix}`],
         routes: [{ network: "0.0.0.0/0", gateway }],
-        ...(node.role === "controlplane" ? { vip: { ip: vip } } : {}),
+        ...(node.role === "controlplane" && vip !== undefined ? { vip: { ip: vip } } : {}),
       },
     ],
   };

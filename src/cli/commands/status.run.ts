@@ -53,7 +53,9 @@ function statusText({ castle, healthy, nodes, etcd, vip, kubernetes, platform }:
   return [
     `Castle ${castle} is ${healthy ? "healthy" : "not healthy"}`,
     `  etcd: ${etcd.voters.length} voters, leader ${etcd.leader ?? "none"}${withoutVote.length === 0 ? "" : `; without a vote: ${withoutVote.join(", ")} (castle ghosts shows why)`}`,
-    `  VIP ${vip.address}: ${vip.holder ?? "no node holds it"}`,
+    vip.off
+      ? `  No VIP: the API is at ${vip.address}`
+      : `  VIP ${vip.address}: ${vip.holder ?? "no node holds it"}`,
     `  Kubernetes API: ${kubernetes ?? "does not answer"}`,
     ...(platform === undefined ? [] : platformSummary(platform)),
     "",

@@ -12,6 +12,7 @@ import type { Context } from "../context.ts";
 import type { BudgetFlags, FileFlags, OutputFlags, RegistryFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
 import { ensurePrerequisites } from "../prerequisites.ts";
+import { apiAddress } from "../../spec/control-planes.ts";
 
 /** Flags of every operation that raises a castle. */
 export interface RaiseFlags extends FileFlags, OutputFlags, RegistryFlags {
@@ -78,7 +79,7 @@ export function formatUpResult(
     kind: "CastleRaised",
     data: {
       castle: name,
-      vip: network.vip,
+      vip: apiAddress({ network, nodes }),
       nodes: nodes.map((node) => node.name),
       ...(platform === undefined
         ? {}
@@ -93,7 +94,7 @@ export function formatUpResult(
       milliseconds: { ...milliseconds, ...(platform === undefined ? {} : { pages: platform.pages }) },
     },
     text: [
-      `Castle ${name} is up: ${nodes.length} nodes Ready behind ${network.vip} after ${formatElapsed(result.ready)} (API after ${formatElapsed(result.api)}).`,
+      `Castle ${name} is up: ${nodes.length} ${nodes.length === 1 ? "node" : "nodes"} Ready behind ${apiAddress({ network, nodes })} after ${formatElapsed(result.ready)} (API after ${formatElapsed(result.api)}).`,
       ...(platform === undefined
         ? []
         : [`Flux runs ${platform.revision}; pages after ${formatElapsed(platform.pages)}:`]),

@@ -3,6 +3,7 @@ import { validateConfigsIfPossible } from "../../context/validate-configs.ts";
 import { warnings } from "../../spec/warnings.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
+import { apiAddress } from "../../spec/control-planes.ts";
 
 export const validate = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const publication = await readSiteFile(context, file);
@@ -25,7 +26,7 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
     kind: "Validation",
     data: { castle: castle.name, nodes, faults: [], warnings: specWarnings },
     text: [
-      `${file} is valid: castle ${castle.name}, VIP ${castle.network.vip}`,
+      `${file} is valid: castle ${castle.name}, ${castle.network.vip === undefined ? "API" : "VIP"} ${apiAddress(castle)}`,
       ...nodes.map(({ name, address, host }) => `  ${name}  ${address}  on ${host}`),
       ...specWarnings.map(({ message, hint }) => `! ${message}${hint === undefined ? "" : `\n  ${hint}`}`),
     ].join("\n"),

@@ -1,12 +1,14 @@
 import type { Check } from "../check.ts";
 import { reachableNodes } from "../examination.ts";
+import { apiAddress } from "../../spec/control-planes.ts";
 
 export const vipHolder: Check = {
   id: "vip-holder",
   title: "Exactly one control plane holds the VIP",
   requires: "nodes",
+  appliesTo: ({ network }) => network.vip !== undefined,
   judge: (examination) => {
-    const { vip } = examination.castle.network;
+    const vip = apiAddress(examination.castle);
     const reachable = reachableNodes(examination);
     const holders = reachable.filter(({ addresses }) => addresses.includes(vip)).map(({ node }) => node.name);
     if (holders.length === 1) return [];

@@ -55,7 +55,7 @@ function findSpecClashes(
   const { nodes, network } = castle;
   const taken = [
     ...nodes.map(({ name, address }) => ({ who: name, address })),
-    { who: "the VIP", address: network.vip },
+    ...(network.vip === undefined ? [] : [{ who: "the VIP", address: network.vip }]),
     { who: "the gateway", address: network.gateway },
   ];
   return taken

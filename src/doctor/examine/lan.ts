@@ -202,7 +202,7 @@ async function resolveHost(
 function listCastleAddresses({ nodes, network, loadBalancer }: Castle, ports: readonly KnownPort[]) {
   const held = [
     ...nodes.map(({ address }) => address),
-    network.vip,
+    ...(network.vip === undefined ? [] : [network.vip]),
     ...new Set(ports.map(({ address }) => address)),
   ];
   return { held, addresses: [...new Set([...held, ...poolAddresses(loadBalancer?.pool)])] };

@@ -1,4 +1,4 @@
-import { API_PORT, controlPlanes } from "../../spec/control-planes.ts";
+import { API_PORT, controlPlanes, listApiAddresses } from "../../spec/control-planes.ts";
 import type { RunningLab } from "../../lab/daemon/launch.ts";
 import { dialMachine, findHoldersOnLan } from "../../lab/lan/dial.ts";
 import type { Castle, LabHypervisor } from "../../spec/castle.ts";
@@ -26,7 +26,6 @@ export function createLabInfrastructure(
 ): Infrastructure {
   const { terraformConfig, platform } = parts;
   const { descriptor, control } = lab;
-  const { vip } = castle.network;
   const planes = controlPlanes(castle);
   const reach = (address: string, port: number) =>
     control.call("forward", { name: `${address}:${port}`, targets: [{ address, port }] });
@@ -52,7 +51,7 @@ export function createLabInfrastructure(
       Promise.all([
         control.call("forward", {
           name: `${castle.name}-api`,
-          targets: [vip, ...planes.map(({ address }) => address)].map((address) => ({
+          targets: listApiAddresses(castle).map((address) => ({
             address,
             port: API_PORT,
           })),

@@ -178,7 +178,9 @@ async function assertAddressesFree(
   const anyControlPlane = castle.nodes.some(({ role, vmid }) => role === "controlplane" && exists(vmid));
   const wanted = [
     ...missing.map(({ name, address }) => ({ who: name, address })),
-    ...(anyControlPlane ? [] : [{ who: "the VIP", address: castle.network.vip }]),
+    ...(anyControlPlane || castle.network.vip === undefined
+      ? []
+      : [{ who: "the VIP", address: castle.network.vip }]),
   ];
   const answers = await Promise.all(
     wanted.map(async ({ who, address }) => ({

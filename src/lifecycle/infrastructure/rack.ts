@@ -1,6 +1,6 @@
 import type { EndpointTrust } from "../../infra/connection.ts";
 import { schematicId } from "../../infra/schematic.ts";
-import { API_PORT, controlPlanes } from "../../spec/control-planes.ts";
+import { API_PORT, listApiAddresses } from "../../spec/control-planes.ts";
 import type { Castle, ProxmoxHypervisor } from "../../spec/castle.ts";
 import type { Secret } from "../../support/secret.ts";
 import { dial } from "../../support/dial.ts";
@@ -54,8 +54,7 @@ export function createRackInfrastructure(
         }),
       );
     },
-    api: () =>
-      sortByReachability([castle.network.vip, ...controlPlanes(castle).map(({ address }) => address)]),
+    api: () => sortByReachability(listApiAddresses(castle)),
     probes:
       "by TCP, and by ARP where this machine is on that network; a silent host behind a router is not seen",
     occupant: async (address) => {

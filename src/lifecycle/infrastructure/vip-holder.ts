@@ -22,9 +22,11 @@ export async function findVipHolder(
   { castle, signal }: VipContext,
   clients: NodeClients,
 ): Promise<CastleNode | undefined> {
+  const { vip } = castle.network;
+  if (vip === undefined) return undefined;
   const planes = controlPlanes(castle);
   const holds = async (node: CastleNode) =>
-    holdsAddress(await clients.trusted(node), castle.network.vip, { signal, deadline: ANSWER_TIMEOUT_MS });
+    holdsAddress(await clients.trusted(node), vip, { signal, deadline: ANSWER_TIMEOUT_MS });
   const held = await Promise.all(planes.map((node) => holds(node).catch(ignoreFailure)));
   return planes.find((_, index) => held[index] === true);
 }

@@ -60,7 +60,7 @@ function newAddresses(castle: Castle, edited: Castle): readonly Omit<OccupiedAdd
   const own = new Set([castle.network.vip, ...castle.nodes.map(({ address }) => address)]);
   const pool = new Set(poolAddresses(castle.loadBalancer?.pool));
   return [
-    { who: "the VIP", address: edited.network.vip },
+    ...(edited.network.vip === undefined ? [] : [{ who: "the VIP", address: edited.network.vip }]),
     ...edited.nodes.map(({ name, address }) => ({ who: name, address })),
     ...poolAddresses(edited.loadBalancer?.pool)
       .filter((address) => !pool.has(address))

@@ -56,7 +56,7 @@ export function changesNodeAddresses(
   return !isDeepStrictEqual(addressesOf(castle), addressesOf(edited));
 }
 
-function addressesOf({ network, nodes }: Castle): readonly string[] {
+function addressesOf({ network, nodes }: Castle): readonly (string | undefined)[] {
   return [network.vip, ...nodes.map(({ address }) => address)];
 }
 

@@ -1,4 +1,4 @@
-import { controlPlanes } from "../../spec/control-planes.ts";
+import { controlPlanes, apiAddress } from "../../spec/control-planes.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { type MachinePower, machinePowers } from "../../infra/machine-power.ts";
 import { ProxmoxClient } from "../../infra/proxmox-client.ts";
@@ -39,7 +39,7 @@ export interface CastleStatus {
   readonly healthy: boolean;
   readonly nodes: readonly NodeStatus[];
   readonly etcd: { readonly voters: readonly string[]; readonly leader: string | undefined };
-  readonly vip: { readonly address: string; readonly holder: string | undefined };
+  readonly vip: { readonly address: string; readonly holder: string | undefined; readonly off?: true };
   /** Undefined: the API does not answer. */
   readonly kubernetes: string | undefined;
   /** With gitops, and where the API answers. */
@@ -93,11 +93,11 @@ export async function readCastleStatus(sources: StatusSources): Promise<CastleSt
         (node) => node.machine === "running" && node.talos === "running" && node.kubernetes === "ready",
       ) &&
       voters.length === expectedVoters &&
-      holder !== undefined &&
+      (castle.network.vip === undefined || holder !== undefined) &&
       (castle.gitops === undefined || platform?.healthy === true),
     nodes,
     etcd: { voters, leader: nodes.find(({ etcd }) => etcd === "leader")?.name },
-    vip: { address: castle.network.vip, holder },
+    vip: { address: apiAddress(castle), holder, ...(castle.network.vip === undefined ? { off: true } : {}) },
     kubernetes: cluster?.version,
     ...(platform === undefined ? {} : { platform }),
   };
@@ -160,7 +160,9 @@ async function queryNode(
     ]);
     if (node.role === "worker") return { stage, version: running.talos, etcd: undefined, vip: false };
     const [vip, etcd] = await Promise.all([
-      holdsAddress(client, castle.network.vip, settings).catch(ignoreFailure),
+      castle.network.vip === undefined
+        ? undefined
+        : holdsAddress(client, castle.network.vip, settings).catch(ignoreFailure),
       etcdRole(client, node, settings).catch(ignoreFailure),
     ]);
     return { stage, version: running.talos, etcd, vip: vip ?? false };

@@ -18,7 +18,7 @@ export function createTwinSpec(castle: Castle, running: Versions): Castle {
       cidr,
       prefix,
       gateway,
-      vip,
+      ...(vip === undefined ? {} : { vip }),
       ...(vipWarden === undefined
         ? {}
         : { vipWarden: ownImage(undefined, "vip-warden", versions.vipWarden) }),

@@ -1,4 +1,4 @@
-import { API_PORT, controlPlanes } from "../../spec/control-planes.ts";
+import { API_PORT, controlPlanes, apiAddress, describeApiAddress } from "../../spec/control-planes.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { apiAnswers } from "../../kubernetes/api-probe.ts";
 import { type ClusterNode, connectCluster } from "../../kubernetes/cluster.ts";
@@ -16,24 +16,23 @@ import { firstSuccess } from "../../errors/first-success.ts";
 /** Kubernetes gets this multiple of the run's timeout, because a slow rack first has to pull its images. */
 const PULL_TIMEOUT_FACTOR = 2;
 
-/** Waits until the Kubernetes API answers on the VIP itself. */
+/** Waits until the Kubernetes API answers at the address that the nodes use. */
 export async function waitForApi({ castle, infrastructure, signal, ...run }: CastleRun): Promise<void> {
-  const { vip } = castle.network;
   const timeout = PULL_TIMEOUT_FACTOR * run.timeout;
-  const { host, port } = await infrastructure.reach(vip, API_PORT);
+  const { host, port } = await infrastructure.reach(apiAddress(castle), API_PORT);
   await poll(async () => ((await apiAnswers(host, port, 1_000, signal)) ? true : undefined), {
     interval: 250,
     timeout,
     signal,
     onTimeout: () =>
       new CastleError("lifecycle/timed-out", {
-        message: `The Kubernetes API did not answer on the VIP ${vip} within ${timeout / 1000} s`,
-        hint: "castle status shows which node holds the VIP; castle talosctl -- service etcd, and -- containers -k",
+        message: `The Kubernetes API did not answer on ${describeApiAddress(castle)} within ${timeout / 1000} s`,
+        hint: "castle status shows the control planes; castle talosctl -- service etcd, and -- containers -k",
       }),
   });
 }
 
-/** The administrator's kubeconfig from any control plane; its server is the VIP. */
+/** The administrator's kubeconfig from any control plane; its server is `apiAddress`. */
 export async function fetchKubeconfig(run: CastleRun, clients: NodeClients): Promise<Secret> {
   const planes = controlPlanes(run.castle);
   const timeout = PULL_TIMEOUT_FACTOR * run.timeout;

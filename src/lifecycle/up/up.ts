@@ -35,6 +35,7 @@ import { installManifests } from "./install-manifests.ts";
 import { spreadNameServers } from "./spread-name-servers.ts";
 import { watchConsoles } from "./watch-consoles.ts";
 import { pushImages } from "./own-images.ts";
+import { describeApiAddress } from "../../spec/control-planes.ts";
 
 /** Milliseconds from the start of `up` to each milestone. */
 export interface UpResult {
@@ -131,7 +132,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
       runStep(report, { id: "etcd", title: "etcd: every control plane a voter" }, () =>
         waitForVoters(run, nodeClients),
       ),
-      runStep(report, { id: "api", title: `Kubernetes API on the VIP ${castle.network.vip}` }, async () => {
+      runStep(report, { id: "api", title: `Kubernetes API on ${describeApiAddress(castle)}` }, async () => {
         await waitForApi(run);
         apiAt = elapsed();
         if (isEmpty) await installManifests(run, nodeClients, await access);

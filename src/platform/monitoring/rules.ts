@@ -45,10 +45,14 @@ function recordingRules(castle: Castle): readonly RecordingRule[] {
       record: "castle:etcd_fault_tolerance:count",
       expr: "castle:etcd_healthy_voters:count - (floor(castle:etcd_voters:count / 2) + 1)",
     },
-    {
-      record: "castle:vip_holder",
-      expr: `node_network_address_info{job="node",address="${castle.network.vip}"}`,
-    },
+    ...(castle.network.vip === undefined
+      ? []
+      : [
+          {
+            record: "castle:vip_holder",
+            expr: `node_network_address_info{job="node",address="${castle.network.vip}"}`,
+          },
+        ]),
     { record: "castle:site_up:avg5m", expr: "avg_over_time(castle_site_up[5m])" },
     {
       record: "castle:ingress_requests:rate5m",
@@ -83,20 +87,7 @@ function alerts(castle: Castle): readonly AlertRule[] {
       summary: "{{ $labels.name }} is no member of etcd",
       description: "It runs without a vote, or waits to join. castle status, then its etcd's log.",
     }),
-    critical(
-      "VipWithoutHolder",
-      'count(up{job="node",role="controlplane"} == 1) unless on () castle:vip_holder',
-      "30s",
-      {
-        summary: `No control plane holds the VIP ${castle.network.vip}`,
-        description:
-          "The API answers on each control plane's own address only. After a crash Talos gives the VIP away within a minute.",
-      },
-    ),
-    critical("VipHeldTwice", "count(castle:vip_holder) > 1", "1m", {
-      summary: `{{ $value }} control planes hold the VIP ${castle.network.vip}`,
-      description: "Connections to the API reach one or the other at random. castle status names them.",
-    }),
+    ...(castle.network.vip === undefined ? [] : buildVipAlerts(castle.network.vip)),
     warning(
       "CertificateExpiring",
       `(${CERTIFICATE}_not_after_seconds - time()) / (${CERTIFICATE}_not_after_seconds - ${CERTIFICATE}_not_before_seconds) < ${CERTIFICATE_SHARE}`,
@@ -157,4 +148,23 @@ function critical(alert: string, expr: string, wait: string, annotations: Rest):
 
 function warning(alert: string, expr: string, wait: string, annotations: Rest): AlertRule {
   return { alert, expr, for: wait, labels: { severity: "warning" }, annotations };
+}
+
+function buildVipAlerts(vip: string) {
+  return [
+    critical(
+      "VipWithoutHolder",
+      'count(up{job="node",role="controlplane"} == 1) unless on () castle:vip_holder',
+      "30s",
+      {
+        summary: `No control plane holds the VIP ${vip}`,
+        description:
+          "The API answers on each control plane's own address only. After a crash Talos gives the VIP away within a minute.",
+      },
+    ),
+    critical("VipHeldTwice", "count(castle:vip_holder) > 1", "1m", {
+      summary: `{{ $value }} control planes hold the VIP ${vip}`,
+      description: "Connections to the API reach one or the other at random. castle status names them.",
+    }),
+  ];
 }

@@ -1,9 +1,10 @@
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
-import { hypervisorKind } from "../outline.ts";
+import { hypervisorKind, outline } from "../outline.ts";
 
 /** What a rack cannot do without. The lab has a default for each. */
 export function checkRequired(draft: Draft): void {
+  checkVip(draft);
   if (hypervisorKind(draft) !== "proxmox") return;
   if (isAbsent(draft, ["network"])) {
     reportMissing(draft, ["network"], "a section with the keys cidr, gateway and vip");
@@ -21,6 +22,20 @@ export function checkRequired(draft: Draft): void {
   if (draft.has(workers) && draft.number([...workers, "count"]) !== 0) checkAddresses(draft, workers);
   checkPlatform(draft);
   checkRegistry(draft);
+}
+
+/** Several control planes need an address in common. */
+function checkVip(draft: Draft): void {
+  const path = ["network", "vip"];
+  const { kind, controlPlanes } = outline(draft);
+  const count = controlPlanes.addresses?.length ?? 0;
+  const isOff = draft.text(path) === "off";
+  const isMissing = kind === "proxmox" && draft.has(["network"]) && isAbsent(draft, path);
+  if (count < 2 || !(isOff || isMissing)) return;
+  draft.fault(path, {
+    message: `network.vip is ${isOff ? "off" : "missing"}, expected a free address for the Kubernetes API`,
+    hint: "only a castle with one control plane works without a VIP",
+  });
 }
 
 /** Keys of sections that need not be there, and of each site. */
@@ -43,6 +58,7 @@ function checkPlatform(draft: Draft): void {
   ];
   for (const [section, key, expected] of sections) {
     const path = [...section, key];
+    if (key === "pool" && draft.text([...section, "provider"]) === "external") continue;
     if (draft.has(section) && isAbsent(draft, path)) reportMissing(draft, path, expected);
   }
 }
@@ -63,7 +79,6 @@ const NO_DEFAULT = "a rack has no default for it";
 const networkKeys = {
   cidr: "the network that the nodes live in, such as 192.168.1.0/24",
   gateway: "the address of the router",
-  vip: "a free address for the Kubernetes API",
 } as const;
 
 function checkAddresses(draft: Draft, section: Path): void {

@@ -3,7 +3,7 @@ import type { Castle, Role } from "../castle.ts";
 
 /** Where a castle stands in its network. */
 export interface Layout {
-  readonly vip: string;
+  readonly vip: string | undefined;
   readonly controlPlanes: readonly string[];
   readonly workers: readonly string[];
   /** FIRST-LAST */
@@ -45,7 +45,7 @@ export function scaleLayout(castle: Castle, counts: Counts, avoid: readonly stri
     while (kept.length < count) {
       const next = nextFree(
         network,
-        numberOf(kept.at(-1) ?? layout.controlPlanes.at(-1) ?? castle.network.vip),
+        numberOf(kept.at(-1) ?? layout.controlPlanes.at(-1) ?? castle.network.gateway),
         isFree,
       );
       if (next === undefined) return kept;
@@ -71,7 +71,7 @@ export function shiftLayout(castle: Castle, to: string, pool?: string): Layout {
   const move = (address: string) => formatAddress(numberOf(address) + offset);
   const moved = layout.pool === undefined ? undefined : layout.pool.split("-").map((end) => move(end.trim()));
   return {
-    vip: move(layout.vip),
+    vip: layout.vip && move(layout.vip),
     controlPlanes: layout.controlPlanes.map(move),
     workers: layout.workers.map(move),
     pool: layout.pool === undefined ? undefined : (pool ?? moved?.join("-")),
@@ -80,7 +80,7 @@ export function shiftLayout(castle: Castle, to: string, pool?: string): Layout {
 
 function listTakenAddresses({ network, nodes }: Castle): readonly string[] {
   return [
-    network.vip,
+    ...(network.vip === undefined ? [] : [network.vip]),
     network.gateway,
     ...network.dns,
     ...network.ntp,

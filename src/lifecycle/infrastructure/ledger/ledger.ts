@@ -4,6 +4,7 @@ import type { Castle, CastleNode, Role } from "../../../spec/castle.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import { parseJson } from "../../../support/json.ts";
 import type { CastleHome } from "../../home.ts";
+import { apiAddress } from "../../../spec/control-planes.ts";
 
 /** What belongs to one node alone. */
 export interface Lease {
@@ -96,7 +97,7 @@ export function recordCompletion(
     ...ledger,
     leases,
     missing: [],
-    vip: network.vip,
+    vip: apiAddress({ network, nodes }),
     quarantine: quarantine.filter(({ address }) => !held.has(address)),
   };
 }
@@ -147,8 +148,9 @@ export function findChangedAddresses(
   { leases, vip }: Ledger,
   { network, nodes }: Pick<Castle, "network" | "nodes">,
 ): readonly ChangedAddress[] {
+  const hasVip = network.vip !== undefined && !leases.some(({ address }) => address === vip);
   const places = [
-    { who: "the VIP", from: vip, to: network.vip },
+    { who: hasVip ? "the VIP" : "the Kubernetes API", from: vip, to: apiAddress({ network, nodes }) },
     ...nodes.map(({ name, address }) => ({
       who: name,
       from: leases.find((lease) => lease.name === name)?.address,
