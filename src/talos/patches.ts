@@ -1,7 +1,8 @@
-import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
+import type { Castle, CastleNode, MachinePatch, NetworkCard } from "../spec/castle.ts";
 import { API_PORT, apiAddress } from "../spec/control-planes.ts";
 import type { Secret } from "../support/secret.ts";
 import { labInstaller, type NodeEnvironment } from "./node-environment.ts";
+import { canTalosSetLabel } from "./node-labels.ts";
 import { monitoringAccess, monitoringArgs } from "./monitoring.ts";
 import { buildVolumePatches } from "./volumes.ts";
 import { vipWarden } from "./vip-warden.ts";
@@ -42,7 +43,8 @@ function machine(castle: Castle, node: CastleNode, environment: NodeEnvironment)
     ...(Object.keys(environment.mirrors).length === 0
       ? {}
       : { registries: { mirrors: mirrors(environment) } }),
-    kubelet: { extraConfig: kubelet(environment), nodeIP: { validSubnets: [ownSubnet(node)] } },
+    kubelet: { extraConfig: kubelet(node, environment), nodeIP: { validSubnets: [ownSubnet(node)] } },
+    ...buildLabels(node),
     ...monitoringAccess(castle, node),
     ...(pods.length === 0 ? {} : { pods }),
     install:
@@ -73,8 +75,34 @@ function network({ network: { prefix, gateway, vip, dns } }: Castle, node: Castl
         routes: [{ network: "0.0.0.0/0", gateway }],
         ...(node.role === "controlplane" && vip !== undefined ? { vip: { ip: vip } } : {}),
       },
+      ...node.nics.map(buildCard),
     ],
   };
+}
+
+/** Above the 1024 of the first card's default route, so that a DHCP server's router does not replace it. */
+const DHCP_ROUTE_METRIC = 4096;
+
+/** A card without an address is listed too, because Talos runs DHCP on every card that is not. */
+function buildCard({ mac, mtu, address, dhcp }: NetworkCard, index: number): MachinePatch {
+  return {
+    deviceSelector: { hardwareAddr: mac.toLowerCase() },
+    dhcp,
+    ...(dhcp ? { dhcpOptions: { routeMetric: DHCP_ROUTE_METRIC + index } } : {}),
+    ...(address === undefined ? {} : { addresses: [address] }),
+    ...(mtu === undefined ? {} : { mtu }),
+  };
+}
+
+/** Talos generates this label for control planes. Load balancers announce no address from a node that has it. */
+const EXCLUDED_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
+
+function buildLabels(node: CastleNode): MachinePatch {
+  const nodeLabels = {
+    ...(node.role === "controlplane" && node.workloads ? { [EXCLUDED_LABEL]: { $patch: "delete" } } : {}),
+    ...Object.fromEntries(Object.entries(node.labels).filter(([key]) => canTalosSetLabel(node, key))),
+  };
+  return Object.keys(nodeLabels).length === 0 ? {} : { nodeLabels };
 }
 
 function time({ network: { ntp } }: Castle, environment: NodeEnvironment): MachinePatch {
@@ -90,10 +118,12 @@ function mirrors(environment: NodeEnvironment): MachinePatch {
   );
 }
 
-function kubelet(environment: NodeEnvironment): MachinePatch {
+function kubelet({ taints }: CastleNode, environment: NodeEnvironment): MachinePatch {
   return {
     // The kubelet looks for static pods every 20 s by default: a first look before etcd is up costs all of them.
     httpCheckFrequency: "1s",
+    // Not machine.nodeTaints: Kubernetes lets a worker set its taints only when it registers.
+    ...(taints.length === 0 ? {} : { registerWithTaints: taints }),
     ...(environment.mode === "container"
       ? {
           evictionHard: environment.evictionHard,
@@ -116,6 +146,9 @@ function cluster(castle: Castle, node: CastleNode, environment: NodeEnvironment)
           controllerManager: { extraArgs: { ...startArgs, ...paceArgs, ...components } },
           etcd: { advertisedSubnets: [ownSubnet(node)], ...(etcd === undefined ? {} : { extraArgs: etcd }) },
           scheduler: { extraArgs: { ...startArgs, ...components } },
+          ...(node.workloads ? { allowSchedulingOnControlPlanes: true } : {}),
+          ...(castle.network.cni === "flannel" ? {} : { network: { cni: { name: "none" } } }),
+          ...(castle.network.kubeProxy ? {} : { proxy: { disabled: true } }),
         }
       : {}),
   };
