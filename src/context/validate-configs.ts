@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
-import { schematicId } from "../infra/schematic.ts";
+import { nodeSchematicId } from "../infra/schematic.ts";
 import { homeOf } from "../lifecycle/home.ts";
 import type { Castle } from "../spec/castle.ts";
 import { readDocument } from "../spec/document.ts";
@@ -77,7 +77,7 @@ function predictEnvironment({ hypervisor, network, talos }: Castle): NodeEnviron
   const gateway = `http://${network.gateway}`;
   return hypervisor.kind === "lab"
     ? labEnvironment({ registry: gateway, discovery: gateway })
-    : rackEnvironment({ schematic: schematicId(talos.extensions), version: talos.version });
+    : rackEnvironment({ schematic: (node) => nodeSchematicId({ talos }, node), version: talos.version });
 }
 
 const HINTS: readonly (readonly [RegExp, string])[] = [

@@ -10,8 +10,9 @@ export function machineKey(node: string): string {
   return identifier(node);
 }
 
-export function imageKey(host: string): string {
-  return identifier(`talos-${host.replaceAll(".", "_")}`);
+/** @param variant tells the image of nodes with extensions of their own from the common one */
+export function imageKey(host: string, variant?: string): string {
+  return `talos-${host.replaceAll(".", "_")}${variant === undefined ? "" : `__${variant}`}`;
 }
 
 /** The resource's address in Terraform, as plan and apply name it. */
@@ -19,14 +20,11 @@ export function machineAddress(node: string): string {
   return `${MACHINE_TYPE}.${machineKey(node)}`;
 }
 
-export function imageAddress(host: string): string {
-  return `${IMAGE_TYPE}.${imageKey(host)}`;
-}
-
 /** The resource's name for people. */
 export function titleOf(address: string): string {
   const [type, key = address] = address.split(".", 2);
   if (type === MACHINE_TYPE) return `machine ${key.replace(/^_/, "")}`;
-  if (type === IMAGE_TYPE) return `Talos image on ${key.replace(/^_?talos-/, "")}`;
+  if (type === IMAGE_TYPE)
+    return `Talos image on ${key.replace(/^talos-/, "").replace(/__(\w+)$/, " (schematic $1)")}`;
   return address;
 }

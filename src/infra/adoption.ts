@@ -2,10 +2,10 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Castle } from "../spec/castle.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
-import { imageAddress, machineAddress } from "./address.ts";
+import { machineAddress, titleOf } from "./address.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { guestsAtRest } from "./guests-at-rest.ts";
-import { imageVolumes } from "./image.ts";
+import { imageVolumes, listImages } from "./image.ts";
 import { ownershipTag } from "./ownership.ts";
 import type { Machine, ProxmoxClient } from "./proxmox-client.ts";
 import { sortedJson } from "./sorted-json.ts";
@@ -32,21 +32,19 @@ export async function findOrphans(
   { client, state, signal }: { client: ProxmoxClient; state: readonly StateResource[]; signal?: AbortSignal },
 ): Promise<readonly Orphan[]> {
   const known = new Set(state.map((resource) => resource.address));
-  const hosts = [...new Set(castle.nodes.map((node) => node.host))].filter(
-    (host) => !known.has(imageAddress(host)),
-  );
+  const unknown = listImages(castle).filter(({ address }) => !known.has(address));
   const nodes = castle.nodes.filter((node) => !known.has(machineAddress(node.name)));
-  if (hosts.length === 0 && nodes.length === 0) return [];
-  const names = imageVolumes(castle, connection.imageDatastore);
+  if (unknown.length === 0 && nodes.length === 0) return [];
   const online = await client.hosts(signal);
   const [machines, images] = await Promise.all([
     nodes.length === 0 ? [] : guestsAtRest(client, castle, { signal }),
     Promise.all(
-      hosts.map(async (host) => {
+      unknown.map(async (image) => {
+        const { host, address } = image;
         if (online.get(host) !== "online") return [];
         const volumes = await client.images(host, connection.imageDatastore, signal);
-        const volume = names.find((name) => volumes.includes(name));
-        return volume === undefined ? [] : [{ host, volume }];
+        const volume = imageVolumes(image, connection.imageDatastore).find((name) => volumes.includes(name));
+        return volume === undefined ? [] : [{ address, id: `${host}/${volume}`, title: titleOf(address) }];
       }),
     ),
   ]);
@@ -62,29 +60,38 @@ export async function findOrphans(
     const machine = ours.get(node.vmid);
     return machine === undefined ? [] : [orphan(node.name, machine)];
   });
-  return [
-    ...images.flat().map(({ host, volume }) => ({
-      address: imageAddress(host),
-      id: `${host}/${volume}`,
-      title: `Talos image on ${host}`,
-    })),
-    ...adopted,
-  ];
+  return [...images.flat(), ...adopted];
 }
 
-/** The state's images of another version than the castle's. */
-export function listOtherImages(
+/**
+ * The state's images that are in the way of an adoption: the host already has the file that their address is to get, or
+ * their own file is now wanted at another address, and Terraform would delete it.
+ */
+export async function findSupersededImages(
   castle: Castle,
   { imageDatastore }: ProxmoxConnection,
-  state: readonly StateResource[],
-): readonly (StateResource & { readonly host: string })[] {
-  const wanted = imageVolumes(castle, imageDatastore);
-  return state.flatMap((resource) => {
-    const { id, image } = resource;
-    const host = image?.split("/")[0];
-    if (host === undefined || wanted.includes(id) || !id.startsWith(`${imageDatastore}:`)) return [];
-    return [{ ...resource, host }];
-  });
+  {
+    client,
+    state,
+    signal,
+  }: { client: ProxmoxClient; state: readonly StateResource[]; signal: AbortSignal | undefined },
+): Promise<readonly StateResource[]> {
+  const wanted = listImages(castle).map((image) => ({
+    ...image,
+    volumes: imageVolumes(image, imageDatastore),
+  }));
+  const found = await Promise.all(
+    state.map(async ({ address, id, image }) => {
+      const holder = wanted.find(({ host, volumes }) => image === `${host}/${id}` && volumes.includes(id));
+      if (holder !== undefined) return holder.address !== address;
+      const next = wanted.find((one) => one.address === address);
+      if (next === undefined || !id.startsWith(`${imageDatastore}:`)) return false;
+      return (await client.images(next.host, imageDatastore, signal)).some((one) =>
+        next.volumes.includes(one),
+      );
+    }),
+  );
+  return state.filter((_, index) => found[index] === true);
 }
 
 function orphan(node: string, machine: Machine): Orphan {

@@ -34,26 +34,30 @@ describe("registerSchematic", () => {
       seen = body;
       return { status: 201, body: JSON.stringify({ id: schematicId([GUEST_AGENT]) }) };
     });
-    await registerSchematic([GUEST_AGENT], { factory: url });
+    await registerSchematic({ extensions: [GUEST_AGENT], kernelArgs: [] }, { factory: url });
     expect(seen).toBe(schematic([GUEST_AGENT]));
   });
 
   it("names the extensions that the factory refuses", async () => {
     const url = await factory(() => ({ status: 400, body: "unknown extension" }));
-    await expect(registerSchematic(["siderolabs/nonsense"], { factory: url })).rejects.toThrow(
-      /refused the schematic of siderolabs\/nonsense: 400 unknown extension/,
-    );
+    await expect(
+      registerSchematic({ extensions: ["siderolabs/nonsense"], kernelArgs: [] }, { factory: url }),
+    ).rejects.toThrow(/refused the schematic of siderolabs\/nonsense: 400 unknown extension/);
   });
 
   it("does not accept another id", async () => {
     const url = await factory(() => ({ status: 200, body: JSON.stringify({ id: "00" }) }));
-    await expect(registerSchematic([GUEST_AGENT], { factory: url })).rejects.toMatchObject({
+    await expect(
+      registerSchematic({ extensions: [GUEST_AGENT], kernelArgs: [] }, { factory: url }),
+    ).rejects.toMatchObject({
       code: "infra/image-factory",
     });
   });
 
   it("sends no request for the empty schematic", async () => {
-    await expect(registerSchematic([], { factory: "http://127.0.0.1:1" })).resolves.toBeUndefined();
+    await expect(
+      registerSchematic({ extensions: [], kernelArgs: [] }, { factory: "http://127.0.0.1:1" }),
+    ).resolves.toBeUndefined();
   });
 });
 

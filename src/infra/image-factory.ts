@@ -2,6 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fetch, type Response } from "undici";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
+import type { Castle, TalosSettings } from "../spec/castle.ts";
 import { schematic, schematicId, TALOS_FACTORY } from "./schematic.ts";
 
 const Registered = z.object({ id: z.string() });
@@ -12,27 +13,37 @@ interface FactoryOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+type Customization = Pick<TalosSettings, "extensions" | "kernelArgs">;
+
+/** Registers each schematic that a node has, once. */
+export async function registerSchematics(castle: Castle, options: FactoryOptions): Promise<void> {
+  const distinct = new Map(castle.nodes.map(({ extensions }) => [schematicId(extensions), extensions]));
+  for (const extensions of distinct.values())
+    await registerSchematic({ ...castle.talos, extensions }, options);
+}
+
 /**
  * Makes the schematic known to the factory, which builds no image of a digest that it was never shown. The empty one is
  * always known.
  * @throws CastleError infra/image-factory
  */
 export async function registerSchematic(
-  extensions: readonly string[],
+  { extensions, kernelArgs }: Customization,
   { factory = TALOS_FACTORY, signal }: FactoryOptions = {},
 ): Promise<void> {
-  if (extensions.length === 0) return;
-  const expected = schematicId(extensions);
+  if (extensions.length + kernelArgs.length === 0) return;
+  const expected = schematicId(extensions, kernelArgs);
   const deadline = AbortSignal.timeout(20_000);
-  const hint = "check talos.extensions in castle.yaml and that this machine reaches the factory";
+  const hint =
+    "check the extensions and talos.kernelArgs in castle.yaml, and that this machine reaches the factory";
   try {
     const answer = await fetch(`${factory}/schematics`, {
       method: "POST",
-      body: schematic(extensions),
+      body: schematic(extensions, kernelArgs),
       signal: signal === undefined ? deadline : AbortSignal.any([deadline, signal]),
     });
     if (!answer.ok) {
-      const message = `${factory} refused the schematic of ${extensions.join(", ")}: ${answer.status} ${await answer.text()}`;
+      const message = `${factory} refused the schematic of ${extensions.join(", ") || "talos.kernelArgs"}: ${answer.status} ${await answer.text()}`;
       throw new CastleError("infra/image-factory", { message: message.trim(), hint });
     }
     const { id } = Registered.parse(await answer.json());
@@ -115,6 +126,6 @@ async function question(
 function noSuchImage(url: string, status: string): CastleError {
   return new CastleError("infra/image-factory", {
     message: `the factory has no such Talos image: ${status} (${url})`,
-    hint: "check talos.version and talos.extensions in castle.yaml: this version may not have one of the extensions",
+    hint: "check talos.version and the extensions in castle.yaml: this version may not have one of the extensions",
   });
 }

@@ -1,11 +1,16 @@
-import type { Castle } from "../spec/castle.ts";
-import { schematicId, TALOS_FACTORY } from "./schematic.ts";
+import type { Castle, CastleNode } from "../spec/castle.ts";
+import { IMAGE_TYPE, imageKey } from "./address.ts";
+import { nodeSchematicId, TALOS_FACTORY } from "./schematic.ts";
 
-/** The disk image that a castle's machines are made from. */
+/** A disk image on one host, from which machines are made there. */
 export interface TalosImage {
+  readonly host: string;
+  /** The resource's name in Terraform. */
+  readonly key: string;
+  readonly address: string;
   readonly url: string;
   /** Named after the castle as well, so that taking one castle down never takes another one's image away. */
-  readonly fileName: string;
+  readonly baseName: string;
 }
 
 /** Seconds that one host may take to download the image: 400 MB over 1 Mbit/s, with two more hosts on the same line. */
@@ -16,21 +21,29 @@ const FORMAT = "qcow2";
 /** The ending under which earlier versions of castle stored the same image. */
 const EARLIER_FORMAT = "raw";
 
-export function talosImage(castle: Castle): TalosImage {
-  const id = schematicId(castle.talos.extensions);
+export function talosImage(castle: Castle, node: Pick<CastleNode, "host" | "extensions">): TalosImage {
+  const { name, talos } = castle;
+  const id = nodeSchematicId(castle, node);
+  const shortId = id.slice(0, 12);
+  const key = imageKey(node.host, id === nodeSchematicId(castle, talos) ? undefined : shortId);
   return {
-    url: `${TALOS_FACTORY}/image/${id}/${castle.talos.version}/nocloud-amd64.${FORMAT}`,
-    fileName: `${baseName(castle)}.${FORMAT}`,
+    host: node.host,
+    key,
+    address: `${IMAGE_TYPE}.${key}`,
+    url: `${TALOS_FACTORY}/image/${id}/${talos.version}/nocloud-amd64.${FORMAT}`,
+    baseName: `talos-${talos.version}-${shortId}-${name}`,
   };
 }
 
-function baseName({ name, talos }: Castle): string {
-  return `talos-${talos.version}-${schematicId(talos.extensions).slice(0, 12)}-${name}`;
+/** One for each host and each schematic of the nodes there. */
+export function listImages(castle: Castle): readonly TalosImage[] {
+  const images = castle.nodes.map((node) => talosImage(castle, node));
+  return [...new Map(images.map((image) => [image.key, image])).values()];
 }
 
-/** The volumes that hold the castle's image, whichever version of castle had it downloaded; the usual one first. */
-export function imageVolumes(castle: Castle, imageDatastore: string): readonly [string, string] {
-  const volume = `${imageDatastore}:import/${baseName(castle)}`;
+/** The volumes that hold the image, whichever version of castle had it downloaded; the usual one first. */
+export function imageVolumes({ baseName }: TalosImage, imageDatastore: string): readonly [string, string] {
+  const volume = `${imageDatastore}:import/${baseName}`;
   return [`${volume}.${FORMAT}`, `${volume}.${EARLIER_FORMAT}`];
 }
 

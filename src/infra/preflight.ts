@@ -2,7 +2,7 @@ import { CastleError } from "../errors/castle-error.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { type WaitListener, guestsAtRest } from "./guests-at-rest.ts";
-import { imageVolumes } from "./image.ts";
+import { imageVolumes, listImages } from "./image.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { ownershipTag } from "./ownership.ts";
 import {
@@ -71,7 +71,7 @@ export async function preflight(
         image !== undefined &&
         contentOf(image).includes("import") &&
         (await client.images(host, connection.imageDatastore, signal)).some((volume) =>
-          imageVolumes(castle, connection.imageDatastore).includes(volume),
+          listImages(castle).some((one) => imageVolumes(one, connection.imageDatastore).includes(volume)),
         );
       return { host, storages, bridges, hasImage };
     }),

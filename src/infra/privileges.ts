@@ -43,13 +43,14 @@ export function requirements(castle: Castle, connection: ProxmoxConnection): rea
   const machines = castle.nodes.map(({ vmid }) => `/vms/${vmid}`);
   return [
     ...machines.map((path) => ({ path, privileges: MACHINES })),
-    ...(hasGuestAgent(castle)
-      ? machines.map((path) => ({
-          path,
-          privileges: [GUEST_AGENT.current],
-          alternative: { path, privileges: [GUEST_AGENT.before9] },
-        }))
-      : []),
+    ...castle.nodes
+      .filter(hasGuestAgent)
+      .map(({ vmid }) => `/vms/${vmid}`)
+      .map((path) => ({
+        path,
+        privileges: [GUEST_AGENT.current],
+        alternative: { path, privileges: [GUEST_AGENT.before9] },
+      })),
     { path: `/storage/${connection.datastore}`, privileges: DISKS },
     { path: `/storage/${connection.imageDatastore}`, privileges: IMAGES },
     // Downloading by URL uses the host's own network, so Proxmox requires a privilege on the host.

@@ -1,10 +1,10 @@
 import { readFile } from "node:fs/promises";
 import { describe, expect, it } from "vitest";
+import { listCommonVolumes, withExtensions } from "../../test/contract/infra-castle.ts";
 import type { Castle } from "../spec/castle.ts";
 import { parseSpec } from "../spec/parse.ts";
 import { Secret } from "../support/secret.ts";
 import type { ProxmoxConnection } from "./connection.ts";
-import { imageVolumes } from "./image.ts";
 import { render } from "./render.ts";
 
 const TOKEN = "castle@pve!render=11111111-2222-3333-4444-555555555555";
@@ -39,7 +39,7 @@ describe("render", () => {
   it("calls an image as an earlier version of castle stored it, where it is there", async () => {
     const castle = await example("lab");
     const connection = connectionOf(castle);
-    const [usual, earlier] = imageVolumes(castle, connection.imageDatastore);
+    const [usual, earlier] = listCommonVolumes(castle);
     const names = (stored: readonly string[]) =>
       [...render(castle, connection, new Set(stored)).matchAll(/"file_name": "(?:.*)\.(\w+)"/g)].map(
         ([, ending]) => ending,
@@ -69,7 +69,7 @@ describe("render", () => {
 
   it("promises an agent only where the extension is", async () => {
     const rack = await example("rack");
-    const bare = { ...rack, talos: { ...rack.talos, extensions: [] } };
+    const bare = withExtensions(rack, []);
     expect(render(rack, connectionOf(rack))).toContain('"agent"');
     expect(render(bare, connectionOf(rack))).not.toContain('"agent"');
   });

@@ -1,8 +1,8 @@
 import { versions } from "../versions.ts";
 import type { Castle } from "../spec/castle.ts";
-import { IMAGE_TYPE, imageKey, MACHINE_TYPE, machineKey } from "./address.ts";
+import { IMAGE_TYPE, MACHINE_TYPE, machineKey } from "./address.ts";
 import type { ProxmoxConnection } from "./connection.ts";
-import { IMAGE_DOWNLOAD_TIMEOUT_S, imageVolumes, talosImage } from "./image.ts";
+import { IMAGE_DOWNLOAD_TIMEOUT_S, imageVolumes, listImages, type TalosImage } from "./image.ts";
 import { sortedJson } from "./sorted-json.ts";
 import { virtualMachine } from "./virtual-machine.ts";
 
@@ -26,7 +26,6 @@ export function render(
   connection: ProxmoxConnection,
   storedImages: ReadonlySet<string> = new Set(),
 ): string {
-  const hosts = [...new Set(castle.nodes.map((node) => node.host))];
   return sortedJson({
     terraform: REQUIREMENTS,
     provider: {
@@ -34,7 +33,7 @@ export function render(
     },
     resource: {
       [IMAGE_TYPE]: Object.fromEntries(
-        hosts.map((host) => [imageKey(host), image(castle, host, { connection, storedImages })]),
+        listImages(castle).map((image) => [image.key, renderImage(image, { connection, storedImages })]),
       ),
       [MACHINE_TYPE]: Object.fromEntries(
         castle.nodes.map((node) => [machineKey(node.name), virtualMachine(castle, node, connection)]),
@@ -48,19 +47,19 @@ interface ImageContext {
   readonly storedImages: ReadonlySet<string>;
 }
 
-function image(
-  castle: Castle,
-  host: string,
+function renderImage(
+  image: TalosImage,
   { connection: { imageDatastore }, storedImages }: ImageContext,
 ): Record<string, unknown> {
-  const { url, fileName } = talosImage(castle);
-  const stored = imageVolumes(castle, imageDatastore).find((volume) => storedImages.has(`${host}/${volume}`));
+  const { url, host } = image;
+  const volumes = imageVolumes(image, imageDatastore);
+  const stored = volumes.find((volume) => storedImages.has(`${host}/${volume}`));
   return {
     node_name: host,
     datastore_id: imageDatastore,
     content_type: "import",
     url,
-    file_name: stored?.replace(/^.*\//, "") ?? fileName,
+    file_name: (stored ?? volumes[0]).replace(/^.*\//, ""),
     upload_timeout: IMAGE_DOWNLOAD_TIMEOUT_S,
     // The factory may rebuild the same image with another size: an existing castle has no use for it.
     overwrite: false,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { schematicId } from "./schematic.ts";
+import { schematic, schematicId } from "./schematic.ts";
 
 const GUEST_AGENT = "siderolabs/qemu-guest-agent";
 
@@ -12,6 +12,22 @@ describe("schematicId", () => {
     expect(schematicId([GUEST_AGENT])).toBe(
       "ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515",
     );
+  });
+
+  it("is the id that the factory gives kernel arguments", () => {
+    expect(schematicId([], ["noapic", "nolapic"])).toMatch(/^9cba8e32753f91a1/);
+  });
+
+  it("has kernel arguments first, in their order, and quoted only where YAML needs it", () => {
+    const lines = schematic([GUEST_AGENT], ["-console", "console=ttyS0,115200", "ip=::", "3"]).split(/\n */);
+    expect(lines.slice(1, 7)).toEqual([
+      "extraKernelArgs:",
+      "- -console",
+      "- console=ttyS0,115200",
+      "- 'ip=::'",
+      '- "3"',
+      "systemExtensions:",
+    ]);
   });
 
   it("does not depend on the order or the number of mentions", () => {

@@ -1,18 +1,48 @@
+import { stringify } from "yaml";
+import type { Castle, CastleNode } from "../spec/castle.ts";
 import { sha256 } from "../support/sha256.ts";
 
 export const TALOS_FACTORY = "https://factory.talos.dev";
 
 /**
  * The customization of a Talos image in the factory's canonical form. The factory names a schematic by the digest of
- * this very text, so indentation and order matter; the extensions are sorted to make equal wishes equal images.
+ * this very text, so indentation and order matter. Extensions are sorted; kernel arguments keep their order.
  */
-export function schematic(extensions: readonly string[]): string {
-  if (extensions.length === 0) return "customization: {}\n";
-  const items = [...new Set(extensions)].sort().map((extension) => `            - ${extension}\n`);
-  return `customization:\n    systemExtensions:\n        officialExtensions:\n${items.join("")}`;
+export function schematic(extensions: readonly string[], kernelArgs: readonly string[] = []): string {
+  const args = kernelArgs.map((argument) => `        - ${formatScalar(argument)}`).join("");
+  const items = [...new Set(extensions)]
+    .sort()
+    .map((extension) => `            - ${extension}\n`)
+    .join("");
+  const body =
+    (args && `    extraKernelArgs:\n${args}`) +
+    (items && `    systemExtensions:\n        officialExtensions:\n${items}`);
+  return body === "" ? "customization: {}\n" : `customization:\n${body}`;
+}
+
+/** Go's YAML library uses double quotes for words that look like another type, and single quotes for syntax. */
+function formatScalar(text: string): string {
+  return stringify(text, { version: "1.1", lineWidth: 0, singleQuote: !/^[\w.+-]+$/.test(text) });
 }
 
 /** The id that the factory gives the schematic: 64 hexadecimal digits. */
-export function schematicId(extensions: readonly string[]): string {
-  return sha256(schematic(extensions));
+export function schematicId(extensions: readonly string[], kernelArgs: readonly string[] = []): string {
+  return sha256(schematic(extensions, kernelArgs));
+}
+
+export function nodeSchematicId(
+  { talos }: Pick<Castle, "talos">,
+  { extensions }: Pick<CastleNode, "extensions">,
+): string {
+  return schematicId(extensions, talos.kernelArgs);
+}
+
+/** Changes whenever a node's schematic does. If no node has extensions of its own, it is the id of their schematic. */
+export function digestSchematics(castle: Castle): string {
+  const common = nodeSchematicId(castle, castle.talos);
+  const others = castle.nodes.flatMap((node) => {
+    const id = nodeSchematicId(castle, node);
+    return id === common ? [] : [`${node.name}=${id}`];
+  });
+  return others.length === 0 ? common : sha256([common, ...others.sort()].join());
 }

@@ -65,7 +65,7 @@ export async function findTakeover(
       datastore_id: connection.imageDatastore,
       content_type: "import",
       file_name: volid.replace(/^.*\//, ""),
-      url: talosImage(castle).url,
+      url: talosImage(castle, { host, extensions: [] }).url,
       overwrite: false,
       lifecycle: { ignore_changes: ["url", "decompression_algorithm"] },
     },

@@ -5,8 +5,8 @@ import { runStep } from "../journal/step.ts";
 import type { Castle } from "../spec/castle.ts";
 import { controlPlanes } from "../spec/control-planes.ts";
 import { IMAGE_TYPE, machineAddress } from "./address.ts";
-import { findOrphans, listOtherImages, type Orphan, writeImports } from "./adoption.ts";
-import { IMAGE_DOWNLOAD_TIMEOUT_S, imageVolumes } from "./image.ts";
+import { findOrphans, findSupersededImages, type Orphan, writeImports } from "./adoption.ts";
+import { IMAGE_DOWNLOAD_TIMEOUT_S } from "./image.ts";
 import { updateMachine } from "./machine-changes.ts";
 import { addMachineChanges } from "./machine-plan.ts";
 import type { MachineSpec } from "./machine-settings.ts";
@@ -107,8 +107,12 @@ export class Terraform {
   /** The guest agent's device is never removed here: a Talos that still has the extension does not boot without it. */
   #listSpecs(): readonly MachineSpec[] {
     const { castle, connection } = this.#options;
-    const guestAgent = hasGuestAgent(castle) ? true : undefined;
-    return castle.nodes.map((node) => ({ castle, node, connection, guestAgent }));
+    return castle.nodes.map((node) => ({
+      castle,
+      node,
+      connection,
+      guestAgent: hasGuestAgent(node) ? true : undefined,
+    }));
   }
 
   /**
@@ -278,20 +282,12 @@ export class Terraform {
     await this.#forget(findOfflineResources(await readState(this.#options.directory), hosts), signal);
   }
 
-  /**
-   * After a kill or a lost state, a host may already have the wanted image, which can be adopted only in the place of
-   * the state's old one. If that still exists, `destroy` finds it by its name.
-   */
+  /** If a forgotten image is not adopted again, `destroy` finds it by its name. */
   async #forgetSupersededImages(signal: AbortSignal | undefined): Promise<void> {
     const { castle, connection, directory } = this.#options;
-    const others = listOtherImages(castle, connection, await readState(directory));
-    if (others.length === 0) return;
-    const volumes = await this.#withClient((client) =>
-      Promise.all(others.map(({ host }) => client.images(host, connection.imageDatastore, signal))),
-    );
-    const wanted = imageVolumes(castle, connection.imageDatastore);
-    const superseded = others.filter((_, index) =>
-      wanted.some((id) => volumes[index]?.includes(id) === true),
+    const state = await readState(directory);
+    const superseded = await withProxmox(connection, (client) =>
+      findSupersededImages(castle, connection, { client, state, signal }),
     );
     await this.#forget(superseded, signal);
   }

@@ -1,6 +1,6 @@
 import type { Castle, CastleNode } from "../spec/castle.ts";
-import { imageAddress } from "./address.ts";
 import type { ProxmoxConnection } from "./connection.ts";
+import { talosImage } from "./image.ts";
 import { machineTags } from "./ownership.ts";
 
 const GUEST_AGENT = "siderolabs/qemu-guest-agent";
@@ -30,7 +30,7 @@ export function virtualMachine(
     operating_system: { type: "l26" },
     // Terraform waits for no address: the extension starts only once castle has configured the machine, after
     // Terraform.
-    ...(hasGuestAgent(castle) ? { agent: { enabled: true, wait_for_ip: { disabled: true } } } : {}),
+    ...(hasGuestAgent(node) ? { agent: { enabled: true, wait_for_ip: { disabled: true } } } : {}),
     cpu: { cores: node.cores, sockets: 1, type: CPU_TYPE },
     // Without a balloon: kubelet's reckoning and etcd's latency do not survive memory that goes away.
     memory: { dedicated: node.memory, floating: 0 },
@@ -39,7 +39,7 @@ export function virtualMachine(
     disk: {
       interface: SYSTEM_DISK,
       datastore_id: connection.datastore,
-      import_from: `\${${imageAddress(node.host)}.id}`,
+      import_from: `\${${talosImage(castle, node).address}.id}`,
       size: node.disk,
       discard: "on",
       iothread: false,
@@ -58,8 +58,8 @@ export function virtualMachine(
   };
 }
 
-export function hasGuestAgent(castle: Castle): boolean {
-  return castle.talos.extensions.includes(GUEST_AGENT);
+export function hasGuestAgent(node: CastleNode): boolean {
+  return node.extensions.includes(GUEST_AGENT);
 }
 
 /** In JSON this is an attribute and not a block, so each of its keys must be there, null where unset. */

@@ -1,3 +1,5 @@
+import type { CastleNode } from "../spec/castle.ts";
+
 /**
  * The nodes' surroundings, as far as their configuration depends on them. The castle says what a node shall be; the
  * environment says what is there: a lab's registry instead of the internet, a disk to install to on a rack.
@@ -13,10 +15,10 @@ interface CommonEnvironment {
 
 export interface RackEnvironment extends CommonEnvironment {
   readonly mode: "metal";
-  readonly install: {
+  readonly install: (node: CastleNode) => {
     /** Where Talos installs itself, for example /dev/sda for Proxmox' scsi0. */
     readonly disk: string;
-    /** The installer image with the castle's extensions. */
+    /** The installer image with the node's schematic. */
     readonly image: string;
   };
 }
@@ -67,12 +69,15 @@ export function rackEnvironment({
   schematic,
   version,
 }: {
-  readonly schematic: string;
+  readonly schematic: (node: CastleNode) => string;
   readonly version: string;
 }): RackEnvironment {
   return {
     mode: "metal",
     mirrors: {},
-    install: { disk: "/dev/sda", image: `factory.talos.dev/nocloud-installer/${schematic}:${version}` },
+    install: (node) => ({
+      disk: "/dev/sda",
+      image: `factory.talos.dev/nocloud-installer/${schematic(node)}:${version}`,
+    }),
   };
 }

@@ -6,7 +6,7 @@ import { callOwnApiServer } from "./config-text.ts";
 import { buildPatches } from "./patches.ts";
 
 const lab = labEnvironment({ registry: "http://192.168.1.1:5000", discovery: "http://192.168.1.1:3000" });
-const rack = rackEnvironment({ schematic: "3765", version: "v1.11.5" });
+const rack = rackEnvironment({ schematic: () => "3765", version: "v1.11.5" });
 const controlPlane = fortressNode("controlplane", 1);
 const worker = fortressNode("worker", 1);
 

@@ -49,7 +49,7 @@ function machine(castle: Castle, node: CastleNode, environment: NodeEnvironment)
     ...(pods.length === 0 ? {} : { pods }),
     install:
       environment.mode === "metal"
-        ? { ...environment.install, wipe: false }
+        ? { ...environment.install(node), wipe: false }
         : { image: labInstaller(castle.talos.version) },
   };
 }

@@ -6,7 +6,7 @@ import { labEnvironment, rackEnvironment } from "./node-environment.ts";
 import { needsDiskKey, buildVolumePatches } from "./volumes.ts";
 
 const lab = labEnvironment({ registry: "http://192.168.1.1:5000", discovery: "http://192.168.1.1:3000" });
-const rack = rackEnvironment({ schematic: "3765", version: "v1.11.5" });
+const rack = rackEnvironment({ schematic: () => "3765", version: "v1.11.5" });
 const encrypted = (key: DiskEncryption["key"], state = false) => ({
   ...fortress,
   disks: { encryption: { key, state } },

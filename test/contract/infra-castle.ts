@@ -1,3 +1,4 @@
+import { imageVolumes, talosImage } from "../../src/infra/image.ts";
 import type { Castle, CastleNode } from "../../src/spec/castle.ts";
 
 function node(role: CastleNode["role"], index: number): CastleNode {
@@ -55,4 +56,18 @@ export function testCastle(change: Partial<Castle> = {}): Castle {
     kubernetes: { version: "v1.34.4" },
     ...change,
   };
+}
+
+/** The castle with another `talos.extensions`. */
+export function withExtensions(castle: Castle, extensions: readonly string[]): Castle {
+  return {
+    ...castle,
+    talos: { ...castle.talos, extensions },
+    nodes: castle.nodes.map((one) => ({ ...one, extensions })),
+  };
+}
+
+/** The volumes of the image that nodes without extensions of their own have. */
+export function listCommonVolumes(castle: Castle): readonly [string, string] {
+  return imageVolumes(talosImage(castle, { ...castle.talos, host: "pve1" }), "local");
 }

@@ -19,7 +19,7 @@ import { fakeCastles, respondWith } from "../fixtures/talos/fake-castle.ts";
 import { HealthyNodes } from "../fixtures/talos/healthy-nodes.ts";
 import { TEST_SEED } from "../fixtures/test-seed.ts";
 import type { Body } from "./hypervisor/lab.ts";
-import { testCastle } from "./infra-castle.ts";
+import { testCastle, withExtensions } from "./infra-castle.ts";
 import { createVolume, editMachine, type Rack, readOptions, startRack } from "./infra-hypervisor.ts";
 
 const initial = testCastle({ nodes: testCastle().nodes.slice(0, 4) });
@@ -151,9 +151,9 @@ const EDITS: readonly Edit[] = [
       ...(count === 1 ? { vlan: 42 } : {}),
     },
   })),
-  defineSpecEdit("guest agent", (count) => ({
-    talos: { ...castle.talos, extensions: count === 1 ? ["siderolabs/qemu-guest-agent"] : [] },
-  })),
+  defineSpecEdit("guest agent", (count) =>
+    withExtensions(castle, count === 1 ? ["siderolabs/qemu-guest-agent"] : []),
+  ),
 ];
 
 /** Every edit twice, in random order and on random machines, three before each run. */

@@ -1,15 +1,14 @@
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { imageVolumes } from "../../src/infra/image.ts";
 import { ProxmoxClient } from "../../src/infra/proxmox-client.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
-import { testCastle } from "./infra-castle.ts";
+import { testCastle, listCommonVolumes } from "./infra-castle.ts";
 import { type Rack, startRack } from "./infra-hypervisor.ts";
 
 const provider = await partOrSkip("terraform-provider-proxmox");
 const castle = testCastle();
-const [, earlier] = imageVolumes(castle, "local");
+const [, earlier] = listCommonVolumes(castle);
 
 /** Earlier versions of castle had images unpacked by Proxmox and stored them as `.raw`. */
 describe.skipIf(provider === undefined)("a castle that an earlier version raised", () => {
@@ -42,7 +41,7 @@ describe.skipIf(provider === undefined)("a castle that an earlier version raised
     expect(await rack.terraform(castle).plan()).toMatchObject({ clean: true });
     const newer = { ...castle, talos: { ...castle.talos, version: "v1.11.6" } };
     await rack.terraform(newer).apply();
-    expect(await images()).toEqual([imageVolumes(newer, "local")[0]]);
+    expect(await images()).toEqual([listCommonVolumes(newer)[0]]);
     expect([...rack.lab.driver.machines.values()].map(({ starts }) => starts)).toEqual([1, 1, 1, 1, 1]);
   });
 
@@ -54,7 +53,7 @@ describe.skipIf(provider === undefined)("a castle that an earlier version raised
     await writeFile(file, before);
     await rack.terraform(newer).apply();
     expect(await rack.terraform(newer).plan()).toMatchObject({ clean: true });
-    expect(await images()).toEqual([imageVolumes(newer, "local")[0]]);
+    expect(await images()).toEqual([listCommonVolumes(newer)[0]]);
   });
 
   it("returns to an image that a lost state has left on the hosts", async () => {

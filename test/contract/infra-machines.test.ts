@@ -9,13 +9,13 @@ import { preflight } from "../../src/infra/preflight.ts";
 import { ProxmoxClient } from "../../src/infra/proxmox-client.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
 import { machineBody, record } from "./hypervisor/lab.ts";
-import { testCastle } from "./infra-castle.ts";
+import { testCastle, withExtensions } from "./infra-castle.ts";
 import { type Rack, startRack } from "./infra-hypervisor.ts";
 
 const provider = await partOrSkip("terraform-provider-proxmox");
 const plain = testCastle();
 // Its machines count on a guest agent, which is silent until Talos is configured.
-const castle = { ...plain, talos: { ...plain.talos, extensions: ["siderolabs/qemu-guest-agent"] } };
+const castle = withExtensions(plain, ["siderolabs/qemu-guest-agent"]);
 const [first, second] = castle.nodes;
 
 const isSilent = () => Promise.reject(new CastleError("talos/unreachable", { message: "no answer" }));

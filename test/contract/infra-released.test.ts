@@ -1,7 +1,6 @@
 import { mkdir, rm, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { imageVolumes } from "../../src/infra/image.ts";
 import { locateTerraform } from "../../src/infra/terraform-program.ts";
 import type { Terraform } from "../../src/infra/terraform.ts";
 import { getNode } from "../../src/lifecycle/nodes/replace.ts";
@@ -9,7 +8,7 @@ import type { Castle } from "../../src/spec/castle.ts";
 import { run } from "../../src/support/run.ts";
 import { part } from "../fixtures/parts.ts";
 import { ROOT } from "../select-suites.ts";
-import { testCastle } from "./infra-castle.ts";
+import { testCastle, listCommonVolumes } from "./infra-castle.ts";
 import { editMachine, type Rack, readOptions, startRack } from "./infra-hypervisor.ts";
 
 const castle = testCastle({ nodes: testCastle().nodes.slice(0, 3) });
@@ -40,7 +39,7 @@ it.each(["cb11b8c", "d1d6586"])("plans no change for the machines and the state 
   for (const host of commit === "cb11b8c" ? rack.connection.hosts : []) {
     await rack.lab.task("POST", `nodes/${host}/storage/local/download-url`, {
       content: "import",
-      filename: imageVolumes(castle, "local")[1].replace(/^.*\//, ""),
+      filename: listCommonVolumes(castle)[1].replace(/^.*\//, ""),
       url: "https://factory.talos.dev/image/0/v1.11.5/nocloud-amd64.raw",
     });
   }

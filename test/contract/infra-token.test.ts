@@ -3,15 +3,14 @@ import { ProxmoxClient } from "../../src/infra/proxmox-client.ts";
 import { preflight } from "../../src/infra/preflight.ts";
 import { createHypervisorBackend } from "../../src/lifecycle/lock/lock-backends.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
-import { testCastle } from "./infra-castle.ts";
+import { testCastle, withExtensions } from "./infra-castle.ts";
 import { type Rack, startRack } from "./infra-hypervisor.ts";
 
 const provider = await partOrSkip("terraform-provider-proxmox");
 const plain = testCastle();
 /** With all that asks for a privilege of its own. */
 const castle = {
-  ...plain,
-  talos: { ...plain.talos, extensions: ["siderolabs/qemu-guest-agent"] },
+  ...withExtensions(plain, ["siderolabs/qemu-guest-agent"]),
   network: { ...plain.network, vlan: 42 },
 };
 

@@ -7,7 +7,7 @@ import { preflight } from "../../src/infra/preflight.ts";
 import { ProxmoxClient } from "../../src/infra/proxmox-client.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
-import { testCastle } from "./infra-castle.ts";
+import { testCastle, withExtensions } from "./infra-castle.ts";
 import { type Rack, startRack } from "./infra-hypervisor.ts";
 
 const provider = await partOrSkip("terraform-provider-proxmox");
@@ -78,8 +78,10 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
   });
 
   it("waits for no guest agent, and adopts machines with one and with a VLAN as quietly", async () => {
-    const talos = { ...castle.talos, extensions: ["siderolabs/qemu-guest-agent"] };
-    const rich = { ...castle, talos, network: { ...castle.network, vlan: 42 } };
+    const rich = {
+      ...withExtensions(castle, ["siderolabs/qemu-guest-agent"]),
+      network: { ...castle.network, vlan: 42 },
+    };
     await raise(rich);
     expect(await rack.terraform(rich).plan()).toMatchObject({ clean: true });
     await rm(rack.directory, { recursive: true });

@@ -8,7 +8,7 @@ import { Secret } from "../../src/support/secret.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
 import { fakeCastles } from "../fixtures/talos/fake-castle.ts";
 import { HealthyNodes } from "../fixtures/talos/healthy-nodes.ts";
-import { testCastle } from "./infra-castle.ts";
+import { testCastle, withExtensions } from "./infra-castle.ts";
 import { type Rack, startRack } from "./infra-hypervisor.ts";
 
 const provider = await partOrSkip("terraform-provider-proxmox");
@@ -119,7 +119,7 @@ describe.skipIf(provider === undefined)("machines of an edited spec", () => {
   });
 
   it("get the guest agent's device before its extension, and keep it until the extension is gone", async () => {
-    const plain = { ...castle, nodes: castle.nodes.slice(0, 1), talos: { ...castle.talos, extensions: [] } };
+    const plain = withExtensions({ ...castle, nodes: castle.nodes.slice(0, 1) }, []);
     const [node] = plain.nodes;
     if (node === undefined) throw new Error("the castle has no node");
     await rack.terraform(plain).apply();

@@ -23,7 +23,7 @@ const path = found ?? "talosctl";
 
 const lab = labEnvironment({ registry: "http://192.168.1.1:5000", discovery: "http://192.168.1.1:3000" });
 const rack = rackEnvironment({
-  schematic: "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d32b4ba",
+  schematic: () => "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d32b4ba",
   version: versions.talos,
 });
 

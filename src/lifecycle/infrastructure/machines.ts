@@ -1,15 +1,16 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
-import { IMAGE_TYPE, imageAddress, machineAddress } from "../../infra/address.ts";
+import { IMAGE_TYPE, machineAddress } from "../../infra/address.ts";
 import { compareMachine, readMachine, updateStoppedMachine } from "../../infra/machine-changes.ts";
 import type { MachineSpec } from "../../infra/machine-settings.ts";
 import { ownershipTag } from "../../infra/ownership.ts";
 import { assertNoFaults, preflight } from "../../infra/preflight.ts";
 import { type Machine, withProxmox } from "../../infra/proxmox-client.ts";
 import { describePlan, type PlanSummary, type ResourceChange } from "../../infra/plan-summary.ts";
-import { registerSchematic, waitForImage } from "../../infra/image-factory.ts";
-import { talosImage } from "../../infra/image.ts";
+import { registerSchematics, waitForImage } from "../../infra/image-factory.ts";
+import { listImages } from "../../infra/image.ts";
 import { TALOS_FACTORY } from "../../infra/schematic.ts";
+import { readState } from "../../infra/state-file.ts";
 import { Terraform } from "../../infra/terraform.ts";
 import { hasGuestAgent } from "../../infra/virtual-machine.ts";
 import { asSubsteps, runStep, type StepResult } from "../../journal/step.ts";
@@ -101,7 +102,7 @@ export async function applyMachineChange(
 function specifyMachine(
   { castle, infrastructure }: CastleRun,
   node: CastleNode,
-  { guestAgent = hasGuestAgent(castle) }: ChangeOptions,
+  { guestAgent = hasGuestAgent(node) }: ChangeOptions,
 ): MachineSpec {
   return { castle, node, connection: infrastructure.proxmox, guestAgent };
 }
@@ -112,9 +113,13 @@ function specifyMachine(
  */
 export async function updateImage(run: CastleRun): Promise<void> {
   const { castle, report, signal } = run;
-  const targets = [...new Set(castle.nodes.map(({ host }) => imageAddress(host)))];
   try {
     await runStep(report, { id: "machines", title: "Talos image for new machines" }, async () => {
+      // The state may have images of schematics that no node has any more.
+      const addresses = [...listImages(castle), ...(await readState(run.home.terraform))].map(
+        ({ address }) => address,
+      );
+      const targets = [...new Set(addresses)].filter((address) => address.startsWith(`${IMAGE_TYPE}.`));
       const terraform = createTerraform(run);
       await prepareImage(run, await terraform.plan({ targets, signal }));
       await terraform.apply(signal);
@@ -135,18 +140,16 @@ async function prepareImage(
   { castle, infrastructure, report, signal }: CastleRun,
   plan: PlanSummary,
 ): Promise<void> {
-  const made = [...plan.creates, ...plan.replaces];
-  if (infrastructure.kind === "lab" || !made.some(({ address }) => address.startsWith(`${IMAGE_TYPE}.`)))
-    return;
-  const { extensions } = castle.talos;
+  const made = new Set([...plan.creates, ...plan.replaces].map(({ address }) => address));
+  const urls = new Set(listImages(castle).flatMap(({ address, url }) => (made.has(address) ? [url] : [])));
+  if (infrastructure.kind === "lab" || urls.size === 0) return;
   const id = "infra-image-factory";
   const step = { id, title: `Talos image: built by ${new URL(TALOS_FACTORY).host}` };
   await runStep(asSubsteps("machines", report), step, async () => {
-    await registerSchematic(extensions, { signal });
-    const built = await waitForImage(talosImage(castle).url, {
-      signal,
-      onProgress: (message) => report({ type: "progress", id, message }),
-    });
+    await registerSchematics(castle, { signal });
+    const onProgress = (message: string) => report({ type: "progress", id, message });
+    let built = true;
+    for (const url of urls) built &&= await waitForImage(url, { signal, onProgress });
     return {
       detail: built ? "it is there" : "not reached from here: the hosts request it themselves",
       incomplete: !built,

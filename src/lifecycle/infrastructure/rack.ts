@@ -1,5 +1,5 @@
 import type { EndpointTrust } from "../../infra/connection.ts";
-import { schematicId } from "../../infra/schematic.ts";
+import { nodeSchematicId } from "../../infra/schematic.ts";
 import { API_PORT, listApiAddresses } from "../../spec/control-planes.ts";
 import type { Castle, ProxmoxHypervisor } from "../../spec/castle.ts";
 import type { Secret } from "../../support/secret.ts";
@@ -25,7 +25,6 @@ export function createRackInfrastructure(
   token: () => Secret,
 ): Infrastructure {
   const { endpoint, hosts, datastore, imageDatastore, bridge } = hypervisor;
-  const schematic = schematicId(castle.talos.extensions);
   return {
     kind: "rack",
     proxmox: {
@@ -39,7 +38,10 @@ export function createRackInfrastructure(
       imageDatastore,
       bridge,
     },
-    nodes: rackEnvironment({ schematic, version: castle.talos.version }),
+    nodes: rackEnvironment({
+      schematic: (node) => nodeSchematicId(castle, node),
+      version: castle.talos.version,
+    }),
     reach: (host, port) => Promise.resolve({ host, port }),
     dial,
     oneHolder: true,

@@ -28,7 +28,7 @@ export function createTwinSpec(castle: Castle, running: Versions): Castle {
       kubeProxy,
       coreDns,
     },
-    nodes: isInLab ? nodes : nodes.map(keepPortablePatches),
+    nodes: nodes.map((node) => ({ ...(isInLab ? node : keepPortablePatches(node)), extensions: [] })),
     hypervisor: throwawayHypervisor(castle, { purpose: "twin", hosts: hypervisor.hosts }),
     talos: {
       version: running.talos,

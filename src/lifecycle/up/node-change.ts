@@ -43,7 +43,7 @@ export async function planNodeChange(
   node: CastleNode,
   { config, forceGuestAgent = false }: Wanted,
 ): Promise<NodeChange> {
-  const { castle, signal } = run;
+  const { signal } = run;
   const client = await clients.trusted(node);
   const [{ talos }, active = "", runsAgent, { stage, unmet }] = await Promise.all([
     getVersion(client, { signal }),
@@ -52,7 +52,7 @@ export async function planNodeChange(
     machineState(client, { signal }),
   ]);
   // A Talos with the extension does not finish booting without the device.
-  const guestAgent = forceGuestAgent || runsAgent || hasGuestAgent(castle);
+  const guestAgent = forceGuestAgent || runsAgent || hasGuestAgent(node);
   const machine = await planMachineChange(run, node, { guestAgent });
   const wanted = config === undefined ? undefined : keepComponentVersions(config, active);
   const differences = wanted === undefined ? [] : compareConfigs(active, wanted.reveal());

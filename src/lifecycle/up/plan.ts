@@ -1,4 +1,5 @@
-import { imageAddress, machineAddress } from "../../infra/address.ts";
+import { machineAddress } from "../../infra/address.ts";
+import { listImages } from "../../infra/image.ts";
 import {
   summarizeCreation,
   type PlanSummary,
@@ -115,9 +116,8 @@ async function checkHypervisor(
 
 /** The plan for a castle without infrastructure: everything is created. */
 export function planNewCastle(castle: Castle): CastlePlan {
-  const hosts = [...new Set(castle.nodes.map(({ host }) => host))];
   const addresses = [
-    ...hosts.map((host) => imageAddress(host)),
+    ...listImages(castle).map(({ address }) => address),
     ...castle.nodes.map(({ name }) => machineAddress(name)),
   ];
   return {

@@ -36,7 +36,7 @@ export async function planDeviceChanges(
   for (const node of castle.nodes) {
     if (!steps.some(({ product, nodes }) => product === "talos" && nodes.includes(node.name))) continue;
     const hasAgent = await runsGuestAgent(await clients.trusted(node), { signal });
-    if (hasAgent !== hasGuestAgent(castle)) (hasAgent ? remove : add).push(node.name);
+    if (hasAgent !== hasGuestAgent(node)) (hasAgent ? remove : add).push(node.name);
   }
   return { add, remove };
 }

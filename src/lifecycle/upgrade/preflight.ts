@@ -149,8 +149,7 @@ async function findIgnoredKernelArgs(
       const config = await activeConfig(await clients.trusted(node), { signal });
       if (!ignoresKernelArgs(config ?? "")) return [];
       const message = "Talos drops machine.install.extraKernelArgs at this upgrade, and boots without them";
-      const fix =
-        "build them into the image with a schematic of your own, and set machine.install.grubUseUKICmdline: true";
+      const fix = "move them to talos.kernelArgs, and set machine.install.grubUseUKICmdline: true";
       return [{ severity: "critical", object: node.name, message, fix }];
     }),
   );

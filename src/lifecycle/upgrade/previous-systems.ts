@@ -10,7 +10,7 @@ export interface PreviousSystem {
   readonly after: string;
   /** The schematic before the installation. */
   readonly schematic: string | undefined;
-  /** The schematic of castle.yaml. With `after`, it identifies the step. */
+  /** The digest of the schematics in castle.yaml. With `after`, it identifies the step. */
   readonly wanted: string | undefined;
   readonly hadGuestAgent: boolean;
   /** The boot in which the installation began. */

@@ -7,7 +7,7 @@ import {
 } from "../../talos/component-images.ts";
 import { Secret } from "../../support/secret.ts";
 import { type CastleConfigs, renderConfigs } from "../../talos/config.ts";
-import { schematicId } from "../../infra/schematic.ts";
+import { nodeSchematicId, schematicId } from "../../infra/schematic.ts";
 import { GUEST_AGENT_SCHEMATIC } from "../../lab/machine/guest-agent.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { getNodeConfig } from "../up/identity.ts";
@@ -38,14 +38,20 @@ export async function renderImages(run: CastleRun, kubernetes: string): Promise<
 }
 
 /**
- * The image that each node installs this Talos from, by node: with the castle's extensions, and with the user's patches.
+ * The image that each node installs this Talos from, by node: with its schematic, and with the user's patches.
  * @throws CastleError lifecycle/upgrade-blocked if a patch pins another version
  */
 export async function renderInstallers(run: CastleRun, talos: string): Promise<ReadonlyMap<string, string>> {
   if (run.infrastructure.lab !== undefined) {
-    const wanted = schematicId(run.castle.talos.extensions);
-    const image = `installer/${wanted === GUEST_AGENT_SCHEMATIC ? wanted : schematicId([])}:${talos}`;
-    return new Map(run.castle.nodes.map(({ name }) => [name, image]));
+    return new Map(
+      run.castle.nodes.map((node) => {
+        const wanted = nodeSchematicId(run.castle, node);
+        return [
+          node.name,
+          `installer/${wanted === GUEST_AGENT_SCHEMATIC ? wanted : schematicId([])}:${talos}`,
+        ];
+      }),
+    );
   }
   const configs = await renderVersions(run, { talos });
   return new Map(

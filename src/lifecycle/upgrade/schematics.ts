@@ -82,7 +82,7 @@ export async function assertSchematic(
   const change = await findChange(context, node, image);
   if (change === undefined) return;
   throw new CastleError("lifecycle/upgrade-failed", {
-    message: `${node.name} runs the schematic ${change.running}, and talos.extensions in castle.yaml is ${change.wanted}`,
+    message: `${node.name} runs the schematic ${change.running}, and castle.yaml gives it ${change.wanted}`,
     hint: `castle talosctl -- -n ${node.address} get extensions shows what it has; castle upgrade installs it again, and no other node was touched`,
     details: { node: node.name, ...change },
   });

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { withExtensions } from "../../../test/contract/infra-castle.ts";
 import { upgradableCastles } from "../../../test/fixtures/talos/upgradable-castle.ts";
 import { schematicId } from "../../infra/schematic.ts";
 import { undoUpgrade } from "./undo-upgrade.ts";
@@ -19,7 +20,7 @@ async function open(running: string[] = [], extensions: string[] = []) {
   const tools = { ...usual, renderInstallers };
   const upgrade = async (talos: string, signal = new AbortController().signal) => {
     const { run, source } = await start();
-    const castle = { ...run.castle, talos: { ...run.castle.talos, extensions } };
+    const castle = withExtensions(run.castle, extensions);
     return upgradeCastle({ ...run, castle, signal }, { wanted: { talos }, source, tools });
   };
   return {

@@ -1,5 +1,5 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { schematicId } from "../../infra/schematic.ts";
+import { nodeSchematicId } from "../../infra/schematic.ts";
 import { runStep } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { runsKubernetes } from "../../spec/versions.ts";
@@ -145,12 +145,14 @@ export async function undoUpgrade(
 
 /** A schematic's id does not reveal its extensions, so castle cannot write them into castle.yaml. */
 function warnOfExtensions({ castle, report }: CastleRun, previous: readonly PreviousSystem[]): void {
-  if (previous.every(({ schematic }) => schematic === schematicId(castle.talos.extensions))) return;
+  const differs = (node: CastleNode) =>
+    previous.some((kept) => kept.node === node.name && kept.schematic !== nodeSchematicId(castle, node));
+  if (!castle.nodes.some(differs)) return;
   report({
     type: "warning",
     message:
-      "The nodes have their earlier extensions again, which differ from talos.extensions in castle.yaml",
-    hint: "revert talos.extensions and run castle up; otherwise the next castle upgrade repeats the change",
+      "The nodes have their earlier extensions and kernel arguments again, which differ from castle.yaml",
+    hint: "revert them there and run castle up; otherwise the next castle upgrade repeats the change",
   });
 }
 
@@ -167,7 +169,7 @@ async function takeBack(context: UndoContext, node: CastleNode, kept: PreviousSy
   if (await hasOtherExtensions(context, node, kept)) {
     throw new CastleError("lifecycle/upgrade-failed", {
       message: `${node.name} restarted from its other slot, which does not have the earlier extensions`,
-      hint: "revert talos.extensions in castle.yaml, then: castle upgrade",
+      hint: "revert the extensions and talos.kernelArgs in castle.yaml, then: castle upgrade",
       details: { node: node.name },
     });
   }

@@ -1,5 +1,5 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { schematicId } from "../../infra/schematic.ts";
+import { digestSchematics } from "../../infra/schematic.ts";
 import { hasGuestAgent } from "../../infra/virtual-machine.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
@@ -82,10 +82,10 @@ async function upgradeNode(
   const system = await installer.pull(node, { from, image });
   const schematic = await readRunningSchematic(context, node);
   const hadGuestAgent = await runsGuestAgent(await clients.trusted(node), { signal });
-  const needsGuestAgent = hasGuestAgent(run.castle);
+  const needsGuestAgent = hasGuestAgent(node);
   if (hadGuestAgent || needsGuestAgent) await context.syncGuestAgent(node);
   const begin = async (api: KubernetesApi, bootId: string) => {
-    const wanted = schematicId(run.castle.talos.extensions);
+    const wanted = digestSchematics(run.castle);
     // Recorded first: wherever this run is killed, `resumeNodes` prevents a second installation in this boot.
     await recordPreviousSystem(
       api,

@@ -80,7 +80,7 @@ test("changed extensions are installed with the version that runs, and a node wi
   };
   nodes.unbootable.add("fortress-cp-1");
   await expect(upgradeCastle(run, options)).rejects.toThrow(
-    `fortress-cp-1 runs the schematic ${old}, and talos.extensions in castle.yaml is ${wanted}`,
+    `fortress-cp-1 runs the schematic ${old}, and castle.yaml gives it ${wanted}`,
   );
   nodes.unbootable.clear();
   const { steps } = await upgradeCastle(run, options);
