@@ -176,6 +176,31 @@ export interface Network {
   readonly kubeProxy: boolean;
   /** Whether Talos deploys CoreDNS. */
   readonly coreDns: boolean;
+  readonly cilium?: HelmValues;
+  readonly bootstrap?: { readonly manifests: readonly BootstrapManifest[]; readonly chart?: BootstrapChart };
+}
+
+interface HelmValues {
+  readonly values: Readonly<Record<string, unknown>>;
+  /** They are from an encrypted file, and must stay out of output and Git. */
+  readonly encrypted: boolean;
+}
+
+export interface BootstrapManifest {
+  readonly apiVersion: string;
+  readonly kind: string;
+  readonly metadata: { readonly name: string; readonly namespace?: string };
+}
+
+export interface BootstrapChart extends HelmValues {
+  readonly name: string;
+  /** With a version. Absent: the chart is on this machine. */
+  readonly repository?: string | undefined;
+  readonly version?: string | undefined;
+  /** Relative to the spec. */
+  readonly path?: string | undefined;
+  readonly release: string;
+  readonly namespace: string;
 }
 
 export type Role = "controlplane" | "worker";

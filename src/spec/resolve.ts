@@ -46,8 +46,8 @@ function resolveNetwork(spec: Spec, outline: Outline): Network {
     dns: dns ?? [gateway],
     ntp: ntp ?? [],
     ...(vlan === undefined ? {} : { vlan }),
-    cni: "flannel",
-    kubeProxy: true,
+    cni: spec.network?.cni ?? "flannel",
+    kubeProxy: spec.network?.cni !== "cilium",
     coreDns: true,
   };
 }

@@ -6,6 +6,7 @@ import { hypervisorSection } from "./schema-hypervisor.ts";
 import { addressPattern, cidrPattern, rangePattern } from "./address.ts";
 import type { Role } from "./castle.ts";
 import { DEFAULT_SIZE, LAB_COUNT, type NodeSize } from "./defaults.ts";
+import { podNetworkKeys } from "./schema-pod-network.ts";
 import { ingressSection } from "./schema-ingress.ts";
 import {
   label,
@@ -96,6 +97,7 @@ const networkSection = section({
   vlan: wholeNumber(1, 4094, "the VLAN's tag").describe(
     "The VLAN tag of the machines' ports. Default: untagged.",
   ),
+  ...podNetworkKeys,
 }).partial();
 
 function nodeGroup(role: Role, least: number, most: number, what: string) {
