@@ -40,7 +40,9 @@ export async function openLab(
   const settings = await buildLabSettings(context, castle, hypervisor, parts);
   const folders = labFoldersFor(context, hypervisor.lab);
   const lab = await startLab(context, folders, settings);
-  const sysctls = listPatchedSysctls([castle.talos, ...castle.nodes].flatMap(({ patches }) => patches));
+  const sysctls = listPatchedSysctls(
+    [castle.talos, ...castle.nodes].flatMap(({ patches }) => patches.map(({ content }) => content)),
+  );
   if (sysctls.length > 0) await raiseSysctls({ state: folders.state, shared: folders.sharedRun, sysctls });
   return lab;
 }

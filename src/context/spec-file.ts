@@ -7,6 +7,8 @@ import { isPublication, parsePublication, type Publication } from "../spec/publi
 import { decodeText } from "../support/decode-text.ts";
 import { resolveVersions } from "./raised-versions.ts";
 import type { HostContext, SpecFile } from "./context.ts";
+import { readReferencedFile } from "./referenced-files.ts";
+import type { ReferencedFile, UnreadableFile } from "../spec/references.ts";
 
 /** Adds the castle of a spec to the context. @throws CastleError spec/not-found, spec/invalid */
 export async function loadCastle<Context extends Pick<HostContext, "cwd">>(
@@ -28,7 +30,14 @@ export async function readSpecFile({ cwd }: Pick<HostContext, "cwd">, file: stri
     });
   });
   const text = decodeText(bytes);
-  const parsed = parseSpec(text, file);
+  const folder = dirname(path);
+  const files = new Map<string, ReferencedFile | UnreadableFile>();
+  let parsed = parseSpec(text, file);
+  // A patch file may name further files.
+  while ("faults" in parsed && parsed.unread.length > 0) {
+    for (const name of parsed.unread) files.set(name, await readReferencedFile(resolve(folder, name)));
+    parsed = parseSpec(text, file, files);
+  }
   if ("faults" in parsed) {
     throw new CastleError("spec/invalid", {
       message: formatFaults(parsed.faults, text),
@@ -36,7 +45,6 @@ export async function readSpecFile({ cwd }: Pick<HostContext, "cwd">, file: stri
       details: { faults: parsed.faults },
     });
   }
-  const folder = dirname(path);
   return { ...(await resolveVersions(parsed, folder)), path, text, folder };
 }
 

@@ -1,3 +1,6 @@
+import type { Path } from "./fault.ts";
+import type { ReferencedFile } from "./references.ts";
+
 /**
  * The castle that a castle.yaml describes, with every default applied and every derived name, address, MAC and VM id
  * filled in. Made by `resolve`, read by every other part of castle; plain data, no methods.
@@ -36,6 +39,8 @@ export interface Castle {
   readonly upgrade?: { readonly checks: readonly UpgradeCheck[] };
   readonly disks?: { readonly encryption?: DiskEncryption };
   readonly sites?: readonly Site[];
+  /** The files that the spec names with "@path", by their paths from its folder. */
+  readonly files?: ReadonlyMap<string, ReferencedFile>;
 }
 
 /** The user's settings for the Service of the ingress. */
@@ -243,8 +248,8 @@ export interface CastleNode {
   readonly taints: readonly Taint[];
   /** talos.extensions and the node's own. */
   readonly extensions: readonly string[];
-  /** Talos machine config patches of this node alone: strategic merge documents. */
-  readonly patches: readonly MachinePatch[];
+  /** Talos machine config patches of this node alone. */
+  readonly patches: readonly UserPatch[];
 }
 
 export interface DataDisk {
@@ -285,6 +290,27 @@ export interface Taint {
 
 export type MachinePatch = Readonly<Record<string, unknown>>;
 
+/** RFC 6902 */
+export type JsonOperation =
+  | { readonly op: "add" | "replace" | "test"; readonly path: string; readonly value: unknown }
+  | { readonly op: "move" | "copy"; readonly path: string; readonly from: string }
+  | { readonly op: "remove"; readonly path: string };
+
+/** One document of the user's patches. */
+export interface UserPatch {
+  readonly content: MachinePatch | readonly JsonOperation[];
+  readonly origin: {
+    /** The entry of the list in castle.yaml. */
+    readonly path: Path;
+    /** From the folder of the spec. */
+    readonly file?: string;
+    /** Where the document begins in that file. */
+    readonly line?: number;
+  };
+  /** SOPS encrypted it: its values must stay out of all output. */
+  readonly encrypted?: true;
+}
+
 export type Hypervisor = ProxmoxHypervisor | LabHypervisor;
 
 export interface ProxmoxHypervisor {
@@ -320,7 +346,7 @@ export interface TalosSettings {
   readonly version: string;
   /** A discovery service, "off", or undefined: the hypervisor's own (the lab's, Talos' public one). */
   readonly discovery?: string;
-  readonly patches: readonly MachinePatch[];
+  readonly patches: readonly UserPatch[];
   /** Official system extensions by name, for example siderolabs/qemu-guest-agent. */
   readonly extensions: readonly string[];
   /** Part of the image's schematic. */

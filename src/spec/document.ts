@@ -45,6 +45,10 @@ const explanations: Partial<Record<ErrorCode, Explanation>> = {
   BAD_SCALAR_START: { hint: "put quotes around the value" },
 };
 
+export function explainYamlError(code: ErrorCode): Partial<Explanation> {
+  return explanations[code] ?? {};
+}
+
 /** Never throws: what is no YAML comes back as faults, and `value` is then undefined. */
 export function readDocument(text: string): SpecDocument {
   const lines = new LineCounter();
@@ -61,7 +65,7 @@ export function readDocument(text: string): SpecDocument {
   const broken =
     syntax === undefined ? unknownTag : (findIndentationFault(syntax, document.errors) ?? syntax);
   if (broken !== undefined) {
-    const { description, hint } = explanations[broken.code] ?? {};
+    const { description, hint } = explainYamlError(broken.code);
     const message = `the YAML cannot be read: ${description ?? toSentence(broken.message)}`;
     const offset =
       broken.code === "MULTILINE_IMPLICIT_KEY" ? nextLineStart(text, broken.pos[0]) : broken.pos[0];
@@ -125,7 +129,7 @@ function findDuplicates(document: Document): Duplicate[] {
 }
 
 /** An alias without an anchor, or one inside of its own anchor: a value that has no end. */
-function findBrokenAlias(document: Document): { name: string; offset: number } | undefined {
+export function findBrokenAlias(document: Document): { name: string; offset: number } | undefined {
   let broken: { name: string; offset: number } | undefined;
   visit(document, {
     Alias(_key, alias) {
@@ -141,7 +145,7 @@ function findBrokenAlias(document: Document): { name: string; offset: number } |
   return broken;
 }
 
-function offsetOf(document: Document, path: Path, part: "value" | "key"): number {
+export function offsetOf(document: Document, path: Path, part: "value" | "key"): number {
   let node: Node | null = document.contents;
   let key = node?.range?.[0] ?? 0;
   for (const step of path) {

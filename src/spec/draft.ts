@@ -1,5 +1,7 @@
+import { basename, dirname, isAbsolute, join } from "node:path";
 import { type Fault, formatPath, type Path } from "./fault.ts";
 import type { Place, SpecDocument } from "./document.ts";
+import type { SpecFiles } from "./references.ts";
 
 export interface FaultText {
   readonly message: string;
@@ -17,15 +19,22 @@ export class Draft {
   readonly #document: SpecDocument;
   readonly #broken: Path[] = [];
   readonly #faults: Fault[] = [];
+  readonly #files: SpecFiles;
+  /** The names of the files that were asked for. */
+  readonly references = new Set<string>();
 
-  constructor(document: SpecDocument, file: string) {
+  constructor(document: SpecDocument, file: string, files: SpecFiles = new Map()) {
+    this.#files = files;
     this.#document = document;
     this.#file = file;
   }
 
   /** In the order of the file. */
   get faults(): readonly Fault[] {
-    return [...this.#faults].sort((one, other) => one.line - other.line || one.column - other.column);
+    return [...this.#faults].sort(
+      (one, other) =>
+        one.file.localeCompare(other.file) || one.line - other.line || one.column - other.column,
+    );
   }
 
   fault(path: Path, { message, hint, part }: FaultText): void {
@@ -38,6 +47,35 @@ export class Draft {
     const fault = { file: this.#file, line, column, path: formatPath(path), message };
     this.#faults.push(hint === undefined ? fault : { ...fault, hint });
     if (path.length > 0) this.markBroken(path);
+  }
+
+  /** A fault in the file that is named at this path. */
+  faultIn(name: string, path: Path, { line, column, message, hint }: Place & FaultText): void {
+    const file = isAbsolute(name) ? name : join(dirname(this.#file), name);
+    this.#faults.push({
+      file,
+      line,
+      column,
+      path: formatPath(path),
+      message,
+      ...(hint && { hint }),
+      confidential: true,
+    });
+    this.markBroken(path);
+  }
+
+  /** A fault whose line may contain a secret. */
+  faultUnquoted(path: Path, text: FaultText): void {
+    this.faultIn(basename(this.#file), path, { ...text, ...this.#document.place(path) });
+  }
+
+  openFile(name: string): ReturnType<SpecFiles["get"]> {
+    this.references.add(name);
+    return this.#files.get(name);
+  }
+
+  value(path: Path): unknown {
+    return this.#read(path, undefined);
   }
 
   /** Nothing at, above or below this path is read any more. */
@@ -96,7 +134,7 @@ export class Draft {
   }
 }
 
-function isRecord(value: unknown): value is Readonly<Record<string | number, unknown>> {
+export function isRecord(value: unknown): value is Readonly<Record<string | number, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 

@@ -7,7 +7,7 @@ import { type Fault, withoutCredentials } from "./fault.ts";
 function formatFault(fault: Fault, source: string): string {
   const lines = [`${fault.file}:${fault.line}:${fault.column}: ${fault.message}`];
   const text = source.split(/\r?\n/)[fault.line - 1];
-  if (text !== undefined && text.trim() !== "") {
+  if (!fault.confidential && text !== undefined && text.trim() !== "") {
     const number = String(fault.line);
     // Tabs before the place are kept, so that the caret stands under it whatever a tab is worth.
     const indent = text.slice(0, fault.column - 1).replaceAll(/[^\t]/g, " ");

@@ -11,6 +11,8 @@ export interface Fault {
   readonly message: string;
   /** What would be right. */
   readonly hint?: string;
+  /** It is in a patch or a referenced file, whose lines are not shown: they may contain secrets. */
+  readonly confidential?: true;
 }
 
 export type Path = readonly (string | number)[];

@@ -13,30 +13,41 @@ import { outline } from "./outline.ts";
 import { resolve } from "./resolve.ts";
 import { type Spec, specSchema } from "./schema.ts";
 import { reportIssues } from "./structure.ts";
+import type { SpecFiles } from "./references.ts";
+import { checkPatchLists } from "./user-patches.ts";
 
 /** Either the castle that the text describes, or all its faults; `"faults" in parsed` says which. */
 export type ParsedSpec =
   | { readonly castle: Castle; readonly spec: Spec }
-  | { readonly faults: readonly [Fault, ...Fault[]] };
+  | {
+      readonly faults: readonly [Fault, ...Fault[]];
+      /** The files that the spec names and that were not given. With them, the faults may be gone. */
+      readonly unread: readonly string[];
+    };
 
 /**
  * Reads a castle.yaml. Never throws for what the text says: every fault comes back at once, in the order of
  * the file. `file` is the name that the faults carry.
  */
-export function parseSpec(text: string, file: string): ParsedSpec {
+export function parseSpec(text: string, file: string, files: SpecFiles = new Map()): ParsedSpec {
   const document = readDocument(text);
-  const draft = new Draft(document, file);
+  const draft = new Draft(document, file, files);
   for (const fault of document.faults) draft.faultAt(fault, fault.path ?? [], fault);
   if (document.value === undefined || document.value === null) {
     const empty = { message: "the file is empty", hint: "castle init writes one" };
     if (draft.faults.length === 0) draft.faultAt({ line: 1, column: 1 }, [], empty);
-    return withFaults(draft.faults);
+    return withFaults(draft);
   }
   const parsed = specSchema.safeParse(document.value);
   if (!parsed.success) reportIssues(parsed.error.issues, document.value, draft);
   if (typeof document.value === "object") checkDraft(draft);
-  if (draft.faults.length > 0 || !parsed.success) return withFaults(draft.faults);
-  return { castle: resolve(parsed.data, outline(draft)), spec: parsed.data };
+  if (draft.faults.length > 0 || !parsed.success) return withFaults(draft);
+  const castle = resolve(parsed.data, outline(draft), draft);
+  if (draft.faults.length > 0) return withFaults(draft);
+  const read = [...files].flatMap(([name, content]) =>
+    "problem" in content ? [] : [[name, content] as const],
+  );
+  return { castle: read.length === 0 ? castle : { ...castle, files: new Map(read) }, spec: parsed.data };
 }
 
 /** The order matters: what is found first takes its value out of the later checks. */
@@ -45,14 +56,18 @@ function checkDraft(draft: Draft): void {
   checkRequired(draft);
   checkVersions(draft);
   checkNodes(draft);
+  checkPatchLists(draft);
   checkNetwork(draft);
   checkClashes(draft);
   checkPatches(draft);
   checkSections(draft);
 }
 
-function withFaults(faults: readonly Fault[]): ParsedSpec {
-  const [first, ...rest] = faults;
+function withFaults(draft: Draft): ParsedSpec {
+  const [first, ...rest] = draft.faults;
   if (first === undefined) throw new Error("a spec that does not parse has a fault");
-  return { faults: [first, ...rest] };
+  return {
+    faults: [first, ...rest],
+    unread: [...draft.references].filter((name) => draft.openFile(name) === undefined),
+  };
 }

@@ -120,7 +120,7 @@ describe("resolve", () => {
     expect(castle.nodes[3]).toMatchObject({
       memory: 8192,
       disk: 50,
-      patches: [{ machine: { nodeLabels: { disk: "fast" } } }],
+      patches: [{ content: { machine: { nodeLabels: { disk: "fast" } } } }],
     });
     expect(castle.talos.extensions).toEqual(["siderolabs/qemu-guest-agent"]);
     const rack = readFileSync(new URL("../../examples/rack/castle.yaml", import.meta.url), "utf8");

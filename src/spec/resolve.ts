@@ -8,19 +8,21 @@ import type { Spec } from "./schema.ts";
 import { parseSize } from "./size.ts";
 import { DEFAULT_TALOS, defaultKubernetes } from "./versions.ts";
 import { versions } from "../versions.ts";
+import type { Draft } from "./draft.ts";
+import { resolvePatches } from "./user-patches.ts";
 
 /** The castle of a spec without faults: every default applied, every derived name, address and id filled in. */
-export function resolve(spec: Spec, outline: Outline): Castle {
+export function resolve(spec: Spec, outline: Outline, draft: Draft): Castle {
   const hypervisor = resolveHypervisor(spec);
-  const { discovery, patches, extensions, version } = spec.talos ?? {};
+  const { discovery, extensions, version } = spec.talos ?? {};
   return {
     name: spec.castle,
     network: resolveNetwork(spec, outline),
-    nodes: resolveNodes(spec, outline, hypervisor),
+    nodes: resolveNodes(spec, outline, hypervisor, draft),
     hypervisor,
     talos: {
       version: version ?? DEFAULT_TALOS,
-      patches: patches ?? [],
+      patches: resolvePatches(draft, ["talos", "patches"]),
       extensions: extensions ?? [],
       kernelArgs: [],
       ...(discovery === undefined ? {} : { discovery }),
@@ -85,7 +87,7 @@ function resolveHypervisor({ castle, hypervisor }: Spec): Hypervisor {
   };
 }
 
-function resolveNodes(spec: Spec, outline: Outline, { kind, hosts }: Hypervisor): CastleNode[] {
+function resolveNodes(spec: Spec, outline: Outline, { kind, hosts }: Hypervisor, draft: Draft): CastleNode[] {
   const groups = [outline.controlPlanes, outline.workers].map(({ role, addresses }) =>
     known(addresses).map((address, index) => ({
       role,
@@ -122,7 +124,7 @@ function resolveNodes(spec: Spec, outline: Outline, { kind, hosts }: Hypervisor)
       labels: {},
       taints: [],
       extensions: spec.talos?.extensions ?? [],
-      patches: spec.nodes?.patches?.[name] ?? [],
+      patches: resolvePatches(draft, ["nodes", "patches", name]),
     };
   });
 }

@@ -20,6 +20,7 @@ import {
 } from "./schema-parts.ts";
 import { guessSize, sizePattern } from "./size.ts";
 import { DEFAULT_KUBERNETES, DEFAULT_TALOS, versionPattern } from "./versions.ts";
+import { patches } from "./user-patches.ts";
 
 /*
  * The shape of castle.yaml. Every `error` says what would be right, as the end of a sentence that begins "network.vip
@@ -48,11 +49,6 @@ const size = text(sizePattern, (input) => {
 });
 const version = (example: string) =>
   text(versionPattern, `a full version with the leading v, such as ${example}`);
-
-const patch = z.record(z.string(), z.unknown(), {
-  error: "a strategic merge patch: a mapping in the shape of Talos' machine config",
-});
-const patches = z.array(patch, { error: "a list of strategic merge patches" });
 
 const castleName = z
   .string({
@@ -130,7 +126,7 @@ const nodesSection = section({
   ),
   patches: z
     .record(z.string(), patches, { error: "a mapping from node name to its list of patches" })
-    .describe("Strategic merge patches for single nodes, by node name, for example fortress-worker-1."),
+    .describe("Patches for single nodes, by node name, for example fortress-worker-1."),
 }).partial();
 
 const discoveryExpected = "off or the address of a discovery service, such as https://discovery.talos.dev/";
@@ -151,7 +147,9 @@ const talosSection = section({
   ).describe(
     "Official system extensions, such as siderolabs/qemu-guest-agent; a lab simulates only that one, and only if it is listed alone. Default: none.",
   ),
-  patches: patches.describe("Strategic merge patches of every node's machine config."),
+  patches: patches.describe(
+    'Patches of every node\'s machine config: mappings, JSON patches, or files as "@path".',
+  ),
 }).partial();
 
 const webhookExpected = "secret or the address of a webhook, such as https://alerts.lan/castle";

@@ -152,7 +152,7 @@ const kernelArgsPatch = z.object({
 
 function findKernelArgs({ hypervisor, nodes, talos }: Castle): SpecWarning | undefined {
   const patches = [talos, ...nodes].flatMap((owner) => owner.patches);
-  if (!patches.some((patch) => kernelArgsPatch.safeParse(patch).success)) return undefined;
+  if (!patches.some((patch) => kernelArgsPatch.safeParse(patch.content).success)) return undefined;
   const reason =
     hypervisor.kind === "lab"
       ? "in a lab, whose machines share the host's kernel"

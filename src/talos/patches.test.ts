@@ -254,10 +254,18 @@ describe("patches", () => {
   it("end with the user's: all nodes' first, the node's own last", () => {
     const castle = {
       ...fortress,
-      talos: { ...fortress.talos, patches: [{ machine: { sysctls: { a: "1" } } }] },
+      talos: {
+        ...fortress.talos,
+        patches: [{ content: { machine: { sysctls: { a: "1" } } }, origin: { path: [] } }],
+      },
     };
-    const node = { ...worker, patches: [{ machine: { sysctls: { a: "2" } } }] };
-    expect(buildPatches(castle, node, lab).slice(1)).toEqual([...castle.talos.patches, ...node.patches]);
+    const node = {
+      ...worker,
+      patches: [{ content: { machine: { sysctls: { a: "2" } } }, origin: { path: [] } }],
+    };
+    expect(buildPatches(castle, node, lab).slice(1)).toEqual(
+      [...castle.talos.patches, ...node.patches].map(({ content }) => content),
+    );
   });
 
   it("do not depend on the order of the ground's mirrors", () => {

@@ -1,4 +1,4 @@
-import type { Castle, CastleNode, MachinePatch, NetworkCard } from "../spec/castle.ts";
+import type { Castle, CastleNode, MachinePatch, NetworkCard, UserPatch } from "../spec/castle.ts";
 import { API_PORT, apiAddress } from "../spec/control-planes.ts";
 import type { Secret } from "../support/secret.ts";
 import { labInstaller, type NodeEnvironment } from "./node-environment.ts";
@@ -20,12 +20,11 @@ export function buildPatches(
   node: CastleNode,
   environment: NodeEnvironment,
   diskKey?: Secret,
-): readonly MachinePatch[] {
+): readonly UserPatch["content"][] {
   return [
     { machine: machine(castle, node, environment), cluster: cluster(castle, node, environment) },
     ...buildVolumePatches(castle, environment, diskKey),
-    ...castle.talos.patches,
-    ...node.patches,
+    ...[...castle.talos.patches, ...node.patches].map(({ content }) => content),
   ];
 }
 

@@ -1,5 +1,3 @@
-import type { MachinePatch } from "../spec/castle.ts";
-
 /** Keys that say which kind of document a patch is. */
 export const DOCUMENT_KEYS: readonly string[] = ["apiVersion", "kind"];
 
@@ -18,7 +16,7 @@ export function parseRejections(stderr: string): readonly string[] {
 const HIDDEN = "***";
 
 /** Any value of a patch may be a password. Talos quotes values whole, shortened or escaped. */
-export function hidePatchValues(reason: string, patches: readonly MachinePatch[]): string {
+export function hidePatchValues(reason: string, patches: readonly object[]): string {
   const values = patches
     .flatMap((patch) => Object.entries(patch).filter(([key]) => !DOCUMENT_KEYS.includes(key)))
     .flatMap(([, value]) => listValues(value))

@@ -1,7 +1,7 @@
 import { mkdtemp, writeFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
+import type { Castle, CastleNode } from "../spec/castle.ts";
 import type { Path } from "../spec/fault.ts";
 import { mapLimit } from "../support/map-limit.ts";
 import { Secret } from "../support/secret.ts";
@@ -68,7 +68,7 @@ export function findConfigFaults(
       distinct.slice(0, MAX_FAULTS),
       availableParallelism(),
       async ({ node, patches, reason }) => {
-        const ofUser: readonly MachinePatch[] = [...castle.talos.patches, ...node.patches];
+        const ofUser = [...castle.talos.patches, ...node.patches].map(({ content }) => content);
         const ofCastle = patches.slice(0, patches.length - ofUser.length);
         const path = await locateCause(ofUser, async (kept) =>
           (await validate(node, [ofCastle, kept].flat())).includes(reason),
@@ -110,9 +110,7 @@ async function locateCause(value: unknown, hasFault: (kept: unknown) => Promise<
   return [Array.isArray(value) ? Number(key) : key, ...below];
 }
 
-function toSpecPath({ talos }: Castle, { name }: CastleNode, [index, ...keys]: Path): Path {
+function toSpecPath({ talos }: Castle, { patches }: CastleNode, [index, ...keys]: Path): Path {
   if (typeof index !== "number") return [];
-  return index < talos.patches.length
-    ? ["talos", "patches", index, ...keys]
-    : ["nodes", "patches", name, index - talos.patches.length, ...keys];
+  return [...([...talos.patches, ...patches][index]?.origin.path ?? []), ...keys];
 }

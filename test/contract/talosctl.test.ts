@@ -108,10 +108,15 @@ describe.skipIf(found === undefined)("talosctl", () => {
   it("merges the user's patches last", async () => {
     const talos = {
       ...fortress.talos,
-      patches: [{ machine: { network: { hostname: "all" }, sysctls: { a: "1" } } }],
+      patches: [
+        { content: { machine: { network: { hostname: "all" }, sysctls: { a: "1" } } }, origin: { path: [] } },
+      ],
     };
     const nodes = [
-      { ...fortressNode("worker", 1), patches: [{ machine: { network: { hostname: "own" } } }] },
+      {
+        ...fortressNode("worker", 1),
+        patches: [{ content: { machine: { network: { hostname: "own" } } }, origin: { path: [] } }],
+      },
     ];
     const { nodes: rendered } = await renderConfigs(tool, { ...fortress, talos, nodes }, lab, {
       bundle: secrets,
@@ -121,7 +126,10 @@ describe.skipIf(found === undefined)("talosctl", () => {
   });
 
   it("names the patch that it cannot apply", async () => {
-    const talos = { ...fortress.talos, patches: [{ machine: { netwrok: {} } }] };
+    const talos = {
+      ...fortress.talos,
+      patches: [{ content: { machine: { netwrok: {} } }, origin: { path: [] } }],
+    };
     await expect(renderConfigs(tool, { ...fortress, talos }, lab, { bundle: secrets })).rejects.toMatchObject(
       {
         code: "talos/render-failed",

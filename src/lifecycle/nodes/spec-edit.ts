@@ -61,12 +61,12 @@ export function planShiftEdit(
 }
 
 async function toSpecEdit(
-  { home, castle: { talos, kubernetes } }: Pick<CastleRun, "castle" | "home">,
+  { home, castle: { talos, kubernetes, files } }: Pick<CastleRun, "castle" | "home">,
   { path, text, file }: SpecSource,
   layout: Layout,
 ): Promise<SpecEdit> {
   const previous = previousTexts(await readLedger(home), text);
-  const edited = smallestEdit({ text, former: previous }, file, layout);
+  const edited = smallestEdit({ text, former: previous }, file, layout, files);
   // If the text pins no versions, it describes the defaults instead of those that run.
   return { text: edited.text, castle: { ...edited.castle, talos, kubernetes }, path, before: text };
 }

@@ -157,7 +157,12 @@ test("a rack's twin has its nodes and addresses, in a lab, and of its patches wh
   expect(twin.nodes).toEqual([
     {
       ...first,
-      patches: [{ cluster: { proxy: { disabled: true } }, machine: { kubelet: { extraArgs: { v: 4 } } } }],
+      patches: [
+        {
+          content: { cluster: { proxy: { disabled: true } }, machine: { kubelet: { extraArgs: { v: 4 } } } },
+          origin: expect.anything(),
+        },
+      ],
     },
     ...others,
   ]);

@@ -1,8 +1,9 @@
-import type { Castle, CastleNode, MachinePatch } from "../../spec/castle.ts";
+import type { Castle, CastleNode, UserPatch } from "../../spec/castle.ts";
 import { ownImage } from "../../spec/defaults.ts";
 import { versions } from "../../versions.ts";
 import { throwawayHypervisor } from "../throwaway-hypervisor.ts";
 import type { Versions } from "../../spec/versions.ts";
+import { isJsonPatch } from "../../spec/user-patches.ts";
 
 /**
  * The same castle in a lab of its own: the same nodes under the same names and addresses, so that every object of its
@@ -47,8 +48,13 @@ function keepPortablePatches(node: CastleNode): CastleNode {
 }
 
 /** What patches say of the cluster and the kubelet; the rest is for disks, cards and kernels that a lab does not have. */
-function selectPortable(patches: readonly MachinePatch[]): readonly MachinePatch[] {
-  return patches.flatMap(({ cluster, machine, ...document }) => {
+function selectPortable(patches: readonly UserPatch[]): readonly UserPatch[] {
+  return patches.flatMap((patch): UserPatch[] => {
+    if (isJsonPatch(patch.content)) {
+      const content = patch.content.filter(({ path }) => /^\/(?:cluster|machine\/kubelet)\b/.test(path));
+      return content.length === 0 ? [] : [{ ...patch, content }];
+    }
+    const { cluster, machine, ...document } = patch.content;
     if ("kind" in document) return [];
     const kubelet =
       typeof machine === "object" && machine !== null && "kubelet" in machine && machine.kubelet;
@@ -56,6 +62,6 @@ function selectPortable(patches: readonly MachinePatch[]): readonly MachinePatch
       ...(cluster === undefined ? {} : { cluster }),
       ...(kubelet === false || kubelet === undefined ? {} : { machine: { kubelet } }),
     };
-    return Object.keys(portable).length === 0 ? [] : [portable];
+    return Object.keys(portable).length === 0 ? [] : [{ ...patch, content: portable }];
   });
 }

@@ -128,8 +128,12 @@ async function applyEdit(
 function restoreSpec({ run, source }: SpareContext, { before, after }: SpareWorker): SpecEdit | undefined {
   const { talos, kubernetes } = run.castle;
   const versions = { talos: talos.version, kubernetes: kubernetes.version };
-  if (editVersions(after, source.file, versions).text !== source.text) return undefined;
-  return { ...editVersions(before, source.file, versions), path: source.path, before: source.text };
+  if (editVersions(after, source.file, versions, run.castle.files).text !== source.text) return undefined;
+  return {
+    ...editVersions(before, source.file, versions, run.castle.files),
+    path: source.path,
+    before: source.text,
+  };
 }
 
 /** Milliseconds for a spare worker to answer before it counts as half added. */

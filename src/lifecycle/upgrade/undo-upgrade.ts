@@ -135,7 +135,7 @@ export async function undoUpgrade(
     // The nodes that the undone step had not reached run the same version.
     const talos = nodes[0]?.to ?? castle.talos.version;
     await recordInstallers(context, talos);
-    await writeVersions(source, { talos });
+    await writeVersions(source, { talos }, run.castle);
     for (const { name } of nodes) await forgetPreviousSystem(api, name, signal);
     await tools.updateImage(runWithVersions(run, { talos }));
     if (nodes.some(({ extensions }) => extensions === true)) warnOfExtensions(run, previous);

@@ -268,7 +268,7 @@ async function recordVersions(
   const running = { ...before, [product]: to };
   if (run.castle[product].version === targets[product]) return { run, source, running };
   return runStep(run.report, { id: `${id}-spec`, title: "castle.yaml" }, async () => {
-    const edited = await writeVersions(source, { [product]: to });
+    const edited = await writeVersions(source, { [product]: to }, run.castle);
     const detail = `${product}.version: ${to}`;
     return { run: runWithVersions(run, { [product]: to }), source: edited, running, detail };
   });

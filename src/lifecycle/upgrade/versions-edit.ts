@@ -12,9 +12,9 @@ import type { Versions } from "../../spec/versions.ts";
  * @returns the file as it is now
  * @throws CastleError spec/changed, spec/not-editable
  */
-export async function writeVersions(source: SpecSource, versions: Partial<Versions>) {
+export async function writeVersions(source: SpecSource, versions: Partial<Versions>, { files }: Castle) {
   const { path, file, text } = source;
-  const edited = editVersions(text, file, versions);
+  const edited = editVersions(text, file, versions, files);
   if (edited.text !== text) {
     if (decodeText(await readFile(path)) !== text) throw specChangedError(path);
     await writeFileAtomic(path, edited.text, (await stat(path)).mode % 0o1000);

@@ -89,10 +89,9 @@ function checkLimits(draft: Draft, path: Path, { least, most, what, usual }: Lim
   draft.fault(path, { message, hint: `usual: ${usual}` });
 }
 
-/** Patches belong to nodes that exist, and have the shape that Talos merges. */
+/** Patches belong to nodes that exist. */
 export function checkPatches(draft: Draft): void {
   const section: Path = ["nodes", "patches"];
-  checkPatchShape(draft, ["talos", "patches"]);
   const { controlPlanes, workers } = outline(draft);
   const castle = draft.text(["castle"]);
   const names =
@@ -107,21 +106,6 @@ export function checkPatches(draft: Draft): void {
       const meant = nearest(name, names);
       const hint = meant === undefined ? `nodes: ${names.join(", ")}` : `did you mean ${meant}?`;
       draft.fault(path, { message: `${name} in nodes.patches is no node of this castle`, hint, part: "key" });
-    } else {
-      checkPatchShape(draft, path);
     }
-  }
-}
-
-function checkPatchShape(draft: Draft, path: Path): void {
-  for (let index = 0; index < draft.count(path); index++) {
-    const item = [...path, index];
-    const keys = draft.keys(item);
-    if (!draft.isIntact(item) || !keys.includes("op") || !keys.includes("path")) continue;
-    const message = `${formatPath(item)} is a JSON patch, expected a strategic merge patch`;
-    draft.fault(item, {
-      message,
-      hint: "write the part of the machine config itself, such as machine: {sysctls: …}",
-    });
   }
 }

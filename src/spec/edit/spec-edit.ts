@@ -8,6 +8,7 @@ import type { Spec } from "../schema.ts";
 import { type Layout, layoutOf } from "./layout.ts";
 import { lineDifference } from "./line-difference.ts";
 import { type YamlChange, editYaml } from "./yaml-edit.ts";
+import type { SpecFiles } from "../references.ts";
 
 /** A castle.yaml after an edit, and the castle that it describes. */
 export interface EditedSpec {
@@ -23,17 +24,17 @@ const NONE: readonly Group[] = [];
  * first, a list where they do not; what was a default of the lab and would move with the change is written out.
  * @throws CastleError spec/invalid with the faults that the edited spec would have, spec/not-editable
  */
-export function editLayout(text: string, file: string, wanted: Layout): EditedSpec {
-  const { castle, spec } = parseOrThrow(text, file);
+export function editLayout(text: string, file: string, wanted: Layout, files?: SpecFiles): EditedSpec {
+  const { castle, spec } = parseOrThrow(text, file, files);
   for (const pinned of [NONE, ["workers"], ["controlPlanes", "workers"]] as const) {
     const edited = editYaml(text, changesFor(spec, castle, wanted, pinned));
-    const after = parseSpec(edited, file);
+    const after = parseSpec(edited, file, files);
     if ("castle" in after && isDeepStrictEqual(layoutOf(after.castle), wanted)) {
       return { text: edited, castle: after.castle };
     }
   }
   const edited = editYaml(text, changesFor(spec, castle, wanted, ["controlPlanes", "workers"]));
-  parseOrThrow(edited, file);
+  parseOrThrow(edited, file, files);
   throw new Error("the edited spec has no fault and another layout");
 }
 
@@ -46,19 +47,20 @@ export function smallestEdit(
   { text, former }: { readonly text: string; readonly former: readonly string[] },
   file: string,
   wanted: Layout,
+  files?: SpecFiles,
 ): EditedSpec {
-  let smallest = editLayout(text, file, wanted);
+  let smallest = editLayout(text, file, wanted, files);
   let lines = lineDifference(text, smallest.text).length;
   for (const base of former) {
-    const edit = editLayout(base, file, wanted);
+    const edit = editLayout(base, file, wanted, files);
     const length = lineDifference(base, edit.text).length;
     if (length < lines) [smallest, lines] = [edit, length];
   }
   return smallest;
 }
 
-function parseOrThrow(text: string, file: string): { castle: Castle; spec: Spec } {
-  const parsed = parseSpec(text, file);
+function parseOrThrow(text: string, file: string, files?: SpecFiles): { castle: Castle; spec: Spec } {
+  const parsed = parseSpec(text, file, files);
   if (!("faults" in parsed)) return parsed;
   throw new CastleError("spec/invalid", {
     message: `${file} would be this then, and would not be valid:\n${formatFaults(parsed.faults, text)}`,

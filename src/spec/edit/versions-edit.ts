@@ -3,6 +3,7 @@ import { formatFaults } from "../fault-text.ts";
 import { parseSpec } from "../parse.ts";
 import type { EditedSpec } from "./spec-edit.ts";
 import { editYaml } from "./yaml-edit.ts";
+import type { SpecFiles } from "../references.ts";
 
 /**
  * The castle.yaml that says these versions; every other byte stays.
@@ -12,15 +13,16 @@ export function editVersions(
   text: string,
   file: string,
   versions: { readonly talos?: string; readonly kubernetes?: string },
+  files?: SpecFiles,
 ): EditedSpec {
-  const before = parseSpec(text, file);
+  const before = parseSpec(text, file, files);
   const changes = (["talos", "kubernetes"] as const).flatMap((product) => {
     const value = versions[product];
     const isSaid = "castle" in before && before.spec[product]?.version === value;
     return value === undefined || isSaid ? [] : [{ path: [product, "version"] as const, value }];
   });
   const edited = changes.length === 0 ? text : editYaml(text, changes);
-  const after = parseSpec(edited, file);
+  const after = parseSpec(edited, file, files);
   if ("castle" in after) return { text: edited, castle: after.castle };
   throw new CastleError("spec/invalid", {
     message: `${file} would not be valid with these versions:\n${formatFaults(after.faults, edited)}`,

@@ -1,0 +1,61 @@
+import { posix } from "node:path";
+import type { Secret } from "../support/secret.ts";
+import type { Draft } from "./draft.ts";
+import { formatPath, type Path } from "./fault.ts";
+import { text } from "./schema-parts.ts";
+import { readYamlDocuments, type YamlDocument } from "./yaml-documents.ts";
+
+export interface ReferencedFile {
+  /** As on disk. */
+  readonly bytes: Uint8Array;
+  /** Decoded and decrypted. */
+  readonly text: Secret;
+  /** Whether SOPS encrypted it. Its values must then stay out of output and Git. */
+  readonly encrypted: boolean;
+}
+
+export interface UnreadableFile {
+  /** The end of a sentence about the file, such as "does not exist". */
+  readonly problem: string;
+  readonly hint: string;
+}
+
+/** The files that castle.yaml names with "@path", by their paths from its folder. */
+export type SpecFiles = ReadonlyMap<string, ReferencedFile | UnreadableFile>;
+
+export const fileReference = text(/^@./, 'a file in quotes, such as "@values.yaml"');
+
+/** The file of a reference at this path of castle.yaml. Undefined: the draft has a fault now. */
+export function readReference(draft: Draft, path: Path, reference: string) {
+  const name = posix.normalize(reference.slice(1).trim().replaceAll("\\", "/"));
+  const file = draft.openFile(name) ?? { problem: "was not read", hint: "run the command again" };
+  if (!("problem" in file)) return { name, text: file.text.reveal(), encrypted: file.encrypted };
+  draft.fault(path, { message: `${formatPath(path)} needs ${name}, which ${file.problem}`, hint: file.hint });
+  return undefined;
+}
+
+interface ReferencedDocuments {
+  readonly name: string;
+  readonly encrypted: boolean;
+  /** Without the empty ones. */
+  readonly documents: readonly YamlDocument[];
+}
+
+/**
+ * The YAML or JSON documents of the file that is named at this path.
+ * @param reader whose rules for unquoted values apply; Helm has those of Kubernetes
+ * @returns undefined if there is no "@path" there, or if the draft has a fault now
+ */
+export function readReferencedDocuments(
+  draft: Draft,
+  path: Path,
+  reader: "talos" | "kubernetes" = "kubernetes",
+): ReferencedDocuments | undefined {
+  const reference = draft.text(path);
+  const file = reference?.startsWith("@") ? readReference(draft, path, reference) : undefined;
+  if (file === undefined) return undefined;
+  const read = readYamlDocuments(file.text, reader);
+  if ("documents" in read) return { name: file.name, encrypted: file.encrypted, documents: read.documents };
+  draft.faultIn(file.name, path, read);
+  return undefined;
+}
