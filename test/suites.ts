@@ -131,6 +131,16 @@ const regularSuites: readonly Suite[] = [
     sets: BARE,
   },
   {
+    name: "small",
+    tests: ["test/e2e/small"],
+    covers: [
+      "src/spec/{control-planes,workload-nodes}.ts",
+      "src/platform/{metallb*,traefik*,pod,sites}.ts",
+      "src/lifecycle/drain/**",
+    ],
+    sets: PLATFORM,
+  },
+  {
     name: "nodes",
     tests: ["test/e2e/{moves,clean-slate}"],
     covers: [

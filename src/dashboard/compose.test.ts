@@ -2,6 +2,7 @@ import { expect, it } from "vitest";
 import { parseSpec } from "../spec/parse.ts";
 import { composeDashboard } from "./compose.ts";
 import { type Failure, type MachineReading, NO_READINGS, type Readings } from "./readings.ts";
+import { apiAddress } from "../spec/control-planes.ts";
 
 const parsed = parseSpec("castle: fortress\nhypervisor: lab\n", "castle.yaml");
 if ("faults" in parsed) throw new Error("the spec has faults");
@@ -80,7 +81,7 @@ it("a machine that has just come back is not what it was before", () => {
       kubeletVersion: "v1.37.2",
     })),
     etcd: { voters: [], leader: undefined },
-    vip: { address: castle.network.vip, holder: undefined },
+    vip: { address: apiAddress(castle), holder: undefined },
     kubernetes: "v1.37.2",
   };
   const [first] = castle.nodes;

@@ -4,6 +4,7 @@ import type { CastleStatus } from "../lifecycle/nodes/status.ts";
 import { composeDashboard } from "./compose.ts";
 import type { DashboardEvent } from "./document.ts";
 import { NO_READINGS, type Readings } from "./readings.ts";
+import { apiAddress } from "../spec/control-planes.ts";
 
 const NOW = new Date("2026-12-21T12:00:40Z");
 const SINCE = "2026-12-21T12:00:00.000Z";
@@ -27,7 +28,7 @@ function readStatus(changes: Partial<CastleStatus["nodes"][number]> = {}): Castl
       ...changes,
     })),
     etcd: { voters: [], leader: undefined },
-    vip: { address: fortress.network.vip, holder: undefined },
+    vip: { address: apiAddress(fortress), holder: undefined },
     kubernetes: "v1.37.2",
   };
 }

@@ -18,6 +18,7 @@ import { IGNORES_EXCLUSION } from "../platform/metallb-workloads.ts";
 import type { Examination } from "./examination.ts";
 import { judgeHealth } from "./health.ts";
 import { listBlindSpots, diagnose, findUndiagnosed } from "./diagnose.ts";
+import { apiAddress } from "../spec/control-planes.ts";
 
 describe("diseases of the network are found by name, with their object and nothing else", () => {
   it.each<FaultyObject>([
@@ -252,16 +253,44 @@ describe("where ARP shows one holder of several", () => {
 
   it("who had the address once and says that it has it no more is no second", () => {
     const { nodes, network } = platformExamination().castle;
-    const found = diagnose(platformDoctorInput({ examination: sendsTo(network.vip, nodes[1]?.mac ?? "") }));
+    const found = diagnose(
+      platformDoctorInput({ examination: sendsTo(apiAddress({ network, nodes }), nodes[1]?.mac ?? "") }),
+    );
     expect(found.map(({ disease }) => disease)).toEqual(["stale-neighbour"]);
   });
 });
 
 it("the node that holds the VIP may still have a neighbor entry for the previous holder", () => {
   const { nodes, network } = platformExamination().castle;
-  const neighbours = [{ address: network.vip, mac: nodes[1]?.mac ?? "", permanent: false }];
+  const neighbours = [
+    { address: apiAddress({ network, nodes }), mac: nodes[1]?.mac ?? "", permanent: false },
+  ];
   const diagnoseOn = (node: string) =>
     diagnose(platformDoctorInput({ examination: withNodeState(node, () => ({ neighbours })) }));
   expect(diagnoseOn("fortress-cp-1")).toEqual([]);
   expect(diagnoseOn("fortress-cp-3")).toMatchObject([{ disease: "stale-neighbour" }]);
+});
+
+describe("with another load balancer than MetalLB, and no ARP reply for its address", () => {
+  const examine = (provider: "cilium" | "external", isOpen: boolean) => (healthy: Examination) => {
+    const silent = { ...healthy, ...holders(INGRESS, [])(healthy) };
+    const castle = { ...healthy.castle, loadBalancer: { provider } };
+    return { ...silent, ...(isOpen ? {} : shut(INGRESS, 80)(silent)), castle };
+  };
+
+  it.each([
+    ["cilium", "cilium-l2announce"],
+    ["external", "your load balancer"],
+  ] as const)("the advice is for %s", (provider, advice) => {
+    const found = JSON.stringify(diagnose(platformDoctorInput({ examination: examine(provider, false) })));
+    expect(found).toContain(advice);
+    expect(found).not.toMatch(/metallb/i);
+  });
+
+  it("a routed address that takes connections is healthy", () => {
+    const examination = examine("external", true);
+    expect(diagnose(platformDoctorInput({ examination }))).toEqual([]);
+    const { checks } = judgeHealth(examination(platformExamination()));
+    expect(checks.find(({ id }) => id === "load-balancers")?.verdict).toBe("healthy");
+  });
 });

@@ -13,6 +13,7 @@ export const podsShape = z.object({
       metadata: z.object({
         name: z.string(),
         namespace: z.string(),
+        uid: z.string().optional(),
         deletionTimestamp: z.string().optional(),
         annotations: z.record(z.string(), z.string()).optional(),
         ownerReferences: z.array(z.object({ kind: z.string() })).optional(),
@@ -58,10 +59,17 @@ export async function drain(
   { timeout, signal, namespace, selectOverridden }: DrainOptions,
 ): Promise<readonly string[]> {
   let left: readonly Pod[] = [];
+  let initial: ReadonlySet<string | undefined> | undefined;
   await tryPoll(
     async () => {
       const pods = await listMovablePods(api, node, signal);
-      left = pods.filter(({ metadata }) => namespace === undefined || metadata.namespace === namespace);
+      // Like kubectl, it leaves later pods alone: one that tolerates the cordon comes back after every eviction.
+      initial ??= new Set(pods.map(({ metadata }) => metadata.uid));
+      left = pods.filter(
+        ({ metadata }) =>
+          initial?.has(metadata.uid) === true &&
+          (namespace === undefined || metadata.namespace === namespace),
+      );
       if (left.length === 0) return true;
       const staying = left.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
       const evicted = await Promise.all(staying.map((pod) => evict(api, pod, signal)));

@@ -1,6 +1,8 @@
+import type { Castle } from "../spec/castle.ts";
 import { labels } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
 import { deadNodeTolerations, restrictedContainer, restrictedPod } from "./pod.ts";
+import { listWorkloadNodes } from "../spec/workload-nodes.ts";
 
 export const METALLB_NAMESPACE = "metallb-system";
 export const SPEAKER_EXCLUSIONS = "metallb-excludel2";
@@ -74,11 +76,12 @@ export function controllerDeployment(image: string): Manifest {
 /** Makes a speaker answer on nodes that Talos' own label keeps out of load balancing. */
 export const IGNORES_EXCLUSION = "--ignore-exclude-lb";
 
-/**
- * Where workloads may run, and nowhere else: control planes are kept out of load balancing by Talos' own label.
- * @param workers how many the castle has; without any the control planes are all that can answer
- */
-export function speakerDaemonSet(image: string, workers: number): Manifest {
+/** On every node that may run a Service's pods: with `externalTrafficPolicy: Local`, no other node announces it. */
+export function speakerDaemonSet(image: string, castle: Castle): Manifest {
+  const nodes = listWorkloadNodes(castle);
+  const usesControlPlanes = nodes.length === 0 || nodes.some(({ role }) => role === "controlplane");
+  const taintKeys = new Set(castle.nodes.flatMap(({ taints }) => taints.map(({ key }) => key)));
+  const tolerations = [...taintKeys].toSorted().map((key) => ({ key, operator: "Exists" }));
   const matchLabels = podLabels("speaker");
   return {
     apiVersion: "apps/v1",
@@ -96,7 +99,7 @@ export function speakerDaemonSet(image: string, workers: number): Manifest {
               args: [
                 `--port=${MONITORING.containerPort}`,
                 "--log-level=info",
-                ...(workers === 0 ? [IGNORES_EXCLUSION] : []),
+                ...(usesControlPlanes ? [IGNORES_EXCLUSION] : []),
               ],
               env: [
                 field("METALLB_NODE_NAME", "spec.nodeName"),
@@ -126,6 +129,7 @@ export function speakerDaemonSet(image: string, workers: number): Manifest {
           hostNetwork: true,
           serviceAccountName: "speaker",
           terminationGracePeriodSeconds: 2,
+          ...(tolerations.length === 0 ? {} : { tolerations }),
           volumes: [
             { name: "memberlist", secret: { secretName: "memberlist" } },
             { name: "exclusions", configMap: { defaultMode: 0o400, name: SPEAKER_EXCLUSIONS } },

@@ -47,7 +47,6 @@ function describeImage(name: string, purpose: string, seconds: number): Image {
 }
 
 function render({ castle, sources, images }: RenderInput<typeof IMAGES>): ComponentFiles {
-  const workers = castle.nodes.filter(({ role }) => role === "worker").length;
   const upstream = (kind: string, name: string, of: string) =>
     relabel(sources.one(NAME, kind, name), NAME, of);
   const access = (account: string, role: string) => [
@@ -84,7 +83,7 @@ function render({ castle, sources, images }: RenderInput<typeof IMAGES>): Compon
       "controller.yaml": [controllerDeployment(images.metallbController)],
       "speaker.yaml": [
         upstream("ConfigMap", SPEAKER_EXCLUSIONS, "speaker"),
-        speakerDaemonSet(images.metallbSpeaker, workers),
+        speakerDaemonSet(images.metallbSpeaker, castle),
       ],
       "pool.yaml": poolObjects(castle.loadBalancer?.pool ?? ""),
     },

@@ -1,3 +1,6 @@
+import type { Castle } from "../spec/castle.ts";
+import { listWorkloadNodes } from "../spec/workload-nodes.ts";
+
 /** The numeric user of "nobody": images whose USER is a name, or root, cannot pass runAsNonRoot without it. */
 const NOBODY = 65534;
 
@@ -25,21 +28,28 @@ export function podSecurity(level: PodSecurity): Readonly<Record<string, string>
   return Object.fromEntries(modes.map((mode) => [`pod-security.kubernetes.io/${mode}`, level]));
 }
 
+/** A second replica is for the loss of a node. Beside the only control plane it would just take room. */
+export function countReplicas(castle: Castle): number {
+  const [first, second] = listWorkloadNodes(castle);
+  return first?.role === "controlplane" && second === undefined ? 1 : 2;
+}
+
 /**
  * Replicas on different nodes, counted among those of one revision so that a rolling update finds room. On a node
- * that died its place stays empty until the node returns: a second pod beside the first would survive nothing. Control
- * planes, whose taints keep the replicas away, do not count as empty nodes: a third replica would find no place.
+ * that died its place stays empty until the node returns: a second pod beside the first would survive nothing. Nodes
+ * whose taints keep the replicas away do not count as empty nodes: a third replica would find no place.
  */
-export function spread(selector: Readonly<Record<string, string>>, workers: number) {
+export function spread(selector: Readonly<Record<string, string>>, castle: Castle) {
+  const nodes = listWorkloadNodes(castle).length;
   return [
     {
       labelSelector: { matchLabels: selector },
       matchLabelKeys: ["pod-template-hash"],
       maxSkew: 1,
-      ...(workers < 2 ? {} : { minDomains: 2 }),
+      ...(nodes < 2 ? {} : { minDomains: 2 }),
       nodeTaintsPolicy: "Honor",
       topologyKey: "kubernetes.io/hostname",
-      whenUnsatisfiable: workers < 2 ? "ScheduleAnyway" : "DoNotSchedule",
+      whenUnsatisfiable: nodes < 2 ? "ScheduleAnyway" : "DoNotSchedule",
     },
   ];
 }

@@ -2,11 +2,16 @@ import { formatAddress, parseRange } from "../spec/address.ts";
 import type { Castle } from "../spec/castle.ts";
 
 /**
- * The address of the ingress: the pool's first, asked for by name, so that DNS can answer before the Service exists
- * and a rebuilt castle is found where the old one was.
+ * The address of the ingress, by default the pool's first. It is requested explicitly, so that DNS can answer before the
+ * Service exists and a rebuilt castle is found where the old one was.
  */
-export function ingressAddress({ loadBalancer }: Castle): string | undefined {
-  return loadBalancer?.pool?.split("-")[0];
+export function ingressAddress({ ingress, loadBalancer }: Castle): string | undefined {
+  return ingress?.address ?? loadBalancer?.pool?.split("-")[0];
+}
+
+/** Whether the ingress depends on a load balancer that the user installs. */
+export function hasExternalIngress({ ingress, loadBalancer }: Castle): boolean {
+  return ingress !== undefined && loadBalancer?.provider === "external";
 }
 
 /** How many of a pool's addresses are probed: a pool is rarely longer, and probing a whole network would take long. */

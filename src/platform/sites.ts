@@ -4,7 +4,14 @@ import { plain, secure } from "./entry-points.ts";
 import { DIRECTORY_ANNOTATION, type Issuer, ISSUER_KIND, siteIssuer } from "./issuers.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
-import { deadNodeTolerations, podSecurity, restrictedContainer, restrictedPod, spread } from "./pod.ts";
+import {
+  deadNodeTolerations,
+  podSecurity,
+  restrictedContainer,
+  restrictedPod,
+  spread,
+  countReplicas,
+} from "./pod.ts";
 import { SITE, SITE_CERTIFICATE, siteNamespace } from "./site-names.ts";
 
 type Site = NonNullable<Castle["sites"]>[number];
@@ -75,15 +82,14 @@ interface Named {
   readonly matchLabels: Readonly<Record<string, string>>;
 }
 
-function deployment({ nodes }: Castle, { image, metadata, matchLabels }: Named): Manifest {
-  const workers = nodes.filter(({ role }) => role === "worker").length;
+function deployment(castle: Castle, { image, metadata, matchLabels }: Named): Manifest {
   return {
     apiVersion: "apps/v1",
     kind: "Deployment",
     metadata,
     spec: {
       progressDeadlineSeconds: 120,
-      replicas: 2,
+      replicas: countReplicas(castle),
       selector: { matchLabels },
       // All new pods at once beside the old ones: a release is out after one start, not after one a replica.
       strategy: { rollingUpdate: { maxSurge: "100%", maxUnavailable: 0 }, type: "RollingUpdate" },
@@ -116,7 +122,7 @@ function deployment({ nodes }: Castle, { image, metadata, matchLabels }: Named):
           securityContext: restrictedPod,
           terminationGracePeriodSeconds: 30,
           tolerations: deadNodeTolerations,
-          topologySpreadConstraints: spread(matchLabels, workers),
+          topologySpreadConstraints: spread(matchLabels, castle),
           volumes: [
             { name: "peers", configMap: { name: PEERS } },
             { name: "tmp", emptyDir: {} },

@@ -11,7 +11,8 @@ import {
 } from "./entry-points.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
-import { deadNodeTolerations, restrictedContainer, restrictedPod, spread } from "./pod.ts";
+import { deadNodeTolerations, restrictedContainer, restrictedPod, spread, countReplicas } from "./pod.ts";
+import { isUntainted } from "../spec/workload-nodes.ts";
 
 const NAME = "traefik";
 
@@ -56,7 +57,6 @@ export function readinessRoute(namespace: string): Manifest {
 }
 
 export function traefikDeployment(castle: Castle, { namespace, account, image }: Placement): Manifest {
-  const workers = castle.nodes.filter(({ role }) => role === "worker").length;
   const matchLabels = selector(NAME, NAME);
   return {
     apiVersion: "apps/v1",
@@ -64,7 +64,7 @@ export function traefikDeployment(castle: Castle, { namespace, account, image }:
     metadata: { name: NAME, namespace, labels: labels(NAME, NAME) },
     spec: {
       progressDeadlineSeconds: 120,
-      replicas: 2,
+      replicas: countReplicas(castle),
       selector: { matchLabels },
       strategy: { rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }, type: "RollingUpdate" },
       template: {
@@ -102,7 +102,7 @@ export function traefikDeployment(castle: Castle, { namespace, account, image }:
           serviceAccountName: account,
           terminationGracePeriodSeconds: 3 * DRAIN_SECONDS,
           tolerations: deadNodeTolerations,
-          topologySpreadConstraints: spread(matchLabels, workers),
+          topologySpreadConstraints: spread(matchLabels, castle),
           volumes: [{ name: "tmp", emptyDir: {} }],
         },
       },
@@ -115,7 +115,7 @@ export function traefikDeployment(castle: Castle, { namespace, account, image }:
  * beside the rest of the platform.
  */
 function chooseCpuRequest({ nodes }: Castle): string {
-  return nodes.some(({ cores }) => cores < 2) ? "50m" : "300m";
+  return nodes.filter(isUntainted).some(({ cores }) => cores < 2) ? "50m" : "300m";
 }
 
 /** The API and its dashboard stay off: both are on only where a flag asks for them. */

@@ -1,15 +1,13 @@
-import type { Castle } from "../spec/castle.ts";
 import type { ComponentFiles, Descriptor, RenderInput } from "./component.ts";
 import { slimDefinition } from "./definition.ts";
-import { plain, secure, servicePort } from "./entry-points.ts";
 import { gatewayObjects } from "./gateway.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
 import { podSecurity } from "./pod.ts";
-import { ingressAddress } from "./pool.ts";
 import type { SourceObjects } from "./sources.ts";
 import { readinessRoute, RETRY, traefikDeployment } from "./traefik-deployment.ts";
 import { relabel } from "./upstream.ts";
+import { renderIngressService } from "./traefik-service.ts";
 
 const NAME = "traefik";
 export const TRAEFIK_NAMESPACE = "traefik";
@@ -146,7 +144,7 @@ function render({ castle, sources, images }: RenderInput<typeof IMAGES>): Compon
           spec: { maxUnavailable: 1, selector: { matchLabels: selector(NAME, NAME) } },
         },
       ],
-      "service.yaml": [service(castle)],
+      "service.yaml": [renderIngressService(castle, metadata)],
       "gateway.yaml": gatewayObjects(castle, NAME),
       "middleware.yaml": [
         {
@@ -168,33 +166,6 @@ function render({ castle, sources, images }: RenderInput<typeof IMAGES>): Compon
           spec: { controller: "traefik.io/ingress-controller" },
         },
       ],
-    },
-  };
-}
-
-/**
- * Local, not Cluster: only a node that runs Traefik announces the address, and hands requests to that pod alone. The
- * loss of any other node then loses no request on this hop, where Cluster would go on sending every second
- * connection to a dead pod until Kubernetes notices after most of a minute; and the access log shows the visitor's
- * address instead of a node's.
- */
-function service(castle: Castle): Manifest {
-  const address = ingressAddress(castle);
-  return {
-    apiVersion: "v1",
-    kind: "Service",
-    metadata: {
-      name: NAME,
-      namespace,
-      labels: labels(NAME, NAME),
-      ...(address === undefined ? {} : { annotations: { "metallb.io/loadBalancerIPs": address } }),
-    },
-    spec: {
-      allocateLoadBalancerNodePorts: false,
-      externalTrafficPolicy: "Local",
-      ports: [plain, secure].map(servicePort),
-      selector: selector(NAME, NAME),
-      type: "LoadBalancer",
     },
   };
 }

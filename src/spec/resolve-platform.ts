@@ -19,7 +19,7 @@ const MAX_AGE_HOURS = 26;
 export function resolvePlatform(spec: Spec, { kind, pool }: Outline): Platform {
   const { backup, castle, disks, gitops, monitoring } = spec;
   const whole = kind === "lab" && gitops !== undefined;
-  const ingress = spec.ingress ?? (whole ? { tls: {} } : undefined);
+  const ingress: Spec["ingress"] = spec.ingress ?? (whole ? { tls: {} } : undefined);
   return {
     ...(disks?.encryption && {
       disks: { encryption: { key: disks.encryption.key, state: disks.encryption.state ?? false } },
@@ -27,6 +27,8 @@ export function resolvePlatform(spec: Spec, { kind, pool }: Outline): Platform {
     ...resolveLoadBalancer(spec, pool),
     ...(ingress && {
       ingress: {
+        ...(ingress.address === undefined ? {} : { address: ingress.address }),
+        ...(ingress.service === undefined ? {} : { service: ingress.service }),
         ...(ingress.tls === undefined ? {} : { tls: certificates(ingress.tls) }),
         ...(ingress.hosts === undefined ? {} : { hosts: ingress.hosts }),
       },
@@ -41,8 +43,12 @@ export function resolvePlatform(spec: Spec, { kind, pool }: Outline): Platform {
   };
 }
 
-function resolveLoadBalancer({ loadBalancer }: Spec, pool: Outline["pool"]): Pick<Castle, "loadBalancer"> {
-  const provider = loadBalancer?.provider ?? "metallb";
+function resolveLoadBalancer(
+  { loadBalancer, ingress }: Spec,
+  pool: Outline["pool"],
+): Pick<Castle, "loadBalancer"> {
+  const hasOnlyAddress = pool === undefined && ingress?.address !== undefined;
+  const provider = loadBalancer?.provider ?? (hasOnlyAddress ? "external" : "metallb");
   if (pool === undefined && provider !== "external") return {};
   return {
     loadBalancer: {

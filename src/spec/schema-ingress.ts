@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { parseAddress } from "./address.ts";
+import { parseAddress, addressPattern } from "./address.ts";
 import { rootCertificates } from "./certificate.ts";
 import { label, labelPattern, list, section, text, webAddress, yesOrNo } from "./schema-parts.ts";
 
@@ -70,7 +70,42 @@ function isNameServer(server: string): boolean {
   return parseAddress(address) !== undefined && Number(port) <= 65_535;
 }
 
+const qualifiedName = "[A-Za-z0-9](?:[-\\w.]{0,61}[A-Za-z0-9])?";
+const metadataKey = text(
+  new RegExp(`^(?:(?=[^/]{1,253}/)${label}(?:\\.${label})*/)?${qualifiedName}$`),
+  "a name with an optional prefix, such as example.org/name",
+);
+
+const serviceSection = section({
+  annotations: z
+    .record(
+      metadataKey,
+      text(/^[\s\S]{0,4096}$/, "a string of at most 4096 characters; quote numbers and booleans"),
+      { error: "a mapping from annotation names to strings" },
+    )
+    .describe("Annotations for your load balancer."),
+  labels: z
+    .record(
+      metadataKey,
+      text(new RegExp(`^(?:${qualifiedName})?$`), "a label value; quote numbers and booleans"),
+      { error: "a mapping from label names to strings" },
+    )
+    .describe("Labels, for example those that an address pool or a BGP advertisement selects."),
+  loadBalancerClass: metadataKey.describe(
+    "The class of an external load balancer, such as io.cilium/bgp-control-plane.",
+  ),
+  externalTrafficPolicy: z
+    .enum(["Cluster", "Local"], { error: "Cluster or Local" })
+    .describe("Local preserves the visitor's address. Default: Local with MetalLB, otherwise Cluster."),
+}).partial();
+
 export const ingressSection = section({
+  address: text(addressPattern, "an IPv4 address such as 192.168.1.230")
+    .describe(
+      "The address that the ingress requests from the load balancer. Default: the first of `loadBalancer.pool`.",
+    )
+    .optional(),
+  service: serviceSection.describe("Settings for Traefik's Service.").optional(),
   tls: section({
     ...issuerKeys,
     issuers: z

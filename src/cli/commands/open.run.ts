@@ -33,7 +33,7 @@ async function locateSite(context: CastleContext, site: Site) {
   if (url === undefined) {
     throw new CastleError("command/usage", {
       message: `${site.name} has no address: the spec has none for the ingress`,
-      hint: "gitops and loadBalancer.pool in castle.yaml, then: castle up",
+      hint: "set gitops, and ingress.address or loadBalancer.pool, in castle.yaml, then: castle up",
     });
   }
   return { site: site.name, host: site.host, url };

@@ -6,13 +6,14 @@ import { services } from "../manifests/services.ts";
 import { objectName } from "../manifests/manifest.ts";
 import { markApplication } from "./application-name.ts";
 
+export const NO_ADDRESS = "it has no address";
 const INGRESS = `Service ${TRAEFIK_NAMESPACE}/${TRAEFIK_SERVICE}`;
 
 /** The way of a visitor, hop by hop: after a hop that fails, the next ones are not checked. */
 export const loadBalancers: Check = {
   id: "load-balancers",
   title: "Every load balancer's address answers: ARP, TCP, TLS, HTTP",
-  judge: ({ lan, objects }) => {
+  judge: ({ castle, lan, objects }) => {
     if (lan.silent !== undefined) return { unknown: lan.silent };
     const { holders, exposedPorts } = lan;
     const pending = objects.silent === undefined ? services(objects.objects) : [];
@@ -21,9 +22,11 @@ export const loadBalancers: Check = {
     const findings = [
       ...pending
         .filter(({ type, addresses }) => type === "LoadBalancer" && addresses.length === 0)
-        .map(({ manifest }) => mark(criticalFinding(objectName(manifest), "it has no address"))),
+        .map(({ manifest }) => mark(criticalFinding(objectName(manifest), NO_ADDRESS))),
       ...exposedPorts.flatMap((port) => {
-        const machines = holders?.get(port.address)?.length ?? 1;
+        const answers = holders?.get(port.address)?.length ?? 1;
+        // No machine answers ARP for an address that is routed, as with BGP.
+        const machines = answers === 0 && castle.loadBalancer?.provider === "external" ? 1 : answers;
         const isFirst = port === exposedPorts.find(({ address }) => address === port.address);
         const answer = machines === 0 ? "no machine answers" : `${machines} machines answer`;
         return [

@@ -12,7 +12,13 @@ export const loadBalancerAddress: Disease = {
   diagnose: (input) => {
     if (input.at === undefined) return [];
     const findWarnings = indexWarnings(input.manifests);
+    const provider = input.examination?.castle.loadBalancer?.provider;
     const pools = addressPools(input.manifests);
+    const ofMetallb = pools.length === 0 ? "there is no IPAddressPool" : "MetalLB gives no reason";
+    const cause =
+      provider === undefined
+        ? ofMetallb
+        : `${provider === "cilium" ? "Cilium" : "your load balancer"} has assigned none`;
     return services(input.manifests)
       .filter(({ type, addresses }) => type === "LoadBalancer" && addresses.length === 0)
       .map(({ manifest }) => {
@@ -23,12 +29,15 @@ export const loadBalancerAddress: Disease = {
         return {
           severity: "critical" as const,
           object: `Service ${namespace}/${name}`,
-          message: `it has no address: ${refusals[0] ?? (pools.length === 0 ? "there is no IPAddressPool" : "MetalLB gives no reason")}`,
+          message: `it has no address: ${refusals[0] ?? cause}`,
           evidence: [
             ...refusals.slice(0, 1).map((message) => `event AllocationFailed: ${message}`),
             ...pools.map(({ object, text }) => `${object}: ${text}`),
           ],
-          fix: "ask for an address that a pool has, or make the pool larger: loadBalancer.pool in castle.yaml",
+          fix:
+            provider === "external"
+              ? "check that your load balancer runs, and that it serves the Service's address, labels and class"
+              : "ask for an address that a pool has, or make the pool larger: loadBalancer.pool in castle.yaml",
           command: editCommand(input, manifest),
         };
       });

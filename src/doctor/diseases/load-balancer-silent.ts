@@ -50,7 +50,9 @@ interface Silence {
 
 function findSilence(input: DoctorInput, address: string): Silence | undefined {
   const holders = findHolders(input, address);
-  if (holders !== undefined) {
+  // An external load balancer may route its addresses, so that only a connection tells.
+  const mayBeRouted = holders?.length === 0 && readProvider(input) === "external";
+  if (holders !== undefined && !mayBeRouted) {
     return holders.length === 0
       ? { proved: true, evidence: [`ARP: who has ${address}? no reply`] }
       : undefined;
@@ -63,6 +65,22 @@ function findSilence(input: DoctorInput, address: string): Silence | undefined {
   if (exposed.length === 0 || exposed.some(({ refused }) => refused === undefined)) return undefined;
   return { proved: false, evidence: exposed.map(({ port, refused }) => `${address}:${port}: ${refused}`) };
 }
+
+/** Undefined: MetalLB. */
+function readProvider({ examination }: DoctorInput) {
+  return examination?.castle.loadBalancer?.provider;
+}
+
+const ADVICE = {
+  cilium: {
+    fix: "check that a node holds the Service's cilium-l2announce lease",
+    args: "-n kube-system get leases",
+  },
+  external: {
+    fix: "check that your load balancer announces the address, and that this machine has a route to it",
+    args: "get events -A --field-selector involvedObject.kind=Service",
+  },
+};
 
 type Cause = Pick<DiagnosisBody, "object" | "message" | "fix" | "command" | "explainedBy"> & {
   evidence: readonly string[];
@@ -82,7 +100,8 @@ function findCause(
     const number = parseAddress(address) ?? -1;
     return ranges.some(({ first, last }) => first <= number && number <= last);
   });
-  if (pool !== undefined && !isAdvertised(pool, input.manifests)) {
+  const provider = readProvider(input);
+  if (provider === undefined && pool !== undefined && !isAdvertised(pool, input.manifests)) {
     return {
       object: name,
       message: `no node answers for ${address}: no L2Advertisement names ${pool.object}`,
@@ -99,12 +118,18 @@ function findCause(
   if (ready.length === 0) {
     return {
       object: name,
-      message: `no node answers for ${address}: none of its pods is ready, and MetalLB announces for those that are`,
+      message: `no node answers for ${address}: none of its pods is ready${provider === undefined ? ", and MetalLB announces for those that are" : ""}`,
       evidence: [...observations, "its EndpointSlices name no pod that is ready"],
       explainedBy: podsOf(service, podTemplates(input.manifests)).map((pods) => objectName(pods.manifest)),
       fix: "let its pods become ready",
       command: kubectlCommand(input, `-n ${manifest.namespace} get pods -o wide`),
     };
+  }
+  if (provider !== undefined) {
+    if (provider === "cilium" && !proved) return undefined;
+    const { fix, args } = ADVICE[provider];
+    const message = `${address} does not answer, although the Service has ready pods`;
+    return { object: name, message, evidence: observations, fix, command: kubectlCommand(input, args) };
   }
   const endpointNodes = new Set(
     externalTrafficPolicy === "Local"
@@ -140,7 +165,7 @@ function findCause(
   };
 }
 
-/** Without workers MetalLB's settings ignore the label. */
+/** MetalLB ignores the label where control planes run the pods. */
 function ignoresExclusion({ manifests }: DoctorInput): boolean {
   return manifests.some(({ kind, namespace, body }) => {
     if (kind !== "Pod" || namespace !== METALLB_NAMESPACE) return false;

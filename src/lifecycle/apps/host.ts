@@ -11,7 +11,7 @@ export function selectHost(castle: Castle, name: string, given: string | undefin
   if (castle.ingress === undefined || ingressAddress(castle) === undefined) {
     throw new CastleError("app/not-enabled", {
       message: `Castle ${castle.name} has no ingress with an address, so it cannot serve ${name}`,
-      hint: "add ingress and loadBalancer to castle.yaml, then: castle up",
+      hint: "add ingress with ingress.address or loadBalancer.pool to castle.yaml, then: castle up",
     });
   }
   const wildcard =

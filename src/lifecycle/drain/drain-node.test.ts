@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
 import { labels } from "../../platform/labels.ts";
 import { withDrainedNode } from "./drain-node.ts";
+import { parseCastle } from "../../../test/fixtures/rack-spec.ts";
 
 const POD_LABELS = { storage: { "longhorn.io/component": "instance-manager" }, db: { app: "db" } };
 
@@ -12,6 +13,7 @@ async function drain({
   ready = "True",
   timeout = 60_000,
   status = {},
+  nodes = "{}",
   healthyBudgets = new Set<string>(),
 }) {
   const pods = new Map(Object.entries(POD_LABELS));
@@ -41,6 +43,7 @@ async function drain({
   });
   onTestFinished(() => stub.close());
   const run = {
+    castle: parseCastle(`castle: home\nhypervisor: lab\nnodes: ${nodes}`),
     ignoredBudgets,
     healthyBudgets,
     timeout,
@@ -87,4 +90,9 @@ test("a budget blocks if its pods were ready before an earlier drain, or are not
   await expect(drain({ status: { currentHealthy: 0, expectedPods: 0 }, timeout: 0 })).rejects.toMatchObject(
     blocked,
   );
+});
+
+test("no budget blocks the restart of a single node, and its storage stops last", async () => {
+  const nodes = "{ controlPlanes: { count: 1, workloads: true }, workers: { count: 0 } }";
+  expect(await drain({ nodes })).toEqual(["db", "storage", "restart"]);
 });

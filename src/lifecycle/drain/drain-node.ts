@@ -6,8 +6,11 @@ import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { drainIngressFirst } from "./ingress-first.ts";
 import { cordonNode, uncordonNode } from "./cordon.ts";
 import { listHealthyBudgets, listNodeBudgets, type NodeBudget } from "./disruption-budgets.ts";
+import { isSingleNode } from "../../spec/workload-nodes.ts";
 
-type DrainRun = Pick<CastleRun, "signal" | "timeout" | "report" | "ignoredBudgets" | "healthyBudgets">;
+type DrainRun = Pick<CastleRun, "signal" | "timeout" | "report" | "ignoredBudgets" | "healthyBudgets"> & {
+  readonly castle: Pick<CastleRun["castle"], "nodes">;
+};
 
 /**
  * Cordons and drains a node, runs the work, and uncordons the node, also after a failure. After an interruption the node
@@ -34,7 +37,8 @@ export async function withDrainedNode(
 
 /**
  * A budget that allows no eviction now may allow one later. CloudNativePG moves its primary away from a cordoned node.
- * Longhorn deletes its budget when the node is cordoned and the pods that use its volumes have ended.
+ * Longhorn deletes its budget when the node is cordoned and the pods that use its volumes have ended. On a single
+ * node no budget can be kept, so the drain only stops the pods in order.
  */
 async function drainNode(run: DrainRun, api: KubernetesApi, name: string): Promise<void> {
   const { signal, timeout, report, ignoredBudgets = [], healthyBudgets = new Set() } = run;
@@ -48,9 +52,9 @@ async function drainNode(run: DrainRun, api: KubernetesApi, name: string): Promi
   }
   const selectOverridden = async (refused: readonly string[]) => {
     const budgets = await listNodeBudgets(api, name, signal);
-    const kept = budgets.filter(
-      (one) => !one.isFutile && !wasBroken(one) && !ignoredBudgets.includes(one.id),
-    );
+    const kept = isSingleNode(run.castle)
+      ? []
+      : budgets.filter((one) => !one.isFutile && !wasBroken(one) && !ignoredBudgets.includes(one.id));
     for (const budget of budgets) {
       const { id, pods: covered, isStorage } = budget;
       if (isStorage && budgets.some((other) => !other.isStorage)) break;

@@ -4,7 +4,7 @@ import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { OPTIONAL_WORKLOAD } from "../../platform/labels.ts";
 import { hasGrafana } from "../../platform/monitoring/monitoring.ts";
-import { ingressAddress } from "../../platform/pool.ts";
+import { ingressAddress, hasExternalIngress } from "../../platform/pool.ts";
 import { isMonitored, MONITORING_NAMESPACE } from "../../spec/monitoring.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -23,6 +23,7 @@ import { assertFoldersExist, readRunningFolders } from "./gitops/apps-folder.ts"
 import type { PreparedPlatform } from "./prepare-platform.ts";
 import { waitAfterRestore } from "./wait-after-restore.ts";
 import { waitForPages } from "./wait-for-pages.ts";
+import { waitForExternalAddress } from "./wait-for-address.ts";
 
 /** Milliseconds from the start of the run to each milestone. */
 export interface PlatformResult {
@@ -90,7 +91,7 @@ export async function installPlatform(
     const components = (restored ?? waitForKustomizations(run, watcher, manifests.components)).finally(() =>
       done.abort(),
     );
-    const pages = waitForSites(run, watcher, certificates, { nodes, restored }).then(elapsed);
+    const pages = waitForSites(run, watcher, certificates, { nodes, restored, components }).then(elapsed);
     await Promise.all([components.then(() => prepareLabAuthority(run, api)), pages, folder]);
     await withApiRetry(run, () => reportOptionalWorkload(run, api));
     const urls = await run.infrastructure.siteUrls(castle.sites ?? [], ingressAddress(castle));
@@ -115,8 +116,21 @@ async function waitForSites(
   run: CastleRun,
   watcher: FluxWatcher,
   authority: AcmeAuthority,
-  { nodes, restored }: { readonly nodes: Promise<unknown>; readonly restored: Promise<boolean> | undefined },
+  {
+    nodes,
+    restored,
+    components,
+  }: {
+    readonly nodes: Promise<unknown>;
+    readonly components: Promise<unknown>;
+    readonly restored: Promise<boolean> | undefined;
+  },
 ): Promise<void> {
+  if (hasExternalIngress(run.castle) && (await components) !== false) {
+    const step = { id: "ingress-address", title: "Ingress address from your load balancer" };
+    const { incomplete } = await runStep(run.report, step, () => waitForExternalAddress(run, watcher.api));
+    if (incomplete === true) return;
+  }
   if (!hasCertificates(run.castle)) return;
   const pages = { id: "pages", title: "Pages over HTTPS" };
   if ((await restored) === false) {

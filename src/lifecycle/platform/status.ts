@@ -3,7 +3,7 @@ import type { App } from "../../apps/app.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { listExpectedComponents } from "../../platform/components.ts";
 import { APPLY_TIMEOUT_MINUTES } from "../../platform/flux-sync.ts";
-import { ingressAddress } from "../../platform/pool.ts";
+import { ingressAddress, hasExternalIngress } from "../../platform/pool.ts";
 import { TRAEFIK_NAMESPACE, TRAEFIK_SERVICE } from "../../platform/traefik.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { Secret } from "../../support/secret.ts";
@@ -64,6 +64,7 @@ export async function readPlatformStatus(
     )[0];
     const refused = all.find(({ verdict }) => verdict.kind === "false");
     const wanted = castle.ingress === undefined ? undefined : ingressAddress(castle);
+    const takesAny = wanted === undefined && hasExternalIngress(castle);
     const states = names.map((name) => assessComponent(flux, name, now));
     const sites = (castle.sites ?? []).map(
       ({ name, host }): SiteStatus => ({
@@ -79,7 +80,7 @@ export async function readPlatformStatus(
         latest?.revision !== undefined &&
         refused === undefined &&
         states.every(({ ready, applying }) => ready || applying) &&
-        address === wanted &&
+        (takesAny ? address !== undefined : address === wanted) &&
         sites.every(({ certificate }) => certificate === "valid" || certificate === "none"),
       ...(latest?.revision === undefined ? {} : { revision: latest.revision }),
       source: (refused ?? latest)?.verdict.words ?? "it is not there",
@@ -118,7 +119,10 @@ const serviceShape = z.object({
   }),
 });
 
-async function readIngressAddress(api: KubernetesApi, signal: AbortSignal): Promise<string | undefined> {
+export async function readIngressAddress(
+  api: KubernetesApi,
+  signal: AbortSignal,
+): Promise<string | undefined> {
   const path = `/api/v1/namespaces/${TRAEFIK_NAMESPACE}/services/${TRAEFIK_SERVICE}`;
   const { status, body } = await api.call({ path, signal });
   if (status !== 200) return undefined;

@@ -8,7 +8,7 @@ import { reportsReady } from "../../kubernetes/conditions.ts";
 import { readResource } from "../../kubernetes/read-resource.ts";
 import { ingressAddress } from "../../platform/pool.ts";
 import { siteTrust } from "../../platform/site-trust.ts";
-import type { Site } from "../../spec/castle.ts";
+import type { Castle, Site } from "../../spec/castle.ts";
 import { poll } from "../../support/poll.ts";
 import type { Endpoint } from "../../talos/client.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -19,6 +19,7 @@ import { TRAEFIK_NAMESPACE } from "../../platform/traefik.ts";
 import { allReady } from "./flux/flux-state.ts";
 import type { AcmeAuthority } from "./certificates/saved-certificates.ts";
 import type { FluxWatcher } from "./flux/flux-wait.ts";
+import { componentNames } from "../../platform/components.ts";
 
 /** Milliseconds between two requests, and between two looks at the pods. */
 const POLL_INTERVAL_MS = 200;
@@ -74,7 +75,7 @@ export async function waitForPages(
   const { ca, verified } = siteTrust(castle, acme?.roots);
   const trust = { ca, rejectUnauthorized: verified };
   const sites = castle.sites ?? [];
-  const path = new PathToPages(watcher, sites, nodes, signal);
+  const path = new PathToPages(watcher, castle, nodes, signal);
   const wait = { path, endpoint, trust, address, pageTimeout, timeout, signal };
   await Promise.all(sites.map((site) => waitForPage(site, wait)));
   return { detail: sites.map(({ host }) => siteUrl(host)).join(", ") };
@@ -119,15 +120,17 @@ async function waitForPage({ host }: Site, wait: PageWait): Promise<void> {
 /** What stands between a visitor and the pages. */
 class PathToPages {
   readonly #watcher: PathWatcher;
+  readonly #components: readonly string[];
   readonly #namespaces: ReadonlySet<string>;
   readonly #signal: AbortSignal;
   #areNodesReady = false;
   #readySince: number | undefined;
   #examinedAt = -Infinity;
 
-  constructor(watcher: PathWatcher, sites: readonly Site[], nodes: PageTiming["nodes"], signal: AbortSignal) {
+  constructor(watcher: PathWatcher, castle: Castle, nodes: PageTiming["nodes"], signal: AbortSignal) {
     this.#watcher = watcher;
-    const ofSites = sites.map(({ name }) => siteNamespace(name));
+    this.#components = INGRESS_COMPONENTS.filter((name) => componentNames(castle).includes(name));
+    const ofSites = (castle.sites ?? []).map(({ name }) => siteNamespace(name));
     this.#namespaces = new Set([METALLB_NAMESPACE, TRAEFIK_NAMESPACE, ...ofSites]);
     this.#signal = signal;
     // If a node does not come, its own wait reports that, and ends the one for the pages by the signal.
@@ -150,7 +153,7 @@ class PathToPages {
 
   async #isReady(): Promise<boolean> {
     try {
-      if (!allReady(await this.#watcher.latest(), INGRESS_COMPONENTS)) return false;
+      if (!allReady(await this.#watcher.latest(), this.#components)) return false;
       const path = "/api/v1/pods?labelSelector=app.kubernetes.io%2Fpart-of%3Dcastle";
       const { items } = await readResource(this.#watcher.api, {
         path,

@@ -9,6 +9,8 @@ import { type CheckResult, judgeHealth, splitByApplication } from "../../doctor/
 import { waitForVoters } from "./etcd-voters.ts";
 import { type ExaminationSources, examineCastle } from "./examine-castle.ts";
 import { waitForChecks } from "./node-health.ts";
+import { hasExternalIngress } from "../../platform/pool.ts";
+import { NO_ADDRESS } from "../../doctor/checks/load-balancers.ts";
 
 /**
  * Waits until every node is healthy and stays so: its machine is ready, and on a control plane the API answers on the
@@ -91,14 +93,21 @@ export async function waitUntilHealthy(
       ({ id, verdict }) => SELF_HEALING_CHECKS.has(id) && verdict !== "healthy",
     );
     run.report({ type: "progress", id: "healthy", message: reasons(waiting) });
-    return waiting.length === 0 ? checks.length : undefined;
+    // The installation of the platform has already waited for the user's own load balancer.
+    const isFinal =
+      hasExternalIngress(sources.castle) &&
+      waiting.every(({ findings }) => findings.some(({ message }) => message === NO_ADDRESS));
+    return waiting.length === 0 || isFinal ? checks.length : undefined;
   };
   const passed = await tryPoll(check, {
     interval: POLL_INTERVAL_MS,
     timeout: SETTLE_TIMEOUT_MS,
     signal: sources.signal,
   });
-  if (passed !== undefined) return { detail: `${passed} checks` };
+  if (passed !== undefined)
+    return waiting.length === 0
+      ? { detail: `${passed} checks` }
+      : { detail: reasons(waiting), incomplete: true };
   run.report({
     type: "warning",
     message: `The castle is up, but not healthy after ${SETTLE_TIMEOUT_MS / 1000} s: ${reasons(waiting)}`,

@@ -22,6 +22,7 @@ import type { UpgradeStep } from "./path.ts";
 import { findRemovedArguments } from "./removals.ts";
 import { hasSplitUpgrade } from "./talos-installer.ts";
 import { requireApi } from "./running-versions.ts";
+import { isSingleNode } from "../../spec/workload-nodes.ts";
 
 /** Free bytes of /var: one version's images, unpacked, beside those that run. */
 const MIN_FREE_BYTES = 2 * 1024 ** 3;
@@ -165,7 +166,7 @@ async function findDrainProblems(
   if (drained.size === 0) return [];
   const api = requireApi(castle.name, access.api);
   return [
-    ...(await findBlockingBudgets(api, { drained, surge, ignored, signal })),
+    ...(isSingleNode(castle) ? [] : await findBlockingBudgets(api, { drained, surge, ignored, signal })),
     ...(await findBarePods(api, signal)),
   ];
 }

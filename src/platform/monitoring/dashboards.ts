@@ -1,3 +1,5 @@
+import type { Castle } from "../../spec/castle.ts";
+
 /** What Grafana shows, before it has Grafana's shape. */
 export interface Dashboard {
   /** In its address, and the name of its file. */
@@ -145,3 +147,11 @@ const site: Dashboard = {
 };
 
 export const dashboards: readonly Dashboard[] = [castle, etcd, ingress, site];
+
+/** Without the panels for a VIP or a MetalLB that the castle does not have. */
+export function listDashboards({ network, loadBalancer }: Castle): readonly Dashboard[] {
+  const hasData = ({ query }: Panel) =>
+    (network.vip !== undefined || !query.includes("vip_holder")) &&
+    (loadBalancer?.provider === undefined || !query.includes("metallb_"));
+  return dashboards.map((board) => ({ ...board, panels: board.panels.filter(hasData) }));
+}

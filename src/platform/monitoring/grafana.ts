@@ -1,7 +1,8 @@
 import { stringify } from "yaml";
+import type { Castle } from "../../spec/castle.ts";
 import { OPTIONAL_WORKLOAD } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
-import { type Dashboard, dashboards, type Panel } from "./dashboards.ts";
+import { type Dashboard, listDashboards, type Panel } from "./dashboards.ts";
 import { metadataOf, port } from "./names.ts";
 import { workload } from "./workload.ts";
 
@@ -13,7 +14,7 @@ const DATASOURCE = { type: "prometheus", uid: "prometheus" };
 const USER = 472;
 
 /** Any client that reaches it may read, and none outside the cluster does; it keeps no data of its own. */
-export function grafana(image: string): Manifest[] {
+export function grafana(castle: Castle, image: string): Manifest[] {
   const datasources = {
     apiVersion: 1,
     datasources: [
@@ -41,7 +42,7 @@ export function grafana(image: string): Manifest[] {
       kind: "ConfigMap",
       metadata: metadataOf(DASHBOARDS),
       data: Object.fromEntries(
-        dashboards.map((board) => [
+        listDashboards(castle).map((board) => [
           `${board.name}.json`,
           `${JSON.stringify(dashboardDocument(board), undefined, 2)}\n`,
         ]),

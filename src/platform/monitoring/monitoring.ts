@@ -128,7 +128,7 @@ function render({ castle, images }: RenderInput<typeof IMAGES>): ComponentFiles 
         ? {}
         : { "talos-access.yaml": talosAccess(), "exporter.yaml": exporter(castle, images.exporter) }),
       "node-exporter.yaml": nodeExporter(images.nodeExporter),
-      ...(hasGrafana(castle) ? { "grafana.yaml": grafana(images.grafana) } : {}),
+      ...(hasGrafana(castle) ? { "grafana.yaml": grafana(castle, images.grafana) } : {}),
     },
   };
 }

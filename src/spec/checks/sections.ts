@@ -3,6 +3,7 @@ import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
 import { hypervisorKind } from "../outline.ts";
 import { checkDuplicates } from "./duplicates.ts";
+import { checkLoadBalancer } from "./load-balancer.ts";
 
 /** The sections above the nodes, as far as one entry of them means something for another. */
 export function checkSections(draft: Draft): void {
@@ -13,6 +14,7 @@ export function checkSections(draft: Draft): void {
   checkDisks(draft);
   checkTpm(draft);
   checkApps(draft);
+  checkLoadBalancer(draft);
 }
 
 /** Flux applies every file below a tree, so a tree must not overlap with what castle has Flux apply. */

@@ -68,7 +68,9 @@ async function assertAddressesUnchanged(run: CastleRun): Promise<void> {
     message: changed
       .map(({ who, from, to }) => `${who} is at ${from}, but castle.yaml says ${to}`)
       .join("\n"),
-    hint: "put the addresses back into castle.yaml: castle scale adds nodes without moving any, castle shift moves all and the VIP",
+    hint: changed.some(({ who }) => castle.nodes.some(({ name }) => name === who))
+      ? "put the addresses back into castle.yaml: castle scale adds nodes without moving any, castle shift moves all and the VIP"
+      : "undo the edit of network.vip, because the cluster's tokens name this address; or keep it and run castle rebuild, which wipes the nodes and raises them again from Git; castle shift moves all addresses",
     details: { changed },
   });
 }

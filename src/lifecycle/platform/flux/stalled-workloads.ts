@@ -6,6 +6,7 @@ import { CONTAINER_CREATING, hasStartedPull, PULL_ERRORS } from "../../../kubern
 import { listUnreadyPods, retryFailedPulls } from "../../../kubernetes/unready-pods.ts";
 import { findFinalRefusals, SCHEDULER_RETRY_MS } from "../../../kubernetes/unschedulable.ts";
 import { COMPONENT_LABEL, OPTIONAL_WORKLOAD } from "../../../platform/labels.ts";
+import { PROVIDER_LABEL } from "../../../platform/traefik-service.ts";
 
 /** Milliseconds for which a problem must last, and between two checks. */
 const STALL_TIMEOUT_MS = 8_000;
@@ -56,7 +57,7 @@ const podsShape = z.object({
 const servicesShape = z.object({
   items: z.array(
     z.object({
-      metadata,
+      metadata: metadata.extend({ labels: z.record(z.string(), z.string()).optional() }),
       spec: z.object({ type: z.string().optional() }),
       status: z
         .object({ loadBalancer: z.object({ ingress: z.array(z.unknown()).optional() }).optional() })
@@ -249,8 +250,11 @@ export class StalledWorkloads {
   async #services(): Promise<readonly StalledWorkload[]> {
     const { items } = servicesShape.parse((await this.#get(`/api/v1/services?${SELECTOR}`)) ?? { items: [] });
     const pending = items.filter(
-      ({ spec, status }) =>
-        spec.type === "LoadBalancer" && (status?.loadBalancer?.ingress ?? []).length === 0,
+      ({ metadata: { labels }, spec, status }) =>
+        // The user's own load balancer may get its pool later.
+        labels?.[PROVIDER_LABEL] === undefined &&
+        spec.type === "LoadBalancer" &&
+        (status?.loadBalancer?.ingress ?? []).length === 0,
     );
     const stalls = await Promise.all(
       pending.map(async ({ metadata: { name, namespace } }): Promise<readonly StalledWorkload[]> => {

@@ -1,0 +1,16 @@
+import type { Castle, CastleNode } from "./castle.ts";
+
+/** Whether none of the node's taints in the spec keeps pods away. */
+export function isUntainted({ taints }: CastleNode): boolean {
+  return taints.every(({ effect }) => effect === "PreferNoSchedule");
+}
+
+/** The nodes that take pods without tolerations. */
+export function listWorkloadNodes({ nodes }: Pick<Castle, "nodes">): readonly CastleNode[] {
+  return nodes.filter((node) => node.workloads && isUntainted(node));
+}
+
+/** Whether one node is the whole cluster and runs its pods, so that no pod can outlast a restart. */
+export function isSingleNode(castle: Pick<Castle, "nodes">): boolean {
+  return castle.nodes.length === 1 && listWorkloadNodes(castle).length === 1;
+}
