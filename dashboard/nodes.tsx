@@ -3,6 +3,10 @@ import { Mark, Meter, type Mood } from "./marks.tsx";
 import { formatSeconds, secondsSince } from "./time.ts";
 
 const GIB = 1024 ** 3;
+const ROLES = new Map([
+  ["controlPlanes", "control plane"],
+  ["workers", "worker"],
+]);
 
 /** The machines in a row; before a castle is raised, those that it will have. */
 export function Nodes({ nodes, now }: { readonly nodes: readonly DashboardNode[]; readonly now: number }) {
@@ -23,7 +27,7 @@ interface MachineProps {
 }
 
 function Machine({ node, isPlanned, now }: MachineProps) {
-  const { name, role, address, host, etcd, vip, talos, kubelet, load } = node;
+  const { name, pool, address, host, etcd, vip, talos, kubelet, load } = node;
   const mood = isPlanned ? "unknown" : moodOf(node);
   return (
     <li class={`machine ${mood}`}>
@@ -31,7 +35,7 @@ function Machine({ node, isPlanned, now }: MachineProps) {
         <Mark mood={mood} /> {name}
       </h3>
       <p class="quiet">
-        {role === "controlplane" ? "control plane" : "worker"} · {address} · {host}
+        {ROLES.get(pool) ?? `pool ${pool}`} · {address} · {host}
       </p>
       <p>{isPlanned ? "Planned" : describe(node, now)}</p>
       <p class="badges">

@@ -62,13 +62,13 @@ function describeSilence(readings: Readings): readonly DashboardSilence[] {
 }
 
 function describeNode(
-  { name, role, address, host }: Castle["nodes"][number],
+  { name, role, pool, address, host }: Castle["nodes"][number],
   readings: Readings,
 ): DashboardNode {
   const { machines, status, powerSince } = readings;
   const power = describePower(name, readings);
   const known = status.value?.nodes.find((one) => one.name === name);
-  const place = { name, role, address, host, power, ...versionsOf(known) };
+  const place = { name, role, pool, address, host, power, ...versionsOf(known) };
   const since = powerSince.get(name);
   if (power === "stopped" || power === "missing") {
     const off = { stage: "off", vip: false, kubernetes: "not-ready" } as const;

@@ -58,6 +58,7 @@ export interface DashboardVerdict {
 export interface DashboardNode {
   readonly name: string;
   readonly role: "controlplane" | "worker";
+  readonly pool: string;
   readonly address: string;
   readonly host: string;
   readonly power: "running" | "stopped" | "missing" | "unknown";

@@ -146,7 +146,10 @@ function nodeLines(node: NodePlan): readonly string[] {
           `  ! ${name} needs castle upgrade: it runs ${product} ${version.running}, the spec says ${version.wanted}`,
         ],
   );
-  return [...configurationLine(), ...upgrade];
+  const updates = (node.labelsAndTaints ?? []).map(
+    (value) => `  ~ Node ${name}: ${describeChange({ values: [value] })}`,
+  );
+  return [...configurationLine(), ...updates, ...upgrade];
 
   function configurationLine(): readonly string[] {
     switch (change) {

@@ -19,6 +19,7 @@ export const showStatus = createCommand(async (context, { file }: FileFlags & Ou
 const HEADER = [
   "NODE",
   "ROLE",
+  "POOL",
   "ADDRESS",
   "HOST",
   "MACHINE",
@@ -38,9 +39,11 @@ function statusText({ castle, healthy, nodes, etcd, vip, kubernetes, platform }:
       ? [name]
       : [],
   );
+  const hasPools = nodes.some(({ role, pool }) => role === "worker" && pool !== "workers");
   const rows = nodes.map((node) => [
     node.name,
     node.role === "controlplane" ? "control plane" : "worker",
+    ...(hasPools ? [node.pool] : []),
     node.address,
     node.host,
     node.machine,
@@ -59,7 +62,7 @@ function statusText({ castle, healthy, nodes, etcd, vip, kubernetes, platform }:
     `  Kubernetes API: ${kubernetes ?? "does not answer"}`,
     ...(platform === undefined ? [] : platformSummary(platform)),
     "",
-    formatTable([HEADER, ...rows]),
+    formatTable([HEADER.filter((title) => hasPools || title !== "POOL"), ...rows]),
     ...(platform === undefined ? [] : ["", platformTables(platform)]),
   ].join("\n");
 }

@@ -18,7 +18,7 @@ export const runTalosctl = createCommand(async (context, { file }: FileFlags, ..
   const castleContext = await loadCastle(context, file);
   const { castle } = castleContext;
   const { path } = await prepareAccessFile(castleContext, "talosconfig");
-  const addressed = args.map((word) => replaceNodeNames(castle, word));
+  const addressed = args.map((word, index) => replaceNodeNames(castle, word, args[index - 1]));
   return runTool(context, await findTalosctl(context, castle), addressed, { TALOSCONFIG: path });
 });
 
@@ -36,8 +36,11 @@ async function runTool(
 }
 
 /** fortress-cp-1 → its address: talosctl knows nodes by their addresses only. */
-function replaceNodeNames(castle: Castle, word: string): string {
+function replaceNodeNames(castle: Castle, word: string, previous = ""): string {
   const prefix = /^(?:--nodes=|-n=?)/.exec(word)?.[0] ?? "";
+  // A node may be named like a command or a service, such as "dashboard" or "etcd".
+  const expectsNodes = prefix !== "" || /^(-[en]|(--[a-z-]*)?(endpoint|node)s?)$/.test(previous);
+  if (!expectsNodes && !word.startsWith(`${castle.name}-`)) return word;
   const names = word.slice(prefix.length).split(",");
   const nodes = names.map((name) => castle.nodes.find((node) => node.name === name));
   return nodes.every((node) => node !== undefined)

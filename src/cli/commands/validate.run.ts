@@ -21,7 +21,13 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
   const castleContext = await loadCastle(context, file);
   const { castle } = castleContext;
   const specWarnings = [...warnings(castle), ...(await validateConfigsIfPossible(castleContext))];
-  const nodes = castle.nodes.map(({ name, role, address, host }) => ({ name, role, address, host }));
+  const nodes = castle.nodes.map(({ name, role, pool, address, host }) => ({
+    name,
+    role,
+    pool,
+    address,
+    host,
+  }));
   return {
     kind: "Validation",
     data: { castle: castle.name, nodes, faults: [], warnings: specWarnings },

@@ -30,6 +30,7 @@ const castle = z.object({
     z.object({
       name: z.string(),
       role: z.enum(["controlplane", "worker"]),
+      pool: z.string(),
       address: z.string(),
       host: z.string(),
       power: z.enum(["running", "stopped", "missing", "unknown"]),

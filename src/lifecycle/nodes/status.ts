@@ -21,6 +21,7 @@ const NODE_TIMEOUT_MS = 2_500;
 export interface NodeStatus {
   readonly name: string;
   readonly role: Role;
+  readonly pool: string;
   readonly address: string;
   readonly host: string;
   readonly machine: "running" | "stopped" | "missing" | "unknown";
@@ -72,6 +73,7 @@ export async function readCastleStatus(sources: StatusSources): Promise<CastleSt
     return {
       name: node.name,
       role: node.role,
+      pool: node.pool,
       address: node.address,
       host: node.host,
       machine: machines === undefined ? "unknown" : (machines.get(node.vmid) ?? "missing"),

@@ -17,6 +17,8 @@ import { queryOwnershipWithRetry } from "../../talos/node-ownership.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { getNodeConfig } from "./identity.ts";
+import { planLabelsAndTaints } from "./labels-and-taints.ts";
+import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
 import { planNodeChange } from "./node-change.ts";
 import { type PlatformPlan, planPlatform, planNewPlatform } from "../platform/gitops/plan.ts";
 import { createTerraform } from "../infrastructure/machines.ts";
@@ -44,6 +46,8 @@ export interface NodePlan {
   /** Why `up` leaves the configuration as it is. */
   readonly deferred?: string;
   readonly reason?: string;
+  /** Changes of its Node object. */
+  readonly labelsAndTaints?: readonly ValueChange[];
   /** Only where they differ. */
   readonly talos?: VersionChange;
   /** Of its kubelet; only where they differ. */
@@ -87,7 +91,11 @@ async function planMachines(run: CastleRun): Promise<CastlePlan> {
   const created = new Set([...machines.creates, ...machines.replaces].map(({ address }) => address));
   const isNew = (node: CastleNode) => created.has(machineAddress(node.name));
   if (castle.nodes.every(isNew)) return { machines, faults, nodes: castle.nodes.map(planConfigure) };
-  const nodes = await planNodes(run, isNew);
+  const existing = castle.nodes.filter((node) => !isNew(node));
+  const [nodes, updates] = await Promise.all([
+    planNodes(run, isNew),
+    queryRunningCluster(run, (api, until) => planLabelsAndTaints(api, existing, until)),
+  ]);
   const examined = nodes.flatMap(({ machine }) => machine ?? []);
   const others = machines.updates.filter(
     ({ address, restarts }) => !restarts || !examined.some((change) => change.address === address),
@@ -99,7 +107,10 @@ async function planMachines(run: CastleRun): Promise<CastlePlan> {
       clean: machines.clean && examined.length === 0,
     },
     faults,
-    nodes: nodes.map(({ machine: _machine, ...node }) => node),
+    nodes: nodes.map(({ machine: _machine, ...node }) => {
+      const labelsAndTaints = updates?.find(({ name }) => name === node.name)?.changes ?? [];
+      return labelsAndTaints.length === 0 ? node : { ...node, labelsAndTaints };
+    }),
   };
 }
 
@@ -134,7 +145,8 @@ export function hasChanges({ machines, nodes, platform }: CastlePlan): boolean {
   return (
     !machines.clean ||
     nodes.some(
-      ({ change, talos, kubernetes }) => change !== "none" || talos !== undefined || kubernetes !== undefined,
+      ({ change, talos, kubernetes, labelsAndTaints }) =>
+        change !== "none" || (talos ?? kubernetes ?? labelsAndTaints) !== undefined,
     )
   );
 }

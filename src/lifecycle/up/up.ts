@@ -27,6 +27,7 @@ import { configureAll } from "./configure-all.ts";
 import { type CastleIdentity, ensureIdentity } from "./identity.ts";
 import { allNodesReady, waitForApi, fetchKubeconfig } from "./kubernetes.ts";
 import { assertSecretsExist, assertVersionRuns } from "./preconditions.ts";
+import { applyLabelsAndTaints } from "./labels-and-taints.ts";
 import { failFast } from "./fail-fast.ts";
 import { waitUntilHealthy } from "./health.ts";
 import { waitForVoters } from "./etcd-voters.ts";
@@ -239,7 +240,10 @@ function watchNodes(run: CastleRun, clients: NodeClients, access: Secret): Arriv
     startStoppedKubelets(run, clients, until),
   ];
   const waitUntilReady = async () => {
-    const nodes = allNodesReady(run, clients, access);
+    const nodes = allNodesReady(run, clients, access).then(async (ready) => {
+      await applyLabelsAndTaints(run, access);
+      return ready;
+    });
     try {
       await Promise.race([admission, nodes]);
       const [found] = await Promise.all([nodes, spreadNameServers(run, access, nodes)]);

@@ -44,6 +44,13 @@ const castle: Dashboard = {
     ),
     lines("Memory of the nodes that is free", "node_memory_MemAvailable_bytes", "bytes", "{{node}}"),
     lines(
+      "CPU by pool",
+      '1 - avg by (pool) (rate(node_cpu_seconds_total{mode="idle"}[5m]))',
+      "percentunit",
+      "{{pool}}",
+    ),
+    lines("Free memory by pool", "sum by (pool) (node_memory_MemAvailable_bytes)", "bytes", "{{pool}}"),
+    lines(
       "Memory by namespace",
       'sum by (namespace) (container_memory_working_set_bytes{container!=""})',
       "bytes",
