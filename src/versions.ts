@@ -73,6 +73,8 @@ export const versions = {
   openTofu: "v1.11.5",
   vipWarden: "v1",
   pause: "1",
+  cilium: "v1.20.5",
+  helm: "v4.2.4",
 
   pebble: "v2.10.0",
   /** Newer ones want Go 1.27. */

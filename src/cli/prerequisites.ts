@@ -8,13 +8,14 @@ import {
   provideParts,
   readPartsSource,
 } from "../context/parts.ts";
-import { findTerraform, hasTalosctl } from "../context/programs.ts";
+import { findTerraform, hasHelm, hasTalosctl } from "../context/programs.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { assertSpace } from "../parts/build-space.ts";
 import { startPlan } from "../parts/builder.ts";
 import { isNeededFirst } from "../parts/part-sets.ts";
 import { isOptional } from "../parts/part.ts";
 import type { PartsPlan } from "../parts/plan.ts";
+import { needsHelm } from "../parts/rack-parts.ts";
 import type { PartsStore } from "../parts/store.ts";
 import {
   buildTools,
@@ -42,6 +43,7 @@ export async function ensurePrerequisites(
   const { castle } = context;
   const isLab = castle.hypervisor.kind === "lab";
   const programs = isLab || (await hasTalosctl(context, castle)) ? [] : ["talosctl"];
+  if (needsHelm(castle) && !(await hasHelm(context))) programs.push("helm");
   const rackTools = castle.gitops === undefined ? [] : [gitTool];
   return prepareMachine(context, {
     store: openCastleParts(context, castle),

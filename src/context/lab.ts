@@ -1,5 +1,6 @@
 import { readdir } from "node:fs/promises";
 import { CastleError } from "../errors/castle-error.ts";
+import { ignoreFailure } from "../errors/failure.ts";
 import { runStep } from "../journal/step.ts";
 import { closeLab } from "../lab/daemon/close.ts";
 import { ensureLab, findLab, type RunningLab } from "../lab/daemon/launch.ts";
@@ -40,6 +41,10 @@ export async function openLab(
   const settings = await buildLabSettings(context, castle, hypervisor, parts);
   const folders = labFoldersFor(context, hypervisor.lab);
   const lab = await startLab(context, folders, settings);
+  // Commands that raise a cluster have provided these parts. The others work without them.
+  const images =
+    castle.network.cni === "cilium" ? await parts.images(["cilium"]).catch(ignoreFailure) : undefined;
+  if (images !== undefined) await lab.control.call("images", { images });
   const sysctls = listPatchedSysctls(
     [castle.talos, ...castle.nodes].flatMap(({ patches }) => patches.map(({ content }) => content)),
   );

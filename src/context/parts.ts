@@ -6,7 +6,7 @@ import { listReleaseParts, manifestParts } from "../parts/manifest-parts.ts";
 import { allPartSets, partSets } from "../parts/part-sets.ts";
 import type { PartSet } from "../parts/part.ts";
 import { omitUnpackedImages, type PartsPlan, planParts } from "../parts/plan.ts";
-import { rackParts, rackPrograms } from "../parts/rack-parts.ts";
+import { needsHelm, rackParts, rackPrograms } from "../parts/rack-parts.ts";
 import { findReleases, listReleases } from "../parts/releases.ts";
 import { PartsStore } from "../parts/store.ts";
 import type { Castle } from "../spec/castle.ts";
@@ -90,14 +90,15 @@ export async function selectParts(context: HostContext, { file, all }: PartsFlag
   const { castle } = await readSpecFile(context, found);
   // Independent of PATH: the parts may be meant for another machine.
   const store = openCastleParts(context, castle);
+  const programs = [...rackPrograms(castle), ...(needsHelm(castle) ? ["helm"] : [])];
   return {
     store,
     sets: partSets(castle),
-    names: await select(store, listRequiredParts(context, castle, rackPrograms(castle))),
+    names: await select(store, listRequiredParts(context, castle, programs)),
   };
 }
 
-/** For a lab all of its parts; for a rack the few that castle itself needs, and these programs. */
+/** These programs, and for a lab all of its parts; for a rack the few that castle itself needs. */
 export function listRequiredParts(
   context: HostContext,
   castle: Castle,
@@ -107,9 +108,10 @@ export function listRequiredParts(
   const releases = listReleaseParts(castle).map(({ name }) => name);
   if (castle.hypervisor.kind === "lab") {
     const hasSites = (castle.sites ?? []).length > 0;
-    return [...store.defaultParts(partSets(castle)), ...releases].filter(
-      (name) => hasSites || name !== "hugo",
-    );
+    const parts = store
+      .defaultParts(partSets(castle))
+      .filter((name) => name !== "helm" && (hasSites || name !== "hugo"));
+    return [...new Set([...parts, ...releases, ...programs])];
   }
   const provider = needsProviderPart(context, castle) ? ["proxmox-provider-mirror"] : [];
   return [...rackParts(castle, store.catalogue), ...releases, ...provider, ...programs];

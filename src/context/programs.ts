@@ -30,6 +30,16 @@ export async function hasTalosctl({ signal }: HostContext, { talos }: Castle): P
   return found?.stdout.split(/\s+/).includes(talos.version) === true;
 }
 
+/** Helm 4, as in Flux, from PATH or from the parts. @throws CastleError parts/missing */
+export async function findHelm(context: HostContext): Promise<string> {
+  return (await hasHelm(context)) ? "helm" : provideProgram(context, "helm");
+}
+
+export async function hasHelm({ signal }: HostContext): Promise<boolean> {
+  const found = await run("helm", ["version", "--short"], { signal }).catch(ignoreFailure);
+  return found?.stdout.startsWith("v4.") === true;
+}
+
 /** A kubectl within one minor version of the API server. Another one on PATH is the last resort. */
 export async function findKubectl(context: HostContext, castle: Castle): Promise<string> {
   const { signal } = context;

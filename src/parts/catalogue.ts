@@ -1,5 +1,6 @@
 import { buildCosts } from "./build-costs.ts";
 import { renderBaseRuntimeSpec } from "./base-runtime-spec.ts";
+import { ciliumCatalogue } from "./cilium-catalogue.ts";
 import { goProgram } from "./go-program.ts";
 import { imagePart } from "./image-part.ts";
 import { imageRecipes } from "./image-recipe.ts";
@@ -309,7 +310,7 @@ const ofTalos: ReadonlySet<string> = new Set(["image-etcd", "image-kubelet"]);
 
 /** Every part of a lab with these releases, in an order in which each comes after its needs. */
 export function buildCatalogue(releases: LabReleases): readonly Part[] {
-  return [...machineCatalogue(releases), ...platformCatalogue].map((recipe) => ({
+  return [...machineCatalogue(releases), ...ciliumCatalogue, ...platformCatalogue].map((recipe) => ({
     ...recipe,
     seconds: recipe.seconds ?? buildCosts[recipe.name] ?? 1,
   }));

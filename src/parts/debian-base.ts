@@ -152,5 +152,38 @@ export const nodeBase: DebianBase = {
   ],
 };
 
+/** Cilium's agent compiles its BPF programs on each node, with clang but without any of its headers. */
+export const ciliumBase: DebianBase = {
+  packages: [
+    ...imageBase.packages,
+    "bash",
+    "bpftool",
+    "clang-19",
+    "findutils",
+    "grep",
+    "iproute2",
+    "ipset",
+    "libbpf1",
+    "libclang-cpp19",
+    "libcom-err2",
+    "libelf1",
+    "libffi8",
+    "libgssapi-krb5-2",
+    "libicu72",
+    "libipset13",
+    "libk5crypto3",
+    "libkeyutils1",
+    "libkrb5-3",
+    "libkrb5support0",
+    "libllvm19",
+    "libstdc++6",
+    "libtirpc3",
+    "libxml2",
+    "libz3-4",
+    "sed",
+  ],
+  drop: [...imageBase.drop, "usr/sbin/arpd", "usr/lib/x86_64-linux-gnu/tc/q_atm.so"],
+};
+
 /** The shell and tools that the lab adds to Talos' official image. */
 export const busyboxBase: DebianBase = { packages: ["busybox-static"], drop: [] };

@@ -43,7 +43,10 @@ const PACKAGES_BY_KIND: Partial<Record<Part["source"]["kind"], readonly string[]
 
 /** The Debian packages that these parts are made from. */
 export function listDebianPackages(parts: readonly Part[]): readonly string[] {
-  return [...new Set(parts.flatMap(({ source }) => PACKAGES_BY_KIND[source.kind] ?? []))];
+  const lists = parts.map(({ source }) =>
+    source.kind === "image" ? source.recipe.tree?.debian.packages : PACKAGES_BY_KIND[source.kind],
+  );
+  return [...new Set(lists.flatMap((packages) => packages ?? []))];
 }
 
 /**

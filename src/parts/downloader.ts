@@ -136,13 +136,17 @@ export class Downloader {
     for (const { module, zip, url } of await this.#listModules(source)) {
       const file = join(this.#store.downloads, `${zip.path}.zip`);
       await this.#downloadFile(`${url}.zip`, { file }, download);
-      const files = await readModuleZip(file, zip);
+      const files = Object.entries(await readModuleZip(file, zip));
       for (const [target, from] of Object.entries(source.files)) {
         if (from.module !== module) continue;
-        const content = files[`${zip.id}/${from.path}`];
-        if (content === undefined) throw new Error(`${zip.id} has no file ${from.path}`);
-        await mkdir(dirname(join(download.folder, target)), { recursive: true });
-        await writeFileAtomic(join(download.folder, target), content, 0o644);
+        const path = `${zip.id}/${from.path}`;
+        const found = files.filter(([name]) => (path.endsWith("/") ? name.startsWith(path) : name === path));
+        if (found.length === 0) throw new Error(`${zip.id} has no file ${from.path}`);
+        for (const [name, content] of found) {
+          const copy = join(download.folder, target, name.slice(path.length));
+          await mkdir(dirname(copy), { recursive: true });
+          await writeFileAtomic(copy, content, 0o644);
+        }
       }
     }
   }

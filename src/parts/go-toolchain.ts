@@ -1,6 +1,7 @@
 import { chmod, copyFile, mkdir } from "node:fs/promises";
 import { availableParallelism, totalmem } from "node:os";
 import { dirname, join } from "node:path";
+import { treeEntries } from "../image/tree-entries.ts";
 import type { HostPlatform } from "../support/architecture.ts";
 import { run } from "../support/run.ts";
 import type { GoCaches } from "./go-caches.ts";
@@ -78,9 +79,16 @@ export class GoToolchain {
     const homes = new Map<string, string>();
     for (const module of modules) homes.set(module, await this.#sources(source, module));
     for (const [target, { module, path }] of Object.entries(source.files)) {
-      await mkdir(dirname(join(folder, target)), { recursive: true });
-      await copyFile(join(homes.get(module) ?? "", path), join(folder, target));
-      await chmod(join(folder, target), 0o644);
+      const from = join(homes.get(module) ?? "", path);
+      const names = path.endsWith("/")
+        ? treeEntries(from).flatMap((entry) => (entry.type === "directory" ? [] : entry.path))
+        : [""];
+      for (const name of names) {
+        const file = join(folder, target, name);
+        await mkdir(dirname(file), { recursive: true });
+        await copyFile(join(from, name), file);
+        await chmod(file, 0o644);
+      }
     }
   }
 

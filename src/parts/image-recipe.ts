@@ -1,5 +1,6 @@
 import { talosComponents, versions } from "../versions.ts";
 import type { LabReleases } from "./catalogue.ts";
+import type { DebianBase } from "./debian-base.ts";
 
 /** An image that the lab's registry serves: its content and the names under which Talos pulls it. */
 export interface ImageRecipe {
@@ -10,6 +11,14 @@ export interface ImageRecipe {
   readonly tags: readonly string[];
   /** Whether it stands on the Debian base (mount, iptables, cp) or on nothing. */
   readonly base: boolean;
+  /** A first layer of its own, instead of the shared base. */
+  readonly tree?: {
+    readonly debian: DebianBase;
+    /** Name of the part that is copied over Debian's files. Scripts at its top become executable. */
+    readonly files: string;
+    /** Path → target. */
+    readonly links: Readonly<Record<string, string>>;
+  };
   /** Path in the image → name of the part that it is a copy of. */
   readonly programs: Readonly<Record<string, string>>;
   readonly entrypoint: readonly string[];

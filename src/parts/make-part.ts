@@ -1,4 +1,4 @@
-import { link, mkdir, readdir, rename, rm, stat } from "node:fs/promises";
+import { chmod, cp, link, mkdir, readdir, rename, rm, stat, symlink } from "node:fs/promises";
 import { basename, join } from "node:path";
 import type { Layer } from "../image/layer.ts";
 import { writeLayer } from "../image/layer-writer.ts";
@@ -10,6 +10,7 @@ import type { DebianDownloadOptions } from "./debian-download.ts";
 import { unpackDebian } from "./debian-tree.ts";
 import type { GoToolchain } from "./go-toolchain.ts";
 import { assembleImage } from "./image-assembly.ts";
+import type { ImageRecipe } from "./image-recipe.ts";
 import { writeNginxBase } from "./nginx-base.ts";
 import { assembleNodeRootfs } from "./node-rootfs.ts";
 import { type Part, runsOnHost, singleProgram } from "./part.ts";
@@ -66,7 +67,7 @@ export async function makePart(part: Part, folder: string, context: BuildContext
       const { recipe } = source;
       const programs: Record<string, string> = {};
       for (const need of Object.values(recipe.programs)) programs[need] = await store.resolve(need);
-      const baseLayer = recipe.base ? await storedLayer(await store.resolve("image-base")) : undefined;
+      const baseLayer = await provideBaseLayer(recipe, folder, context);
       const makeCertificateBundle =
         recipe.certificates === true ? join(await store.resolve("ca-certificates"), BUNDLE) : undefined;
       const { architecture } = store;
@@ -139,6 +140,24 @@ async function makeCertificateBundle(folder: string, { debian }: BuildContext): 
   await unpackDebian({ packages: ["ca-certificates"], drop: [] }, { ...debian, folder: tree });
   await rename(join(tree, "etc/ssl/certs", BUNDLE), join(folder, BUNDLE));
   await rm(tree, { recursive: true });
+}
+
+async function provideBaseLayer(
+  { base, tree }: ImageRecipe,
+  layout: string,
+  { store, debian, signal }: BuildContext,
+): Promise<Layer | undefined> {
+  if (base) return storedLayer(await store.resolve("image-base"));
+  if (tree === undefined) return undefined;
+  const folder = join(layout, "tree");
+  await unpackDebian(tree.debian, { ...debian, folder });
+  await cp(await store.resolve(tree.files), folder, { recursive: true });
+  for (const name of await readdir(folder)) if (name.endsWith(".sh")) await chmod(join(folder, name), 0o755);
+  for (const [path, target] of Object.entries(tree.links)) await symlink(target, join(folder, path));
+  const blobs = join(layout, "blobs", "sha256");
+  const layer = await writeLayer(treeEntries(folder), { blobs, compression: "none", signal });
+  await rm(folder, { recursive: true });
+  return layer;
 }
 
 /** The one blob of the image base; its name is its digest. */

@@ -1,20 +1,26 @@
 import { ADD_ONS, type PlatformSpec } from "../platform/component.ts";
 import { descriptors } from "../platform/components.ts";
+import type { Network } from "../spec/castle.ts";
 import type { Part, PartSet } from "./part.ts";
 
+export type PartsSpec = PlatformSpec & { readonly network?: Pick<Network, "cni"> };
+
 /** Every set, in the order of the catalogue. */
-export const allPartSets: readonly PartSet[] = ["machines", "platform", ...ADD_ONS];
+export const allPartSets: readonly PartSet[] = ["machines", "cilium", "platform", ...ADD_ONS];
 
 /** The sets of parts that a castle's lab needs: nothing of the platform where no Git repository owns one. */
-export function partSets(castle: PlatformSpec): readonly PartSet[] {
-  if (castle.gitops === undefined) return ["machines"];
-  return ["machines", "platform", ...ADD_ONS.filter((name) => descriptors[name].isEnabled(castle))];
+export function partSets(castle: PartsSpec): readonly PartSet[] {
+  const cluster: PartSet[] = castle.network?.cni === "cilium" ? ["machines", "cilium"] : ["machines"];
+  if (castle.gitops === undefined) return cluster;
+  return [...cluster, "platform", ...ADD_ONS.filter((name) => descriptors[name].isEnabled(castle))];
 }
 
 /**
- * Whether a castle in the lab can only be raised with this part: its machines' parts, and the files that its platform is
+ * Whether a castle in the lab can only be raised with this part: its cluster's parts, and the files that its platform is
  * rendered from. The platform's programs may come while the machines boot.
  */
 export function isNeededFirst({ set, source }: Pick<Part, "set" | "source">): boolean {
-  return set === "machines" || ["module-files", "release", "nginx-base"].includes(source.kind);
+  return (
+    set === "machines" || set === "cilium" || ["module-files", "release", "nginx-base"].includes(source.kind)
+  );
 }

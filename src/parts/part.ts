@@ -3,10 +3,10 @@ import type { ImageRecipe } from "./image-recipe.ts";
 import type { Wheel } from "./wheel.ts";
 
 /**
- * What a castle needs parts for: its machines and their cluster; what Git owns on top of it; an add-on.
+ * What a castle needs parts for: its machines and their cluster; Cilium; what Git owns on top of it; an add-on.
  * Each is built only for a castle that has it.
  */
-export type PartSet = "machines" | "platform" | (typeof ADD_ONS)[number];
+export type PartSet = "machines" | "cilium" | "platform" | (typeof ADD_ONS)[number];
 
 /** A Go module in `parts/` whose requirements are pinned. */
 export interface PinnedModule {
@@ -30,7 +30,7 @@ export type PartSource =
       /** Where the one program is to be had compiled. It is built where that fails. */
       readonly wheel?: Wheel;
     })
-  /** Files out of Go modules' sources: path in the part → module and path in it. */
+  /** Files out of Go modules' sources: path in the part → module and path in it. Both end in a slash for a folder. */
   | (PinnedModule & {
       readonly kind: "module-files";
       readonly files: Readonly<Record<string, { readonly module: string; readonly path: string }>>;

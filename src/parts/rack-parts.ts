@@ -1,7 +1,7 @@
 import type { Castle } from "../spec/castle.ts";
 import { manifestParts } from "./manifest-parts.ts";
 import type { Part } from "./part.ts";
-import { partSets } from "./part-sets.ts";
+import { partSets, type PartsSpec } from "./part-sets.ts";
 
 /**
  * What castle itself works with to raise a platform on a rack: upstream's manifests, and the
@@ -9,10 +9,11 @@ import { partSets } from "./part-sets.ts";
  * @returns names
  */
 export function rackParts(
-  castle: Pick<Castle, "gitops" | "monitoring" | "registry">,
+  castle: PartsSpec & Pick<Castle, "registry">,
   catalogue: readonly Part[],
 ): readonly string[] {
   return [
+    ...(castle.network?.cni === "cilium" ? ["cilium-chart"] : []),
     ...(castle.gitops === undefined ? [] : manifestParts.map(({ name }) => name)),
     ...(castle.registry === undefined ? [] : ownImageParts(castle, catalogue).map(({ name }) => name)),
   ];
@@ -23,8 +24,13 @@ export function rackPrograms({ sites = [] }: Pick<Castle, "sites">): readonly st
   return ["talosctl", "kubectl", ...(sites.length === 0 ? [] : ["hugo"])];
 }
 
+/** Whether castle installs the pod network from a chart. */
+export function needsHelm({ network }: Pick<Castle, "network">): boolean {
+  return network.cni === "cilium";
+}
+
 /** The images that castle made itself and this castle runs. */
-export function ownImageParts(castle: Pick<Castle, "gitops" | "monitoring">, catalogue: readonly Part[]) {
+export function ownImageParts(castle: PartsSpec, catalogue: readonly Part[]) {
   const sets = partSets(castle);
   return catalogue.flatMap(({ name, set, source }) =>
     source.kind === "image" && source.recipe.own === true && sets.includes(set)

@@ -46,6 +46,10 @@ function findProgram({ name, version }: Part, { os, architecture }: HostPlatform
       const url = `https://dl.k8s.io/release/${version}/bin/${os}/${architecture}/kubectl`;
       return { kind: "file", url, checksums: `${url}.sha256` };
     }
+    case "helm": {
+      const url = `https://get.helm.sh/helm-${version}-${os}-${architecture}.tar.gz`;
+      return { kind: "file", url, checksums: `${url}.sha256sum`, program: `${os}-${architecture}/helm` };
+    }
     case "hugo": {
       const platform = os === "darwin" ? "darwin-universal.pkg" : `${os}-${architecture}.tar.gz`;
       const file = `hugo_extended_${number}_${platform}`;
