@@ -2,18 +2,24 @@ import { totalmem } from "node:os";
 import { constrainedMemory } from "node:process";
 import { type CastleContext, labFoldersFor } from "../context/context.ts";
 import { readProxmoxToken } from "../context/infrastructure.ts";
-import { assertLabVersions, assertRoot } from "../context/lab.ts";
+import { assertConfinedMachines, assertLabVersions, assertRoot } from "../context/lab.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { isFailure } from "../errors/failure.ts";
 import { assertDiskSpace } from "../lab/daemon/disk-space.ts";
-import { findKernelProblems } from "../lab/host-kernel.ts";
+import { assertRunsCilium, findKernelProblems } from "../lab/host-kernel.ts";
 import type { Castle } from "../spec/castle.ts";
 import { exists } from "../support/exists.ts";
 import { formatBytes } from "../support/format.ts";
 
 const MIB = 1024 ** 2;
 /** The least that a lab works with. Its machines take what they use, not what the spec gives them. */
-const MEMORY = { host: 512 * MIB, controlPlane: 640 * MIB, worker: 256 * MIB, platform: 512 * MIB };
+const MEMORY = {
+  host: 512 * MIB,
+  controlPlane: 640 * MIB,
+  worker: 256 * MIB,
+  platform: 512 * MIB,
+  cilium: 512 * MIB,
+};
 
 /** Why this machine cannot raise the castle, apart from tools and parts. */
 export async function findHostProblems(context: CastleContext): Promise<readonly CastleError[]> {
@@ -28,6 +34,8 @@ export async function findHostProblems(context: CastleContext): Promise<readonly
     )),
     ...(await checkKernel(castle.talos.version)),
     ...(await collectProblems(
+      () => castle.network.cni === "cilium" && assertRunsCilium(),
+      () => castle.network.cni !== "flannel" && assertConfinedMachines(folders),
       () => isNew && assertMemory(castle),
       () => isNew && assertDiskSpace(folders, "fresh"),
     )),
@@ -40,11 +48,12 @@ export async function checkKernel(talos: string): Promise<readonly CastleError[]
 
 /** @throws CastleError parts/memory */
 export function assertMemory(
-  { nodes, gitops }: Pick<Castle, "nodes" | "gitops">,
+  { nodes, gitops, network }: Pick<Castle, "nodes" | "network" | "gitops">,
   total = Math.min(totalmem(), constrainedMemory() || Infinity),
 ): void {
+  const agent = network.cni === "cilium" ? MEMORY.cilium : 0;
   const wanted = nodes.reduce(
-    (sum, { role }) => sum + (role === "worker" ? MEMORY.worker : MEMORY.controlPlane),
+    (sum, { role }) => sum + agent + (role === "worker" ? MEMORY.worker : MEMORY.controlPlane),
     MEMORY.host + (gitops === undefined ? 0 : MEMORY.platform),
   );
   if (total >= wanted) return;

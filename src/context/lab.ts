@@ -8,8 +8,10 @@ import { readOwner } from "../lab/daemon/owner.ts";
 import { type LabSettings, newToken } from "../lab/daemon/settings.ts";
 import type { LabFolders } from "../lab/folders.ts";
 import { listPatchedSysctls, raiseSysctls } from "../lab/lan/sysctls.ts";
+import { findInit } from "../lab/machine/container.ts";
+import { confinesCilium } from "../lab/machine/init-change.ts";
 import { findLabLeftovers } from "../lab/machine/lab-leftovers.ts";
-import { machinesFolder } from "../lab/machine/names.ts";
+import { machineNames, machinesFolder } from "../lab/machine/names.ts";
 import { findReleases, talosReleases } from "../parts/releases.ts";
 import type { PartsStore } from "../parts/store.ts";
 import type { Castle, LabHypervisor } from "../spec/castle.ts";
@@ -162,6 +164,19 @@ export async function labExists(context: HostContext, lab: string): Promise<bool
 export async function listMachinesOnDisk({ state }: LabFolders): Promise<readonly number[]> {
   const names = await readdir(machinesFolder(state)).catch(() => []);
   return names.filter((name) => /^\d+$/.test(name)).map(Number);
+}
+
+/** @throws CastleError lab/restart-needed if Cilium would change the host from one of the running machines */
+export async function assertConfinedMachines(folders: LabFolders): Promise<void> {
+  const { lab } = folders;
+  for (const vmid of await listMachinesOnDisk(folders)) {
+    const names = machineNames(folders, vmid);
+    if ((await findInit(lab, names)) === undefined || (await confinesCilium(names.boot))) continue;
+    throw new CastleError("lab/restart-needed", {
+      message: `An earlier castle started machine ${vmid} of lab ${lab}, so a pod network such as Cilium would change this host's kernel settings`,
+      hint: `castle lab down ${lab} --keep-disks, then run the command again`,
+    });
+  }
 }
 
 /** Removes a lab without machines; one with machines stays. */

@@ -3,7 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { writeFileAtomic } from "../support/write-file.ts";
-import { assertBootable, findKernelProblems, type HostKernel, selectLabVersions } from "./host-kernel.ts";
+import {
+  assertBootable,
+  assertRunsCilium,
+  findKernelProblems,
+  type HostKernel,
+  selectLabVersions,
+} from "./host-kernel.ts";
 import { kernelFeatures } from "./lan/kernel.ts";
 
 let kernel: HostKernel;
@@ -64,4 +70,14 @@ test.each([
   expect(() => assertBootable("v1.14.1", ({ talos }) => `take ${talos}`, { ...kernel, release })).toThrow(
     expect.objectContaining({ code: "lab/kernel-too-old", hint }),
   );
+});
+
+test("Cilium needs BPF, and cgroup v2 alone or beside v1", async () => {
+  await expect(assertRunsCilium(kernel)).rejects.toThrow("CONFIG_DEBUG_INFO_BTF");
+  await rm(join(kernel.root, "boot"), { recursive: true });
+  await assertRunsCilium(kernel);
+  await rm(join(kernel.root, "sys"), { recursive: true });
+  await expect(assertRunsCilium(kernel)).rejects.toThrow("needs: cgroup v2 at");
+  await write("sys/fs/cgroup/unified/cgroup.controllers", "");
+  await assertRunsCilium(kernel);
 });

@@ -117,10 +117,7 @@ async function findControllerProblem({ root }: HostKernel): Promise<KernelProble
 
 /** Reports only what is certain. A lab tries each feature again when it starts. */
 async function findModuleProblem({ root, release }: HostKernel): Promise<KernelProblem | undefined> {
-  const config = await readFile(join(root, "proc/config.gz")).then(
-    (bytes) => gunzipSync(bytes).toString(),
-    () => readText(root, `boot/config-${release}`),
-  );
+  const config = await readKernelConfig({ root, release });
   if (config === undefined) return undefined;
   const loaded = await listFolder(root, "sys/module");
   const installed = (await readText(root, "lib/modules", release, "modules.dep")) ?? "";
@@ -137,6 +134,47 @@ async function findModuleProblem({ root, release }: HostKernel): Promise<KernelP
     message: `Linux ${release} lacks these modules: ${missing.map(({ module }) => module).join(", ")}`,
     hint: "if the kernel was updated, restart the host; otherwise install your distribution's standard kernel with all of its modules",
   };
+}
+
+/** From Cilium's system requirements. */
+const CILIUM_OPTIONS = [
+  "BPF_EVENTS",
+  "BPF_JIT",
+  "BPF_SYSCALL",
+  "CGROUP_BPF",
+  "DEBUG_INFO_BTF",
+  "FIB_RULES",
+  "NET_CLS_ACT",
+  "NET_CLS_BPF",
+  "NET_SCH_INGRESS",
+  "PERF_EVENTS",
+];
+
+/** @throws CastleError lan/kernel-feature-missing */
+export async function assertRunsCilium(kernel = hostKernel): Promise<void> {
+  if (kernel.name !== "Linux") return;
+  const config = await readKernelConfig(kernel);
+  const missing = CILIUM_OPTIONS.map((name) => `CONFIG_${name}`).filter(
+    (option) => config?.includes(`${option}=`) === false,
+  );
+  // runc gives a machine a group of its own only in these two places.
+  const hierarchies = await Promise.all(
+    ["", "unified"].map((folder) => readText(kernel.root, CGROUP_ROOT, folder, "cgroup.controllers")),
+  );
+  if (hierarchies.every((text) => text === undefined))
+    missing.push(`cgroup v2 at ${CGROUP_ROOT} or ${CGROUP_ROOT}/unified`);
+  if (missing.length === 0) return;
+  throw new CastleError("lan/kernel-feature-missing", {
+    message: `Linux ${kernel.release} lacks what Cilium needs: ${missing.join(", ")}`,
+    hint: "boot your distribution's standard kernel with cgroup v2, or use network.cni: flannel in the lab",
+  });
+}
+
+function readKernelConfig({ root, release }: Omit<HostKernel, "name">): Promise<string | undefined> {
+  return readFile(join(root, "proc/config.gz")).then(
+    (bytes) => gunzipSync(bytes).toString(),
+    () => readText(root, `boot/config-${release}`),
+  );
 }
 
 function readText(...path: readonly string[]): Promise<string | undefined> {

@@ -1,7 +1,13 @@
-import { mkdtemp, rm } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { mkdtemp, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { assertConfinedMachines } from "../../src/context/lab.ts";
+import { labFolders } from "../../src/lab/folders.ts";
+import { cgroupFolders, prepareExecCgroup } from "../../src/lab/machine/cgroup.ts";
+import { machineNames, runcRoot } from "../../src/lab/machine/names.ts";
+import { bind } from "../../src/lab/machine/oci-spec.ts";
 import { findLabLeftovers } from "../../src/lab/machine/lab-leftovers.ts";
 import { renderBaseRuntimeSpec } from "../../src/parts/base-runtime-spec.ts";
 import type { ContainerMachines } from "../../src/lab/machine/container-machines.ts";
@@ -103,6 +109,57 @@ describe.skipIf(!canRunLab)("a Talos node in a container", () => {
     expect(await readResponse("read", "/etc/cri/conf.d/base-spec.json")).toBe(
       renderBaseRuntimeSpec(versions.talos),
     );
+  });
+
+  // Only reads: a write to the host's kernel.unprivileged_bpf_disabled could not be undone.
+  test("keeps Cilium in a privileged pod from the host's settings and sockets", async () => {
+    await readResponse("get", "links", "--insecure");
+    const pod = {
+      ociVersion: "1.0.2",
+      root: { path: "root" },
+      process: {
+        cwd: "/",
+        env: ["PATH=/usr/bin"],
+        args: ["sh", "-c", "cat /proc/mounts; ls /proc/sys/net/core; stat -c 'cgroup %i' /cgroup"],
+      },
+      mounts: [
+        { destination: "/proc", type: "proc", source: "proc" },
+        ...["/usr", "/lib", "/lib64"].map((path) => bind(path, path, "ro")),
+        bind("/proc/sys/kernel", "/host/proc/sys/kernel"),
+        bind("/run/cilium/cgroupv2", "/cgroup"),
+      ],
+      annotations: { "io.kubernetes.cri.sandbox-namespace": "kube-system" },
+      linux: { cgroupsPath: "/pod", namespaces: [{ type: "pid" }, { type: "mount" }] },
+    };
+    const names = machineNames({ lab: NAME, state: lab.state }, 211);
+    const script = "mkdir -p /var/pod/root; cat >/var/pod/config.json; runc run --bundle /var/pod pod";
+    const exec = [
+      "--root",
+      runcRoot(NAME),
+      "exec",
+      ...(await prepareExecCgroup(names.cgroup)),
+      names.container,
+    ];
+    const { stdout } = await run(await part("runc"), [...exec, "sh", "-ec", script], {
+      input: JSON.stringify(pod),
+    });
+    for (const name of ["timer_migration", "unprivileged_bpf_disabled"]) {
+      expect(stdout).toContain(` /host/proc/sys/kernel/${name} tmpfs `);
+      expect(stdout).toContain(` /proc/sys/kernel/${name} proc ro`);
+    }
+    expect(stdout).not.toMatch(/bpf_jit_enable|default_qdisc|fb_tunnels|netdev_max_backlog/);
+    const own = (await cgroupFolders(names.cgroup)).find((path) => existsSync(join(path, "cgroup.type")));
+    expect(stdout).toContain(" /cgroup cgroup2 ");
+    expect(stdout.split("\n")).toContain(`cgroup ${(await stat(own ?? "")).ino}`);
+  });
+
+  test("is refused for Cilium while it runs as an earlier castle started it", async () => {
+    const folders = labFolders(lab.states, NAME);
+    await assertConfinedMachines(folders);
+    await writeFile(join(machineNames(folders, 211).boot, "config.json"), "{}");
+    await expect(assertConfinedMachines(folders)).rejects.toMatchObject({ code: "lab/restart-needed" });
+    await machines.powerOff(211);
+    await assertConfinedMachines(folders);
   });
 
   test("keeps its config over a power-off", async () => {

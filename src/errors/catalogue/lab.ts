@@ -10,6 +10,7 @@ export const labErrors = {
   "lab/unknown-machine": { exit: 2, meaning: "The lab has no machine of that name." },
   "lab/settings-broken": { exit: 1, meaning: "The settings file of a lab is damaged." },
   "lab/other-network": { exit: 2, meaning: "A lab of that name exists with another network." },
+  "lab/restart-needed": { exit: 2, meaning: "The lab's machines were started by an earlier castle." },
   "lab/elsewhere": {
     exit: 2,
     meaning: "A lab of that name is on this host, with its state in another folder.",

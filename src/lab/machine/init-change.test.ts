@@ -96,3 +96,11 @@ test.each([
   const linux = { cgroupsPath };
   expect(await passThrough(runcWrapper([]), { mounts: [newProc], linux })).toEqual({ mounts: [proc], linux });
 });
+
+test.each([{ readonlyPaths: ["/proc/sys"] }, { uidMappings: [] }])(
+  "a pod with %j keeps its /proc",
+  async (linux) => {
+    const config = { annotations: { "io.kubernetes.cri.sandbox-namespace": "web" }, linux };
+    expect(await passThrough(runcWrapper([]), config)).toEqual(config);
+  },
+);

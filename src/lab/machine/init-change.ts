@@ -1,4 +1,4 @@
-import { stat } from "node:fs/promises";
+import { readFile, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { bind, type InitChange, type Mount, tmpfs } from "./oci-spec.ts";
@@ -7,13 +7,14 @@ import { bind, type InitChange, type Mount, tmpfs } from "./oci-spec.ts";
  * What a machine needs besides Talos' own root file system, because it is a container. It lives in files of the machine's
  * boot folder that are bound into place; the shared root file system is not touched.
  *
- * Talos and the kubelet write kernel settings that belong to the whole host. Before Talos starts, a plain file is mounted
+ * Talos, the kubelet and Cilium write kernel settings that belong to the whole host. Before Talos starts, a plain file is mounted
  * over each of them in the machine's /proc.
  *
  * A wrapper of runc changes the bundles of some containers:
  * - The kubelet gets the machine's /proc, with those files, instead of a new one.
  * - The kubelet gets all mounts below /sys, and no way back. Talos binds only the top one there, which on a host with
  *   cgroup v1 has no controllers in it; and where its mounts reach the node again, they double with every restart.
+ * - Privileged pods get a new, writable /proc. Cilium's settings are read-only there.
  * - Without CAP_SYS_RESOURCE the kernel refuses to lower an oom_score_adj, and runc gives up over that: a negative score
  *   becomes 0.
  * - Talos' own containers and the pods of kube-system get the machine's settings of Go's runtime. Other pods do not.
@@ -32,7 +33,13 @@ export const REAL_RUNC_FOLDER = "/.castle-runc";
 /** One id less than the map of the initial user namespace. */
 const USER_NAMESPACE_MAP = "         0          0 4294967294\n";
 
-/** What Talos (KernelParamDefaultsController) and the kubelet (setupKernelTunables) write outside /proc/sys/net. */
+/**
+ * Only a restart of the host undoes the second. Cilium's host-wide settings in net.core, such as bpf_jit_enable, do not
+ * exist in a machine's network namespace.
+ */
+const CILIUM_SYSCTLS = ["kernel/timer_migration", "kernel/unprivileged_bpf_disabled"];
+
+/** What Talos (KernelParamDefaultsController), the kubelet (setupKernelTunables) and Cilium write outside /proc/sys/net. */
 const PRIVATE_SYSCTLS = [
   "fs/aio-max-nr",
   "fs/inotify/max_user_instances",
@@ -43,6 +50,7 @@ const PRIVATE_SYSCTLS = [
   "kernel/pid_max",
   "vm/overcommit_memory",
   "vm/panic_on_oom",
+  ...CILIUM_SYSCTLS,
 ];
 const SYSCTL_FOLDER = "/.castle-sysctls";
 const COVER_SYSCTLS = `for key in ${PRIVATE_SYSCTLS.join(" ")}; do
@@ -54,6 +62,15 @@ done`;
 /** Linux lets a pod in a user namespace mount /proc only if the machine has one in which nothing is covered. */
 const UNCOVERED_PROC: Mount = { destination: "/.castle-proc", type: "proc", source: "proc" };
 
+/** Cilium attaches programs to all sockets of the cgroup that is mounted here. */
+const CILIUM_CGROUP = "/run/cilium/cgroupv2";
+/**
+ * Only the host's root has no cgroup.type. A machine is in the root if the host has only cgroup v1. Then the tmpfs beneath
+ * keeps Cilium from mounting it.
+ */
+const MOUNT_CGROUP = `mount -t cgroup2 none ${CILIUM_CGROUP}
+test -e ${CILIUM_CGROUP}/cgroup.type || umount ${CILIUM_CGROUP}`;
+
 /** The path of the cgroup is relative in Talos 1.14. */
 const KUBELET_PROC = String.raw`/"cgroupsPath":"([^"]*\/)?podruntime\/kubelet"/ s#"type":"proc","source":"proc","options":\[#"type":"bind","source":"/proc","options":["rbind","rslave",#`;
 const KUBELET_MOUNTS = String.raw`s#("source":"/sys(/fs/cgroup)?","options":\[)"r?bind"(,"r(shared|slave)")?#\1"rbind","rslave"#g`;
@@ -61,6 +78,10 @@ const NO_NEGATIVE_SCORE = String.raw`s/"oomScoreAdj": *-[0-9]+/"oomScoreAdj":0/`
 
 /** The annotation that containerd gives the containers of pods, up to its value. */
 const POD_NAMESPACE = '"io.kubernetes.cri.sandbox-namespace":';
+
+const READ_ONLY_PATHS = JSON.stringify(CILIUM_SYSCTLS.map((key) => `/proc/sys/${key}`));
+/** Other pods have all of /proc/sys read-only, or a user namespace. */
+const PRIVILEGED_PROC = String.raw`/${POD_NAMESPACE}/ { /"(readonlyPaths|uidMappings)":/! s#"linux":\{#&"readonlyPaths":${READ_ONLY_PATHS},#; }`;
 
 /** Before a container's own variables, so that those win. */
 function prependEnvironment(environment: readonly string[]): readonly string[] {
@@ -74,6 +95,7 @@ export function runcWrapper(capabilities: readonly string[], environment: readon
   const changes = [
     KUBELET_PROC,
     KUBELET_MOUNTS,
+    PRIVILEGED_PROC,
     ...(capabilities.includes(CAPABILITY) ? [] : [NO_NEGATIVE_SCORE]),
     ...prependEnvironment(environment),
   ];
@@ -111,7 +133,7 @@ export async function prepareInit(
     runc === undefined
       ? []
       : [bind(join(rootfs, dirname(runc)), REAL_RUNC_FOLDER, "ro"), bind(wrapper, `/${runc}`, "ro")];
-  const commands = [COVER_SYSCTLS];
+  const commands = [COVER_SYSCTLS, MOUNT_CGROUP];
   if (!capabilities.includes(CAPABILITY)) {
     const map = join(boot, "uid-map");
     await writeFileAtomic(map, USER_NAMESPACE_MAP, 0o644);
@@ -120,8 +142,13 @@ export async function prepareInit(
   }
   return {
     args: ["/bin/sh", "-ec", [...commands, "exec /usr/sbin/init"].join("\n")],
-    mounts: [...mounts, tmpfs(SYSCTL_FOLDER), UNCOVERED_PROC],
+    mounts: [...mounts, tmpfs(SYSCTL_FOLDER), tmpfs(CILIUM_CGROUP), UNCOVERED_PROC],
   };
+}
+
+/** False for a machine that an earlier castle has started. */
+export async function confinesCilium(boot: string): Promise<boolean> {
+  return (await readFile(join(boot, "config.json"), "utf8").catch(() => "")).includes(CILIUM_CGROUP);
 }
 
 async function firstFile(paths: readonly string[], root: string): Promise<string | undefined> {

@@ -91,7 +91,7 @@ async function buildRootfs(rootfs: string): Promise<void> {
   await mkdir(join(rootfs, "opt/cni/bin"), { recursive: true });
   const source = join(import.meta.dirname, "init.c");
   await run("gcc", ["-static", "-O1", "-o", join(rootfs, "usr/sbin/init"), source]);
-  for (const program of ["/bin/sh", "/usr/bin/mount", "/usr/bin/sed"]) {
+  for (const program of ["/bin/sh", "/usr/bin/mount", "/usr/bin/umount", "/usr/bin/sed"]) {
     const { stdout } = await run("ldd", [program]);
     const libraries = [...stdout.matchAll(/(\/\S+) \(0x/g)].map((match) => match[1] ?? "");
     for (const file of [program, ...libraries]) {
