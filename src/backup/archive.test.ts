@@ -27,7 +27,10 @@ describe("a backup's file", () => {
     identity = new Secret(await generateIdentity());
     const secrets = new Map([["talos-secrets", new Secret("top secret")]]);
     sealed = Buffer.from(
-      await sealBackup({ manifest, spec: "castle: fortress\n", secrets, snapshot }, identity),
+      await sealBackup(
+        { manifest, spec: "castle: fortress\n", files: new Map(), secrets, snapshot },
+        identity,
+      ),
     );
   });
 

@@ -1,3 +1,4 @@
+import { basename } from "node:path";
 import { promisify } from "node:util";
 import { gunzip, gzip } from "node:zlib";
 import { z } from "zod";
@@ -15,6 +16,8 @@ import { sha256 } from "../support/sha256.ts";
 const FILES = {
   manifest: "backup.json",
   spec: "castle.yaml",
+  /** Path in the spec → name in the archive, which has no "../" and fits into a tar header. */
+  index: "files.json",
   secrets: "secrets.json",
   snapshot: "etcd.snapshot",
 };
@@ -26,6 +29,7 @@ export async function sealBackup(
   {
     manifest,
     spec,
+    files: referenced,
     secrets,
     snapshot,
   }: Omit<BackupContents, "manifest"> & { manifest: Omit<Manifest, "files"> },
@@ -36,6 +40,7 @@ export async function sealBackup(
     [FILES.spec, Buffer.from(spec)],
     [FILES.secrets, Buffer.from(JSON.stringify(revealed))],
     [FILES.snapshot, snapshot],
+    ...packFiles(referenced),
   ];
   const files = Object.fromEntries(contents.map(([name, content]) => [name, sha256(content)]));
   const whole: Manifest = { ...manifest, files };
@@ -50,6 +55,24 @@ export async function sealBackup(
   const encrypter = new age.Encrypter();
   encrypter.addRecipient(await age.identityToRecipient(identity.reveal()));
   return encrypter.encrypt(await zip(Buffer.concat(parts)));
+}
+
+function packFiles(files: BackupContents["files"]): readonly (readonly [string, Buffer])[] {
+  if (files.size === 0) return [];
+  const entries = [...files].map(([path, bytes], index) => {
+    return {
+      path,
+      bytes,
+      name: `files/${index + 1}-${basename(path)
+        .replaceAll(/[^\w.-]/g, "_")
+        .slice(-80)}`,
+    };
+  });
+  const index = Object.fromEntries(entries.map(({ path, name }) => [path, name]));
+  return [
+    [FILES.index, Buffer.from(`${JSON.stringify(index, undefined, 2)}\n`)],
+    ...entries.map(({ name, bytes }) => [name, Buffer.from(bytes)] as const),
+  ];
 }
 
 /**
@@ -71,11 +94,14 @@ export async function openBackup(
     }
     return content;
   };
-  const secrets = parse(z.record(z.string(), z.string()), take(FILES.secrets), name);
+  const takeEntries = (file: string) =>
+    Object.entries(parse(z.record(z.string(), z.string()), take(file), name));
+  const index = FILES.index in manifest.files ? takeEntries(FILES.index) : [];
   return {
     manifest,
     spec: take(FILES.spec).toString("utf8"),
-    secrets: new Map(Object.entries(secrets).map(([key, value]) => [key, new Secret(value)])),
+    files: new Map(index.map(([path, file]) => [path, take(file)])),
+    secrets: new Map(takeEntries(FILES.secrets).map(([key, value]) => [key, new Secret(value)])),
     snapshot: take(FILES.snapshot),
   };
 }

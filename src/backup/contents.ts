@@ -30,6 +30,8 @@ export interface BackupContents {
   readonly manifest: Manifest;
   /** castle.yaml, as its author wrote it. */
   readonly spec: string;
+  /** The files that the spec names, as they were on disk, by their paths from its folder. */
+  readonly files: ReadonlyMap<string, Uint8Array>;
   /** What the secret store held, by name. */
   readonly secrets: ReadonlyMap<string, Secret>;
   /** As etcd streamed it: the database and its hash. */

@@ -29,8 +29,17 @@ interface FoundBackup extends BackupLocation {
   readonly argument: string;
 }
 
+/** Finds a backup by the path or S3 address of its file, which needs no spec. @throws CastleError backup/place */
+export async function findBackupFile(context: HostContext, backup: string): Promise<FoundBackup | undefined> {
+  const { cwd } = context;
+  const isInS3 = backup.startsWith("s3://");
+  const path = isInS3 ? backup : resolve(cwd, backup);
+  if (!isInS3 && (backup === "newest" || !(await exists(path)))) return undefined;
+  return { storage: openStorageAt(context, dirname(path), cwd), name: basename(path), argument: path };
+}
+
 /**
- * Finds a backup by the path or S3 address of its file, by its name in the castle's storage, or as `newest`.
+ * Finds a backup by its name in the castle's storage, or as `newest`.
  * @throws CastleError backup/place, backup/not-found
  */
 export async function findBackup(
@@ -38,11 +47,7 @@ export async function findBackup(
   backup: string,
   from: string | undefined,
 ): Promise<FoundBackup> {
-  const { castle, cwd } = context;
-  if (backup.startsWith("s3://") || (backup !== "newest" && (await exists(resolve(cwd, backup))))) {
-    const path = backup.startsWith("s3://") ? backup : resolve(cwd, backup);
-    return { storage: openStorageAt(context, dirname(path), cwd), name: basename(path), argument: path };
-  }
+  const { castle } = context;
   const storage = openBackupStorage(context, from);
   const found = (name: string) => ({
     storage,

@@ -1,30 +1,141 @@
 import { readFile, stat } from "node:fs/promises";
-import type { ReferencedFile, UnreadableFile } from "../spec/references.ts";
+import { dirname, resolve } from "node:path";
+import { readGivenKeys, readSopsKeys } from "../secrets/own-keys.ts";
+import { decryptSopsFile, detectSopsFormat } from "../secrets/sops-file.ts";
+import type { Castle } from "../spec/castle.ts";
+import { type ParsedSpec, parseSpec } from "../spec/parse.ts";
+import { NOT_READ, type ReferencedFile, type SpecFiles, type UnreadableFile } from "../spec/references.ts";
 import { decodeText } from "../support/decode-text.ts";
 import { Secret } from "../support/secret.ts";
+import type { HostContext } from "./context.ts";
+import { listLocked } from "../spec/locked-files.ts";
 
 const MAX_FILE_MIB = 8;
+const MAX_TOTAL_MIB = 24;
+const MIB = 2 ** 20;
 
-/** Reads a file that castle.yaml names with "@path". */
-export async function readReferencedFile(path: string): Promise<ReferencedFile | UnreadableFile> {
+/** What a backup adds to the files on disk. */
+export interface FileFallback {
+  /** The content of a file that does not exist. */
+  readonly read: (name: string) => Uint8Array | undefined;
+  readonly keys: readonly Secret[];
+}
+
+/** Parses a spec with the files that it names. A file that cannot be decrypted stays locked; with "skip", all do. */
+export async function parseWithFiles(
+  context: HostContext,
+  { file, text }: { readonly file: string; readonly text: string },
+  fallback?: FileFallback | "skip",
+): Promise<ParsedSpec> {
+  if (fallback === "skip") return parseWithoutFiles(text, file);
+  const path = resolve(context.cwd, file);
+  const folder = dirname(path);
+  const files = new Map<string, ReferencedFile | UnreadableFile>();
+  let total = 0;
+  const parse = async (keys: readonly Secret[]): Promise<ParsedSpec> => {
+    const parsed = parseSpec(text, file, files);
+    if (!("faults" in parsed) || parsed.unread.length === 0) return parsed;
+    for (const name of parsed.unread) {
+      const read = await readBytes(resolve(folder, name), fallback?.read(name), total);
+      total += "problem" in read ? 0 : read.length;
+      files.set(name, "problem" in read ? read : await openFile(context, read, keys));
+    }
+    // A patch file may name further files.
+    return parse(keys);
+  };
+  const parsed = await parse(fallback?.keys ?? []);
+  if ("faults" in parsed || listLocked(parsed.castle).length === 0) return parsed;
+  // Only the parsed spec says where the secret store is. Without the store, the files stay locked.
+  const { openSecretStore } = await import("./secret-store.ts");
+  const store = openSecretStore({ ...context, castle: parsed.castle, path, text, folder });
+  const keys = await readSopsKeys(store).catch(() => []);
+  if (keys.length === 0) return parsed;
+  for (const { name, bytes } of listLocked(parsed.castle))
+    files.set(name, await openFile(context, bytes, keys));
+  return parse(keys);
+}
+
+function parseWithoutFiles(text: string, file: string, files: SpecFiles = new Map()): ParsedSpec {
+  const parsed = parseSpec(text, file, files);
+  if (!("faults" in parsed) || parsed.unread.length === 0) return parsed;
+  const skipped = { bytes: new Uint8Array(), text: new Secret(""), encrypted: false, locked: NOT_READ };
+  return parseWithoutFiles(
+    text,
+    file,
+    new Map([...files, ...parsed.unread.map((name) => [name, skipped] as const)]),
+  );
+}
+
+async function readBytes(
+  path: string,
+  fallback: Uint8Array | undefined,
+  total: number,
+): Promise<Uint8Array | UnreadableFile> {
   try {
     const status = await stat(path);
     if (!status.isFile()) return { problem: "is not a file", hint: "name each file in an entry of its own" };
-    if (status.size > MAX_FILE_MIB * 2 ** 20) {
-      return { problem: `is larger than ${MAX_FILE_MIB} MiB`, hint: "let Flux apply large manifests" };
-    }
-    const bytes = await readFile(path);
-    const text = decodeText(bytes)
-      .replace(/^\uFEFF/, "")
-      .replaceAll(/\r\n?/g, "\n");
-    return { bytes, text: new Secret(text), encrypted: false };
+    if (status.size <= MAX_FILE_MIB * MIB && total + status.size <= MAX_TOTAL_MIB * MIB)
+      return await readFile(path);
+    return {
+      problem: `is too large: the limits are ${MAX_FILE_MIB} MiB for a file and ${MAX_TOTAL_MIB} MiB for all`,
+      hint: "let Flux apply large manifests",
+    };
   } catch (error) {
     const code = error instanceof Error && "code" in error ? String(error.code) : "unknown cause";
-    return code === "ENOENT"
+    if (code !== "ENOENT")
+      return { problem: `cannot be read (${code})`, hint: `check the permissions of ${path}` };
+    const hint = `paths start at the folder of the spec: castle looked for ${path}`;
+    return fallback ?? { problem: "does not exist", hint };
+  }
+}
+
+/** By encrypted text. The dashboard reads the spec again and again, and a key may ask for a touch each time. */
+const decrypted = new WeakMap<HostContext["env"], Map<string, Secret>>();
+
+async function openFile(
+  context: HostContext,
+  bytes: Uint8Array,
+  keys: readonly Secret[],
+): Promise<ReferencedFile | UnreadableFile> {
+  const text = normalize(decodeText(bytes));
+  if (/^[^#\n]*\uFFFD/m.test(text) || text.includes("\0")) {
+    return { problem: "is neither UTF-8 nor UTF-16 text", hint: "save it as UTF-8" };
+  }
+  if (detectSopsFormat(text) === undefined) {
+    return /[:-] "?ENC\[AES256_GCM,/.test(text) && !/\bsops"?:/.test(text)
       ? {
-          problem: "does not exist",
-          hint: `paths start at the folder of the spec: castle looked for ${path}`,
+          problem: "has encrypted values without their sops section",
+          hint: "use the whole file that sops wrote",
         }
-      : { problem: `cannot be read (${code})`, hint: `check the path and the permissions of ${path}` };
+      : { bytes, text: new Secret(text), encrypted: false };
+  }
+  const known = decrypted.get(context.env) ?? new Map<string, Secret>();
+  const plain =
+    known.get(text) ?? (await decryptSopsFile(context, text, [...keys, ...(await readLocalKeys(context))]));
+  if (!(plain instanceof Secret)) return { bytes, text: new Secret(""), encrypted: true, locked: plain };
+  decrypted.set(context.env, known.set(text, plain));
+  return { bytes, text: new Secret(normalize(plain.reveal())), encrypted: true };
+}
+
+function normalize(text: string): string {
+  return text.replace(/^\uFEFF/, "").replaceAll(/\r\n?/g, "\n");
+}
+
+/** CASTLE_SOPS_AGE_KEY, and castle's identity if this machine has one. */
+async function readLocalKeys(context: HostContext): Promise<readonly Secret[]> {
+  const { loadUserIdentity } = await import("./secret-store.ts");
+  const identity = await loadUserIdentity(context, "a patch").catch(() => []);
+  return [identity, await readGivenKeys(context)].flat();
+}
+
+/** SOPS leaves keys readable. These are the ones that `applyPatchFacts` reads. */
+const FACT_KEY = /\b(?:cni|proxy|coreDNS|allowSchedulingOn\w+|patch|enabled)"?:/;
+
+/** Commands work without locked files, but may then expect the wrong pods. */
+export function warnAboutLockedFacts({ report }: HostContext, castle: Castle): void {
+  for (const { bytes, message, hint } of listLocked(castle)) {
+    if (!FACT_KEY.test(decodeText(bytes))) continue;
+    const effect = "What it says about the pod network or pods on control planes is left out";
+    report({ type: "warning", message: `${message}. ${effect}`, hint });
   }
 }

@@ -2,16 +2,14 @@ import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import { formatFaults } from "../spec/fault-text.ts";
-import { parseSpec } from "../spec/parse.ts";
 import { isPublication, parsePublication, type Publication } from "../spec/publication.ts";
 import { decodeText } from "../support/decode-text.ts";
 import { resolveVersions } from "./raised-versions.ts";
 import type { HostContext, SpecFile } from "./context.ts";
-import { readReferencedFile } from "./referenced-files.ts";
-import type { ReferencedFile, UnreadableFile } from "../spec/references.ts";
+import { type FileFallback, parseWithFiles, warnAboutLockedFacts } from "./referenced-files.ts";
 
 /** Adds the castle of a spec to the context. @throws CastleError spec/not-found, spec/invalid */
-export async function loadCastle<Context extends Pick<HostContext, "cwd">>(
+export async function loadCastle<Context extends HostContext>(
   context: Context,
   file: string,
 ): Promise<Context & SpecFile> {
@@ -19,25 +17,38 @@ export async function loadCastle<Context extends Pick<HostContext, "cwd">>(
 }
 
 /** @throws CastleError spec/not-found, spec/invalid with every fault in `details.faults` */
-export async function readSpecFile({ cwd }: Pick<HostContext, "cwd">, file: string): Promise<SpecFile> {
-  const path = resolve(cwd, file);
-  const bytes = await readFile(path).catch((cause: NodeJS.ErrnoException) => {
+export async function readSpecFile(context: HostContext, file: string): Promise<SpecFile> {
+  const spec = await parseSpecFile(context, { file, text: await readSpecText(context, file) });
+  warnAboutLockedFacts(context, spec.castle);
+  return spec;
+}
+
+/** @throws CastleError spec/not-found */
+export async function readSpecText(
+  { cwd }: HostContext,
+  file: string,
+  hint = "castle init writes one; -f FILE names another",
+): Promise<string> {
+  const bytes = await readFile(resolve(cwd, file)).catch((cause: NodeJS.ErrnoException) => {
     throw new CastleError("spec/not-found", {
       message:
         cause.code === "ENOENT" ? `There is no ${file} here` : `${file} cannot be read: ${cause.message}`,
-      hint: "castle init writes one; -f FILE names another",
+      hint,
       cause,
     });
   });
-  const text = decodeText(bytes);
+  return decodeText(bytes);
+}
+
+/** @throws CastleError spec/invalid */
+export async function parseSpecFile(
+  context: HostContext,
+  { file, text }: { readonly file: string; readonly text: string },
+  fallback?: FileFallback | "skip",
+): Promise<SpecFile> {
+  const path = resolve(context.cwd, file);
   const folder = dirname(path);
-  const files = new Map<string, ReferencedFile | UnreadableFile>();
-  let parsed = parseSpec(text, file);
-  // A patch file may name further files.
-  while ("faults" in parsed && parsed.unread.length > 0) {
-    for (const name of parsed.unread) files.set(name, await readReferencedFile(resolve(folder, name)));
-    parsed = parseSpec(text, file, files);
-  }
+  const parsed = await parseWithFiles(context, { file, text }, fallback);
   if ("faults" in parsed) {
     throw new CastleError("spec/invalid", {
       message: formatFaults(parsed.faults, text),

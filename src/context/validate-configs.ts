@@ -15,6 +15,7 @@ import { labEnvironment, type NodeEnvironment, rackEnvironment } from "../talos/
 import { type ConfigFault, findConfigFaults, listDistinctConfigs } from "../talos/validate.ts";
 import type { CastleContext } from "./context.ts";
 import { findInstalledTalosctl, findTalosctl } from "./programs.ts";
+import { assertUnlocked, listLocked } from "../spec/locked-files.ts";
 
 /**
  * Has Talos validate the machine configurations, unless it has accepted the same ones before.
@@ -22,6 +23,7 @@ import { findInstalledTalosctl, findTalosctl } from "./programs.ts";
  */
 export async function assertConfigsValid(context: CastleContext): Promise<void> {
   const { castle, folder } = context;
+  assertUnlocked(castle);
   const record = join(homeOf(folder, castle.name).folder, "validated");
   const configs = listDistinctConfigs(castle, predictEnvironment(castle));
   const digest = sha256(JSON.stringify([castle.talos.version, castle.kubernetes.version, configs]));
@@ -36,6 +38,12 @@ export async function assertConfigsValid(context: CastleContext): Promise<void> 
  * @throws CastleError spec/invalid
  */
 export async function validateConfigsIfPossible(context: CastleContext): Promise<readonly SpecWarning[]> {
+  const locked = listLocked(context.castle).map(({ message, hint }) => ({
+    id: "configs-not-validated",
+    message: `the machine configurations and their patches were not checked: ${message}`,
+    hint,
+  }));
+  if (locked.length > 0) return locked;
   const talosctl = await findInstalledTalosctl(context, context.castle);
   if (talosctl !== undefined) {
     await runValidator(context, talosctl);

@@ -74,6 +74,11 @@ export class Draft {
     return this.#files.get(name);
   }
 
+  /** Whether some patches or values are unknown. */
+  get hasLockedFiles(): boolean {
+    return [...this.#files.values()].some((file) => "locked" in file);
+  }
+
   value(path: Path): unknown {
     return this.#read(path, undefined);
   }

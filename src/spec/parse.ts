@@ -15,6 +15,7 @@ import { type Spec, specSchema } from "./schema.ts";
 import { reportIssues } from "./structure.ts";
 import type { SpecFiles } from "./references.ts";
 import { checkPatchLists } from "./user-patches.ts";
+import { applyPatchFacts } from "./patch-facts.ts";
 
 /** Either the castle that the text describes, or all its faults; `"faults" in parsed` says which. */
 export type ParsedSpec =
@@ -42,7 +43,7 @@ export function parseSpec(text: string, file: string, files: SpecFiles = new Map
   if (!parsed.success) reportIssues(parsed.error.issues, document.value, draft);
   if (typeof document.value === "object") checkDraft(draft);
   if (draft.faults.length > 0 || !parsed.success) return withFaults(draft);
-  const castle = resolve(parsed.data, outline(draft), draft);
+  const castle = applyPatchFacts(resolve(parsed.data, outline(draft), draft), draft);
   if (draft.faults.length > 0) return withFaults(draft);
   const read = [...files].flatMap(([name, content]) =>
     "problem" in content ? [] : [[name, content] as const],

@@ -12,6 +12,8 @@ export interface ReferencedFile {
   readonly text: Secret;
   /** Whether SOPS encrypted it. Its values must then stay out of output and Git. */
   readonly encrypted: boolean;
+  /** Why it could not be decrypted. It is left out then, which is enough for commands that configure nothing. */
+  readonly locked?: UnreadableFile;
 }
 
 export interface UnreadableFile {
@@ -23,12 +25,15 @@ export interface UnreadableFile {
 /** The files that castle.yaml names with "@path", by their paths from its folder. */
 export type SpecFiles = ReadonlyMap<string, ReferencedFile | UnreadableFile>;
 
+export const NOT_READ: UnreadableFile = { problem: "was not read", hint: "run the command again" };
+
 export const fileReference = text(/^@./, 'a file in quotes, such as "@values.yaml"');
 
-/** The file of a reference at this path of castle.yaml. Undefined: the draft has a fault now. */
+/** The file of a reference at this path of castle.yaml. Undefined: it is locked, or the draft has a fault now. */
 export function readReference(draft: Draft, path: Path, reference: string) {
   const name = posix.normalize(reference.slice(1).trim().replaceAll("\\", "/"));
-  const file = draft.openFile(name) ?? { problem: "was not read", hint: "run the command again" };
+  const file = draft.openFile(name) ?? NOT_READ;
+  if ("locked" in file) return undefined;
   if (!("problem" in file)) return { name, text: file.text.reveal(), encrypted: file.encrypted };
   draft.fault(path, { message: `${formatPath(path)} needs ${name}, which ${file.problem}`, hint: file.hint });
   return undefined;
@@ -44,7 +49,7 @@ interface ReferencedDocuments {
 /**
  * The YAML or JSON documents of the file that is named at this path.
  * @param reader whose rules for unquoted values apply; Helm has those of Kubernetes
- * @returns undefined if there is no "@path" there, or if the draft has a fault now
+ * @returns undefined if there is no "@path" there, if the file is locked, or if the draft has a fault now
  */
 export function readReferencedDocuments(
   draft: Draft,

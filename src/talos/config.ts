@@ -17,6 +17,7 @@ import {
 } from "./talosctl.ts";
 import { API_PORT, apiAddress } from "../spec/control-planes.ts";
 import { minorOf } from "../spec/versions.ts";
+import { assertUnlocked } from "../spec/locked-files.ts";
 
 /** What goes into the configurations and must be the same each time. */
 export interface ConfigSecrets {
@@ -44,6 +45,7 @@ export async function renderConfigs(
   environment: NodeEnvironment,
   { bundle, diskKey }: ConfigSecrets,
 ): Promise<CastleConfigs> {
+  assertUnlocked(castle);
   return await withScratchFolder(tool, async (folder) => {
     await generateRoles(tool, castle, bundle, folder);
     const rendered = await Promise.all(

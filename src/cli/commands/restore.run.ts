@@ -1,15 +1,14 @@
-import { openBackup } from "../../backup/archive.ts";
 import type { BackupContents } from "../../backup/contents.ts";
 import { assertRestorable } from "../../backup/restorable.ts";
 import type { EtcdHistory } from "../../backup/snapshot/history.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
-import { type BackupLocation, findBackup, readBackup } from "../../context/backups.ts";
+import type { BackupLocation } from "../../context/backups.ts";
 import { changeCastle } from "../../context/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { findInfrastructure } from "../../context/infrastructure.ts";
-import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts";
+import { openSecretStore } from "../../context/secret-store.ts";
 import { isolateRestoredRack } from "../../context/lab-uplink.ts";
-import { loadCastle } from "../../context/spec-file.ts";
+import { openRestore, writeMissingFiles } from "../../context/restore-files.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
 import { type DataLoss, findDataLoss, restore } from "../../lifecycle/backup/restore.ts";
@@ -36,17 +35,22 @@ interface RestoreFlags extends FileFlags, OutputFlags, YesFlags {
 /** @throws CastleError backup/… before anything is touched; lifecycle/…, talos/… */
 export const restoreCastle = createCommand(async (context, flags: RestoreFlags, name: string) => {
   const start = performance.now();
-  const castleContext = await loadCastle(context, flags.file);
+  const { spec, location, contents, missing } = await openRestore(context, name, flags);
+  const castleContext = { ...context, ...spec };
   const { castle } = castleContext;
-  const location = await findBackup(castleContext, name, flags.from);
-  const { contents, loss } = await checkBackup(castleContext, location, flags);
+  const { loss } = await checkBackup(castleContext, location, contents, flags);
+  const files = [...missing.keys()];
+  const fileLines =
+    files.length === 0 ? [] : [`Missing files come back from the backup: ${files.join(", ")}.`];
   const { taken } = contents.manifest;
+  const effects = [...formatLoss(loss, taken), ...fileLines];
   const common = {
     castle: castle.name,
     place: location.storage.description,
     name: location.name,
     taken,
     loss,
+    ...(files.length === 0 ? {} : { files }),
   };
   if (flags.dryRun) {
     return {
@@ -54,15 +58,16 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
       data: { ...common, dryRun: true, warnings: [] },
       text: [
         `${location.name} is intact and belongs to castle ${castle.name}: a restore would wipe all ${castle.nodes.length} nodes and restore ${contents.manifest.etcd.objects} objects of ${taken}.`,
-        ...formatLoss(loss, taken),
+        ...effects,
       ].join("\n"),
     };
   }
   await confirm(
     context,
     flags.yes,
-    `wipe all ${castle.nodes.length} nodes of castle ${castle.name} and restore its state of ${taken}. ${formatLoss(loss, taken).join(" ")}`,
+    `wipe all ${castle.nodes.length} nodes of castle ${castle.name} and restore its state of ${taken}. ${effects.join(" ")}`,
   );
+  await writeMissingFiles(missing);
   const { installTools, overwrite, timeout } = flags;
   await (await ensurePrerequisites(castleContext, installTools)).platform;
   const { report, warnings } = collectWarnings(castleContext.report);
@@ -78,7 +83,7 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
     data: { ...common, dryRun: false, healthy, workloads: [...workloads], warnings, milliseconds },
     text: [
       `Castle ${castle.name} is restored to its state of ${taken}: ${contents.manifest.etcd.objects} objects after ${formatElapsed(milliseconds)}.`,
-      ...formatLoss(loss, taken),
+      ...effects,
       healthy
         ? "The nodes, the platform and all workloads are healthy"
         : "Not everything is healthy yet: castle health",
@@ -98,16 +103,12 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
 async function checkBackup(
   context: CastleContext,
   location: BackupLocation,
+  contents: BackupContents,
   { allowOld }: Pick<RestoreFlags, "allowOld">,
-): Promise<{ readonly contents: BackupContents; readonly loss: DataLoss }> {
+): Promise<{ readonly loss: DataLoss }> {
   const { castle, now, report } = context;
   const store = openSecretStore(context, report);
   return runStep(report, { id: "backup", title: `Backup ${location.name}` }, async () => {
-    const contents = await openBackup(
-      await readBackup(location),
-      await loadUserIdentity(context, location.name),
-      location.name,
-    );
     const history = parseHistory(contents.snapshot, location.name);
     const [bundle, stored, backups] = [
       contents.secrets.get("talos-secrets"),
@@ -131,7 +132,7 @@ async function checkBackup(
       },
     );
     const loss = await computeLoss(context, history);
-    return { contents, loss, detail: `${history.objects} objects of ${contents.manifest.taken}` };
+    return { loss, detail: `${history.objects} objects of ${contents.manifest.taken}` };
   });
 }
 

@@ -66,6 +66,10 @@ export const backupDocuments = {
       taken,
       dryRun: z.boolean().meta({ description: "Nothing was done" }),
       loss,
+      files: z
+        .array(z.string())
+        .optional()
+        .meta({ description: "Missing files of the spec that come back from the backup" }),
       healthy: z.boolean().optional().meta({ description: "The result of castle health afterwards" }),
       workloads: z
         .array(z.object({ object: z.string(), message: z.string(), command: z.string() }))

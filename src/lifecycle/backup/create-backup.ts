@@ -14,6 +14,8 @@ import { readCredentials } from "../../talos/talosconfig.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { sha256 } from "../../support/sha256.ts";
 import { type EtcdReading, readEtcd } from "./read-etcd.ts";
+import { listLocked } from "../../spec/locked-files.ts";
+import { decodeText } from "../../support/decode-text.ts";
 
 /** What a backup needs: it reads the castle and changes nothing in it. */
 export interface BackupRun
@@ -48,6 +50,14 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
     throw new CastleError("lifecycle/not-raised", {
       message: `Castle ${castle.name} is not raised: ${run.store.description} has no ${bundle === undefined ? "Talos secrets" : "talosconfig"}`,
       hint: "castle up",
+    });
+  }
+  for (const { bytes, message, hint } of listLocked(castle)) {
+    if (!/\b(?:contents|manifest|data)"?:/.test(decodeText(bytes))) continue;
+    report({
+      type: "warning",
+      message: `${message}. The backup has it, but no further files that it names`,
+      hint,
     });
   }
   const clients = new NodeClients(run, readCredentials(talosconfig));
@@ -115,7 +125,8 @@ function buildArchive(
     kubernetes: castle.kubernetes.version,
     etcd: { revision: String(history.revision), objects: history.objects },
   } as const;
-  return sealBackup({ manifest, spec, secrets, snapshot }, identity);
+  const files = new Map([...(castle.files ?? [])].map(([name, { bytes }]) => [name, bytes]));
+  return sealBackup({ manifest, spec, files, secrets, snapshot }, identity);
 }
 
 /** Reads the backup back, so that broken storage is found now and not on the day of the restore. */

@@ -111,10 +111,22 @@ export function createThrowawaySpec(castle: Castle): Castle {
   const name = hypervisor.lab;
   const [first] = controlPlanes(castle);
   if (first === undefined) throw new Error("a castle has a control plane");
-  const { vipWarden: _, ...network } = castle.network;
+  const { cidr, prefix, gateway, vip, dns, ntp, vlan, cni, kubeProxy, coreDns } = castle.network;
   return {
     name,
-    network,
+    network: {
+      cidr,
+      prefix,
+      gateway,
+      dns,
+      ntp,
+      kubeProxy,
+      coreDns,
+      ...(vip === undefined ? {} : { vip }),
+      ...(vlan === undefined ? {} : { vlan }),
+      // The API server needs no pod network, so neither Cilium's parts nor a bootstrap chart.
+      cni: cni === "flannel" ? cni : "none",
+    },
     nodes: [createThrowawayNode(name, first)],
     hypervisor,
     // Patches and extensions are for machines that a lab does not have.

@@ -3,6 +3,8 @@ import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
 import { type Group, type Outline, outline } from "../outline.ts";
 import { checkDuplicates } from "./duplicates.ts";
+import { findPatchedSubnets } from "../patch-facts.ts";
+import { resolvePatches } from "../user-patches.ts";
 
 const CIDR: Path = ["network", "cidr"];
 const MIN_PREFIX = 8;
@@ -51,8 +53,12 @@ function checkCidr(draft: Draft): void {
 }
 
 function checkInside(draft: Draft, cidr: Cidr): void {
+  if (draft.hasLockedFiles) return;
+  const patches = [["talos"], ["nodes", "controlPlanes"]].flatMap((owner) =>
+    resolvePatches(draft, [...owner, "patches"]),
+  );
   for (const [what, { patch, usual }] of Object.entries(inside)) {
-    const other = patchedSubnets(draft, patch) ?? [usual];
+    const other = findPatchedSubnets(patches, patch) ?? [usual];
     const met = other.find((network) => overlapsText(cidr, network));
     if (met === undefined) continue;
     const message = `network.cidr is ${draft.text(CIDR)}, which overlaps ${met}, the network of the ${what}`;
@@ -60,14 +66,6 @@ function checkInside(draft: Draft, cidr: Cidr): void {
     draft.fault(CIDR, { message, hint });
     return;
   }
-}
-
-function patchedSubnets(draft: Draft, key: string): readonly string[] | undefined {
-  const count = draft.count(["talos", "patches"]);
-  const found = Array.from({ length: count }, (_, index) =>
-    draft.texts(["talos", "patches", index, "cluster", "network", key]),
-  );
-  return found.findLast((subnets) => subnets !== undefined);
 }
 
 function overlapsText(cidr: Cidr, text: string): boolean {

@@ -1,0 +1,94 @@
+import { mkdir, writeFile } from "node:fs/promises";
+import { dirname, relative, resolve } from "node:path";
+import { openBackup } from "../backup/archive.ts";
+import type { BackupContents } from "../backup/contents.ts";
+import { CastleError } from "../errors/castle-error.ts";
+import { readSopsKeys } from "../secrets/own-keys.ts";
+import { editVersions } from "../spec/edit/versions-edit.ts";
+import { assertUnlocked } from "../spec/locked-files.ts";
+import { exists } from "../support/exists.ts";
+import { findBackup, findBackupFile, readBackup } from "./backups.ts";
+import type { HostContext, SpecFile } from "./context.ts";
+import { loadUserIdentity } from "./secret-store.ts";
+import { parseSpecFile, readSpecText } from "./spec-file.ts";
+
+/**
+ * Opens a backup and reads the spec. The backup stands in for the spec and its files where they do not exist. Writes
+ * nothing: `missing` has those files by their absolute paths.
+ * @throws CastleError backup/…, spec/…, secrets/…
+ */
+export async function openRestore(
+  context: HostContext,
+  backup: string,
+  { file, from }: { readonly file: string; readonly from?: string },
+) {
+  const hasSpec = await exists(resolve(context.cwd, file));
+  const location =
+    (await findBackupFile(context, backup)) ??
+    (await findBackup({ ...context, ...(await readWithoutFiles(context, file)) }, backup, from));
+  const { name } = location;
+  const contents = await openBackup(await readBackup(location), await loadUserIdentity(context, name), name);
+  const text = hasSpec ? await readSpecText(context, file) : contents.spec;
+  const keys = await readSopsKeys({ get: (secret) => Promise.resolve(contents.secrets.get(secret)) });
+  const read = await parseSpecFile(context, { file, text }, { read: (one) => contents.files.get(one), keys });
+  assertUnlocked(read.castle);
+  const spec = hasSpec ? read : pinVersions(read, contents);
+  const missing = await findMissing(context, spec, contents);
+  if (!hasSpec) {
+    assertInside(context, spec, [...missing.keys()]);
+    missing.set(spec.path, Buffer.from(spec.text));
+  }
+  return { spec, location, contents, missing };
+}
+
+/** Enough of the spec to find its backups. */
+async function readWithoutFiles(context: HostContext, file: string): Promise<SpecFile> {
+  const text = await readSpecText(
+    context,
+    file,
+    "without a spec, name the backup's file: castle restore FILE",
+  );
+  return parseSpecFile(context, { file, text }, "skip");
+}
+
+/** The saved spec may leave its versions to defaults that have changed since. */
+function pinVersions(spec: SpecFile, { manifest: { talos, kubernetes } }: BackupContents): SpecFile {
+  const { castle, text, path } = spec;
+  if (castle.talos.version === talos && castle.kubernetes.version === kubernetes) return spec;
+  return { ...spec, ...editVersions(text, path, { talos, kubernetes }, castle.files) };
+}
+
+async function findMissing({ report }: HostContext, { castle, folder }: SpecFile, backup: BackupContents) {
+  const missing = new Map<string, Uint8Array>();
+  for (const [name, { bytes }] of castle.files ?? []) {
+    const path = resolve(folder, name);
+    if (!(await exists(path))) missing.set(path, bytes);
+    else if (Buffer.compare(bytes, backup.files.get(name) ?? bytes) !== 0) {
+      const hint = "to use the backup's copy, move the file away first";
+      report({
+        type: "warning",
+        message: `${name} has changed since the backup, and is used as it is now`,
+        hint,
+      });
+    }
+  }
+  return missing;
+}
+
+/** The user has not seen a spec that comes from the backup, so its paths must stay in the folders that they chose. */
+function assertInside({ cwd }: HostContext, { folder }: SpecFile, paths: readonly string[]): void {
+  const outside = paths.find((path) => [cwd, folder].every((root) => relative(root, path).startsWith("../")));
+  if (outside === undefined) return;
+  throw new CastleError("backup/place", {
+    message: `The backup's spec needs ${outside}, which is outside this folder; nothing was changed`,
+    hint: "for a path with ../, restore the spec into a subfolder: -f cluster/castle.yaml; or put your castle.yaml here first",
+  });
+}
+
+/** Never replaces a file. */
+export async function writeMissingFiles(missing: ReadonlyMap<string, Uint8Array>): Promise<void> {
+  for (const [path, bytes] of missing) {
+    await mkdir(dirname(path), { recursive: true });
+    await writeFile(path, bytes, { flag: "wx", mode: 0o600 });
+  }
+}

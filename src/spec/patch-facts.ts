@@ -1,0 +1,132 @@
+import type { Castle, CastleNode, UserPatch } from "./castle.ts";
+import { controlPlanes } from "./control-planes.ts";
+import { type Draft, isRecord } from "./draft.ts";
+import { formatPath, type Path } from "./fault.ts";
+import { isJsonPatch, reportPatch } from "./user-patches.ts";
+
+/** What a patch does to a key: undefined if nothing, and an undefined value if it removes the key. */
+type Change = { readonly value: unknown } | undefined;
+
+/** @param kind of the document; undefined for v1alpha1, the only one that JSON patches reach */
+function readChange({ content }: UserPatch, keys: readonly string[], kind?: string): Change {
+  if (!isJsonPatch(content)) return content["kind"] === kind ? descend(content, keys) : undefined;
+  if (kind !== undefined) return undefined;
+  const last = content.findLast(
+    ({ op, path }) => op !== "test" && `/${keys.join("/")}/`.startsWith(`${path}/`),
+  );
+  if (last === undefined) return undefined;
+  const below = keys.slice(last.path.split("/").length - 1);
+  return { value: "value" in last ? descend(last.value, below)?.value : undefined };
+}
+
+function descend(value: unknown, [key, ...below]: readonly string[]): Change {
+  if (value === undefined || value === null) return undefined;
+  if (isRecord(value) && value["$patch"] === "delete") return { value: undefined };
+  if (key === undefined) return { value };
+  return isRecord(value) ? descend(value[key], below) : undefined;
+}
+
+/** Talos takes YAML 1.1's words for a boolean field. */
+function isTrue(value: unknown): boolean {
+  return value === true || (typeof value === "string" && /^(?:y|yes|on)$/i.test(value));
+}
+
+function readCni(patch: UserPatch): string | undefined {
+  const document = readChange(patch, [], "KubeFlannelCNIConfig");
+  if (document !== undefined) return document.value === undefined ? "none" : "flannel";
+  const name = readChange(patch, ["cluster", "network", "cni", "name"]);
+  return name && (name.value === "none" || name.value === "custom" ? name.value : "flannel");
+}
+
+/** Talos deploys kube-proxy and CoreDNS also when their documents are deleted. */
+function readEnabled(patch: UserPatch, section: string, kind: string): boolean | undefined {
+  const enabled = readChange(patch, ["enabled"], kind);
+  if (enabled !== undefined) return isTrue(enabled.value ?? true);
+  const disabled = readChange(patch, ["cluster", section, "disabled"]);
+  return disabled && !isTrue(disabled.value);
+}
+
+function readWorkloads(patch: UserPatch): boolean | undefined {
+  const taint = readChange(patch, ["taints", "node-role.kubernetes.io/control-plane"], "KubeNodeConfig");
+  if (taint !== undefined) return taint.value === undefined;
+  const allowed =
+    readChange(patch, ["cluster", "allowSchedulingOnControlPlanes"]) ??
+    readChange(patch, ["cluster", "allowSchedulingOnMasters"]);
+  return allowed && isTrue(allowed.value);
+}
+
+/** podSubnets or serviceSubnets of the last patch that sets them. */
+export function findPatchedSubnets(
+  patches: readonly UserPatch[],
+  key: string,
+): readonly string[] | undefined {
+  const subnets = findLast(
+    patches,
+    (patch) =>
+      readChange(patch, [key], "KubeNetworkConfig") ?? readChange(patch, ["cluster", "network", key]),
+  )?.fact.value;
+  return Array.isArray(subnets) ? subnets.filter((subnet) => typeof subnet === "string") : undefined;
+}
+
+function findLast<Fact>(patches: readonly UserPatch[], read: (patch: UserPatch) => Fact | undefined) {
+  for (const patch of patches.toReversed()) {
+    const fact = read(patch);
+    if (fact !== undefined) return { fact, origin: patch.origin };
+  }
+  return undefined;
+}
+
+/**
+ * Sets what the patches say about the pod network, kube-proxy, CoreDNS and pods on control planes. Talos deploys a
+ * component if any control plane asks for it. A patch that contradicts a key of castle.yaml is a fault.
+ */
+export function applyPatchFacts(castle: Castle, draft: Draft): Castle {
+  const { network, talos } = castle;
+  const planes = controlPlanes(castle);
+  const listPatches = (node: CastleNode) => [...talos.patches, ...node.patches];
+  const isDeployed = (section: string, kind: string, usual: boolean) =>
+    planes.some(
+      (node) => findLast(listPatches(node), (patch) => readEnabled(patch, section, kind))?.fact ?? usual,
+    );
+  const cnis = planes.map((node) => resolveCni(draft, listPatches(node), network.cni));
+  return {
+    ...castle,
+    network: {
+      ...network,
+      cni: cnis.every((cni) => cni === "none") ? "none" : network.cni,
+      kubeProxy: isDeployed("proxy", "KubeProxyConfig", network.kubeProxy),
+      coreDns: isDeployed("coreDNS", "KubeCoreDNSConfig", network.coreDns),
+    },
+    nodes: castle.nodes.map((node) =>
+      node.role === "worker"
+        ? node
+        : { ...node, workloads: resolveWorkloads(draft, listPatches(node), node) },
+    ),
+  };
+}
+
+const FITTING_CNIS = { flannel: ["flannel"], cilium: ["none"], none: ["none", "custom"] };
+
+function resolveCni(draft: Draft, patches: readonly UserPatch[], cni: Castle["network"]["cni"]) {
+  const found = findLast(patches, readCni);
+  if (found === undefined || FITTING_CNIS[cni].includes(found.fact)) return cni;
+  refuseIfSet(draft, ["network", "cni"], found.origin, `sets Talos' pod network to ${found.fact}`);
+  return "none";
+}
+
+function resolveWorkloads(draft: Draft, patches: readonly UserPatch[], node: CastleNode): boolean {
+  const found = findLast(patches, readWorkloads);
+  if (found === undefined || found.fact === node.workloads) return node.workloads;
+  const effect = `${found.fact ? "allows" : "forbids"} pods on ${node.name}`;
+  refuseIfSet(draft, ["nodes", "overrides", node.name, "workloads"], found.origin, effect);
+  refuseIfSet(draft, ["nodes", "controlPlanes", "workloads"], found.origin, effect);
+  return found.fact;
+}
+
+function refuseIfSet(draft: Draft, key: Path, origin: UserPatch["origin"], effect: string): void {
+  if (!draft.has(key) || !draft.isIntact(origin.path)) return;
+  reportPatch(draft, origin, {
+    message: `${formatPath(origin.path)} ${effect}, but ${formatPath(key)} is ${String(draft.value(key))}`,
+    hint: `remove this setting from the patch, and use ${formatPath(key)}`,
+  });
+}
