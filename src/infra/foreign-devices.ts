@@ -1,9 +1,11 @@
 import { isFailure } from "../errors/failure.ts";
 import type { Report } from "../journal/step.ts";
-import { isCloudInitDrive, listSettings, type MachineSpec } from "./machine-settings.ts";
+import { findDataDisks, isCloudInitDrive } from "./disk-settings.ts";
+import { listSettings } from "./machine-settings.ts";
 import { parseParts } from "./option-parts.ts";
 import type { Machine, MachineOptions, ProxmoxClient } from "./proxmox-client.ts";
-import { SYSTEM_DISK } from "./virtual-machine.ts";
+import type { MachineSpec } from "./setting.ts";
+import { EFI_DISK, SYSTEM_DISK } from "./virtual-machine.ts";
 
 const DISK = /^(ide|sata|scsi|virtio|efidisk|tpmstate|unused)\d+$/;
 const OTHER_DEVICE = /^(net|hostpci|usb|serial|parallel|audio|rng|virtiofs)\d+$/;
@@ -16,7 +18,7 @@ export interface ForeignDevice {
   readonly value: string;
 }
 
-/** A volume that castle did not add, and that Proxmox destroys with the machine because it has the machine's id. */
+/** A data disk, from the spec or not, that Proxmox destroys with the machine because it has the machine's id. */
 export interface ExtraDisk {
   readonly node: string;
   readonly volume: string;
@@ -30,7 +32,10 @@ interface ListContext {
 }
 
 export function listForeignDevices(spec: MachineSpec, options: MachineOptions): readonly ForeignDevice[] {
-  const own = new Set(listSettings(spec, options).map(({ key }) => key));
+  const own = new Set([
+    ...listSettings(spec, options).map(({ key }) => key),
+    ...findDataDisks(options).values(),
+  ]);
   return Object.entries(options)
     .filter(([key]) => (DISK.test(key) || OTHER_DEVICE.test(key)) && !own.has(key))
     .sort(([one], [other]) => (one < other ? -1 : 1))
@@ -57,7 +62,7 @@ export async function listExtraDisks(
   const volumes = new Set([...stored, ...[...keys.keys()].filter((volume) => owned.test(volume))]);
   return [...volumes].sort().flatMap((volume) => {
     const key = keys.get(volume);
-    if (key === SYSTEM_DISK || isCloudInitDrive(volume)) return [];
+    if (key === SYSTEM_DISK || key === EFI_DISK || isCloudInitDrive(volume)) return [];
     return [{ node: machine.name, volume, ...(key === undefined ? {} : { key }) }];
   });
 }

@@ -1,10 +1,11 @@
 import { CastleError } from "../errors/castle-error.ts";
 import { machineAddress, titleOf } from "./address.ts";
 import { powerOn } from "./machine-power.ts";
-import { listSettings, type MachineSpec, type Setting } from "./machine-settings.ts";
+import { listSettings } from "./machine-settings.ts";
 import { assertOwned, parseTags } from "./ownership.ts";
 import type { ResourceChange, ValueChange } from "./plan-summary.ts";
 import type { Machine, MachineOptions, ProxmoxClient } from "./proxmox-client.ts";
+import type { MachineSpec, Setting } from "./setting.ts";
 
 /** A machine as Proxmox has it now. */
 export interface LiveMachine extends Machine {
@@ -101,14 +102,22 @@ async function writeSettings(
   spec: MachineSpec,
   signal?: AbortSignal,
 ): Promise<LiveMachine> {
-  let machine = await readOwnMachine(client, spec, signal);
-  for (const setting of listSettings(spec, machine.next)) {
-    const option = machine.next[setting.key] ?? "";
-    if (setting.read(option) === setting.wanted || !canWrite(setting, machine)) continue;
-    for (const request of setting.write(option)) await client.changeMachine(machine, request, signal);
-    machine = await readOwnMachine(client, spec, signal);
+  const written = new Set<string>();
+  for (;;) {
+    const machine = await readOwnMachine(client, spec, signal);
+    const { next } = machine;
+    const setting = listSettings(spec, next).find(
+      (one) =>
+        !written.has(one.name) && canWrite(one, machine) && one.read(next[one.key] ?? "") !== one.wanted,
+    );
+    if (setting === undefined) return machine;
+    written.add(setting.name);
+    // With the digest, Proxmox refuses the request if someone else has taken the slot since it was read.
+    const { digest } = next;
+    const guard = setting.key in next || digest === undefined ? {} : { digest };
+    for (const request of setting.write(next[setting.key] ?? ""))
+      await client.changeMachine(machine, { ...request, form: { ...request.form, ...guard } }, signal);
   }
-  return machine;
 }
 
 async function readOwnMachine(

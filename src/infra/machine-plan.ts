@@ -1,9 +1,11 @@
 import { machineAddress, titleOf } from "./address.ts";
+import { findDataDisks } from "./disk-settings.ts";
 import { listForeignDevices } from "./foreign-devices.ts";
-import { compareMachine, readMachine } from "./machine-changes.ts";
-import { findDiskConflict, type MachineSpec } from "./machine-settings.ts";
+import { compareMachine, type LiveMachine, readMachine } from "./machine-changes.ts";
+import { findConflicts } from "./machine-settings.ts";
 import { describeRefusal, isMachine, type PlanSummary, type ResourceChange } from "./plan-summary.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
+import type { MachineSpec } from "./setting.ts";
 import type { StateMachine, StateResource } from "./state-file.ts";
 
 /** Adds the differences of existing machines to Terraform's plan, which ignores them. */
@@ -35,7 +37,7 @@ export async function addMachineChanges(
       machine.isRunning ? compareMachine(spec, machine, "disruptive") : undefined,
     ])
     .filter((change) => change !== undefined);
-  const conflicts = kept.flatMap(({ spec, machine }) => findDiskConflict(spec.node, machine.next) ?? []);
+  const conflicts = kept.flatMap(({ spec, machine }) => findConflicts(spec.node, machine.next));
   // One machine's disk must not keep another from coming back, for example in the middle of a replacement.
   const isRepair = plan.creates.some(isMachine) || kept.some(({ machine }) => !machine.isRunning);
   const refusal =
@@ -48,9 +50,22 @@ export async function addMachineChanges(
     foreignDevices: kept.flatMap(({ spec, machine }) =>
       listForeignDevices(spec, { ...machine.next, ...machine.current }),
     ),
+    notes: kept.flatMap(({ spec, machine }) => listNotes(spec, machine)),
     clean: plan.clean && updates.length === 0 && refusal === undefined,
     ...(refusal === undefined ? { conflicts } : { refusal }),
   };
+}
+
+function listNotes({ node }: MachineSpec, { host, vmid, next }: LiveMachine): readonly string[] {
+  const { name } = node;
+  const moved = `${name} stays on ${host}, although the spec places it on ${node.host}. To move it, migrate VM ${vmid} in Proxmox, or run: castle replace ${name}`;
+  const unlisted = [...findDataDisks(next)]
+    .filter(([position]) => position > node.disks.length)
+    .map(
+      ([position, slot]) =>
+        `${name} keeps data disk ${position}, which is no longer in the spec. To delete it with its data, run on ${host}: qm disk unlink ${vmid} --idlist ${slot} --force`,
+    );
+  return [...(host === node.host ? [] : [moved]), ...unlisted];
 }
 
 function planNewId({ node }: MachineSpec, { vmid, host }: StateMachine): ResourceChange {

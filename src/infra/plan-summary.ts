@@ -54,6 +54,8 @@ export interface PlanSummary {
   readonly adopts: readonly ResourceChange[];
   /** They stay as they are, and do not count as a change. */
   readonly foreignDevices?: readonly ForeignDevice[];
+  /** Differences from the spec that are left to the user, and do not count as a change. */
+  readonly notes?: readonly string[];
   /** Nothing would change. */
   readonly clean: boolean;
   /** Differences from the spec that applying the plan leaves as they are. */

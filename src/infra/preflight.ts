@@ -1,6 +1,7 @@
 import { CastleError } from "../errors/castle-error.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import type { ProxmoxConnection } from "./connection.ts";
+import { findCardFaults, findMappingFaults } from "./device-faults.ts";
 import { type WaitListener, guestsAtRest } from "./guests-at-rest.ts";
 import { imageVolumes, listImages } from "./image.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
@@ -15,6 +16,7 @@ import {
 } from "./privileges.ts";
 import type { Permissions, StorageResponse } from "./proxmox-responses.ts";
 import type { Guest, ProxmoxClient } from "./proxmox-client.ts";
+import { type Disk, listCards, listDisks } from "./virtual-machine.ts";
 
 /** What stands in the way of creating the castle's machines. */
 export interface PreflightFault {
@@ -53,39 +55,85 @@ export async function preflight(
     guestsAtRest(client, castle, { signal, onWait }),
   ]);
   const known = [...members.keys()];
-  const present = hosts.filter((host) => known.includes(host));
   const tag = ownershipTag(castle.name);
-  const missing = castle.nodes.filter(
-    (node) => !machines.some((machine) => machine.vmid === node.vmid && machine.tags.includes(tag)),
-  );
-  const visible = visibleParts(castle, connection, permissions);
+  const nodes = castle.nodes.map((node): PlacedNode => {
+    const machine = machines.find(({ vmid, tags }) => vmid === node.vmid && tags.includes(tag));
+    // A lab has whatever datastore, bridge or mapping a node names.
+    const unchecked =
+      castle.hypervisor.kind === "lab"
+        ? { datastore: connection.datastore, disks: [], nics: [], pci: [], usb: [] }
+        : {};
+    return { ...node, ...unchecked, host: machine?.host ?? node.host, isNew: machine === undefined };
+  });
+  const check = { castle, connection, permissions, client, signal };
   const places = await Promise.all(
-    present.map(async (host) => {
-      const [storages, bridges] = await Promise.all([
-        client.storages(host, signal),
-        client.bridges(host, signal),
-      ]);
-      const image = storages.find((storage) => storage.storage === connection.imageDatastore);
-      const hasImage =
-        visible.images &&
-        image !== undefined &&
-        contentOf(image).includes("import") &&
-        (await client.images(host, connection.imageDatastore, signal)).some((volume) =>
-          listImages(castle).some((one) => imageVolumes(one, connection.imageDatastore).includes(volume)),
-        );
-      return { host, storages, bridges, hasImage };
-    }),
+    [...new Set([...hosts, ...nodes.map(({ host }) => host)])]
+      .filter((host) => members.get(host) === "online")
+      .map(async (host) => ({
+        host,
+        faults: await checkHost(
+          check,
+          host,
+          nodes.filter((node) => node.host === host),
+        ),
+      })),
   );
   return [
     ...versionFaults(version),
     ...hosts.filter((host) => !known.includes(host)).map((host) => hostFault(host, known)),
     ...privilegeFaults(castle, connection, permissions),
-    ...mergeHostFaults(places, (place) => [
-      ...(visible.disks ? diskFaults(place, connection, missing) : []),
-      ...(visible.images ? imageFaults(place, connection) : []),
-      ...(visible.bridge ? bridgeFaults(place, connection) : []),
-    ]),
+    ...mergeHostFaults(places),
     ...ownershipFaults(castle, machines),
+  ];
+}
+
+/** A node on the host where its machine is now. */
+type PlacedNode = CastleNode & { readonly isNew: boolean };
+
+interface HostCheck {
+  readonly castle: Castle;
+  readonly connection: ProxmoxConnection;
+  readonly permissions: Permissions;
+  readonly client: ProxmoxClient;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** Proxmox does not list what the token may not see. That is a missing privilege, and no fault of the host. */
+async function checkHost(
+  check: HostCheck,
+  host: string,
+  nodes: readonly PlacedNode[],
+): Promise<readonly PreflightFault[]> {
+  const { castle, connection, permissions, client, signal } = check;
+  const [storages, bridges, mappingFaults] = await Promise.all([
+    client.storages(host, signal),
+    client.bridges(host, signal),
+    findMappingFaults(host, nodes, check),
+  ]);
+  const isVisible = (name: string) =>
+    holdsAny(permissions, `/storage/${name}`, ["Datastore.Audit", "Datastore.AllocateSpace"]);
+  const datastores = new Set(
+    nodes.flatMap((node) => listDisks(node, connection).map(({ datastore }) => datastore)),
+  );
+  const newDisks = nodes.flatMap((node) => (node.isNew ? listDisks(node, connection) : []));
+  return [
+    ...[...datastores]
+      .filter(isVisible)
+      .flatMap((name) => diskFaults({ host, storages }, connection, name, newDisks)),
+    ...(isVisible(connection.imageDatastore) ? await imageFaults({ host, storages }, check) : []),
+    ...nodes.flatMap((node) =>
+      listCards(castle, node, connection).flatMap((card, index) =>
+        holdsAny(permissions, bridgePath(card), ["SDN.Use", "SDN.Audit"])
+          ? findCardFaults(
+              host,
+              bridges,
+              card,
+              index === 0 ? "hypervisor.proxmox.bridge" : `the nics of ${node.pool}`,
+            )
+          : [],
+      ),
+    ),
+    ...mappingFaults,
   ];
 }
 
@@ -99,17 +147,6 @@ export async function assertPrivileges(
   { client, signal }: HypervisorQuery,
 ): Promise<void> {
   assertNoFaults(privilegeFaults(castle, connection, await client.permissions(signal)));
-}
-
-/** Of what Proxmox lists, what the token may see: a storage that is hidden from it is not a missing one. */
-function visibleParts(castle: Castle, connection: ProxmoxConnection, permissions: Permissions) {
-  const storage = (name: string) =>
-    holdsAny(permissions, `/storage/${name}`, ["Datastore.Audit", "Datastore.AllocateSpace"]);
-  return {
-    disks: storage(connection.datastore),
-    images: storage(connection.imageDatastore),
-    bridge: holdsAny(permissions, bridgePath(castle, connection), ["SDN.Use", "SDN.Audit"]),
-  };
 }
 
 /** @throws CastleError infra/preflight with every fault in its details, if there is one */
@@ -129,8 +166,6 @@ export function preflightError(faults: readonly PreflightFault[]): CastleError {
 interface HostResources {
   readonly host: string;
   readonly storages: readonly StorageResponse[];
-  readonly bridges: readonly string[];
-  readonly hasImage: boolean;
 }
 
 function versionFaults(version: string): readonly PreflightFault[] {
@@ -174,16 +209,15 @@ export function describeMissingPrivileges(
 
 /** A fault that several hosts share is reported once, with all their names. */
 function mergeHostFaults(
-  places: readonly HostResources[],
-  faultsOf: (place: HostResources) => readonly PreflightFault[],
+  places: readonly { readonly host: string; readonly faults: readonly PreflightFault[] }[],
 ): readonly PreflightFault[] {
   const shared = new Map<string, { readonly fault: PreflightFault; readonly hosts: string[] }>();
   for (const place of places) {
-    for (const fault of faultsOf(place)) {
+    for (const fault of place.faults) {
       const key = JSON.stringify([fault.message.replace(` on ${place.host}`, ""), fault.hint]);
       const found = shared.get(key);
       if (found === undefined) shared.set(key, { fault, hosts: [place.host] });
-      else found.hosts.push(place.host);
+      else if (!found.hosts.includes(place.host)) found.hosts.push(place.host);
     }
   }
   return [...shared.values()].map(({ fault: { message, hint }, hosts }) => ({
@@ -194,29 +228,36 @@ function mergeHostFaults(
 
 function diskFaults(
   { host, storages }: HostResources,
-  { datastore }: ProxmoxConnection,
-  missing: readonly CastleNode[],
+  connection: ProxmoxConnection,
+  datastore: string,
+  newDisks: readonly Disk[],
 ): readonly PreflightFault[] {
   const storage = storages.find((candidate) => candidate.storage === datastore);
-  const hint = "correct hypervisor.proxmox.datastore in castle.yaml";
+  const hint = `correct ${datastore === connection.datastore ? "hypervisor.proxmox.datastore" : "the datastore or the host under nodes"} in castle.yaml`;
   if (storage === undefined) return [{ message: noStorage(datastore, host, storages), hint }];
   if (!contentOf(storage).includes("images")) {
     const message = `datastore ${datastore} on ${host} holds no disk images`;
     return [{ message, hint: setContent(storage, "images") }];
   }
-  const wanted = missing
-    .filter((node) => node.host === host)
-    .reduce((sum, node) => sum + (isThick(storage) ? node.disk : Math.min(node.disk, FIRST_USE_GIB)), 0);
+  const wanted = newDisks
+    .filter((disk) => disk.datastore === datastore)
+    .reduce(
+      (sum, { size, serial }) =>
+        sum + (isThick(storage) ? size : Math.min(size, serial === undefined ? FIRST_USE_GIB : 1)),
+      0,
+    );
   if (storage.avail === undefined || storage.avail >= wanted * GIB) return [];
   const free = Math.floor(storage.avail / GIB);
   const message = `datastore ${datastore} on ${host} has ${free} GiB free, the new machines there need at least ${wanted} GiB`;
   return [{ message, hint: "free space, choose another datastore, or make the disks smaller" }];
 }
 
-function imageFaults(
-  { host, storages, hasImage }: HostResources,
-  { imageDatastore }: ProxmoxConnection,
-): readonly PreflightFault[] {
+async function imageFaults(
+  { host, storages }: HostResources,
+  { castle, connection: { imageDatastore }, client, signal }: HostCheck,
+): Promise<readonly PreflightFault[]> {
+  const images = listImages(castle).filter((image) => image.host === host);
+  if (images.length === 0) return [];
   const storage = storages.find((candidate) => candidate.storage === imageDatastore);
   const hint = "correct hypervisor.proxmox.imageDatastore in castle.yaml";
   if (storage === undefined) return [{ message: noStorage(imageDatastore, host, storages), hint }];
@@ -230,19 +271,14 @@ function imageFaults(
     const message = `storage ${imageDatastore} on ${host} does not hold the content type import`;
     return [{ message, hint: setContent(storage, "import") }];
   }
-  if (hasImage || storage.avail === undefined || storage.avail >= IMAGE_SPACE) return [];
+  const stored = await client.images(host, imageDatastore, signal);
+  const { length } = images.filter(
+    (image) => !imageVolumes(image, imageDatastore).some((id) => stored.includes(id)),
+  );
+  if (storage.avail === undefined || storage.avail >= length * IMAGE_SPACE) return [];
   const free = (storage.avail / GIB).toFixed(1);
-  const message = `storage ${imageDatastore} on ${host} has ${free} GiB free, the Talos image needs ${IMAGE_SPACE / GIB} GiB`;
+  const message = `storage ${imageDatastore} on ${host} has ${free} GiB free, the Talos ${length === 1 ? "image needs" : "images need"} ${(length * IMAGE_SPACE) / GIB} GiB`;
   return [{ message, hint: "free space there, or choose another hypervisor.proxmox.imageDatastore" }];
-}
-
-function bridgeFaults(
-  { host, bridges }: HostResources,
-  { bridge }: ProxmoxConnection,
-): readonly PreflightFault[] {
-  if (bridges.includes(bridge)) return [];
-  const message = `there is no bridge ${bridge} on ${host}, found ${bridges.join(", ") || "none"}`;
-  return [{ message, hint: "correct hypervisor.proxmox.bridge in castle.yaml" }];
 }
 
 function ownershipFaults(castle: Castle, machines: readonly Guest[]): readonly PreflightFault[] {

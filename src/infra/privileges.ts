@@ -1,7 +1,7 @@
 import type { Castle } from "../spec/castle.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import type { Permissions } from "./proxmox-responses.ts";
-import { hasGuestAgent } from "./virtual-machine.ts";
+import { type Card, hasGuestAgent, listCards, listDisks } from "./virtual-machine.ts";
 
 /** What a token must be allowed on one path of Proxmox' permission tree. */
 export interface Requirement {
@@ -30,6 +30,9 @@ const IMAGES = ["Datastore.Allocate", "Datastore.AllocateTemplate", "Datastore.A
 const LOCK = ["Pool.Allocate", "Pool.Audit"];
 /** Optional: `castle init` reads the hosts' memory, cores and name servers with it. */
 const INVENTORY = ["Sys.Audit"];
+/** Added to the role only for a spec that has devices. */
+export const MAPPING_USE = "Mapping.Use";
+export const BUSES = ["pci", "usb"] as const;
 
 /** The role that castle's token has, on `/`. Every Proxmox VE that castle works with knows these privileges. */
 export const ROLE_PRIVILEGES: readonly string[] = [
@@ -51,7 +54,6 @@ export function requirements(castle: Castle, connection: ProxmoxConnection): rea
         privileges: [GUEST_AGENT.current],
         alternative: { path, privileges: [GUEST_AGENT.before9] },
       })),
-    { path: `/storage/${connection.datastore}`, privileges: DISKS },
     { path: `/storage/${connection.imageDatastore}`, privileges: IMAGES },
     // Downloading by URL uses the host's own network, so Proxmox requires a privilege on the host.
     ...[...new Set(castle.nodes.map((node) => node.host))].map((host) => ({
@@ -59,13 +61,25 @@ export function requirements(castle: Castle, connection: ProxmoxConnection): rea
       privileges: ["Sys.AccessNetwork"],
       alternative: { path: "/", privileges: ["Sys.Audit", "Sys.Modify"] },
     })),
-    { path: bridgePath(castle, connection), privileges: ["SDN.Use"] },
+    ...castle.nodes.flatMap((node) => [
+      ...listDisks(node, connection).map(({ datastore }) => ({
+        path: `/storage/${datastore}`,
+        privileges: DISKS,
+      })),
+      ...listCards(castle, node, connection).map((card) => ({
+        path: bridgePath(card),
+        privileges: ["SDN.Use"],
+      })),
+      ...BUSES.flatMap((bus) =>
+        node[bus].map(({ mapping }) => ({ path: `/mapping/${bus}/${mapping}`, privileges: [MAPPING_USE] })),
+      ),
+    ]),
   ];
 }
 
-/** Where Proxmox looks for the right to use the machines' bridge. */
-export function bridgePath({ network }: Castle, { bridge }: ProxmoxConnection): string {
-  return `/sdn/zones/localnetwork/${bridge}${network.vlan === undefined ? "" : `/${network.vlan}`}`;
+/** Where Proxmox looks for the right to use a card's bridge. */
+export function bridgePath({ bridge, vlan }: Card): string {
+  return `/sdn/zones/localnetwork/${bridge}${vlan === undefined ? "" : `/${vlan}`}`;
 }
 
 /** The requirements that the permissions do not meet, each with only the privileges that are missing. */
@@ -157,12 +171,17 @@ export function pveumLines(
   missing: readonly Requirement[],
 ): readonly string[] {
   const user = tokenId.replace(/!.*$/s, "");
+  const mappingLines = missing.some(({ privileges }) => privileges.includes(MAPPING_USE))
+    ? [`pveum role modify ${ROLE} --privs ${MAPPING_USE} --append 1`]
+    : [];
   // A token never exceeds its user, so the user needs the role too. But a role of its own takes from a person what groups
   // give, so a token of a person is left alone and castle gets a user of its own. root@pam may do everything anyway.
-  if (user !== "root@pam" && !user.endsWith("@pve")) return [...OWN_USER_LINES, ...OWN_TOKEN_LINES];
+  if (user !== "root@pam" && !user.endsWith("@pve"))
+    return [...OWN_USER_LINES.toSpliced(-1, 0, ...mappingLines), ...OWN_TOKEN_LINES];
   const who = `${user === "root@pam" ? "" : `--users ${user} `}--tokens '${tokenId}'`;
   return [
     ...ROLE_LINES,
+    ...mappingLines,
     ...grantPaths(permissions, missing).map((path) => `pveum acl modify ${path} ${who} --roles ${ROLE}`),
   ];
 }

@@ -8,6 +8,7 @@ import type { ProxmoxConnection } from "./connection.ts";
 import { parseTags } from "./ownership.ts";
 import {
   GuestsResponse,
+  type InterfaceResponse,
   InterfacesResponse,
   MachineConfigResponse,
   MachineOptionsResponse,
@@ -55,6 +56,8 @@ export type MachineOptions = Readonly<Record<string, string>>;
 export interface MachineRequest {
   readonly action: "config" | "resize" | "move_disk";
   readonly form: Readonly<Record<string, string>>;
+  /** It allocates storage, and is sent with POST, which Proxmox answers with a task. */
+  readonly isSlow?: true;
 }
 
 interface Change {
@@ -138,10 +141,10 @@ export class ProxmoxClient {
   /** Changes a machine's configuration or one of its disks, and waits until that is done. */
   async changeMachine(
     machine: Pick<Machine, "host" | "vmid">,
-    { action, form }: MachineRequest,
+    { action, form, isSlow }: MachineRequest,
     signal?: AbortSignal,
   ): Promise<void> {
-    const method = action === "move_disk" ? "POST" : "PUT";
+    const method = isSlow === true ? "POST" : "PUT";
     const ended = await this.#runTask(machine, action, { method, form, timeout: DISK_TIMEOUT_MS, signal });
     if (isSuccess(ended)) return;
     throw new CastleError("infra/api-failed", {
@@ -218,9 +221,8 @@ export class ProxmoxClient {
     return volumes.filter((volume) => volume.vmid === vmid).map(({ volid }) => volid);
   }
 
-  async bridges(host: string, signal?: AbortSignal): Promise<readonly string[]> {
-    const path = `nodes/${host}/network?type=any_bridge`;
-    return (await this.get(path, InterfacesResponse, signal)).map((entry) => entry.iface);
+  bridges(host: string, signal?: AbortSignal): Promise<readonly InterfaceResponse[]> {
+    return this.get(`nodes/${host}/network?type=any_bridge`, InterfacesResponse, signal);
   }
 
   async permissions(signal?: AbortSignal): Promise<Permissions> {

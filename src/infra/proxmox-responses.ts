@@ -80,6 +80,18 @@ export const InterfacesResponse = z.array(
     gateway: z.string().optional(),
     "vlan-raw-device": z.string().optional(),
     "vlan-id": count.optional(),
+    mtu: count.optional(),
+    bridge_ports: z.string().optional(),
+    bridge_vlan_aware: flag.optional(),
+  }),
+);
+
+export const MappingsResponse = z.array(
+  z.object({
+    id: z.string(),
+    /** One entry for each device, for example node=pve1,id=1a86:7523. */
+    map: z.array(z.string()).default([]),
+    checks: z.array(z.object({ severity: z.string(), message: z.string() })).default([]),
   }),
 );
 

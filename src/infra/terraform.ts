@@ -9,7 +9,7 @@ import { findOrphans, findSupersededImages, type Orphan, writeImports } from "./
 import { IMAGE_DOWNLOAD_TIMEOUT_S } from "./image.ts";
 import { updateMachine } from "./machine-changes.ts";
 import { addMachineChanges } from "./machine-plan.ts";
-import type { MachineSpec } from "./machine-settings.ts";
+import type { MachineSpec } from "./setting.ts";
 import { assertOwned } from "./ownership.ts";
 import { assertHostsOnline, findOfflineResources } from "./offline-hosts.ts";
 import {
@@ -128,6 +128,7 @@ export class Terraform {
         details: { replaces: planned.replaces, destroys: planned.destroys },
       });
     }
+    for (const message of planned.notes ?? []) this.#options.report({ type: "warning", message });
     if (planned.clean) return planned;
     const touched = [...planned.updates, ...planned.replaces, ...planned.destroys];
     await this.#assertOwned(

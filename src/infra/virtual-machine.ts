@@ -1,5 +1,6 @@
-import type { Castle, CastleNode } from "../spec/castle.ts";
+import type { Castle, CastleNode, NetworkCard } from "../spec/castle.ts";
 import type { ProxmoxConnection } from "./connection.ts";
+import { listDeviceTags } from "./device-settings.ts";
 import { talosImage } from "./image.ts";
 import { machineTags } from "./ownership.ts";
 
@@ -8,7 +9,22 @@ const GUEST_AGENT = "siderolabs/qemu-guest-agent";
 export const CPU_TYPE = "x86-64-v2-AES";
 export const SCSI_CONTROLLER = "virtio-scsi-pci";
 export const SYSTEM_DISK = "scsi0";
+export const EFI_DISK = "efidisk0";
 export const CLOUD_INIT_SLOT = "ide2";
+/** A data disk's serial number is this, followed by its position in the spec. */
+export const DATA_SERIAL = "castle-data-";
+/** Proxmox' names for them. */
+export const MACHINE_TYPES = { q35: "q35", i440fx: "pc" } as const;
+
+export interface Disk {
+  readonly datastore: string;
+  /** GiB */
+  readonly size: number;
+  /** Only data disks have one. */
+  readonly serial?: string;
+}
+
+export type Card = Pick<NetworkCard, "mac" | "bridge" | "mtu"> & { readonly vlan?: number | undefined };
 
 /** A new machine as the provider's resource `proxmox_virtual_environment_vm`. `listSettings` covers later changes. */
 export function virtualMachine(
@@ -17,11 +33,16 @@ export function virtualMachine(
   connection: ProxmoxConnection,
 ): Readonly<Record<string, unknown>> {
   const { network } = castle;
+  const [system, ...data] = listDisks(node, connection);
+  const systemDisk = {
+    ...renderDisk(SYSTEM_DISK, system),
+    import_from: `\${${talosImage(castle, node).address}.id}`,
+  };
   return {
     name: node.name,
     vm_id: node.vmid,
     node_name: node.host,
-    tags: machineTags(castle.name, node),
+    tags: [...machineTags(castle.name, node), ...listDeviceTags(node)].sort(),
     description: `${node.role} of the castle ${castle.name}, managed by castle`,
     on_boot: true,
     started: true,
@@ -31,23 +52,19 @@ export function virtualMachine(
     // Terraform waits for no address: the extension starts only once castle has configured the machine, after
     // Terraform.
     ...(hasGuestAgent(node) ? { agent: { enabled: true, wait_for_ip: { disabled: true } } } : {}),
-    cpu: { cores: node.cores, sockets: 1, type: CPU_TYPE },
+    cpu: { cores: node.cores, sockets: 1, type: node.cpuType ?? CPU_TYPE },
     // Without a balloon: kubelet's reckoning and etcd's latency do not survive memory that goes away.
     memory: { dedicated: node.memory, floating: 0 },
     scsi_hardware: SCSI_CONTROLLER,
     boot_order: [SYSTEM_DISK],
-    disk: {
-      interface: SYSTEM_DISK,
-      datastore_id: connection.datastore,
-      import_from: `\${${talosImage(castle, node).address}.id}`,
-      size: node.disk,
-      discard: "on",
-      iothread: false,
-      ssd: true,
-    },
-    network_device: [networkCard(node.mac, connection.bridge, network.vlan)],
+    disk:
+      data.length === 0
+        ? systemDisk
+        : [systemDisk, ...data.map((disk, index) => renderDisk(`scsi${index + 1}`, disk))],
+    network_device: listCards(castle, node, connection).map(renderCard),
+    ...renderHardware(node, system),
     initialization: {
-      datastore_id: connection.datastore,
+      datastore_id: system.datastore,
       interface: CLOUD_INIT_SLOT,
       dns: { servers: network.dns },
       ip_config: { ipv4: { address: `${node.address}/${network.prefix}`, gateway: network.gateway } },
@@ -62,8 +79,48 @@ export function hasGuestAgent(node: CastleNode): boolean {
   return node.extensions.includes(GUEST_AGENT);
 }
 
+/** The system disk, then the data disks. */
+export function listDisks(node: CastleNode, connection: ProxmoxConnection): readonly [Disk, ...Disk[]] {
+  const { datastore = connection.datastore } = node;
+  const data = node.disks.map((disk, index) => ({
+    datastore,
+    ...disk,
+    serial: `${DATA_SERIAL}${index + 1}`,
+  }));
+  return [{ datastore, size: node.disk }, ...data];
+}
+
+/** The card on the cluster's network, then the further ones. */
+export function listCards(
+  { network }: Castle,
+  node: CastleNode,
+  { bridge }: ProxmoxConnection,
+): readonly Card[] {
+  return [{ mac: node.mac, bridge, vlan: network.vlan }, ...node.nics];
+}
+
+function renderDisk(slot: string, { datastore, ...rest }: Disk): Record<string, unknown> {
+  return { interface: slot, datastore_id: datastore, ...rest, discard: "on", iothread: false, ssd: true };
+}
+
+function renderHardware(
+  { machine, firmware, pci, usb }: CastleNode,
+  { datastore }: Disk,
+): Record<string, unknown> {
+  // Without rombar the provider turns it off, unlike Proxmox.
+  const hostpci = pci.map((device, index) => ({ device: `hostpci${index}`, rombar: true, ...device }));
+  // Enrolled keys would turn on secure boot, which refuses Talos' image.
+  const efiDisk = { datastore_id: datastore, type: "4m", pre_enrolled_keys: false };
+  return {
+    ...(machine === undefined ? {} : { machine: MACHINE_TYPES[machine] }),
+    ...(firmware === "uefi" ? { bios: "ovmf", efi_disk: efiDisk } : {}),
+    ...(pci.length === 0 ? {} : { hostpci }),
+    ...(usb.length === 0 ? {} : { usb }),
+  };
+}
+
 /** In JSON this is an attribute and not a block, so each of its keys must be there, null where unset. */
-function networkCard(mac: string, bridge: string, vlan: number | undefined): Record<string, unknown> {
+function renderCard({ mac, bridge, vlan, mtu }: Card): Record<string, unknown> {
   return {
     bridge,
     disconnected: null,
@@ -71,7 +128,7 @@ function networkCard(mac: string, bridge: string, vlan: number | undefined): Rec
     firewall: null,
     mac_address: mac,
     model: "virtio",
-    mtu: null,
+    mtu: mtu ?? null,
     queues: null,
     rate_limit: null,
     trunks: null,

@@ -7,8 +7,7 @@ import { type Recorded, readRecording } from "./hypervisor/recording.ts";
 const LEFT_OUT = {
   "inventory calls of the CSI plugin; answers.jsonl has those that castle makes": [1, 2, 3, 4, 5, 6, 7],
   "a volume is copied, which castle never does": [19],
-  "mappings are read or created, which castle never does": [55, 56, 78, 79, 80, 81],
-  "a start fails for the host's hardware, of which the lab has none": [99, 120, 124],
+  "a single mapping is read or created, which castle never does": [56, 80, 81],
 };
 const IMAGE = "talos-v1.14.1-376567988ad3-keep.qcow2";
 const RAW_PCI = "0000:7f:00.0";
@@ -16,6 +15,7 @@ const RAW_PCI = "0000:7f:00.0";
 const recording = readRecording("answers-disks.jsonl");
 const replayed = recording.filter(({ line }) => !Object.values(LEFT_OUT).flat().includes(line));
 const grants = { "/": [...ROLE_PRIVILEGES] };
+const stick = { type: "usb" as const, id: "stick", map: ["node=pve1,id=1a86:7523"] };
 let lab: TestLab;
 
 /** What happened before a line and was not recorded. */
@@ -24,8 +24,10 @@ const BEFORE: Readonly<Record<number, () => unknown>> = {
   57: () => Promise.all([191_000, 191_001, 191_002].map((vmid) => createMachine(vmid, readConfig(71)))),
   62: () => lab.editAsRoot(191_000, { hostpci0: RAW_PCI }),
   64: () => lab.editAsRoot(191_000, { hostpci0: null }),
-  82: () => grants["/"].push("Mapping.Use"),
+  78: () => grants["/"].push("Mapping.Use"),
   93: () => lab.editAsRoot(191_001, { hostpci0: RAW_PCI }),
+  99: () => Object.assign(stick, { fault: "usb device '1a86:7523' not found" }),
+  100: () => Object.assign(stick, { fault: undefined }),
   108: () => lab.editAsRoot(500, { hostpci0: RAW_PCI, serial0: "socket" }),
   113: () => lab.editAsRoot(500, { hostpci0: null, serial0: null }),
 };
@@ -36,6 +38,8 @@ describe("the hypervisor treats disks and devices as Proxmox VE 9.2.11 did, call
       hosts: ["pve1"],
       grants,
       bridges: ["vmbr0", "vmbr1"],
+      bridgeOptions: { vmbr1: { mtu: "9000" } },
+      mappings: [{ type: "pci", id: "gpu", map: [`node=pve1,path=${RAW_PCI},id=8086:1234`] }, stick],
       storages: [
         { name: "local", type: "dir", content: ["import"] },
         { name: "disks", type: "dir", content: ["images"], path: "/mnt/disks" },
@@ -64,7 +68,7 @@ describe("the hypervisor treats disks and devices as Proxmox VE 9.2.11 did, call
     ]);
     expect(normalize(data)).toEqual(normalize(answer?.["data"]));
     // The warnings are QEMU's.
-    expect(ended).toBe(taskEnd?.replace(/^WARNINGS: \d+$/, "OK"));
+    expect(ended).toBe(taskEnd?.trimEnd().replace(/^WARNINGS: \d+$/, "OK"));
   });
 });
 

@@ -33,7 +33,10 @@ let foreign: Map<number, Record<string, unknown>>;
 
 beforeEach(async () => {
   const agents = new Set(initial.nodes.map(({ vmid }) => vmid));
-  rack = await startRack(await part("terraform-provider-proxmox"), { outages: { agents } });
+  rack = await startRack(await part("terraform-provider-proxmox"), {
+    outages: { agents },
+    hasAnyHardware: true,
+  });
   [castle, datastore, foreign] = [initial, rack.connection.datastore, new Map()];
   // Otherwise the hypervisor pauses between restarts, for the sake of real nodes.
   vi.spyOn(rack.lab.driver, "hasBeenReady").mockResolvedValue(false);

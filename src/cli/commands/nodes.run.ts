@@ -233,9 +233,7 @@ function formatNodeChange(
         ].join("\n")
       : [
           nothing ? `castle ${verb} would change nothing` : `castle ${verb} would, on castle ${castle.name}:`,
-          ...extraDisks.map(
-            (disk) => `  ! destroy the disk ${describeExtraDisk(disk)}, which castle did not add`,
-          ),
+          ...extraDisks.map((disk) => `  ! destroy the data disk ${describeExtraDisk(disk)}`),
           ...planLines(plan),
         ].join("\n"),
     exit: done || (nothing && allowed) ? 0 : 3,

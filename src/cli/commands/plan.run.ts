@@ -55,7 +55,7 @@ function formatPlan(
   const lab = castle.hypervisor.kind === "lab" ? castle.hypervisor.lab : undefined;
   const standIns = lab === undefined ? [] : LAB_DIFFERENCES;
   const specWarnings = [...warnings(castle), ...unchecked];
-  const specNotes = notes(castle);
+  const specNotes = [...(machines.notes ?? []), ...notes(castle)];
   const differs = labMissing || hasChanges(plan);
   return {
     kind: "CastlePlan",

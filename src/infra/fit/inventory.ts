@@ -83,7 +83,7 @@ export async function readInventory(client: ProxmoxClient, signal: AbortSignal):
 async function readHost(client: ProxmoxClient, host: string, signal: AbortSignal) {
   const [storages, bridges, interfaces, resolver] = await Promise.all([
     client.storages(host, signal),
-    client.bridges(host, signal),
+    client.bridges(host, signal).then((found) => found.map(({ iface }) => iface)),
     client.get(`nodes/${host}/network`, InterfacesResponse, signal),
     client.get(`nodes/${host}/dns`, OptionsResponse, signal).catch(ignoreRefusal),
   ]);

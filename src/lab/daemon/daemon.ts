@@ -162,6 +162,7 @@ async function openHypervisor(
         { name: settings.datastore, type: "lvmthin", content: ["images"] },
       ],
       bridges: [settings.bridge],
+      hasAnyHardware: true,
       get talosVersions() {
         return listSystems(file.current).map(({ version }) => version);
       },

@@ -10,6 +10,11 @@ export interface HypervisorSettings {
   readonly storages: readonly StorageSettings[];
   /** Bridges that a network card may name. */
   readonly bridges: readonly string[];
+  /** What differs from a bridge with one port and an MTU of 1500, by its name and in Proxmox' keys. */
+  readonly bridgeOptions?: Readonly<Record<string, Readonly<Record<string, string | number>>>>;
+  readonly mappings?: readonly Mapping[];
+  /** Any other storage, mapping, or bridge of a further card exists too once a machine names it, and takes any MTU. */
+  readonly hasAnyHardware?: boolean;
   /** Talos versions, with the leading v, that the lab can boot; read at every call. */
   readonly talosVersions: readonly string[];
   /** What the token may do, by path as `pveum acl modify` grants it; by default everything. */
@@ -19,6 +24,15 @@ export interface HypervisorSettings {
   /** Simulated outages; read at every call. */
   readonly outages?: Outages;
   readonly timing?: Timing;
+}
+
+interface Mapping {
+  readonly type: "pci" | "usb";
+  readonly id: string;
+  /** One entry for each device, for example node=pve1,id=1a86:7523. */
+  readonly map: readonly string[];
+  /** Why the device is not usable. */
+  readonly fault?: string | undefined;
 }
 
 export interface ApiToken {

@@ -21,6 +21,8 @@ export interface MachineConfig {
 export interface NetworkCard {
   readonly mac: string;
   readonly bridge: string;
+  readonly vlan?: number;
+  readonly mtu?: number;
   /** address/prefix from ipconfigN; undefined: the card comes up with no address (DHCP is not offered). */
   readonly address?: string;
   readonly gateway?: string;

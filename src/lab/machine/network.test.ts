@@ -17,12 +17,12 @@ const config: MachineConfig = {
 };
 
 describe("a machine's network", () => {
-  test("one cable for each card, to the bridge that netN names", () => {
+  test("one cable for each card, the first one to the LAN", () => {
     expect(cableLines(config, "castle-x-101")).toEqual([
       "link add vm101n0 type veth peer name eth0 address bc:24:11:00:00:01 netns castle-x-101",
       "link set vm101n0 master vmbr0 up",
       "link add vm101n1 type veth peer name eth1 address bc:24:11:00:00:02 netns castle-x-101",
-      "link set vm101n1 master vmbr1 up",
+      expect.stringMatching(/^link set vm101n1 master sw\w{12} up$/),
     ]);
   });
 
@@ -37,6 +37,6 @@ describe("a machine's network", () => {
   });
 
   test("the longest VM id that Proxmox allows still fits an interface's name", () => {
-    expect(cableName(999_999_999, 9).length).toBeLessThanOrEqual(15);
+    expect(cableName(999_999_999, 31).length).toBeLessThanOrEqual(15);
   });
 });

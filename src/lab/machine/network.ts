@@ -2,17 +2,26 @@ import { access } from "node:fs/promises";
 import { join } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
 import { run } from "../../support/run.ts";
-import type { MachineConfig } from "./machine.ts";
+import { sha256 } from "../../support/sha256.ts";
+import type { MachineConfig, NetworkCard } from "./machine.ts";
 import { lanNamespace, NETNS_FOLDER } from "../namespaces.ts";
 import { cableName } from "./names.ts";
 
+/** The first card is on the LAN, whatever its VLAN. Every other pair of bridge and VLAN is a switch of its own. */
+function findSwitch({ cards: [first] }: MachineConfig, { bridge, vlan }: NetworkCard): string {
+  if (bridge === first?.bridge && vlan === first.vlan) return bridge;
+  // An interface's name has at most 15 characters.
+  return `sw${sha256(`${bridge}/${vlan ?? ""}`).slice(0, 12)}`;
+}
+
 /** `ip -batch` lines to run inside the LAN: a cable from the switch to each card, plugged in. */
 export function cableLines(config: MachineConfig, namespace: string): readonly string[] {
-  return config.cards.flatMap(({ mac, bridge }, index) => {
+  return config.cards.flatMap((card, index) => {
+    const mtu = card.mtu === undefined ? "" : ` mtu ${card.mtu}`;
     const cable = cableName(config.vmid, index);
     return [
-      `link add ${cable} type veth peer name eth${index} address ${mac} netns ${namespace}`,
-      `link set ${cable} master ${bridge} up`,
+      `link add ${cable}${mtu} type veth peer name eth${index}${mtu} address ${card.mac} netns ${namespace}`,
+      `link set ${cable} master ${findSwitch(config, card)} up`,
     ];
   });
 }
@@ -42,6 +51,10 @@ export async function connect(lab: string, config: MachineConfig, namespace: str
     });
   }
   await run("ip", ["netns", "add", namespace]);
+  const switches = config.cards
+    .slice(1)
+    .map((card) => `link add ${findSwitch(config, card)} up type bridge mcast_snooping 0`);
+  if (switches.length > 0) await runIpBatch(lan, switches, "force");
   await runIpBatch(lan, cableLines(config, namespace));
   await runIpBatch(namespace, cardLines(config));
 }
@@ -95,7 +108,7 @@ async function cablesOf(lan: string, vmid: number): Promise<readonly string[]> {
   return (await vethNames(lan)).filter((name) => cable.test(name));
 }
 
-/** One `ip` process for all lines; `force` goes on after a line that fails, because gone is as good as deleted. */
+/** One `ip` process for all lines; `force` goes on after a line that fails, because its work was already done. */
 async function runIpBatch(namespace: string, lines: readonly string[], mode?: "force"): Promise<void> {
   const force = mode === undefined ? [] : ["-force"];
   await run("ip", ["-n", namespace, ...force, "-batch", "-"], {

@@ -8,7 +8,7 @@ import type { CastleRun } from "../castle-run.ts";
 type Sources = Pick<CastleRun, "castle" | "infrastructure" | "report" | "signal">;
 
 /**
- * The disks that castle did not add and that would be destroyed with the machines.
+ * The data disks that would be destroyed with the machines.
  * @param nodes undefined: all machines with the castle's tag
  */
 export function findExtraDisks(run: Sources, nodes?: readonly CastleNode[]): Promise<readonly ExtraDisk[]> {

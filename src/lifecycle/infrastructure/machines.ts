@@ -2,7 +2,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { IMAGE_TYPE, machineAddress } from "../../infra/address.ts";
 import { compareMachine, readMachine, updateStoppedMachine } from "../../infra/machine-changes.ts";
-import type { MachineSpec } from "../../infra/machine-settings.ts";
+import type { MachineSpec } from "../../infra/setting.ts";
 import { ownershipTag } from "../../infra/ownership.ts";
 import { assertNoFaults, preflight } from "../../infra/preflight.ts";
 import { type Machine, withProxmox } from "../../infra/proxmox-client.ts";
@@ -144,10 +144,10 @@ async function prepareImage(
   const urls = new Set(listImages(castle).flatMap(({ address, url }) => (made.has(address) ? [url] : [])));
   if (infrastructure.kind === "lab" || urls.size === 0) return;
   const id = "infra-image-factory";
+  const onProgress = (message: string) => report({ type: "progress", id, message });
   const step = { id, title: `Talos image: built by ${new URL(TALOS_FACTORY).host}` };
   await runStep(asSubsteps("machines", report), step, async () => {
     await registerSchematics(castle, { signal });
-    const onProgress = (message: string) => report({ type: "progress", id, message });
     let built = true;
     for (const url of urls) built &&= await waitForImage(url, { signal, onProgress });
     return {

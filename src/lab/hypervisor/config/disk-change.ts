@@ -1,6 +1,6 @@
 import type { VolumeRecord } from "../inventory/record.ts";
 import { cloudInitVolume, findVolume, freeDiskName, storageOf, volumePath } from "../inventory/volumes.ts";
-import type { StorageContent, StorageSettings } from "../settings.ts";
+import type { HypervisorSettings, StorageContent, StorageSettings } from "../settings.ts";
 import type { ChangeTarget, Configuration } from "./configuration.ts";
 import { type DiskRequest, formatDisk, isUnusedSlot, mapVolumes, parseDisk } from "./disk.ts";
 
@@ -125,7 +125,7 @@ function importSource(
 ): VolumeRecord {
   const image = findVolume(volumes, host, volid);
   if (image === undefined) {
-    const storage = findStorage(settings.storages, storageOf(volid));
+    const storage = findStorage(settings, storageOf(volid));
     throw new Error(`failed to stat '${volumePath(storage, "import", volid.replace(/^.*\//, ""))}'`);
   }
   if (image.content === "iso") {
@@ -143,14 +143,15 @@ function isCd({ volumes }: Configuration, volid: string, { host, vmid }: ChangeT
 }
 
 /** @throws Error with Proxmox' message */
-export function findStorage(storages: readonly StorageSettings[], name: string): StorageSettings {
+export function findStorage({ storages, hasAnyHardware }: HypervisorSettings, name: string): StorageSettings {
   const storage = storages.find((candidate) => candidate.name === name);
+  if (storage === undefined && hasAnyHardware === true) return { name, type: "lvmthin", content: ["images"] };
   if (storage === undefined) throw new Error(`storage '${name}' does not exist`);
   return storage;
 }
 
 function findStorageFor({ settings }: ChangeTarget, name: string, content: StorageContent): StorageSettings {
-  const storage = findStorage(settings.storages, name);
+  const storage = findStorage(settings, name);
   if (!storage.content.includes(content)) throw new Error(`storage '${name}' does not support vm images`);
   return storage;
 }

@@ -53,8 +53,16 @@ export function cards(options: Readonly<Record<string, string>>): readonly Netwo
     .map((key) => Number(key.slice(3)))
     .sort((a, b) => a - b)
     .map((index) => {
-      const { mac, bridge } = parseCard(options[`net${index}`] ?? "", () => "");
-      return { mac, bridge, ...parseCardAddress(options[`ipconfig${index}`] ?? "") };
+      const { mac, bridge, rest } = parseCard(options[`net${index}`] ?? "", () => "");
+      // An MTU of 1 stands for the bridge's.
+      const [vlan, mtu] = [Number(rest.get("tag") ?? 0), Number(rest.get("mtu") ?? 1)];
+      return {
+        mac,
+        bridge,
+        ...(vlan === 0 ? {} : { vlan }),
+        ...(mtu === 1 ? {} : { mtu }),
+        ...parseCardAddress(options[`ipconfig${index}`] ?? ""),
+      };
     });
 }
 

@@ -8,7 +8,7 @@ export interface CardSettings {
   readonly mac: string;
   readonly bridge: string;
   readonly linkDown: boolean;
-  /** firewall, mtu, queues, rate, tag, trunks: echoed, and nothing else in the lab. */
+  /** firewall, mtu, queues, rate, tag, trunks: only mtu and tag have an effect in the lab. */
   readonly rest: ReadonlyMap<string, string>;
 }
 

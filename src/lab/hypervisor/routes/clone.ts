@@ -55,7 +55,7 @@ async function clone(datacenter: Datacenter, { path, input, user, access }: Call
   }
   const wanted = input.get("storage");
   const copied = copyConfiguration(source, { options: {}, volumes: file.state.volumes }, vmid, (volid) =>
-    findStorage(settings.storages, wanted ?? storageOf(volid)),
+    findStorage(settings, wanted ?? storageOf(volid)),
   );
   const named = new Map([...input].filter(([key]) => ["name", "description"].includes(key)));
   const { options, volumes } = changeConfiguration(copied, named, { vmid, host, settings });

@@ -18,6 +18,8 @@ export function configRoutes(datacenter: Datacenter): readonly Route[] {
   const find = ({ path }: Call) => fleet.get(path("host"), parseVmId(path("vmid")));
   const wanted = (vm: VmRecord, { input }: Call): Configuration => {
     const { vmid, host } = vm;
+    if ((input.get("digest") ?? digestOf(vm)) !== digestOf(vm))
+      throw new Error("checksum mismatch (file change by other user?)");
     const reverted = input.get("revert")?.split(",") ?? [];
     const pending = Object.fromEntries(
       Object.entries(vm.pending ?? {}).filter(([key]) => !reverted.includes(key)),
@@ -107,8 +109,12 @@ function echo(vm: VmRecord, current: boolean): object {
   const visible = visibleOptions(vm);
   const options = current ? visible : nextOptions({ ...vm, options: visible });
   const shown = Object.entries(options).map(([key, value]) => [key, showOption(key, value)] as const);
-  const digest = sha1(JSON.stringify([vm.options, vm.pending]));
+  const digest = digestOf(vm);
   return { ...Object.fromEntries(shown), digest, ...(vm.lock === undefined ? {} : { lock: vm.lock }) };
+}
+
+function digestOf(vm: VmRecord): string {
+  return sha1(JSON.stringify([vm.options, vm.pending]));
 }
 
 /** Each option with its value now, and beside it the one that it has after the next start. */

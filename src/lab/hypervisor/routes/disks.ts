@@ -61,7 +61,7 @@ export function diskRoutes({ fleet, tasks, power, file, settings }: Datacenter):
         const vm = machineOf(call);
         diskOf(vm, call.input);
         const storage = requiredText(call.input, "storage");
-        const target = findStorage(settings.storages, storage);
+        const target = findStorage(settings, storage);
         if (!target.content.includes("images")) {
           throw new ApiError(500, `storage '${storage}' does not support vm images`);
         }

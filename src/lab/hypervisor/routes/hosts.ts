@@ -30,8 +30,23 @@ export function hostRoutes({ settings }: Datacenter): readonly Route[] {
         if (type !== undefined && !["bridge", "any_bridge", "any_local_bridge"].includes(type)) return [];
         return settings.bridges
           .filter((iface) => access.allowsAny(`/sdn/zones/localnetwork/${iface}`, "SDN.Audit", "SDN.Use"))
-          .map((iface) => ({ ...BRIDGE, iface }));
+          .map((iface) => ({ ...BRIDGE, ...settings.bridgeOptions?.[iface], iface }));
       },
+    },
+    {
+      method: "GET",
+      path: "cluster/mapping/:type",
+      handle: ({ path, input, access }) =>
+        (settings.mappings ?? [])
+          .filter(({ type }) => type === path("type"))
+          .filter(({ type, id }) =>
+            access.allowsAny(`/mapping/${type}/${id}`, "Mapping.Audit", "Mapping.Modify", "Mapping.Use"),
+          )
+          .map(({ fault, ...mapping }) => {
+            const checks =
+              fault === undefined ? [] : [{ severity: "error", message: `Invalid configuration: ${fault}` }];
+            return input.has("check-node") ? { ...mapping, checks } : mapping;
+          }),
     },
   ];
 }
@@ -47,7 +62,7 @@ const BRIDGE = {
   address: "192.0.2.1",
   netmask: "24",
   cidr: "192.0.2.1/24",
-  bridge_ports: "",
+  bridge_ports: "eno1",
   bridge_stp: "off",
   bridge_fd: "0",
   priority: 3,

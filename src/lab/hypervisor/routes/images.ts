@@ -50,7 +50,7 @@ export function imageRoutes(datacenter: Datacenter): readonly Route[] {
       },
       handle: ({ path, input, user }) => {
         const host = path("host");
-        const storage = findStorage(settings.storages, path("storage"));
+        const storage = findStorage(settings, path("storage"));
         const download = readDownload(input);
         const { content, filename, url } = download;
         if (storage.type !== "dir") {

@@ -1,6 +1,7 @@
 import { ApiError } from "../api/api-error.ts";
 import { type Input, isTrue, optionalInteger } from "../api/input.ts";
 import { type Call, type Route, onMachine } from "../api/route.ts";
+import { assertHardwareExists } from "../config/hardware.ts";
 import { agentEnabled, cards } from "../config/machine-config.ts";
 import type { Datacenter } from "../datacenter.ts";
 import { listedStatus, machineStatus } from "../inventory/machine-status.ts";
@@ -61,8 +62,7 @@ export function powerRoutes(datacenter: Datacenter): readonly Route[] {
       work: async (vm) => {
         if (vm.template) throw new Error("you can't start a vm if it's a template");
         if (vm.onWanted && (await power.isOn(vm.vmid))) throw new Error(`VM ${vm.vmid} already running`);
-        const stranger = cards(vm.options).find(({ bridge }) => !settings.bridges.includes(bridge));
-        if (stranger !== undefined) throw new Error(`bridge '${stranger.bridge}' does not exist`);
+        assertHardwareExists(settings, vm);
         await power.start(vm);
       },
     }),

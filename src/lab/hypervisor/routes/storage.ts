@@ -15,7 +15,7 @@ const READ = ["Datastore.Audit", "Datastore.AllocateSpace"] as const;
 
 export function storageRoutes(datacenter: Datacenter): readonly Route[] {
   const { settings, file, tasks } = datacenter;
-  const named = ({ path }: Call) => findStorage(settings.storages, path("storage"));
+  const named = ({ path }: Call) => findStorage(settings, path("storage"));
   const volidOf = (call: Call): string => {
     const { name } = named(call);
     const volume = call.path("volume");
