@@ -70,6 +70,9 @@ export const DEFAULT_SIZE: Readonly<Record<HypervisorKind, Readonly<Record<Role,
   },
 };
 
+/** For a lab's control plane that also runs pods. */
+export const LAB_WORKLOADS_MEMORY = "4GiB";
+
 /** MiB. Below this a node does not come up; for a rack they are the minimum of Talos' system requirements. */
 export const MIN_MEMORY_MIB: Readonly<Record<HypervisorKind, Readonly<Record<Role, number>>>> = {
   lab: { controlplane: 1024, worker: 512 },

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import type { Role } from "./castle.ts";
+import { known } from "./known.ts";
 
 /** fortress-cp-1, fortress-worker-1: the index counts from 0, the name from 1. */
 export function nodeName(castle: string, role: Role, index: number): string {
@@ -20,6 +21,26 @@ export function vmId(castle: string, node: { role: Role; index: number }, from?:
   return first + (node.role === "worker" ? WORKERS_OFFSET : 0) + node.index;
 }
 
+/** The first VM id of a named pool: one of 90000 blocks of 1000 with eight digits. */
+export function derivePoolVmId(castle: string, pool: string): number {
+  return (10_000 + (hash(`${castle}/${pool}`).readUInt32BE(0) % 90_000)) * 1000;
+}
+
+/** The offset of a named pool in a lab's network: one of the blocks of ten from .20 to .190. */
+export function derivePoolOffset(pool: string): number {
+  return 20 + (hash(pool).readUInt32BE(0) % 18) * 10;
+}
+
+/**
+ * Control planes go to the hosts in turn, workers in the opposite order: the last host, which has the fewest
+ * control planes, gets the first worker. A node's host depends on nothing but its own number and the hosts, so
+ * that growing one group moves no machine of the other.
+ */
+export function hostOf<Host>(hosts: readonly Host[], role: Role, index: number): Host {
+  const turn = index % hosts.length;
+  return known(hosts[role === "controlplane" ? turn : hosts.length - 1 - turn]);
+}
+
 /**
  * One MAC a name, with Proxmox' own prefix. Derived, so that losing every state brings back the same ones. If the
  * hashes of two names of one castle collide, their order decides.
@@ -29,15 +50,15 @@ export function macAddresses(castle: string, names: readonly string[]): Readonly
   return new Map(
     names.map((name) => {
       let attempt = 0;
-      let mac = macAddress(castle, name, attempt);
-      while (taken.has(mac)) mac = macAddress(castle, name, ++attempt);
+      let mac = deriveMac(castle, name, attempt);
+      while (taken.has(mac)) mac = deriveMac(castle, name, ++attempt);
       taken.add(mac);
       return [name, mac];
     }),
   );
 }
 
-function macAddress(castle: string, name: string, attempt: number): string {
+export function deriveMac(castle: string, name: string, attempt = 0): string {
   const tail = hash(`${castle}/${name}${attempt === 0 ? "" : `/${attempt}`}`)
     .subarray(0, 3)
     .toString("hex");

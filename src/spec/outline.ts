@@ -4,6 +4,9 @@ import { LAB_CIDR, LAB_COUNT, type HypervisorKind } from "./defaults.ts";
 import { labControlPlanes, labGateway, labPool, labVip, labWorkers } from "./defaults.ts";
 import type { Draft } from "./draft.ts";
 import type { Path } from "./fault.ts";
+import { derivePoolOffset, nodeName } from "./identity.ts";
+
+export const POOLS: Path = ["nodes", "pools"];
 
 /** The addresses of a castle as far as they are known; undefined is what is broken or missing. */
 export interface Outline {
@@ -14,12 +17,19 @@ export interface Outline {
   readonly pool: AddressRange | undefined;
   readonly controlPlanes: Group;
   readonly workers: Group;
+  /** Control planes, workers, then the named pools by name. */
+  readonly groups: readonly Group[];
 }
 
 export interface Group {
   readonly role: Role;
-  /** nodes.controlPlanes or nodes.workers */
+  /** controlPlanes, workers, or a key of nodes.pools. */
+  readonly name: string;
+  /** Whether it is in nodes.pools. */
+  readonly isNamed: boolean;
   readonly section: Path;
+  /** Of its nodes, without spare ones. */
+  readonly names: readonly string[] | undefined;
   readonly addresses: readonly number[] | undefined;
   /** Where the address of one node is written: its own place in a list, or the start of the count. */
   readonly placeOf: (index: number) => Path;
@@ -32,15 +42,25 @@ export function outline(draft: Draft): Outline {
   const cidrText = draft.text(["network", "cidr"], lab ? LAB_CIDR : undefined);
   const cidr = cidrText === undefined ? undefined : parseCidr(cidrText);
   const labNetwork = lab ? cidr : undefined;
-  const controlPlanes = group(draft, "controlplane", {
+  const controlPlanes = group(draft, ["nodes", "controlPlanes"], {
     count: lab ? LAB_COUNT.controlplane : undefined,
     from: labNetwork && labControlPlanes(labNetwork),
   });
   const planes = controlPlanes.addresses;
-  const workers = group(draft, "worker", {
-    count: kind === "proxmox" && !draft.has(["nodes", "workers"]) ? 0 : lab ? LAB_COUNT.worker : undefined,
+  const needsNoWorkers = kind === "proxmox" || draft.is([...controlPlanes.section, "workloads"], true);
+  const workers = group(draft, ["nodes", "workers"], {
+    count: needsNoWorkers && !draft.has(["nodes", "workers"]) ? 0 : lab ? LAB_COUNT.worker : undefined,
     from: labNetwork && planes && labWorkers(labNetwork, planes),
   });
+  const pools = draft
+    .keys(POOLS)
+    .toSorted()
+    .map((name) =>
+      group(draft, [...POOLS, name], {
+        count: lab ? 1 : undefined,
+        from: labNetwork && labNetwork.base + derivePoolOffset(name),
+      }),
+    );
   return {
     kind,
     cidr,
@@ -49,6 +69,7 @@ export function outline(draft: Draft): Outline {
     pool: pool(draft, labNetwork),
     controlPlanes,
     workers,
+    groups: [controlPlanes, workers, ...pools],
   };
 }
 
@@ -78,16 +99,42 @@ interface GroupDefaults {
   readonly from: number | undefined;
 }
 
-function group(draft: Draft, role: Role, defaults: GroupDefaults): Group {
-  const section = ["nodes", role === "controlplane" ? "controlPlanes" : "workers"];
+function group(draft: Draft, section: Path, defaults: GroupDefaults): Group {
+  const name = String(section.at(-1));
+  const isNamed = section.length > POOLS.length;
+  const role = section[1] === "controlPlanes" ? "controlplane" : "worker";
+  const written = [...section, "names"];
+  const hasNames = draft.has(written) || !draft.isIntact(written);
+  const given = draft.texts(written);
+  const { addresses, placeOf } = readAddresses(
+    draft,
+    section,
+    hasNames ? { ...defaults, count: given?.length } : defaults,
+  );
+  const castle = draft.text(["castle"]);
+  const derived =
+    castle === undefined
+      ? undefined
+      : addresses?.map((_, index) =>
+          isNamed ? `${castle}-${name}-${index + 1}` : nodeName(castle, role, index),
+        );
+  const names = hasNames ? addresses && given?.slice(0, addresses.length) : derived;
+  return { role, name, isNamed, section, names, addresses, placeOf };
+}
+
+function readAddresses(
+  draft: Draft,
+  section: Path,
+  defaults: GroupDefaults,
+): Pick<Group, "addresses" | "placeOf"> {
   const list = [...section, "addresses"];
   if (draft.has(list)) {
     const addresses = draft.texts(list)?.flatMap((text) => parseAddress(text) ?? []);
-    return { role, section, addresses, placeOf: (index) => [...list, index] };
+    return { addresses, placeOf: (index) => [...list, index] };
   }
   const count = draft.isIntact(list) ? draft.number([...section, "count"], defaults.count) : undefined;
   const from = address(draft, [...section, "from"], defaults.from);
-  return { role, section, addresses: countUp(count, from), placeOf: () => [...section, "from"] };
+  return { addresses: countUp(count, from), placeOf: () => [...section, "from"] };
 }
 
 function countUp(count: number | undefined, from: number | undefined): readonly number[] | undefined {

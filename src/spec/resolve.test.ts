@@ -94,6 +94,9 @@ describe("resolve", () => {
     const { network, nodes } = castleOf(`${SHORTEST}network: { cidr: 10.7.0.0/16 }\n`);
     expect(network).toEqual({
       cidr: "10.7.0.0/16",
+      cni: "flannel",
+      kubeProxy: true,
+      coreDns: true,
       prefix: 16,
       gateway: "10.7.0.1",
       vip: "10.7.0.210",

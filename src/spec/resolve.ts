@@ -1,11 +1,11 @@
 import { formatAddress } from "./address.ts";
-import type { Castle, CastleNode, Hypervisor, Network, Role } from "./castle.ts";
-import { DEFAULT_SIZE, LAB_HOSTS, ownImage } from "./defaults.ts";
-import { macAddresses, nodeName, vmId } from "./identity.ts";
+import type { Castle, Hypervisor, Network } from "./castle.ts";
+import { LAB_HOSTS, ownImage } from "./defaults.ts";
+import { known } from "./known.ts";
 import type { Outline } from "./outline.ts";
 import { resolvePlatform } from "./resolve-platform.ts";
 import type { Spec } from "./schema.ts";
-import { parseSize } from "./size.ts";
+import { resolveNodes } from "./resolve-nodes.ts";
 import { DEFAULT_TALOS, defaultKubernetes } from "./versions.ts";
 import { versions } from "../versions.ts";
 import type { Draft } from "./draft.ts";
@@ -14,7 +14,7 @@ import { resolvePatches } from "./user-patches.ts";
 /** The castle of a spec without faults: every default applied, every derived name, address and id filled in. */
 export function resolve(spec: Spec, outline: Outline, draft: Draft): Castle {
   const hypervisor = resolveHypervisor(spec);
-  const { discovery, extensions, version } = spec.talos ?? {};
+  const { discovery, extensions, kernelArgs, version } = spec.talos ?? {};
   return {
     name: spec.castle,
     network: resolveNetwork(spec, outline),
@@ -24,7 +24,7 @@ export function resolve(spec: Spec, outline: Outline, draft: Draft): Castle {
       version: version ?? DEFAULT_TALOS,
       patches: resolvePatches(draft, ["talos", "patches"]),
       extensions: extensions ?? [],
-      kernelArgs: [],
+      kernelArgs: kernelArgs ?? [],
       ...(discovery === undefined ? {} : { discovery }),
     },
     kubernetes: { version: spec.kubernetes?.version ?? defaultKubernetes(version ?? DEFAULT_TALOS) },
@@ -85,62 +85,4 @@ function resolveHypervisor({ castle, hypervisor }: Spec): Hypervisor {
     imageDatastore: "local",
     bridge: "vmbr0",
   };
-}
-
-function resolveNodes(spec: Spec, outline: Outline, { kind, hosts }: Hypervisor, draft: Draft): CastleNode[] {
-  const groups = [outline.controlPlanes, outline.workers].map(({ role, addresses }) =>
-    known(addresses).map((address, index) => ({
-      role,
-      index,
-      address,
-      name: nodeName(spec.castle, role, index),
-    })),
-  );
-  const nodes = groups.flat();
-  const macs = macAddresses(
-    spec.castle,
-    nodes.map(({ name }) => name),
-  );
-  const from = spec.hypervisor === "lab" ? undefined : spec.hypervisor.proxmox?.vmIds?.from;
-  return nodes.map(({ role, index, address, name }) => {
-    const usual = DEFAULT_SIZE[kind][role];
-    const groupSpec = role === "controlplane" ? spec.nodes?.controlPlanes : spec.nodes?.workers;
-    return {
-      name,
-      role,
-      pool: role === "worker" ? "workers" : "controlPlanes",
-      workloads: role === "worker",
-      address: formatAddress(address),
-      mac: known(macs.get(name)),
-      vmid: vmId(spec.castle, { role, index }, from),
-      host: hostOf(hosts, role, index),
-      cores: groupSpec?.cores ?? usual.cores,
-      memory: known(parseSize(groupSpec?.memory ?? usual.memory)),
-      disk: known(parseSize(groupSpec?.disk ?? usual.disk)) / 1024,
-      disks: [],
-      nics: [],
-      pci: [],
-      usb: [],
-      labels: {},
-      taints: [],
-      extensions: spec.talos?.extensions ?? [],
-      patches: resolvePatches(draft, ["nodes", "patches", name]),
-    };
-  });
-}
-
-/**
- * Control planes go to the hosts in turn, workers in the opposite order: the last host, which has the fewest
- * control planes, gets the first worker. A node's host depends on nothing but its own number and the hosts, so
- * that growing one group moves no machine of the other.
- */
-export function hostOf<Host>(hosts: readonly Host[], role: Role, index: number): Host {
-  const turn = index % hosts.length;
-  return known(hosts[role === "controlplane" ? turn : hosts.length - 1 - turn]);
-}
-
-/** A spec without faults has all of these; anything else is a fault of castle itself. */
-function known<Value>(value: Value | undefined): Value {
-  if (value === undefined) throw new Error("the checks let a spec pass that cannot be resolved");
-  return value;
 }

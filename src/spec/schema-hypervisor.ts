@@ -2,10 +2,12 @@ import { z } from "zod";
 import { rootCertificates } from "./certificate.ts";
 import { label, labelPattern, list, section, text, wholeNumber, yesOrNo } from "./schema-parts.ts";
 
-const hostLabel = text(
+export const hostLabel = text(
   new RegExp(`^${label.replaceAll("a-z", "A-Za-z")}$`),
   "the name of a Proxmox node, such as pve1",
 );
+export const storageName = text(/^[A-Za-z][-\w.]*$/, "the name of a storage, such as local-lvm");
+export const bridgeName = text(/^[A-Za-z][-\w.]{0,14}$/, "the name of a network bridge, such as vmbr0");
 
 export const endpointPattern = /^https:\/\/[^\s/@:]+(?::[0-9]{1,5})?\/?$/;
 
@@ -21,18 +23,14 @@ const proxmoxSection = section({
       "Several Proxmox nodes: control planes are placed from first to last, workers from last to first.",
     )
     .optional(),
-  datastore: text(/^[A-Za-z][-\w.]*$/, "the name of a storage, such as local-lvm")
-    .describe("The storage for the machines' disks. Default: local-lvm.")
-    .optional(),
+  datastore: storageName.describe("The storage for the machines' disks. Default: local-lvm.").optional(),
   imageDatastore: text(
     /^[A-Za-z][-\w.]*$/,
     "the name of a storage with the content type import, such as local",
   )
     .describe("The storage for the Talos image; its content types must include import. Default: local.")
     .optional(),
-  bridge: text(/^[A-Za-z][-\w.]{0,14}$/, "the name of a network bridge, such as vmbr0")
-    .describe("The bridge that the machines are attached to. Default: vmbr0.")
-    .optional(),
+  bridge: bridgeName.describe("The bridge that the machines are attached to. Default: vmbr0.").optional(),
   ca: rootCertificates
     .describe(
       "The authority that signed the endpoint's certificate: the content of /etc/pve/pve-root-ca.pem of a Proxmox host. Default: the authorities that this machine trusts.",

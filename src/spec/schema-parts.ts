@@ -1,4 +1,6 @@
 import { z } from "zod";
+import { addressPattern } from "./address.ts";
+import { guessSize, sizePattern } from "./size.ts";
 
 /** What would be right, as the end of a sentence; see schema.ts. */
 type Expected = string | ((input: unknown) => string);
@@ -17,6 +19,10 @@ export function list<Item extends z.ZodType>(item: Item, expected: string) {
   return z.array(item, { error: expected }).min(1, { error: expected });
 }
 
+export function listUpTo<Item extends z.ZodType>(most: number, item: Item, items: string) {
+  return z.array(item, { error: `a list of ${items}` }).max(most, { error: `at most ${most} entries` });
+}
+
 export function webAddress(expected: string, scheme: "https" | "https?" = "https?") {
   return text(new RegExp(`^${scheme}://[^\\s/@:]+(?::[0-9]{1,5})?(?:/[^\\s]*)?$`), expected);
 }
@@ -32,3 +38,10 @@ export function section<Shape extends z.core.$ZodLooseShape>(shape: Shape) {
 }
 
 export const yesOrNo = z.boolean({ error: "true or false" });
+
+export const address = text(addressPattern, "an IPv4 address such as 192.168.1.210");
+export const size = text(sizePattern, (input) => {
+  const likely = guessSize(input);
+  const example = likely === undefined ? "4GiB" : likely;
+  return `a whole number with the unit MiB, GiB or TiB, ${likely === undefined ? "such as" : "probably"} ${example}`;
+});

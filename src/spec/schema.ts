@@ -4,21 +4,21 @@ import { backupSection } from "./schema-backup.ts";
 import { upgradeSection } from "./schema-upgrade.ts";
 import { hypervisorSection } from "./schema-hypervisor.ts";
 import { addressPattern, cidrPattern, rangePattern } from "./address.ts";
-import type { Role } from "./castle.ts";
-import { DEFAULT_SIZE, LAB_COUNT, type NodeSize } from "./defaults.ts";
+import { vlanTag } from "./schema-devices.ts";
+import { extensionName, nodesSection } from "./schema-nodes.ts";
 import { podNetworkKeys } from "./schema-pod-network.ts";
 import { ingressSection } from "./schema-ingress.ts";
 import {
+  address,
   label,
   labelPattern,
   list,
+  listUpTo,
   section,
   text,
   webAddress,
-  wholeNumber,
   yesOrNo,
 } from "./schema-parts.ts";
-import { guessSize, sizePattern } from "./size.ts";
 import { DEFAULT_KUBERNETES, DEFAULT_TALOS, versionPattern } from "./versions.ts";
 import { patches } from "./user-patches.ts";
 
@@ -41,12 +41,6 @@ const taggedImagePattern = new RegExp(
   `${imagePattern.source.slice(0, -1)}(?::[\\w.-]+)?(?:@sha256:[0-9a-f]{64})?$`,
 );
 
-const address = text(addressPattern, "an IPv4 address such as 192.168.1.210");
-const size = text(sizePattern, (input) => {
-  const likely = guessSize(input);
-  const example = likely === undefined ? "4GiB" : likely;
-  return `a whole number with the unit MiB, GiB or TiB, ${likely === undefined ? "such as" : "probably"} ${example}`;
-});
 const version = (example: string) =>
   text(versionPattern, `a full version with the leading v, such as ${example}`);
 
@@ -90,43 +84,8 @@ const networkSection = section({
   dhcp: text(rangePattern, "FIRST-LAST, such as 192.168.1.100-192.168.1.199").describe(
     "The router's DHCP range, as FIRST-LAST; castle uses no address in it.",
   ),
-  vlan: wholeNumber(1, 4094, "the VLAN's tag").describe(
-    "The VLAN tag of the machines' ports. Default: untagged.",
-  ),
+  vlan: vlanTag.describe("The VLAN tag of the machines' ports. Default: untagged."),
   ...podNetworkKeys,
-}).partial();
-
-function nodeGroup(role: Role, least: number, most: number, what: string) {
-  const formatDefault = (key: keyof NodeSize) =>
-    `Default: ${DEFAULT_SIZE.lab[role][key]} in a lab, ${DEFAULT_SIZE.proxmox[role][key]} on a rack.`;
-  return section({
-    count: wholeNumber(least, most, what).describe(
-      `The number of nodes, with consecutive addresses. Lab default: ${LAB_COUNT[role]}.`,
-    ),
-    from: address.describe(
-      `The first node's address; each further node takes the next one. Lab default: ${role === "worker" ? ".214, or after the control planes" : ".211"}.`,
-    ),
-    addresses: list(address, "a list of IPv4 addresses").describe(
-      "One address for each node, instead of `count` and `from`.",
-    ),
-    cores: wholeNumber(1, 512, "the number of cores").describe(
-      `The CPU cores of each node. ${formatDefault("cores")}`,
-    ),
-    memory: size.describe(`The memory of each node, in MiB, GiB or TiB. ${formatDefault("memory")}`),
-    disk: size.describe(`The disk of each node, in whole GiB. ${formatDefault("disk")}`),
-  }).partial();
-}
-
-const nodesSection = section({
-  controlPlanes: nodeGroup("controlplane", 1, 7, "an odd number of control planes").describe(
-    "They run etcd, so their number is odd: with three, the castle survives the loss of one.",
-  ),
-  workers: nodeGroup("worker", 0, 800, "the number of workers").describe(
-    "The nodes that run your pods. Default: two in a lab, none on a rack.",
-  ),
-  patches: z
-    .record(z.string(), patches, { error: "a mapping from node name to its list of patches" })
-    .describe("Patches for single nodes, by node name, for example fortress-worker-1."),
 }).partial();
 
 const discoveryExpected = "off or the address of a discovery service, such as https://discovery.talos.dev/";
@@ -138,15 +97,14 @@ const talosSection = section({
   discovery: z
     .union([z.literal("off"), webAddress(discoveryExpected)], { error: discoveryExpected })
     .describe("A discovery service, or off. Default: the lab's own, or Talos' public one on a rack."),
-  extensions: list(
-    text(
-      /^[a-z0-9][-a-z0-9]*\/[a-z0-9][-a-z0-9]*$/,
-      "the name of an official extension without a tag, such as siderolabs/qemu-guest-agent",
-    ),
-    "a list of the names of official system extensions",
-  ).describe(
+  extensions: list(extensionName, "a list of the names of official system extensions").describe(
     "Official system extensions, such as siderolabs/qemu-guest-agent; a lab simulates only that one, and only if it is listed alone. Default: none.",
   ),
+  kernelArgs: listUpTo(
+    64,
+    text(/^[!-~]{1,1024}$/, "one kernel argument without spaces, such as net.ifnames=0"),
+    "kernel arguments",
+  ).describe("Kernel arguments that are built into the Talos image, on a rack. Default: none."),
   patches: patches.describe(
     'Patches of every node\'s machine config: mappings, JSON patches, or files as "@path".',
   ),

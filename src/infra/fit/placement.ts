@@ -1,4 +1,4 @@
-import { hostOf } from "../../spec/resolve.ts";
+import { hostOf } from "../../spec/identity.ts";
 import { contentOf, FILE_STORAGES, IMAGE_SPACE } from "../preflight.ts";
 import type { StorageResponse } from "../proxmox-responses.ts";
 import type { RackHost } from "./inventory.ts";

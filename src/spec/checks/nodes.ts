@@ -2,7 +2,6 @@ import type { Role } from "../castle.ts";
 import { DEFAULT_SIZE, type HypervisorKind, MIN_DISK_GIB, MIN_MEMORY_MIB } from "../defaults.ts";
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
-import { nodeName } from "../identity.ts";
 import { nearest } from "../nearest.ts";
 import { hypervisorKind, outline } from "../outline.ts";
 import { formatSize, parseSize } from "../size.ts";
@@ -92,14 +91,10 @@ function checkLimits(draft: Draft, path: Path, { least, most, what, usual }: Lim
 /** Patches belong to nodes that exist. */
 export function checkPatches(draft: Draft): void {
   const section: Path = ["nodes", "patches"];
-  const { controlPlanes, workers } = outline(draft);
-  const castle = draft.text(["castle"]);
-  const names =
-    castle === undefined || controlPlanes.addresses === undefined || workers.addresses === undefined
-      ? undefined
-      : [controlPlanes, workers].flatMap(({ role, addresses }) =>
-          (addresses ?? []).map((_, index) => nodeName(castle, role, index)),
-        );
+  const { groups } = outline(draft);
+  const names = groups.every((group) => group.names)
+    ? groups.flatMap((group) => group.names ?? [])
+    : undefined;
   for (const name of draft.keys(section)) {
     const path = [...section, name];
     if (names !== undefined && draft.isIntact(path) && !names.includes(name)) {

@@ -18,8 +18,10 @@ export function checkRequired(draft: Draft): void {
   else if (isAbsent(draft, planes))
     reportMissing(draft, planes, "a section with count and from, or with addresses");
   else checkAddresses(draft, planes);
-  const workers = ["nodes", "workers"];
-  if (draft.has(workers) && draft.number([...workers, "count"]) !== 0) checkAddresses(draft, workers);
+  for (const { role, section } of outline(draft).groups) {
+    if (role === "worker" && draft.has(section) && draft.number([...section, "count"]) !== 0)
+      checkAddresses(draft, section);
+  }
   checkPlatform(draft);
   checkRegistry(draft);
 }
@@ -89,7 +91,7 @@ function checkAddresses(draft: Draft, section: Path): void {
     draft.fault(addresses, { message, hint: NO_DEFAULT });
   } else if (isAbsent(draft, from)) {
     reportMissing(draft, from, "the first node's address");
-  } else if (isAbsent(draft, count)) {
+  } else if (isAbsent(draft, count) && isAbsent(draft, [...section, "names"])) {
     reportMissing(draft, count, "how many nodes there are");
   }
 }

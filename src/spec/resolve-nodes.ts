@@ -1,0 +1,126 @@
+import { formatAddress } from "./address.ts";
+import type { CastleNode, Hypervisor, NetworkCard } from "./castle.ts";
+import { DEFAULT_SIZE, LAB_WORKLOADS_MEMORY, type NodeSize } from "./defaults.ts";
+import type { Draft } from "./draft.ts";
+import { deriveMac, derivePoolVmId, hostOf, macAddresses, vmId } from "./identity.ts";
+import { known } from "./known.ts";
+import { resolveTaints } from "./labels.ts";
+import type { Group, Outline } from "./outline.ts";
+import type { NodeSpec, PoolSpec } from "./schema-nodes.ts";
+import type { Spec } from "./schema.ts";
+import { parseSize } from "./size.ts";
+import { resolvePatches } from "./user-patches.ts";
+
+const MACHINES = { q35: "q35", i440fx: "i440fx", pc: "i440fx" } as const;
+const FIRMWARES = { uefi: "uefi", ovmf: "uefi", bios: "bios", seabios: "bios" } as const;
+
+interface Member {
+  readonly group: Group;
+  readonly index: number;
+  readonly name: string;
+  readonly pool: PoolSpec;
+  readonly own: NodeSpec;
+}
+
+export function resolveNodes(
+  spec: Spec,
+  outline: Outline,
+  hypervisor: Hypervisor,
+  draft: Draft,
+): CastleNode[] {
+  // Not the named pools: a MAC that gave way to one of theirs would change when that pool is removed.
+  const macs = macAddresses(spec.castle, [
+    ...known(outline.controlPlanes.names),
+    ...known(outline.workers.names),
+  ]);
+  return listMembers(spec, outline).map((member) => {
+    const { group, index, name, pool, own } = member;
+    const host =
+      own.host ??
+      pool.host ??
+      pool.hosts?.[index % pool.hosts.length] ??
+      hostOf(hypervisor.hosts, group.role, index);
+    const sharesControlPlane = group.role === "controlplane" && spec.nodes?.controlPlanes?.workloads === true;
+    const usual = {
+      ...DEFAULT_SIZE[hypervisor.kind][group.role],
+      ...(sharesControlPlane && hypervisor.kind === "lab" && { memory: LAB_WORKLOADS_MEMORY }),
+    };
+    const labels = {
+      "topology.kubernetes.io/region": spec.castle,
+      "topology.kubernetes.io/zone": host,
+      ...pool.labels,
+      ...own.labels,
+    };
+    return {
+      name,
+      role: group.role,
+      pool: group.name,
+      workloads: group.role === "worker" || sharesControlPlane,
+      address: formatAddress(known(group.addresses?.[index])),
+      mac: own.mac?.toUpperCase() ?? macs.get(name) ?? deriveMac(spec.castle, name),
+      vmid: resolveVmId(spec, member),
+      host,
+      ...resolveHardware({ ...pool, ...own }, usual),
+      nics: resolveCards(spec.castle, member, hypervisor.bridge),
+      labels: Object.fromEntries(
+        Object.entries(labels).map(([key, value]: [string, unknown]) => [key, String(value)]),
+      ),
+      taints: resolveTaints(own.taints ?? pool.taints),
+      extensions: [...new Set([spec.talos, pool, own].flatMap((owner) => owner?.extensions ?? []))],
+      patches: [
+        [...group.section, "patches"],
+        ["nodes", "patches", name],
+        ["nodes", "overrides", name, "patches"],
+      ].flatMap((path) => resolvePatches(draft, path)),
+    };
+  });
+}
+
+function listMembers({ nodes = {} }: Spec, { groups }: Outline): readonly Member[] {
+  const { controlPlanes, workers, pools, overrides } = nodes;
+  const sections: Record<string, PoolSpec | undefined> = { ...pools, controlPlanes, workers };
+  return groups.flatMap((group) =>
+    known(group.names).map((name, index) => ({
+      group,
+      index,
+      name,
+      pool: sections[group.name] ?? {},
+      own: overrides?.[name] ?? {},
+    })),
+  );
+}
+
+function resolveVmId({ castle, hypervisor }: Spec, { group, index, pool }: Member): number {
+  if (group.isNamed) return (pool.vmIds?.from ?? derivePoolVmId(castle, group.name)) + index;
+  const from = hypervisor === "lab" ? undefined : hypervisor.proxmox?.vmIds?.from;
+  return vmId(castle, { role: group.role, index }, from);
+}
+
+function resolveHardware(node: NodeSpec, usual: NodeSize) {
+  const { datastore, cpuType, machine, firmware, disks = [], pci = [], usb = [] } = node;
+  return {
+    cores: node.cores ?? usual.cores,
+    memory: known(parseSize(node.memory ?? usual.memory)),
+    disk: known(parseSize(node.disk ?? usual.disk)) / 1024,
+    ...(datastore !== undefined && { datastore }),
+    ...(cpuType !== undefined && { cpuType }),
+    ...(machine !== undefined && { machine: MACHINES[machine] }),
+    ...(firmware !== undefined && { firmware: FIRMWARES[firmware] }),
+    disks: disks.map((disk) => ({ ...disk, size: known(parseSize(disk.size)) / 1024 })),
+    pci,
+    usb,
+  };
+}
+
+function resolveCards(castle: string, { name, index, pool, own }: Member, bridge: string): NetworkCard[] {
+  return (own.nics ?? pool.nics ?? []).map(({ addresses, mac, ...card }, slot) => {
+    const address = addresses?.[own.nics === undefined ? index : 0];
+    return {
+      mac: mac?.toUpperCase() ?? deriveMac(castle, `${name}/net${slot + 1}`),
+      bridge,
+      dhcp: false,
+      ...card,
+      ...(address !== undefined && { address }),
+    };
+  });
+}

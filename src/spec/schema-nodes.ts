@@ -1,0 +1,122 @@
+import { z } from "zod";
+import type { Role } from "./castle.ts";
+import { DEFAULT_SIZE, LAB_COUNT, type NodeSize } from "./defaults.ts";
+import { labels, taints } from "./labels.ts";
+import { deviceKeys, macAddress } from "./schema-devices.ts";
+import { hostLabel } from "./schema-hypervisor.ts";
+import {
+  address,
+  labelPattern,
+  list,
+  listUpTo,
+  section,
+  size,
+  text,
+  wholeNumber,
+  yesOrNo,
+} from "./schema-parts.ts";
+import { patches } from "./user-patches.ts";
+
+const MAX_WORKERS = 800;
+
+export const extensionName = text(
+  /^[a-z0-9][-a-z0-9]*\/[a-z0-9][-a-z0-9]*$/,
+  "the name of an official extension without a tag, such as siderolabs/qemu-guest-agent",
+);
+
+const name = text(
+  labelPattern,
+  "at most 63 lower-case letters, digits and dashes, with no dash at either end",
+);
+
+/** What a pool sets for all its nodes, and an override for one. */
+function buildNodeKeys(role?: Role) {
+  const formatDefault = (key: keyof NodeSize) =>
+    role === undefined
+      ? "Default: the pool's."
+      : `Default: ${DEFAULT_SIZE.lab[role][key]} in a lab, ${DEFAULT_SIZE.proxmox[role][key]} on a rack.`;
+  return {
+    cores: wholeNumber(1, 512, "the number of cores").describe(
+      `The CPU cores of each node. ${formatDefault("cores")}`,
+    ),
+    memory: size.describe(`The memory of each node, in MiB, GiB or TiB. ${formatDefault("memory")}`),
+    disk: size.describe(`The system disk of each node, in whole GiB. ${formatDefault("disk")}`),
+    host: hostLabel.describe("The Proxmox node to run on. Default: all of the hypervisor's, in turn."),
+    ...deviceKeys,
+    labels: labels.describe("Kubernetes labels, besides the topology labels."),
+    taints: taints.describe('Kubernetes taints, such as ["pool=db:NoSchedule"].'),
+    extensions: listUpTo(100, extensionName, "names of official system extensions").describe(
+      "System extensions besides `talos.extensions`.",
+    ),
+    patches: patches.describe("Patches of the machine config, applied after `talos.patches`."),
+  };
+}
+
+function buildPoolKeys(role: Role, lab: { readonly count: number; readonly from: string }) {
+  const count =
+    role === "worker"
+      ? wholeNumber(0, MAX_WORKERS, "the number of workers")
+      : wholeNumber(1, 7, "an odd number of control planes");
+  return {
+    count: count.describe(
+      `The number of nodes, with consecutive addresses. Default: the number of \`names\`, or ${lab.count} in a lab.`,
+    ),
+    from: address.describe(
+      `The first node's address; each further node takes the next one. Lab default: ${lab.from}.`,
+    ),
+    addresses: list(address, "a list of IPv4 addresses")
+      .max(MAX_WORKERS, { error: `at most ${MAX_WORKERS} addresses` })
+      .describe("One address for each node, instead of `count` and `from`."),
+    names: listUpTo(MAX_WORKERS, name, "node names").describe(
+      "The nodes' names, in order; spare names are used when the pool grows. Default: CASTLE-cp-N, CASTLE-worker-N or CASTLE-POOL-N.",
+    ),
+    hosts: list(hostLabel, "a list of the names of Proxmox nodes").describe(
+      "The Proxmox nodes that get the machines in turn, instead of `host`.",
+    ),
+    ...buildNodeKeys(role),
+  };
+}
+
+const pool = section({
+  ...buildPoolKeys("worker", { count: 1, from: "derived from the pool's name" }),
+  vmIds: section({
+    from: wholeNumber(100, 999_998_000, "the first node's VM id").describe(
+      "The first node's VM id. Default: derived from the names of the castle and the pool.",
+    ),
+  }).describe("The machines' ids in Proxmox."),
+}).partial();
+
+const override = section({
+  ...buildNodeKeys(),
+  mac: macAddress.describe("The first card's MAC address. Default: derived from the node's name."),
+}).partial();
+
+export const nodesSection = section({
+  controlPlanes: section({
+    ...buildPoolKeys("controlplane", { count: LAB_COUNT.controlplane, from: ".211" }),
+    workloads: yesOrNo.describe(
+      "Run pods on the control planes. In a lab they then default to 4GiB and no workers. Default: false.",
+    ),
+  })
+    .partial()
+    .describe("They run etcd, so their number is odd: with three, the castle survives the loss of one."),
+  workers: section(
+    buildPoolKeys("worker", { count: LAB_COUNT.worker, from: ".214, or after the control planes" }),
+  )
+    .partial()
+    .describe("The nodes that run your pods. Default: two in a lab, none on a rack."),
+  pools: z
+    .record(name, pool, { error: "a mapping from pool name to its settings" })
+    .describe("Further groups of workers, by name."),
+  overrides: z
+    .record(z.string(), override, { error: "a mapping from node name to its settings" })
+    .describe(
+      "Settings of single nodes, by node name. Labels, extensions and patches are added to the pool's; other keys replace the pool's.",
+    ),
+  patches: z
+    .record(z.string(), patches, { error: "a mapping from node name to its list of patches" })
+    .describe("Patches for single nodes, by node name, for example fortress-worker-1."),
+}).partial();
+
+export type PoolSpec = z.infer<typeof pool>;
+export type NodeSpec = z.infer<typeof override>;
