@@ -1,5 +1,5 @@
 import { readFile } from "node:fs/promises";
-import { join, relative } from "node:path";
+import { join, relative, resolve } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import { nodeSchematicId } from "../infra/schematic.ts";
 import { homeOf } from "../lifecycle/home.ts";
@@ -7,6 +7,7 @@ import type { Castle } from "../spec/castle.ts";
 import { readDocument } from "../spec/document.ts";
 import { formatFaults } from "../spec/fault-text.ts";
 import { type Fault, formatPath, withoutCredentials } from "../spec/fault.ts";
+import { placePatch } from "../spec/user-patches.ts";
 import type { SpecWarning } from "../spec/warnings.ts";
 import { openScratch } from "../support/scratch-folder.ts";
 import { sha256 } from "../support/sha256.ts";
@@ -71,7 +72,7 @@ async function runValidator(context: CastleContext, talosctl: string): Promise<v
   if (found.length === 0) return;
   const faults = found
     .map((fault) => placeFault(context, fault))
-    .toSorted((one, other) => one.line - other.line);
+    .toSorted((one, other) => one.file.localeCompare(other.file) || one.line - other.line);
   throw new CastleError("spec/invalid", {
     // Without the lines themselves: a patch may contain a password.
     message: formatFaults(faults, ""),
@@ -88,28 +89,17 @@ function predictEnvironment({ hypervisor, network, talos }: Castle): NodeEnviron
     : rackEnvironment({ schematic: (node) => nodeSchematicId({ talos }, node), version: talos.version });
 }
 
-const HINTS: readonly (readonly [RegExp, string])[] = [
-  [/unknown keys/, "check the spelling and the indentation of this key"],
-  [
-    /only .* on control plane|non-controlplane/,
-    "move it to nodes.patches, under the name of each control plane",
-  ],
-  [
-    /already .*v1alpha1|v1alpha1 config/,
-    "castle generates this setting in the v1alpha1 document: patch it under machine or cluster",
-  ],
-  [/config not found/, "the patch is empty: remove it, or add its settings"],
-];
-
-function placeFault(context: CastleContext, { node, path, reason }: ConfigFault): Fault {
-  const file = relative(context.cwd, context.path);
+function placeFault(context: CastleContext, { node, origin, keys, by, reason, hint }: ConfigFault): Fault {
+  const path = [...(origin?.path ?? []), ...keys];
   const subject = path.length === 0 ? "the machine configuration" : formatPath(path);
-  const [, hint] = HINTS.find(([words]) => words.test(reason)) ?? [];
+  const absolute = origin?.file === undefined ? context.path : resolve(context.folder, origin.file);
+  const file = relative(context.cwd, absolute);
   return {
-    file: file.startsWith("..") ? context.path : file,
-    ...readDocument(context.text).place(path, "key"),
+    file: file.startsWith("..") ? absolute : file,
+    ...((origin && placePatch(context.castle, origin, keys)) ??
+      readDocument(context.text).place(path, "key")),
     path: withoutCredentials(formatPath(path)),
-    message: withoutCredentials(`Talos refuses ${subject} for ${node}: ${reason}`),
+    message: withoutCredentials(`${by} refuses ${subject} for ${node}: ${reason}`),
     ...(hint === undefined ? {} : { hint }),
   };
 }

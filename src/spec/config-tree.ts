@@ -27,10 +27,14 @@ export function isDeletion(value: unknown): boolean {
   return getAt(value, "$patch") === "delete";
 }
 
+export function setAt(tree: MachinePatch, path: string, value: unknown): MachinePatch {
+  const [key = "", ...rest] = path.split(".");
+  return { ...tree, [key]: rest.length === 0 ? value : setAt(getMapping(tree, key), rest.join("."), value) };
+}
+
 /** A tree with only this value. */
 export function nestAt(path: string, value: unknown): MachinePatch {
-  const [key = "", ...rest] = path.split(".");
-  return { [key]: rest.length === 0 ? value : nestAt(rest.join("."), value) };
+  return setAt({}, path, value);
 }
 
 /** Also removes the mappings that become empty. */

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import type { MachinePatch } from "./castle.ts";
+import type { Castle, CastleNode, MachinePatch, UserPatch } from "./castle.ts";
 import { getAt, isDeletion, isMapping, mergeTrees, nestAt, omitAt } from "./config-tree.ts";
 
 // castle generates the v1alpha1 document, and Talos refuses a newer document beside the section that it replaces. So a
@@ -98,8 +98,35 @@ export function translatePatch<Patch>(patch: Patch): readonly (Patch | MachinePa
     translated = mergeTrees(translated, part);
     rest = omitAt(rest, field);
   }
-  const header = ["apiVersion", "kind", ...(patch["kind"] === "KubeAdmissionControlConfig" ? ["name"] : [])];
-  return [translated, rest].filter((part) => Object.keys(part).some((key) => !header.includes(key)));
+  const isNamed = patch["kind"] === "KubeAdmissionControlConfig";
+  const header = new Set(["apiVersion", "kind", ...(isNamed ? ["name"] : [])]);
+  return [translated, rest].filter((part) => Object.keys(part).some((key) => !header.has(key)));
+}
+
+/** In the order in which they apply. */
+export function listUserPatches({ talos }: Castle, node: CastleNode): readonly UserPatch[] {
+  return [...talos.patches, ...node.patches];
+}
+
+/** Keeps the order, except that deleting a v1alpha1 section does not delete what an earlier document has set. */
+export function translatePatches(patches: readonly UserPatch[]): readonly UserPatch["content"][] {
+  return patches
+    .flatMap(({ content }, index) =>
+      translatePatch(content).map((part) => {
+        const isTranslated = part !== content && getAt(part, "kind") === undefined;
+        const deletion = isTranslated
+          ? patches.findLastIndex((other) => deletesPartOf(other.content, part))
+          : -1;
+        return { part, position: Math.max(index, deletion + 0.5) };
+      }),
+    )
+    .toSorted((one, other) => one.position - other.position)
+    .map(({ part }) => part);
+}
+
+function deletesPartOf(patch: unknown, tree: unknown): boolean {
+  if (!isMapping(patch) || !isMapping(tree)) return false;
+  return Object.keys(tree).some((key) => isDeletion(patch[key]) || deletesPartOf(patch[key], tree[key]));
 }
 
 /** v1alpha1 has a switch for the taint of control planes. */

@@ -1,6 +1,6 @@
-import { z } from "zod";
 import { hasPublicAuthority, isPrivateName } from "./authority.ts";
 import { controlPlanes } from "./control-planes.ts";
+import { findPatchWarnings } from "./patch-warnings.ts";
 import type { Castle } from "./castle.ts";
 
 /** Settings that are allowed and yet worth knowing before the castle is raised. */
@@ -24,11 +24,11 @@ export function warnings(castle: Castle): readonly SpecWarning[] {
     monitoringAlone,
     grafanaInLab,
     encryptionInLab,
-    findKernelArgs,
     findPrivateNames,
   ]
     .map((look) => look(castle))
-    .filter((warning) => warning !== undefined);
+    .filter((warning) => warning !== undefined)
+    .concat(findPatchWarnings(castle));
 }
 
 function quorumOnOneHost(castle: Castle): SpecWarning | undefined {
@@ -143,24 +143,6 @@ function encryptionInLab({ hypervisor, disks }: Castle): SpecWarning | undefined
     message:
       "disks.encryption is left out: the lab's disks are folders, which Talos cannot encrypt; they are written in clear",
     hint: "try it on a rack",
-  };
-}
-
-const kernelArgsPatch = z.object({
-  machine: z.object({ install: z.object({ extraKernelArgs: z.array(z.unknown()).min(1) }) }),
-});
-
-function findKernelArgs({ hypervisor, nodes, talos }: Castle): SpecWarning | undefined {
-  const patches = [talos, ...nodes].flatMap((owner) => owner.patches);
-  if (!patches.some((patch) => kernelArgsPatch.safeParse(patch.content).success)) return undefined;
-  const reason =
-    hypervisor.kind === "lab"
-      ? "in a lab, whose machines share the host's kernel"
-      : "on an imported image: only Talos' installer reads it, and castle up does not run the installer";
-  return {
-    id: "kernel-args-ignored",
-    message: `machine.install.extraKernelArgs has no effect ${reason}`,
-    hint: "use machine.sysctls, machine.sysfs or machine.kernel.modules where the setting exists there",
   };
 }
 

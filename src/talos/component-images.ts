@@ -1,16 +1,28 @@
-import { parseAllDocuments } from "yaml";
-import { Secret } from "../support/secret.ts";
+import type { MachinePatch } from "../spec/castle.ts";
+import { getAt, setAt } from "../spec/config-tree.ts";
+import type { Secret } from "../support/secret.ts";
+import { joinDocuments, splitDocuments } from "./config-text.ts";
+
+/** The path in the v1alpha1 document, then the kind of document that can replace it and the path in that. */
+type ImagePath = readonly [string, string, string];
 
 /** Where a machine configuration names the image of each component of Kubernetes. */
 const IMAGE_PATHS = {
-  "kube-apiserver": ["cluster", "apiServer", "image"],
-  "kube-controller-manager": ["cluster", "controllerManager", "image"],
-  "kube-scheduler": ["cluster", "scheduler", "image"],
-  "kube-proxy": ["cluster", "proxy", "image"],
-  kubelet: ["machine", "kubelet", "image"],
+  "kube-apiserver": ["cluster.apiServer.image", "KubeAPIServerConfig", "image"],
+  "kube-controller-manager": ["cluster.controllerManager.image", "KubeControllerManagerConfig", "image"],
+  "kube-scheduler": ["cluster.scheduler.image", "KubeSchedulerConfig", "image"],
+  "kube-proxy": ["cluster.proxy.image", "KubeProxyConfig", "image"],
+  kubelet: ["machine.kubelet.image", "KubeletConfig", "image"],
 } as const;
 
-const INSTALLER_PATH = ["machine", "install", "image"];
+const INSTALLER_PATH: ImagePath = ["machine.install.image", "UnattendedInstallConfig", "installer.image"];
+
+function locateImage(documents: readonly MachinePatch[], [inV1alpha1, kind, inDocument]: ImagePath) {
+  const document = documents.find((one) => one["kind"] === kind);
+  return document === undefined
+    ? { document: documents.find((one) => one["kind"] === undefined), field: inV1alpha1 }
+    : { document, field: inDocument };
+}
 
 export type ImageName = keyof typeof IMAGE_PATHS;
 
@@ -28,15 +40,14 @@ export function readInstallerImage(config: string): string | undefined {
 
 function readImages(
   config: string,
-  paths: Readonly<Record<string, readonly string[]>>,
+  paths: Readonly<Record<string, ImagePath>>,
 ): Readonly<Record<string, string>> {
-  const documents = parseAllDocuments(config);
+  const documents = splitDocuments(config);
   return Object.fromEntries(
     Object.entries(paths).flatMap(([name, path]) => {
-      const image = documents
-        .map((document) => document.getIn(path))
-        .find((found) => typeof found === "string");
-      return image === undefined ? [] : [[name, image]];
+      const { document, field } = locateImage(documents, path);
+      const image = getAt(document, field);
+      return typeof image === "string" ? [[name, image]] : [];
     }),
   );
 }
@@ -57,16 +68,14 @@ export function withInstallerImage(config: string, image: string): Secret {
 
 function withImages(
   config: string,
-  changes: readonly { readonly path: readonly string[]; readonly image: string }[],
+  changes: readonly { readonly path: ImagePath; readonly image: string }[],
 ): Secret {
-  const documents = parseAllDocuments(config).map((document) => {
-    // The machine's own document is the one without a kind.
-    if (document.get("kind") === undefined)
-      for (const { path, image } of changes) document.setIn(path, image);
-    // JSON is YAML, and leaves no text that could be taken for a number.
-    return JSON.stringify(document.toJS());
-  });
-  return new Secret(documents.join("\n---\n"));
+  return joinDocuments(
+    changes.reduce((documents, { path, image }) => {
+      const { document, field } = locateImage(documents, path);
+      return documents.map((one) => (one === document ? setAt(one, field, image) : one));
+    }, splitDocuments(config)),
+  );
 }
 
 /**

@@ -1,35 +1,50 @@
-import { isSeq, parseAllDocuments } from "yaml";
+import { parseAllDocuments } from "yaml";
+import type { MachinePatch } from "../spec/castle.ts";
+import { getAt, getList, isMapping, omitAt, setAt } from "../spec/config-tree.ts";
 import { Secret } from "../support/secret.ts";
 import { OWN_API_SERVER } from "./patches.ts";
 
-const INTERFACES = ["machine", "network", "interfaces"];
+export function splitDocuments(config: string): readonly MachinePatch[] {
+  return parseAllDocuments(config)
+    .map((document): unknown => document.toJS())
+    .filter(isMapping);
+}
+
+/** JSON is YAML, and leaves no text that could be taken for a number. */
+export function joinDocuments(documents: readonly MachinePatch[]): Secret {
+  return new Secret(documents.map((document) => JSON.stringify(document)).join("\n---\n"));
+}
+
+const INTERFACES = "machine.network.interfaces";
 
 /** The same machine configuration of a node that does not stand for the VIP. */
 export function withoutVip(config: string): Secret {
-  const documents = parseAllDocuments(config).map((document) => {
-    const interfaces = document.getIn(INTERFACES);
-    const cards = isSeq(interfaces) ? interfaces.items.keys() : [];
-    for (const index of cards) document.deleteIn([...INTERFACES, index, "vip"]);
-    // JSON is YAML, and leaves no text that could be taken for a number.
-    return JSON.stringify(document.toJS());
-  });
-  return new Secret(documents.join("\n---\n"));
+  return joinDocuments(
+    splitDocuments(config)
+      .filter(({ kind }) => kind !== "Layer2VIPConfig")
+      .map((document) => {
+        const cards = getList(document, INTERFACES)
+          .filter(isMapping)
+          .map((card) => omitAt(card, "vip"));
+        return cards.length === 0 ? document : setAt(document, INTERFACES, cards);
+      }),
+  );
 }
 
 /** Whether the configuration has kernel arguments of its own that belong to a boot loader of the older form. */
 export function ignoresKernelArgs(config: string): boolean {
-  return parseAllDocuments(config).some((document) => {
-    const args = document.getIn(["machine", "install", "extraKernelArgs"]);
-    const isInImage = document.getIn(["machine", "install", "grubUseUKICmdline"]) === true;
-    return isSeq(args) && args.items.length > 0 && !isInImage;
-  });
+  return splitDocuments(config).some(
+    (document) =>
+      getList(document, "machine.install.extraKernelArgs").length > 0 &&
+      getAt(document, "machine.install.grubUseUKICmdline") !== true,
+  );
 }
 
 /** Whether controller manager and scheduler of this machine configuration call the API server beside them. */
 export function callOwnApiServer(config: string): boolean {
-  return parseAllDocuments(config).some((document) =>
+  return splitDocuments(config).some((document) =>
     ["controllerManager", "scheduler"].every(
-      (name) => document.getIn(["cluster", name, "extraArgs", "master"]) === OWN_API_SERVER,
+      (name) => getAt(document, `cluster.${name}.extraArgs.master`) === OWN_API_SERVER,
     ),
   );
 }

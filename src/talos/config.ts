@@ -1,20 +1,16 @@
-import { mkdtemp, readFile, writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { stringify } from "yaml";
 import { CastleError } from "../errors/castle-error.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
+import { mapLimit } from "../support/map-limit.ts";
 import { Secret } from "../support/secret.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
+import { patchRole } from "./apply-patches.ts";
 import type { NodeEnvironment } from "./node-environment.ts";
 import { buildPatches } from "./patches.ts";
 import { hidePatchValues } from "./rejections.ts";
-import {
-  type Talosctl,
-  type TalosctlAnswer,
-  runTalosctl,
-  tryTalosctl,
-  withScratchFolder,
-} from "./talosctl.ts";
+import { type Talosctl, runTalosctl, withScratchFolder } from "./talosctl.ts";
 import { API_PORT, apiAddress } from "../spec/control-planes.ts";
 import { minorOf } from "../spec/versions.ts";
 import { assertUnlocked } from "../spec/locked-files.ts";
@@ -36,7 +32,7 @@ export interface CastleConfigs {
 
 /**
  * The machine configurations of all nodes: generated once by `talosctl gen config` with the castle's version contract,
- * then patched node by node, all at once. The same castle, environment and secrets give the same bytes.
+ * then patched node by node. The same castle, environment and secrets give the same bytes.
  * @throws CastleError talos/render-failed, command/…
  */
 export async function renderConfigs(
@@ -48,11 +44,11 @@ export async function renderConfigs(
   assertUnlocked(castle);
   return await withScratchFolder(tool, async (folder) => {
     await generateRoles(tool, castle, bundle, folder);
-    const rendered = await Promise.all(
-      castle.nodes.map(
-        async (node) =>
-          [node.name, await renderNode({ tool, castle, environment, folder, diskKey }, node)] as const,
-      ),
+    const rendered = await mapLimit(
+      castle.nodes,
+      availableParallelism(),
+      async (node) =>
+        [node.name, await renderNode({ tool, castle, environment, folder, diskKey }, node)] as const,
     );
     return {
       nodes: new Map(rendered),
@@ -83,7 +79,7 @@ export async function generateRoles(
   ]);
 }
 
-/** Since 1.12, Talos generates documents of new kinds, which the patches of castle and of its users do not reach. */
+/** The last that generates only the v1alpha1 document. Patches of newer documents are translated: `translatePatch`. */
 const NEWEST_CONTRACT_MINOR = 11;
 
 /**
@@ -121,24 +117,6 @@ async function renderNode(
   const reasons = rejections.map((reason) => hidePatchValues(reason, patches));
   throw new CastleError("talos/render-failed", {
     message: `talosctl cannot apply the patches of ${node.name}: ${reasons.join("; ")}`,
-    hint: "check talos.patches and nodes.patches in castle.yaml: castle validate",
+    hint: "castle validate shows the line of the patch",
   });
-}
-
-/** Patches go by file: a user's may hold a secret, and arguments are for everyone to read. */
-export async function patchRole(
-  tool: Talosctl,
-  folder: string,
-  role: CastleNode["role"],
-  patches: readonly unknown[],
-): Promise<TalosctlAnswer> {
-  const own = await mkdtemp(join(folder, "patches-"));
-  const args = await Promise.all(
-    patches.map(async (patch, index) => {
-      const path = join(own, `${index}.yaml`);
-      await writeFile(path, stringify(patch), { mode: 0o600 });
-      return ["--patch", `@${path}`];
-    }),
-  );
-  return tryTalosctl(tool, ["machineconfig", "patch", join(folder, "roles", `${role}.yaml`), ...args.flat()]);
 }

@@ -1,14 +1,17 @@
 import type { Castle, CastleNode, MachinePatch, NetworkCard, UserPatch } from "../spec/castle.ts";
+import { getAt, getList, mergeTrees, nestAt, setAt } from "../spec/config-tree.ts";
+import { canTalosSetLabel } from "../spec/node-labels.ts";
+import { translatePatches } from "../spec/patch-translation.ts";
 import { API_PORT, apiAddress } from "../spec/control-planes.ts";
 import type { Secret } from "../support/secret.ts";
+import { isForControlPlanes } from "./document-kinds.ts";
 import { labInstaller, type NodeEnvironment } from "./node-environment.ts";
-import { canTalosSetLabel } from "./node-labels.ts";
 import { monitoringAccess, monitoringArgs } from "./monitoring.ts";
 import { buildVolumePatches } from "./volumes.ts";
 import { vipWarden } from "./vip-warden.ts";
 
 /**
- * Turns the generated configuration of a role into that of this node in its environment: strategic merge patches in the
+ * Turns the generated configuration of a role into that of this node in its environment: patches in the
  * order in which they apply, so that the user's come last and win. Pure and byte-stable.
  *
  * The VLAN is no matter of the node: the hypervisor tags the card's frames, because a machine in maintenance mode has
@@ -21,12 +24,40 @@ export function buildPatches(
   environment: NodeEnvironment,
   diskKey?: Secret,
 ): readonly UserPatch["content"][] {
-  return [
+  const shared = castle.talos.patches.filter(
+    ({ content }) => node.role === "controlplane" || !isForControlPlanes(content),
+  );
+  const ofUser = translatePatches([...shared, ...node.patches]);
+  const own = mergeTrees(
     { machine: machine(castle, node, environment), cluster: cluster(castle, node, environment) },
+    buildLabels(node, ofUser),
+  );
+  const replaced = REPLACED_LISTS.filter(
+    (paths) =>
+      getAt(own, paths[0]) !== undefined &&
+      paths.some((path) => ofUser.some((patch) => getList(patch, path).length > 0)),
+  ).map(([path]) => path);
+  return [
+    replaced.reduce((patch, path) => setAt(patch, path, undefined), own),
     ...buildVolumePatches(castle, environment, diskKey),
-    ...[...castle.talos.patches, ...node.patches].map(({ content }) => content),
+    ...ofUser,
+    // The lab's registry stays as the last endpoint: no other has the images that castle builds.
+    ...(replaced.includes(LAB_MIRROR) ? [nestAt(LAB_MIRROR, getAt(own, LAB_MIRROR))] : []),
   ];
 }
+
+const LAB_MIRROR = "machine.registries.mirrors.*.endpoints";
+
+/**
+ * Talos appends to lists, so castle leaves out its own where a patch sets one: by the first path, or by the others in
+ * ResolverConfig and TimeSyncConfig.
+ */
+const REPLACED_LISTS = [
+  ["machine.network.nameservers", "nameservers"],
+  ["machine.time.servers", "ntp.servers", "ptp.devices"],
+  ["machine.kubelet.nodeIP.validSubnets"],
+  [LAB_MIRROR],
+] as const;
 
 const LOOPBACK = "127.0.0.1";
 /** A control plane's own, as seen from its static pods. */
@@ -43,7 +74,10 @@ function machine(castle: Castle, node: CastleNode, environment: NodeEnvironment)
       ? {}
       : { registries: { mirrors: mirrors(environment) } }),
     kubelet: { extraConfig: kubelet(node, environment), nodeIP: { validSubnets: [ownSubnet(node)] } },
-    ...buildLabels(node),
+    // Tells castle's Cilium from the user's own pod network while the Kubernetes API is down.
+    ...(node.role === "controlplane" && castle.network.cni === "cilium"
+      ? { nodeAnnotations: { "castle.dev/cni": "cilium" } }
+      : {}),
     ...monitoringAccess(castle, node),
     ...(pods.length === 0 ? {} : { pods }),
     install:
@@ -87,8 +121,9 @@ function buildCard({ mac, mtu, address, dhcp }: NetworkCard, index: number): Mac
   return {
     deviceSelector: { hardwareAddr: mac.toLowerCase() },
     dhcp,
-    ...(dhcp ? { dhcpOptions: { routeMetric: DHCP_ROUTE_METRIC + index } } : {}),
-    ...(address === undefined ? {} : { addresses: [address] }),
+    ...(address === undefined
+      ? { dhcpOptions: { routeMetric: DHCP_ROUTE_METRIC + index } }
+      : { addresses: [address] }),
     ...(mtu === undefined ? {} : { mtu }),
   };
 }
@@ -96,12 +131,15 @@ function buildCard({ mac, mtu, address, dhcp }: NetworkCard, index: number): Mac
 /** Talos generates this label for control planes. Load balancers announce no address from a node that has it. */
 const EXCLUDED_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 
-function buildLabels(node: CastleNode): MachinePatch {
+function buildLabels(node: CastleNode, ofUser: readonly unknown[]): MachinePatch {
+  // A patch that deletes the label would fail if it were gone already.
+  const isPatched = JSON.stringify(ofUser).replaceAll("~1", "/").includes(`${EXCLUDED_LABEL}"`);
+  const announces = node.role === "controlplane" && node.workloads && !isPatched;
   const nodeLabels = {
-    ...(node.role === "controlplane" && node.workloads ? { [EXCLUDED_LABEL]: { $patch: "delete" } } : {}),
+    ...(announces ? { [EXCLUDED_LABEL]: { $patch: "delete" } } : {}),
     ...Object.fromEntries(Object.entries(node.labels).filter(([key]) => canTalosSetLabel(node, key))),
   };
-  return Object.keys(nodeLabels).length === 0 ? {} : { nodeLabels };
+  return Object.keys(nodeLabels).length === 0 ? {} : { machine: { nodeLabels } };
 }
 
 function time({ network: { ntp } }: Castle, environment: NodeEnvironment): MachinePatch {

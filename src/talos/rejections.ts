@@ -1,3 +1,5 @@
+import { getAt } from "../spec/config-tree.ts";
+
 /** Keys that say which kind of document a patch is. */
 export const DOCUMENT_KEYS: readonly string[] = ["apiVersion", "kind"];
 
@@ -13,14 +15,38 @@ export function parseRejections(stderr: string): readonly string[] {
   return reasons.length === 0 ? ["talosctl gives no reason"] : [...new Set(reasons)];
 }
 
+export interface Rejection {
+  readonly by: "Talos" | "castle";
+  /** Without the values of patches. */
+  readonly reason: string;
+  readonly hint: string | undefined;
+}
+
+const HINTS: readonly (readonly [RegExp, string])[] = [
+  [/unknown keys/, "check the spelling and the indentation of this key"],
+  [/only .* on control plane|non-controlplane/, "move it to nodes.controlPlanes.patches"],
+  [
+    /lookup failed|missing (path|value|key)|nonexistent key/,
+    "this node's configuration has no such path; if only control planes have it, move the patch to nodes.controlPlanes.patches",
+  ],
+  [/duplicate key slot|disk encryption .* both/, "set the encryption in one place, such as disks.encryption"],
+  [
+    /already .*v1alpha1|v1alpha1 config/,
+    "another patch sets this section under machine or cluster: write both in the same form",
+  ],
+  [/config not found/, "the patch is empty: remove it, or add its settings"],
+];
+
+export function explainRejection(reason: string, patches: readonly object[]): Rejection {
+  const [, hint] = HINTS.find(([words]) => words.test(reason)) ?? [];
+  return { by: "Talos", reason: hidePatchValues(reason, patches), hint };
+}
+
 const HIDDEN = "***";
 
 /** Any value of a patch may be a password. Talos quotes values whole, shortened or escaped. */
 export function hidePatchValues(reason: string, patches: readonly object[]): string {
-  const values = patches
-    .flatMap((patch) => Object.entries(patch).filter(([key]) => !DOCUMENT_KEYS.includes(key)))
-    .flatMap(([, value]) => listValues(value))
-    .toSorted((one, other) => other.length - one.length);
+  const values = listPatchValues(patches).toSorted((one, other) => other.length - one.length);
   const unquoted = reason
     .replace(/`.*`|`.*$/, HIDDEN)
     .replaceAll(/"((?:[^"\\]|\\.)*)"/g, (quoted, text: string) =>
@@ -33,6 +59,15 @@ function hideWord(text: string, word: string): string {
   if (!text.includes(word)) return text;
   const literal = word.replaceAll(/\W/g, String.raw`\$&`);
   return text.replaceAll(new RegExp(String.raw`(?<!\w)${literal}(?!\w)`, "g"), HIDDEN);
+}
+
+/** Each line of each text in the patches. */
+export function listPatchValues(patches: readonly object[]): readonly string[] {
+  return patches.flatMap((patch) =>
+    Object.entries(patch)
+      .filter(([key]) => !DOCUMENT_KEYS.includes(key))
+      .flatMap(([, value]) => listValues(Array.isArray(patch) ? getAt(value, "value") : value)),
+  );
 }
 
 function listValues(value: unknown): readonly string[] {

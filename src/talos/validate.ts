@@ -1,24 +1,29 @@
 import { mkdtemp, writeFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import type { Castle, CastleNode } from "../spec/castle.ts";
+import { isDeepStrictEqual } from "node:util";
+import type { Castle, CastleNode, UserPatch } from "../spec/castle.ts";
+import { isMapping } from "../spec/config-tree.ts";
 import type { Path } from "../spec/fault.ts";
+import { listUserPatches } from "../spec/patch-translation.ts";
 import { mapLimit } from "../support/map-limit.ts";
 import { Secret } from "../support/secret.ts";
-import { generateRoles, patchRole } from "./config.ts";
+import { patchRole } from "./apply-patches.ts";
+import { generateRoles } from "./config.ts";
+import { findConflicts, findNewerKinds } from "./conflicts.ts";
 import type { NodeEnvironment } from "./node-environment.ts";
 import { buildPatches } from "./patches.ts";
-import { DOCUMENT_KEYS, hidePatchValues } from "./rejections.ts";
+import { DOCUMENT_KEYS, explainRejection, type Rejection } from "./rejections.ts";
 import { generateSecrets } from "./secrets.ts";
 import { type Talosctl, tryTalosctl, withScratchFolder } from "./talosctl.ts";
 
-export interface ConfigFault {
+export interface ConfigFault extends Rejection {
   /** The first node that has the fault. */
   readonly node: string;
-  /** The key in castle.yaml; empty if no patch causes the fault. */
-  readonly path: Path;
-  /** Talos' message, without the values of patches. */
-  readonly reason: string;
+  /** Undefined: no patch causes the fault. */
+  readonly origin: UserPatch["origin"] | undefined;
+  /** Inside the patch. */
+  readonly keys: Path;
 }
 
 /** The last contract without an RSA key, which takes seconds to generate. No node gets these secrets. */
@@ -28,11 +33,17 @@ const UNUSED_DISK_KEY = new Secret("only for validation");
 const MAX_FAULTS = 5;
 
 /**
- * One node for each combination of role and patches, with all of its patches. The other nodes differ only in names and
- * addresses, which the spec's own checks cover.
+ * One node for each combination of role, patches and what these can conflict with. The other nodes differ only in names,
+ * addresses and labels, which the spec's own checks cover.
  */
 export function listDistinctConfigs(castle: Castle, environment: NodeEnvironment) {
-  const keys = castle.nodes.map(({ role, patches }) => JSON.stringify([role, patches]));
+  const keys = castle.nodes.map((node) => {
+    const text = JSON.stringify(listUserPatches(castle, node).map(({ content }) => content));
+    const mentioned = [node.name, node.mac, ...node.nics.map(({ mac }) => mac)].filter((word) =>
+      text.includes(word.toLowerCase()),
+    );
+    return [node.role, node.taints.length, ...mentioned, text].join();
+  });
   return castle.nodes
     .filter((_, index) => keys.indexOf(keys[index] ?? "") === index)
     .map((node) => ({ node, patches: buildPatches(castle, node, environment, UNUSED_DISK_KEY) }));
@@ -46,41 +57,83 @@ export function findConfigFaults(
 ): Promise<readonly ConfigFault[]> {
   return withScratchFolder(tool, async (folder) => {
     await generateRoles(tool, castle, await generateSecrets(tool, QUICK_SECRETS_CONTRACT), folder);
-    // A rack's nodes boot the nocloud image, which runs in cloud mode.
-    const mode = environment.mode === "container" ? "container" : "cloud";
-    const validate = async ({ role }: CastleNode, patches: readonly unknown[]) => {
-      const patched = await patchRole(tool, folder, role, patches);
-      if (patched.rejections.length > 0) return patched.rejections;
-      const file = join(await mkdtemp(join(folder, "config-")), "config.yaml");
-      await writeFile(file, patched.stdout, { mode: 0o600 });
-      return (await tryTalosctl(tool, ["validate", `--mode=${mode}`, `--config=${file}`])).rejections;
-    };
+    const validation = { tool, folder, castle, environment };
     const rejected = await mapLimit(
       listDistinctConfigs(castle, environment),
       availableParallelism(),
-      async (config) =>
-        (await validate(config.node, config.patches)).map((reason) => ({ ...config, reason })),
+      async ({ node }) => (await validateNode(validation, node)).map((rejection) => ({ node, rejection })),
     );
     const distinct = rejected
       .flat()
-      .filter(({ reason }, index, all) => all.findIndex((other) => other.reason === reason) === index);
-    return mapLimit(
-      distinct.slice(0, MAX_FAULTS),
-      availableParallelism(),
-      async ({ node, patches, reason }) => {
-        const ofUser = [...castle.talos.patches, ...node.patches].map(({ content }) => content);
-        const ofCastle = patches.slice(0, patches.length - ofUser.length);
-        const path = await locateCause(ofUser, async (kept) =>
-          (await validate(node, [ofCastle, kept].flat())).includes(reason),
-        );
-        return {
-          node: node.name,
-          path: toSpecPath(castle, node, path),
-          reason: hidePatchValues(reason, ofUser),
-        };
-      },
+      .filter(
+        ({ rejection }, index, all) =>
+          all.findIndex((other) => isDeepStrictEqual(other.rejection, rejection)) === index,
+      );
+    return mapLimit(distinct.slice(0, MAX_FAULTS), availableParallelism(), ({ node, rejection }) =>
+      locateFault(validation, node, rejection),
     );
   });
+}
+
+interface Validation {
+  readonly tool: Talosctl;
+  readonly folder: string;
+  readonly castle: Castle;
+  readonly environment: NodeEnvironment;
+}
+
+/** A string is talosctl's own message, which may quote values of patches. */
+async function validateNode(
+  { tool, folder, castle, environment }: Validation,
+  node: CastleNode,
+): Promise<readonly (Rejection | string)[]> {
+  const newer = findNewerKinds(castle, node);
+  if (newer.length > 0) return newer;
+  const patched = await patchRole(
+    tool,
+    folder,
+    node.role,
+    buildPatches(castle, node, environment, UNUSED_DISK_KEY),
+  );
+  if (patched.rejections.length > 0) return patched.rejections;
+  const conflicts = findConflicts(castle, node, patched.stdout);
+  if (conflicts.length > 0) return conflicts;
+  const file = join(await mkdtemp(join(folder, "config-")), "config.yaml");
+  await writeFile(file, patched.stdout, { mode: 0o600 });
+  // A rack's nodes boot the nocloud image, which runs in cloud mode.
+  const mode = environment.mode === "container" ? "container" : "cloud";
+  return (await tryTalosctl(tool, ["validate", `--mode=${mode}`, `--config=${file}`])).rejections;
+}
+
+async function locateFault(
+  validation: Validation,
+  node: CastleNode,
+  rejection: Rejection | string,
+): Promise<ConfigFault> {
+  const { castle } = validation;
+  const patches = listUserPatches(castle, node);
+  const contents = patches.map(({ content }) => content);
+  const shared = castle.talos.patches.length;
+  const [index, ...keys] = await locateCause(contents, async (kept) => {
+    const parts = [kept]
+      .flat()
+      .flatMap((content): UserPatch[] =>
+        Array.isArray(content) || isMapping(content) ? [{ content, origin: { path: [] } }] : [],
+      );
+    const talos = { ...castle.talos, patches: parts.slice(0, shared) };
+    const found = await validateNode(
+      { ...validation, castle: { ...castle, talos } },
+      { ...node, patches: parts.slice(shared) },
+    );
+    return found.some((other) => isDeepStrictEqual(other, rejection));
+  });
+  const cause = patches[Number(index)];
+  return {
+    ...(typeof rejection === "string" ? explainRejection(rejection, contents) : rejection),
+    node: node.name,
+    origin: cause?.origin,
+    keys,
+  };
 }
 
 /**
@@ -108,9 +161,4 @@ async function locateCause(value: unknown, hasFault: (kept: unknown) => Promise<
     hasFault(build([...entries.slice(0, high - 1), [key, kept]])),
   );
   return [Array.isArray(value) ? Number(key) : key, ...below];
-}
-
-function toSpecPath({ talos }: Castle, { patches }: CastleNode, [index, ...keys]: Path): Path {
-  if (typeof index !== "number") return [];
-  return [...([...talos.patches, ...patches][index]?.origin.path ?? []), ...keys];
 }

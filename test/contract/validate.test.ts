@@ -77,13 +77,13 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
             - ${PASSWORD} # here`),
     ],
     [
-      "under the name of each control plane",
+      "nodes.controlPlanes.patches",
       withPatches(
         '\n- machine: { sysctls: { a: "1" } }\n- cluster:\n    etcd: # here\n      extraArgs: { a: b }',
       ),
     ],
     [
-      "patch it under machine or cluster",
+      "nodes.workers.names",
       withPatches("\n- { apiVersion: v1alpha1, kind: HostnameConfig, hostname: x } # here"),
     ],
     ['"Nope"', withPatches("\n- apiVersion: v1alpha1 # here\n  kind: Nope\n  name: x")],

@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
-import { parseAllDocuments } from "yaml";
+import { isMapping } from "../../spec/config-tree.ts";
+import { identifyDocument } from "../../spec/patch-translation.ts";
 import { minorOf } from "../../spec/versions.ts";
+import { splitDocuments } from "../../talos/config-text.ts";
 
 /** One setting at which two machine configurations differ. */
 export interface ConfigDifference {
@@ -11,8 +13,21 @@ export interface ConfigDifference {
   readonly to: string;
 }
 
-/** Sorted by path. The order of keys and the quoting do not matter. */
-export function compareConfigs(active: string, wanted: string): readonly ConfigDifference[] {
+interface Change {
+  readonly path: string;
+  readonly before: unknown;
+  readonly after: unknown;
+}
+
+/**
+ * Sorted by path. The order of keys and the quoting do not matter.
+ * @param secrets the values of encrypted patches
+ */
+export function compareConfigs(
+  active: string,
+  wanted: string,
+  secrets: readonly string[] = [],
+): readonly ConfigDifference[] {
   // Talos returns a configuration as it was applied, and to read one takes longer than to fetch it.
   if (active === wanted) return [];
   const [before, after] = [parseDocuments(active), parseDocuments(wanted)];
@@ -20,24 +35,18 @@ export function compareConfigs(active: string, wanted: string): readonly ConfigD
     .flatMap((name) =>
       before.has(name) && after.has(name)
         ? compare(before.get(name), after.get(name), name)
-        : [describe(before.get(name), after.get(name), name)],
+        : [{ path: name, before: before.get(name), after: after.get(name) }],
     )
+    .map((change) => describe(change, secrets))
     .sort((one, other) => (one.path < other.path ? -1 : 1));
 }
 
 /** By kind and name; the machine's own document has neither. */
 function parseDocuments(text: string): ReadonlyMap<string, unknown> {
-  return new Map(
-    parseAllDocuments(text).map((document) => {
-      const content: unknown = document.toJS();
-      const { kind, name } = isMapping(content) ? content : {};
-      const key = [kind, name].filter((part) => typeof part === "string").join("/");
-      return [key, content] as const;
-    }),
-  );
+  return new Map(splitDocuments(text).map((document) => [identifyDocument(document), document]));
 }
 
-function compare(before: unknown, after: unknown, path: string): readonly ConfigDifference[] {
+function compare(before: unknown, after: unknown, path: string): readonly Change[] {
   if (isDeepStrictEqual(before, after)) return [];
   const [one, other] = [before ?? {}, after ?? {}];
   const inner =
@@ -46,11 +55,17 @@ function compare(before: unknown, after: unknown, path: string): readonly Config
           compare(one[key], other[key], path === "" ? key : `${path}.${key}`),
         )
       : [];
-  return inner.length > 0 ? inner : [describe(before, after, path)];
+  return inner.length > 0 ? inner : [{ path, before, after }];
 }
 
-function describe(before: unknown, after: unknown, path: string): ConfigDifference {
-  return { path: path || "all of it", from: formatValue(before, path), to: formatValue(after, path) };
+function describe({ path, before, after }: Change, secrets: readonly string[]): ConfigDifference {
+  // A value that goes away may have come from an encrypted patch too.
+  const isSecret = secrets.some(
+    (secret) => after === undefined || JSON.stringify(after).includes(JSON.stringify(secret).slice(1, -1)),
+  );
+  const format = (value: unknown) =>
+    isSecret && value !== undefined ? "(hidden)" : formatValue(value, path);
+  return { path: path || "all of it", from: format(before), to: format(after) };
 }
 
 /** Text is shown only from these settings: any other may hold a secret. */
@@ -62,9 +77,10 @@ const PUBLIC = [
   /^cluster\.\w+\.(advertisedSubnets|certSANs|extraArgs|image|resources)\b/,
   /^cluster\.(controlPlane|discovery|network\.(cni\.name|dnsDomain|\w+Subnets))\b/,
   /^(Link|Resolver|Sysctl|Sysfs|TimeSync|WatchdogTimer)Config\b/,
+  /^Kube(APIServer|FlannelCNI|Network|Prism|Proxy|TalosAPIAccess)Config\b/,
 ];
 /** Hides a value all the same: by its name, or as a URL with a login or a query. */
-const SENSITIVE = /secret|token|passw|key|auth|header|credential|\.env\.|:\/\/[^"]*[@?]/i;
+const SENSITIVE = /secret|token|passw|key|auth|header|credential|\.env\.|"env"|psk|:\/\/[^"]*[@?]/i;
 const MAX_VALUE_LENGTH = 200;
 
 function formatValue(value: unknown, path: string): string {
@@ -79,10 +95,6 @@ function formatValue(value: unknown, path: string): string {
   return text.length > MAX_VALUE_LENGTH ? `${text.slice(0, MAX_VALUE_LENGTH)}…` : text;
 }
 
-function isMapping(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
 /** The settings that a running Talos applies. It accepts others too, but reads them only when it boots. */
 const APPLIED_LIVE = [
   /^cluster\.(?!etcd\b)/,
@@ -91,6 +103,8 @@ const APPLIED_LIVE = [
   /^machine\.features\.(hostDNS|kubePrism|kubernetesTalosAPIAccess)\b/,
   /^(EventSink|ExtensionService|FilesystemTrim|KmsgLog|RegistryMirror|Sysctl|Sysfs|UserVolume|WatchdogTimer)Config\b/,
   /^(Ethernet|Link|NetworkDefaultAction|NetworkRule|Resolver|StaticHost|TimeSync)Config\b/,
+  /^(BlackholeRoute|Bond|Bridge|DHCPv[46]|DummyLink|Layer2VIP|LinkAlias|RoutingRule|VLAN|VRF|Wireguard)Config\b/,
+  /^(Discovery\w+|Hostname|KernelModule|Kube\w+|UnattendedInstall)Config\b/,
 ];
 /** containerd reads logins when it starts. From Talos 1.14 on, it is restarted for them. */
 const REGISTRY_ACCESS = /^(machine\.registries|Registry(Auth|TLS)Config)\b/;

@@ -5,7 +5,7 @@ import { KubernetesApi } from "../../kubernetes/api.ts";
 import { readResource, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { Secret } from "../../support/secret.ts";
-import { canTalosSetLabel } from "../../talos/node-labels.ts";
+import { canTalosSetLabel } from "../../spec/node-labels.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 

@@ -3,11 +3,13 @@ import { type ResourceChange, describeChange } from "../../infra/plan-summary.ts
 import { hasGuestAgent } from "../../infra/virtual-machine.ts";
 import type { Step } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { listUserPatches } from "../../spec/patch-translation.ts";
 import type { Secret } from "../../support/secret.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { keepComponentVersions } from "../../talos/component-images.ts";
 import { getVersion } from "../../talos/machine.ts";
 import { runsGuestAgent } from "../../talos/guest-agent.ts";
+import { listPatchValues } from "../../talos/rejections.ts";
 import { machineState } from "../../talos/stage.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { planMachineChange } from "../infrastructure/machines.ts";
@@ -55,7 +57,9 @@ export async function planNodeChange(
   const guestAgent = forceGuestAgent || runsAgent || hasGuestAgent(node);
   const machine = await planMachineChange(run, node, { guestAgent });
   const wanted = config === undefined ? undefined : keepComponentVersions(config, active);
-  const differences = wanted === undefined ? [] : compareConfigs(active, wanted.reveal());
+  const encrypted = listUserPatches(castle, node).filter((patch) => patch.encrypted);
+  const secrets = listPatchValues(encrypted.map(({ content }) => content));
+  const differences = wanted === undefined ? [] : compareConfigs(active, wanted.reveal(), secrets);
   const deferred = differences.some(({ path }) => path.startsWith("VolumeConfig"))
     ? "Talos lays out and encrypts a system volume only when it creates it"
     : undefined;

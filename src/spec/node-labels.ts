@@ -1,4 +1,4 @@
-import type { CastleNode } from "../spec/castle.ts";
+import type { CastleNode } from "./castle.ts";
 
 const RESERVED = /^([^/]+\.)?(kubernetes|k8s)\.io\//;
 const OPEN_TO_KUBELETS = [

@@ -1,0 +1,178 @@
+import { isUsable, parseAddress, parseCidr } from "./address.ts";
+import type { Castle, CastleNode, UserPatch } from "./castle.ts";
+import { getAt, getList, getMapping, isDeletion } from "./config-tree.ts";
+import { formatPath } from "./fault.ts";
+import { canTalosSetLabel } from "./node-labels.ts";
+import { listUserPatches, translatePatch } from "./patch-translation.ts";
+import { isJsonPatch } from "./user-patches.ts";
+import type { SpecWarning } from "./warnings.ts";
+
+interface Rule {
+  readonly id: string;
+  readonly hint: string;
+  /** Returns the message, which must not quote the patch's values. */
+  readonly check: (patch: unknown, node: CastleNode, castle: Castle) => string | false;
+}
+
+const OTHER_DISK =
+  /!\s*system_disk|system_disk\s*==\s*false|\/dev\/(sd[b-z]|vd|nvme)|==\s*["']nvme|scsi[1-9]/;
+const FIRST_CARD = /^(eth0|ens18|enp\ds18)$/;
+const COMPONENTS = [
+  "machine.kubelet",
+  "cluster.apiServer",
+  "cluster.controllerManager",
+  "cluster.proxy",
+  "cluster.scheduler",
+];
+
+const RULES: readonly Rule[] = [
+  {
+    id: "kernel-args-ignored",
+    hint: "move the arguments to talos.kernelArgs, which puts them into a rack's image",
+    check: (patch, _, { hypervisor }) =>
+      getList(patch, "machine.install.extraKernelArgs").length > 0 &&
+      `machine.install.extraKernelArgs has no effect ${
+        hypervisor.kind === "lab"
+          ? "in a lab, whose machines share the host's kernel"
+          : "on an imported image: only Talos' installer reads it, and castle up does not run the installer"
+      }`,
+  },
+  {
+    id: "volume-without-disk",
+    hint: "add disks: [{ size: 100GiB }] to the node's pool or to nodes.overrides",
+    check: (patch, { name, disks, pci, usb }) =>
+      disks.length + pci.length + usb.length === 0 &&
+      (getList(patch, "machine.disks").length > 0 ||
+        getAt(patch, "volumeType") === "disk" ||
+        (String(getAt(patch, "kind")).endsWith("VolumeConfig") &&
+          OTHER_DISK.test(String(getAt(patch, "provisioning.diskSelector.match"))))) &&
+      `the volume needs a disk besides the system disk, and ${name} has no second disk`,
+  },
+  {
+    id: "patch-adds-address",
+    hint: "to change a node's address, set from or addresses of its pool; for another card, use nics",
+    check: (patch, node, castle) =>
+      listLinks(patch).some(
+        (link) =>
+          getList(link, "addresses").some((entry) =>
+            isOtherInLan(castle, getAt(entry, "address") ?? entry, node.address),
+          ) ||
+          ((getAt(link, "dhcp") === true || getAt(link, "kind") === "DHCPv4Config") &&
+            mayBeFirstCard(link, node)),
+      ) && `${node.name} gets a second address and keeps ${node.address}, which castle uses`,
+  },
+  {
+    id: "patch-adds-gateway",
+    hint: "set network.gateway, or give the route a metric",
+    check: (patch, _, castle) =>
+      listLinks(patch)
+        .flatMap((link) => getList(link, "routes"))
+        .some(
+          (route) =>
+            (getAt(route, "network") ?? getAt(route, "destination") ?? "0.0.0.0/0") === "0.0.0.0/0" &&
+            (getAt(route, "metric") ?? getAt(route, "table")) === undefined &&
+            isOtherInLan(castle, getAt(route, "gateway"), castle.network.gateway),
+        ) && `the default route competes with the one through ${castle.network.gateway}`,
+  },
+  {
+    id: "patch-adds-vip",
+    hint: "set network.vip to choose the address of the Kubernetes API",
+    check: (patch, _, castle) =>
+      listLinks(patch).some((link) =>
+        isOtherInLan(
+          castle,
+          getAt(link, getAt(link, "kind") === "Layer2VIPConfig" ? "name" : "vip.ip"),
+          castle.network.vip,
+        ),
+      ) && "this VIP is an additional one, which castle and the nodes do not use",
+  },
+  {
+    id: "patch-adds-etcd-subnet",
+    hint: "remove it: nodes.controlPlanes.from or addresses sets etcd's addresses",
+    check: (patch) =>
+      getList(patch, "cluster.etcd.advertisedSubnets").length > 0 &&
+      "cluster.etcd.advertisedSubnets is added to the node's own address, by which castle identifies members",
+  },
+  {
+    id: "patch-pins-installer",
+    hint: "set talos.version, talos.extensions and talos.kernelArgs instead",
+    check: (patch) =>
+      typeof getAt(patch, "machine.install.image") === "string" &&
+      "the installer image is used only for upgrades: new machines start from castle's image",
+  },
+  {
+    id: "patch-pins-version",
+    hint: "set kubernetes.version, and run castle upgrade",
+    check: (patch, _, { kubernetes: { version } }) =>
+      COMPONENTS.map((path) => getAt(patch, `${path}.image`)).some(
+        (image) => typeof image === "string" && !image.includes(`:${version}`),
+      ) &&
+      `the image is not of Kubernetes ${version}, and castle up does not change the version of a running node`,
+  },
+  {
+    id: "patch-restricted-on-worker",
+    hint: "use the keys labels and taints of the node's pool",
+    check: (patch, node) =>
+      node.role === "worker" &&
+      (listSetKeys(patch, "machine.nodeTaints").length > 0 ||
+        listSetKeys(patch, "machine.nodeLabels").some((key) => !canTalosSetLabel(node, key))) &&
+      `Kubernetes does not let a worker such as ${node.name} change its own taints or reserved labels`,
+  },
+];
+
+/** Patches that Talos accepts, but that do not have the effect that they suggest. The first of each sort. */
+export function findPatchWarnings(castle: Castle): readonly SpecWarning[] {
+  const patches = castle.nodes.flatMap((node) =>
+    listUserPatches(castle, node).flatMap(({ content, origin }) =>
+      listSettings(content).map((patch) => ({ node, patch, origin })),
+    ),
+  );
+  return RULES.flatMap(({ id, hint, check }) => {
+    for (const { node, patch, origin } of patches) {
+      const message = check(patch, node, castle);
+      if (message === false) continue;
+      const place = origin.file === undefined ? formatPath(origin.path) : `${origin.file}:${origin.line}`;
+      return [{ id, message: `${place}: ${message}`, hint }];
+    }
+    return [];
+  });
+}
+
+/** What a patch of any form sets, as strategic merge patches. */
+function listSettings(content: UserPatch["content"]): readonly unknown[] {
+  if (!isJsonPatch(content)) return translatePatch(content);
+  return content.flatMap((operation) => {
+    if (operation.op !== "add" && operation.op !== "replace") return [];
+    return operation.path
+      .split("/")
+      .slice(1)
+      .reduceRight(
+        (value, key) => (/^(-|\d+)$/.test(key) ? [value] : { [key.replaceAll("~1", "/")]: value }),
+        operation.value,
+      );
+  });
+}
+
+function listSetKeys(patch: unknown, path: string): readonly string[] {
+  return Object.entries(getMapping(patch, path)).flatMap(([key, value]) =>
+    key === "$patch" || isDeletion(value) ? [] : [key],
+  );
+}
+
+/** A link document has the same keys as an entry of machine.network.interfaces, as far as they matter here. */
+function listLinks(patch: unknown): readonly unknown[] {
+  return [patch, ...getList(patch, "machine.network.interfaces")].filter((link) => !isDeletion(link));
+}
+
+function mayBeFirstCard(link: unknown, { mac }: CastleNode): boolean {
+  const name = getAt(link, "interface") ?? getAt(link, "name");
+  if (typeof name === "string") return FIRST_CARD.test(name);
+  const selected = getAt(link, "deviceSelector.hardwareAddr") ?? getAt(link, "deviceSelector.permanentAddr");
+  return typeof selected !== "string" || mac.toLowerCase().startsWith(selected.replace(/\*.*/, ""));
+}
+
+function isOtherInLan({ network }: Castle, value: unknown, own: string | undefined): boolean {
+  const text = String(value).replace(/\/.*/, "");
+  const [lan, address] = [parseCidr(network.cidr), parseAddress(text)];
+  return text !== own && lan !== undefined && address !== undefined && isUsable(lan, address);
+}

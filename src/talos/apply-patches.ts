@@ -1,0 +1,45 @@
+import { mkdtemp, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { parse, stringify } from "yaml";
+import type { Role, UserPatch } from "../spec/castle.ts";
+import { getAt, isMapping } from "../spec/config-tree.ts";
+import { joinDocuments } from "./config-text.ts";
+import { moveSections, needsMove } from "./move-sections.ts";
+import { type Talosctl, type TalosctlAnswer, tryTalosctl } from "./talosctl.ts";
+
+/** Changes nothing. After a JSON patch, it makes talosctl check the keys and write them in its usual order. */
+const EMPTY_PATCH = { machine: {} };
+
+/**
+ * Applies patches to a configuration from `generateRoles`. Those of the v1alpha1 document go first, because talosctl
+ * refuses JSON patches once there is a second document.
+ */
+export async function patchRole(
+  tool: Talosctl,
+  folder: string,
+  role: Role,
+  patches: readonly UserPatch["content"][],
+): Promise<TalosctlAnswer> {
+  const own = await mkdtemp(join(folder, "patches-"));
+  // By file: a patch may hold a secret, and everyone can read arguments.
+  const write = async (name: string, text: string) => {
+    await writeFile(join(own, name), text, { mode: 0o600 });
+    return join(own, name);
+  };
+  const apply = async (config: string, list: readonly unknown[]) => {
+    const files = await Promise.all(list.map((patch, index) => write(`${index}.yaml`, stringify(patch))));
+    return tryTalosctl(tool, ["machineconfig", "patch", config, ...files.map((file) => `--patch=@${file}`)]);
+  };
+  const generated = join(folder, "roles", `${role}.yaml`);
+  const ofDocuments = patches.filter((patch) => getAt(patch, "kind") !== undefined);
+  const ofV1alpha1 = [...patches.filter((patch) => !ofDocuments.includes(patch)), EMPTY_PATCH];
+  const moving = ofDocuments.filter(needsMove);
+  if (moving.length === 0) return apply(generated, [...ofV1alpha1, ...ofDocuments]);
+  const patched = await apply(generated, ofV1alpha1);
+  const v1alpha1: unknown = parse(patched.stdout);
+  if (!isMapping(v1alpha1)) return patched;
+  return apply(
+    await write("moved.yaml", joinDocuments(moveSections(v1alpha1, moving)).reveal()),
+    ofDocuments,
+  );
+}
