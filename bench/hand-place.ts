@@ -103,7 +103,7 @@ const sections = z.object({ machine: section, cluster: section });
  * Without what differs from node to node: a node's own address is any of the network's but the VIP. And without discovery:
  * the scripts' LAN has no such service.
  */
-function toScriptPatch(patch: MachinePatch, { network }: Castle, role: string): MachinePatch {
+function toScriptPatch(patch: unknown, { network }: Castle, role: string): MachinePatch {
   const { machine, cluster } = sections.parse(patch);
   const vip = { interfaces: [{ interface: "eth0", vip: { ip: network.vip } }] };
   const own = [network.cidr, `!${network.vip}/32`];

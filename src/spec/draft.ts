@@ -139,7 +139,7 @@ export class Draft {
   }
 }
 
-export function isRecord(value: unknown): value is Readonly<Record<string | number, unknown>> {
+function isRecord(value: unknown): value is Readonly<Record<string | number, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 

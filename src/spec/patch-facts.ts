@@ -1,6 +1,7 @@
 import type { Castle, CastleNode, UserPatch } from "./castle.ts";
 import { controlPlanes } from "./control-planes.ts";
-import { type Draft, isRecord } from "./draft.ts";
+import { isDeletion, isMapping } from "./config-tree.ts";
+import type { Draft } from "./draft.ts";
 import { formatPath, type Path } from "./fault.ts";
 import { isJsonPatch, reportPatch } from "./user-patches.ts";
 
@@ -21,9 +22,9 @@ function readChange({ content }: UserPatch, keys: readonly string[], kind?: stri
 
 function descend(value: unknown, [key, ...below]: readonly string[]): Change {
   if (value === undefined || value === null) return undefined;
-  if (isRecord(value) && value["$patch"] === "delete") return { value: undefined };
+  if (isDeletion(value)) return { value: undefined };
   if (key === undefined) return { value };
-  return isRecord(value) ? descend(value[key], below) : undefined;
+  return isMapping(value) ? descend(value[key], below) : undefined;
 }
 
 /** Talos takes YAML 1.1's words for a boolean field. */
@@ -66,6 +67,26 @@ export function findPatchedSubnets(
       readChange(patch, [key], "KubeNetworkConfig") ?? readChange(patch, ["cluster", "network", key]),
   )?.fact.value;
   return Array.isArray(subnets) ? subnets.filter((subnet) => typeof subnet === "string") : undefined;
+}
+
+/** Whether Talos applies manifests of the user, among which a pod network may be. */
+export function talosInstallsManifests(castle: Castle): boolean {
+  const patches = [castle.talos, ...controlPlanes(castle)].flatMap((owner) => owner.patches);
+  return patches.some(
+    (patch) =>
+      readCni(patch) === "custom" ||
+      ["inlineManifests", "extraManifests"].some((list) => addsToList(patch, list)) ||
+      ["KubeInlineManifestConfig", "KubeExternalManifestConfig"].some(
+        (kind) => readChange(patch, [], kind)?.value !== undefined,
+      ),
+  );
+}
+
+function addsToList(patch: UserPatch, list: string): boolean {
+  const items = readChange(patch, ["cluster", list])?.value;
+  return Array.isArray(items)
+    ? items.length > 0
+    : readChange(patch, ["cluster", list, "-"])?.value !== undefined;
 }
 
 function findLast<Fact>(patches: readonly UserPatch[], read: (patch: UserPatch) => Fact | undefined) {

@@ -56,6 +56,16 @@ describe("a patch file", () => {
     expect(() => parse(text)).not.toThrow(/hunter2|hypervisor/);
   });
 
+  test.each([
+    ["machine:\n  env:\n    KEY: ${TOKEN}", ["machine.env.KEY in p.yaml contains ${TOKEN}"]],
+    ["machine: { files: [{ permissions: 644 }] }", ["is read as a decimal number"]],
+    ['machine: { files: [{ permissions: 0644, content: "${HOME}" }] }', []],
+  ])("gets warnings for likely mistakes only: %s", (text, messages) => {
+    expect(warnings(parse(text))).toMatchObject(
+      messages.map((part) => ({ message: expect.stringContaining(part) })),
+    );
+  });
+
   test("stays in an edited spec", () => {
     const { files, talos } = parse("debug: true");
     expect(editVersions(SPEC, "castle.yaml", { talos: talos.version }, files).castle.talos).toEqual(talos);

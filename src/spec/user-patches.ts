@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { Castle, JsonOperation, MachinePatch, UserPatch } from "./castle.ts";
-import { type Draft, type FaultText, isRecord } from "./draft.ts";
+import { getList, isMapping } from "./config-tree.ts";
+import type { Draft, FaultText } from "./draft.ts";
 import { formatPath, type Path } from "./fault.ts";
 import { readReference, readReferencedDocuments } from "./references.ts";
 import { readYamlDocuments } from "./yaml-documents.ts";
@@ -89,7 +90,7 @@ const operations = z.array(
 function toPatch(draft: Draft, patch: Unchecked): UserPatch | undefined {
   const { content, origin } = patch;
   const name = formatPath(origin.path);
-  if (isRecord(content) && !("op" in content)) return includeManifests(draft, { ...patch, content });
+  if (isMapping(content) && !("op" in content)) return includeManifests(draft, { ...patch, content });
   if (typeof content !== "object") {
     reportPatch(draft, origin, { message: `${name} is a single value, expected ${EXPECTED}` });
     return undefined;
@@ -107,13 +108,12 @@ function toPatch(draft: Draft, patch: Unchecked): UserPatch | undefined {
 /** Replaces "@path" as the text of an inline manifest with that file. */
 function includeManifests(draft: Draft, patch: UserPatch & { readonly content: MachinePatch }): UserPatch {
   const content = structuredClone(patch.content);
-  const { cluster, kind } = content;
   const [manifests, key] =
-    kind === "KubeInlineManifestConfig"
+    content["kind"] === "KubeInlineManifestConfig"
       ? [content, "manifest"]
-      : [isRecord(cluster) ? cluster["inlineManifests"] : [], "contents"];
+      : [getList(content, "cluster.inlineManifests"), "contents"];
   let { encrypted } = patch;
-  for (const manifest of [manifests].flat().filter(isRecord)) {
+  for (const manifest of [manifests].flat().filter(isMapping)) {
     const reference = manifest[key];
     if (typeof reference !== "string" || !reference.startsWith("@")) continue;
     const file = readReference(draft, patch.origin.path, reference);

@@ -16,7 +16,7 @@ export const restoreCommand = buildCommand({
   docs: {
     brief: "Restore the castle from a backup, with all Kubernetes objects",
     fullDescription:
-      "BACKUP is a file, s3://BUCKET/KEY, a name from castle backups, or newest. castle checks the backup before anything changes, and refuses one that is damaged, of another castle or other versions, or old (more than 7 days, or not the newest; --allow-old accepts it). Then every node is wiped, and the castle is raised again with the backup's etcd and secrets. Only castle.yaml, the backup and the age identity are needed. A workload that cannot start does not stop the restore: it is named at the end, with the command to run. Exit code 3 if the restored castle is not healthy.",
+      "BACKUP is a file, s3://BUCKET/KEY, a name from castle backups, or newest. castle checks the backup before anything changes, and refuses one that is damaged, of another castle or other versions, or old (more than 7 days, or not the newest; --allow-old accepts it). Then every node is wiped, and the castle is raised again with the backup's etcd and secrets. Only the backup's file and the age identity are needed: a missing castle.yaml and the files that it names come back from the backup. A workload that cannot start does not stop the restore: it is named at the end, with the command to run. Exit code 3 if the restored castle is not healthy.",
   },
   parameters: {
     positional: {

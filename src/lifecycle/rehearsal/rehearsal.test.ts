@@ -141,7 +141,9 @@ test("a rack's twin has its nodes and addresses, in a lab, and of its patches wh
   const [first, ...others] = fortress.nodes;
   if (first === undefined) throw new Error("a castle has nodes");
   const machine = { disks: [], kubelet: { extraArgs: { v: 4 } } };
-  const patches = [{ cluster: { proxy: { disabled: true } }, machine }, { machine: { disks: [] } }];
+  const patches = [{ cluster: { proxy: { disabled: true } }, machine }, { machine: { disks: [] } }].map(
+    (content) => ({ content, origin: { path: [] } }),
+  );
   const castle = { ...fortress, nodes: [{ ...first, patches }, ...others] };
   const running = { talos: "v1.13.9", kubernetes: "v1.36.8" };
   const rack = {
