@@ -93,6 +93,10 @@ it("a deletion without a question is refused only for the machine that has them"
     code: "infra/extra-disks",
     details: { extraDisks },
   });
+  const spare = { ...getNode(context, node), disks: [{ size: 1 }] };
+  await expect(assertNoExtraDisks(sources, spare, "", { isSpare: true })).rejects.toMatchObject({
+    details: { extraDisks: extraDisks.slice(1) },
+  });
 });
 
 it("down --yes warns of them and destroys no other, without a state and without waiting for the guests", async () => {

@@ -28,14 +28,17 @@ export function findExtraDisks(run: Sources, nodes?: readonly CastleNode[]): Pro
 /**
  * Guards the deletion of a machine about whose disks the user was not asked.
  * @param command deletes the machine after asking
+ * @param isSpare the upgrade created the machine, so the disks of its spec are as temporary as its system disk
  * @throws CastleError infra/extra-disks
  */
 export async function assertNoExtraDisks(
   run: Sources,
   node: CastleNode,
   command = `castle replace ${node.name}`,
+  { isSpare = false } = {},
 ): Promise<void> {
-  const extraDisks = await findExtraDisks(run, [node]);
+  const temporary = new Set(isSpare ? node.disks.map((_, index) => `scsi${index + 1}`) : []);
+  const extraDisks = (await findExtraDisks(run, [node])).filter(({ key = "" }) => !temporary.has(key));
   if (extraDisks.length === 0) return;
   throw new CastleError("infra/extra-disks", {
     message: `${node.name} was not deleted, because that would destroy ${extraDisks.map(describeExtraDisk).join(", ")}`,

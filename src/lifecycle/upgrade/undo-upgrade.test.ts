@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { withExtensions } from "../../../test/contract/infra-castle.ts";
 import { upgradableCastles } from "../../../test/fixtures/talos/upgradable-castle.ts";
-import { schematicId } from "../../infra/schematic.ts";
+import { nodeSchematicId, schematicId } from "../../infra/schematic.ts";
 import { undoUpgrade } from "./undo-upgrade.ts";
 import { upgradeCastle } from "./upgrade.ts";
 
@@ -95,3 +95,27 @@ test.each([
     expect(listCalls()).toEqual(calls);
   },
 );
+
+test("only nodes whose own extensions changed are installed again, and one undo takes them all back", async () => {
+  const { nodes, start, tools: usual } = await openCastle(2);
+  const { run, source } = await start();
+  const own = [[], ["siderolabs/i915"], ["siderolabs/zfs"]];
+  const castle = {
+    ...run.castle,
+    nodes: run.castle.nodes.map((node, index) => ({ ...node, extensions: own[index] ?? [] })),
+  };
+  for (const { name } of castle.nodes) nodes.schematics.set(name, schematicId([]));
+  const renderInstallers = async (_run: unknown, talos: string) =>
+    new Map(
+      castle.nodes.map((node) => [
+        node.name,
+        `factory.talos.dev/installer/${nodeSchematicId(castle, node)}:${talos}`,
+      ]),
+    );
+  const options = { source, tools: { ...usual, renderInstallers } };
+  await upgradeCastle({ ...run, castle }, { ...options, wanted: {} });
+  expect([...nodes.schematics.values()]).toEqual(own.map((extensions) => schematicId(extensions)));
+  const undone = await undoUpgrade({ ...run, castle }, options);
+  expect(undone.map(({ name }) => name)).toEqual(["fortress-worker-1", "fortress-worker-2"]);
+  expect(new Set(nodes.schematics.values())).toEqual(new Set([schematicId([])]));
+});
