@@ -17,6 +17,7 @@ import { type ConfigFault, findConfigFaults, listDistinctConfigs } from "../talo
 import type { CastleContext } from "./context.ts";
 import { findInstalledTalosctl, findTalosctl } from "./programs.ts";
 import { assertUnlocked, listLocked } from "../spec/locked-files.ts";
+import { explainPlaceholder } from "../spec/patch-leftovers.ts";
 
 /**
  * Has Talos validate the machine configurations, unless it has accepted the same ones before.
@@ -89,7 +90,9 @@ function predictEnvironment({ hypervisor, network, talos }: Castle): NodeEnviron
     : rackEnvironment({ schematic: (node) => nodeSchematicId({ talos }, node), version: talos.version });
 }
 
-function placeFault(context: CastleContext, { node, origin, keys, by, reason, hint }: ConfigFault): Fault {
+function placeFault(context: CastleContext, fault: ConfigFault): Fault {
+  const { node, origin, keys, by, reason } = fault;
+  const hint = (origin && explainPlaceholder(context.castle, origin, keys)) ?? fault.hint;
   const path = [...(origin?.path ?? []), ...keys];
   const subject = path.length === 0 ? "the machine configuration" : formatPath(path);
   const absolute = origin?.file === undefined ? context.path : resolve(context.folder, origin.file);

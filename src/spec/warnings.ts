@@ -2,6 +2,7 @@ import { hasPublicAuthority, isPrivateName } from "./authority.ts";
 import { controlPlanes } from "./control-planes.ts";
 import { findPatchWarnings } from "./patch-warnings.ts";
 import type { Castle } from "./castle.ts";
+import { findDecimalPermissions, findLeftPlaceholders } from "./patch-leftovers.ts";
 
 /** Settings that are allowed and yet worth knowing before the castle is raised. */
 export interface SpecWarning {
@@ -25,6 +26,8 @@ export function warnings(castle: Castle): readonly SpecWarning[] {
     grafanaInLab,
     encryptionInLab,
     findPrivateNames,
+    findLeftPlaceholders,
+    findDecimalPermissions,
   ]
     .map((look) => look(castle))
     .filter((warning) => warning !== undefined)
@@ -60,7 +63,7 @@ function noRedundancy(castle: Castle): SpecWarning | undefined {
 }
 
 function noWorkers({ nodes }: Castle): SpecWarning | undefined {
-  if (nodes.some(({ role }) => role === "worker")) return undefined;
+  if (nodes.some(({ workloads }) => workloads)) return undefined;
   return {
     id: "no-workers",
     message: "no workers: pods stay Pending unless a patch sets cluster.allowSchedulingOnControlPlanes",
