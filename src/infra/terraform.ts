@@ -2,8 +2,6 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import { runStep } from "../journal/step.ts";
-import type { Castle } from "../spec/castle.ts";
-import { controlPlanes } from "../spec/control-planes.ts";
 import { IMAGE_TYPE, machineAddress } from "./address.ts";
 import { findOrphans, findSupersededImages, type Orphan, writeImports } from "./adoption.ts";
 import { IMAGE_DOWNLOAD_TIMEOUT_S } from "./image.ts";
@@ -124,7 +122,7 @@ export class Terraform {
     if (planned.refusal !== undefined) {
       throw new CastleError("infra/plan-refused", {
         message: planned.refusal,
-        hint: refusalHint(planned, this.#options.castle),
+        hint: refusalHint(planned),
         details: { replaces: planned.replaces, destroys: planned.destroys },
       });
     }
@@ -328,12 +326,9 @@ export class Terraform {
  * A node has to be drained, and removed from etcd and Kubernetes, before its machine is deleted: another command's
  * work.
  */
-function refusalHint({ replaces, destroys }: PlanSummary, castle: Castle): string {
-  if (destroys.some(isMachine)) {
-    const planes = controlPlanes(castle).length;
-    const workers = castle.nodes.length - planes;
-    return `put ${namesOf(destroys).join(", ")} back into castle.yaml, then: castle scale --control-planes ${planes} --workers ${workers}`;
-  }
+function refusalHint({ replaces, destroys }: PlanSummary): string {
+  if (destroys.some(isMachine))
+    return `put ${namesOf(destroys).join(", ")} back into castle.yaml, then remove it with castle scale`;
   return `set the machine's current values in castle.yaml; or, to recreate it with the new ones: castle replace ${namesOf(replaces)[0] ?? "NODE"}`;
 }
 

@@ -140,7 +140,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
     ]);
     await expect(terraform.apply()).rejects.toMatchObject({
       code: "infra/plan-refused",
-      hint: "put fortress-worker-2 back into castle.yaml, then: castle scale --control-planes 3 --workers 1",
+      hint: "put fortress-worker-2 back into castle.yaml, then remove it with castle scale",
     });
     expect(existing()).toEqual(ids);
   });

@@ -7,6 +7,10 @@ import { describeExtraDisk, type ExtraDisk } from "../../infra/foreign-devices.t
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { findExtraDisks } from "../../lifecycle/infrastructure/extra-disks.ts";
 import {
+  assertMachinesListed,
+  readUnlistedNodes,
+} from "../../lifecycle/infrastructure/ledger/unlisted-machines.ts";
+import {
   assertAllowed,
   type NodeChangePlan,
   planRebuild,
@@ -36,15 +40,15 @@ import { confirmDeletion } from "../confirm-deletion.ts";
 import type { Context } from "../context.ts";
 import type { YesFlags } from "../flags.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
+import { readScaleRequest, type ScaleRequestFlags } from "./scale-request.ts";
 import { formatUpResult, type RaiseFlags, runUp } from "./up.run.ts";
 
 interface NodeChangeFlags extends RaiseFlags, YesFlags {
   readonly dryRun: boolean;
 }
 
-interface ScaleFlags extends NodeChangeFlags {
-  readonly controlPlanes?: number;
-  readonly workers?: number;
+interface ScaleFlags extends NodeChangeFlags, ScaleRequestFlags {
+  readonly prune: boolean;
 }
 
 interface ShiftFlags extends NodeChangeFlags {
@@ -68,11 +72,14 @@ export const replaceOneNode = createCommand((context, flags: NodeChangeFlags, na
   }),
 );
 
-export const scale = createCommand((context, flags: ScaleFlags) => {
-  const { controlPlanes, workers } = flags;
+export const scale = createCommand((context, flags: ScaleFlags, count?: number) => {
+  const request = readScaleRequest(flags, count);
   return changeNodes(context, flags, {
     verb: "scale",
-    resolve: (run, source) => planScaleEdit(run, source, { controlPlanes, workers }),
+    resolve: async (run, source): Promise<SpecEdit> => {
+      const edit = await planScaleEdit(run, source, request);
+      return flags.prune ? { ...edit, pruned: await readUnlistedNodes(run) } : edit;
+    },
     plan: planScale,
     describeLoss: ({ machines }) => {
       const leaving = machines.flatMap(({ name, change }) => (change === "deleted" ? [name] : []));
@@ -142,17 +149,19 @@ interface NodeChange<Target> {
 /** Plans a change, then prints the plan, or asks for confirmation and makes the change. */
 async function changeNodes<Target extends CastleNode | SpecEdit>(
   context: Context,
-  flags: NodeChangeFlags,
+  flags: NodeChangeFlags & { readonly prune?: boolean },
   { verb, operation, ...change }: NodeChange<Target>,
 ): Promise<ResultOf<"CastleMove">> {
   const castleContext = await loadCastle(context, flags.file);
   const { castle, path, text: spec } = castleContext;
   const { target, plan } = await inspectRunningCastle(castleContext, async (run) => {
+    if (flags.prune !== true) await assertMachinesListed(run);
     const target = await change.resolve(run, { path, text: spec, file: flags.file });
     if ("castle" in target) await assertConfigsValid({ ...castleContext, castle: target.castle });
     const planned = await change.plan(run, target);
     // These commands delete every existing machine that their plan names.
-    const deleted = castle.nodes.filter((node) => planned.machines.some(({ name }) => name === node.name));
+    const known = [...castle.nodes, ...("pruned" in target ? (target.pruned ?? []) : [])];
+    const deleted = known.filter((node) => planned.machines.some(({ name }) => name === node.name));
     return { target, plan: { ...planned, extraDisks: await findExtraDisks(run, deleted) } };
   });
   if (flags.dryRun) return formatNodeChange(castle, verb, plan);

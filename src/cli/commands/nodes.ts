@@ -11,13 +11,24 @@ import {
   yesFlag,
 } from "../flags.ts";
 
+function parseNodeName(text: string): string {
+  if (/^[a-z\d][a-z\d-]{0,62}$/.test(text)) return text;
+  throw new Error(`${text} is not a name of up to 63 lowercase letters, digits and hyphens`);
+}
+
 export const scaleCommand = buildCommand({
   docs: {
     brief: "Change the number of nodes",
     fullDescription:
-      "Edits castle.yaml, leaving everything else in it as it is, and applies the change. Scaling down removes the last nodes one after the other: drained, removed from etcd and Kubernetes, machine deleted. Scaling up adds control planes one learner after the other. The number of control planes must be odd.",
+      "Edits castle.yaml, leaving everything else in it as it is, and applies the change. Scaling down removes the last nodes one after the other: drained, removed from etcd and Kubernetes, machine deleted. Scaling up adds control planes one learner after the other. The number of control planes must be odd. New nodes take their pool's spare names first; the overrides and patches of removed nodes are deleted from castle.yaml.",
   },
   parameters: {
+    positional: {
+      kind: "tuple",
+      parameters: [
+        { brief: "The same as --count", parse: parseWholeNumber, placeholder: "N", optional: true },
+      ],
+    },
     flags: {
       ...nodeChangeFlags,
       controlPlanes: {
@@ -34,6 +45,30 @@ export const scaleCommand = buildCommand({
         placeholder: "N",
         optional: true,
       },
+      pool: {
+        kind: "parsed",
+        parse: String,
+        brief: "A pool and its number of nodes; can be repeated",
+        placeholder: "NAME=N",
+        variadic: ",",
+        optional: true,
+      },
+      count: {
+        kind: "parsed",
+        parse: parseWholeNumber,
+        brief: "Number of nodes for --pool NAME",
+        placeholder: "N",
+        optional: true,
+      },
+      names: {
+        kind: "parsed",
+        parse: parseNodeName,
+        brief: "Names for new nodes, after the pool's spare names",
+        placeholder: "NAME",
+        variadic: ",",
+        optional: true,
+      },
+      prune: switchFlag("Remove the nodes that were deleted, renamed or moved in castle.yaml"),
     },
     aliases: aliasesWithYes,
   },

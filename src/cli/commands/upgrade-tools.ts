@@ -6,7 +6,8 @@ import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { assertNoExtraDisks } from "../../lifecycle/infrastructure/extra-disks.ts";
 import { updateImage } from "../../lifecycle/infrastructure/machines.ts";
 import { replaceNode } from "../../lifecycle/nodes/replace.ts";
-import { findRemovedNodes, scaleCastle } from "../../lifecycle/nodes/scale.ts";
+import { resumeCommand } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
+import { describeScale, findRemovedNodes, scaleCastle } from "../../lifecycle/nodes/scale.ts";
 import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
 import { syncGuestAgent } from "../../lifecycle/up/rolling-update.ts";
 import { findFailingChecks } from "../../lifecycle/upgrade/health.ts";
@@ -34,9 +35,8 @@ export function createUpgradeTools(
       return replaceNode(await withPlatform(context, run), node);
     },
     scale: async (run, edit) => {
-      const workers = edit.castle.nodes.filter(({ role }) => role === "worker").length;
       for (const node of findRemovedNodes(run, edit))
-        await assertNoExtraDisks(run, node, `castle scale --workers ${workers}`);
+        await assertNoExtraDisks(run, node, resumeCommand(describeScale(run, edit)));
       const scaling = await withPlatform(context, run);
       await assertNoHandEdits(scaling);
       return scaleCastle(scaling, edit);

@@ -13,7 +13,7 @@ import { requestPause } from "../../lifecycle/upgrade/pause.ts";
 import { planUpgrade, type UpgradePlan } from "../../lifecycle/upgrade/plan.ts";
 import { findObstacles } from "../../lifecycle/upgrade/preflight.ts";
 import { renderInstallers } from "../../lifecycle/upgrade/rendered-images.ts";
-import { planSpare } from "../../lifecycle/upgrade/spare-worker.ts";
+import { makesRoom, planSpare } from "../../lifecycle/upgrade/spare-worker.ts";
 import { planUndo, undoUpgrade } from "../../lifecycle/upgrade/undo-upgrade.ts";
 import { upgradeCastle as upgrade, type UpgradeOptions } from "../../lifecycle/upgrade/upgrade.ts";
 import { withVersions } from "../../lifecycle/upgrade/versions-edit.ts";
@@ -39,6 +39,7 @@ interface UpgradeFlags extends BudgetFlags, FileFlags, OutputFlags {
   readonly kubernetes?: string;
   readonly until?: string;
   readonly surge: boolean;
+  readonly surgePool?: string;
   readonly pause: boolean;
   readonly undo: boolean;
   readonly rehearse: boolean;
@@ -104,6 +105,7 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
         wanted,
         until,
         surge,
+        surgePool: flags.surgePool,
         source,
         tools: createUpgradeTools(castleContext, backupTools),
       },
@@ -139,6 +141,7 @@ async function inspectUpgrade(
   {
     wanted,
     surge,
+    surgePool,
     source,
     dryRun,
     ignoreBudgets: ignoredBudgets,
@@ -154,11 +157,18 @@ async function inspectUpgrade(
       // A rehearsal waits for a castle that is still getting well, as the upgrade itself does.
       const failing = await (dryRun ? readFailing() : settle(run, readFailing));
       const isDraining = steps.some(({ product }) => product === "talos");
-      const spare = surge && isDraining ? (await planSpare(run, source)).node : undefined;
+      const spare =
+        (surge || surgePool !== undefined) && isDraining
+          ? (await planSpare(run, source, surgePool)).node
+          : undefined;
       return {
         plan,
         spare,
-        obstacles: await findObstacles({ ...run, ignoredBudgets }, access, { steps, surge, failing }),
+        obstacles: await findObstacles({ ...run, ignoredBudgets }, access, {
+          steps,
+          surge: makesRoom(run, { surge, surgePool }),
+          failing,
+        }),
       };
     });
   });
@@ -181,7 +191,10 @@ async function undoLastStep(
   { file, dryRun, timeout, ...flags }: UpgradeFlags,
 ): Promise<ResultOf<"CastleUpgradeUndone">> {
   const { castle, path, text, warnings } = context;
-  if (flags.surge || [flags.talos, flags.kubernetes, flags.until].some((flag) => flag !== undefined)) {
+  if (
+    flags.surge ||
+    [flags.talos, flags.kubernetes, flags.until, flags.surgePool].some((flag) => flag !== undefined)
+  ) {
     throw new CastleError("command/usage", {
       message:
         "--undo goes back to the Talos that each node ran before, so it takes no version, no step and no --surge",

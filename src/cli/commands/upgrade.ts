@@ -41,6 +41,13 @@ export const upgradeCommand = buildCommand({
         optional: true,
       },
       surge: switchFlag("Add a worker before nodes are drained for Talos, and take it away at the end"),
+      surgePool: {
+        kind: "parsed",
+        parse: String,
+        brief: "The same as --surge, with the worker in this pool",
+        placeholder: "NAME",
+        optional: true,
+      },
       pause: switchFlag("Have the upgrade that runs on this machine stop before the next node"),
       undo: switchFlag(
         "Take the nodes that the last step of Talos has changed back to the Talos before; Kubernetes stays",

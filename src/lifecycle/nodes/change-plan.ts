@@ -9,7 +9,7 @@ import { queryOwnership } from "../../talos/node-ownership.ts";
 import { type EtcdMembership, readEtcdMembership, findMember } from "../infrastructure/etcd/membership.ts";
 import { type ClusterAccess, withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
-import { findAddedNodes, findRemovedNodes } from "./scale.ts";
+import { findAddedNodes, findRemovedNodes, includePruned } from "./scale.ts";
 import { type OccupiedAddress, findOccupiedAddresses } from "./occupied-addresses.ts";
 import { type ChangedRecord, findChangedRecords } from "../platform/dns-records.ts";
 import { changesNodeAddresses, listPersistentVolumes } from "./shift.ts";
@@ -58,7 +58,8 @@ export async function planReplace(run: CastleRun, node: CastleNode): Promise<Nod
   return { ...NOTHING, machines, votes, allowed: allowed(votes) };
 }
 
-export async function planScale(run: CastleRun, edit: SpecEdit): Promise<NodeChangePlan> {
+export async function planScale(listed: CastleRun, edit: SpecEdit): Promise<NodeChangePlan> {
+  const run = includePruned(listed, edit);
   const [removed, added] = [findRemovedNodes(run, edit), findAddedNodes(run, edit)];
   await assertAddressesAvailable(run, added);
   const votes = await planVotes(run, [

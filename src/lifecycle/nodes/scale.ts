@@ -1,11 +1,23 @@
 import { runStep } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
-import { controlPlanes } from "../../spec/control-planes.ts";
+import { countNodes } from "../../spec/edit/layout.ts";
+import { BUILT_IN_POOLS } from "../../spec/edit/pool-section.ts";
+import { isSameMachine } from "../infrastructure/ledger/unlisted-machines.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { type UpResult, up } from "../up/up.ts";
 import { withClusterAccess } from "../infrastructure/cluster-access.ts";
-import { setUnfinished, quarantineNodes, changeLedger } from "../infrastructure/ledger/ledger.ts";
-import { trackOperation, assertNothingUnfinished } from "../infrastructure/ledger/unfinished.ts";
+import {
+  type UnfinishedOperation,
+  releaseLeases,
+  setUnfinished,
+  quarantineNodes,
+  changeLedger,
+} from "../infrastructure/ledger/ledger.ts";
+import {
+  resumeCommand,
+  trackOperation,
+  assertNothingUnfinished,
+} from "../infrastructure/ledger/unfinished.ts";
 import { assertHypervisorReady, assertUpWillSucceed } from "../up/preconditions.ts";
 import { removeNode } from "./remove-node.ts";
 import { type SpecEdit, runForCastle, writeSpec } from "./spec-edit.ts";
@@ -15,8 +27,7 @@ export function findRemovedNodes(
   { castle }: Pick<CastleRun, "castle">,
   { castle: edited }: SpecEdit,
 ): readonly CastleNode[] {
-  const stay = new Set(edited.nodes.map(({ name }) => name));
-  return castle.nodes.filter(({ name }) => !stay.has(name)).toReversed();
+  return subtractNodes(castle.nodes, edited.nodes).toReversed();
 }
 
 /** The nodes that the edited spec adds. */
@@ -24,8 +35,37 @@ export function findAddedNodes(
   { castle }: Pick<CastleRun, "castle">,
   { castle: edited }: SpecEdit,
 ): readonly CastleNode[] {
-  const known = new Set(castle.nodes.map(({ name }) => name));
-  return edited.nodes.filter(({ name }) => !known.has(name));
+  return subtractNodes(edited.nodes, castle.nodes);
+}
+
+function subtractNodes(nodes: readonly CastleNode[], others: readonly CastleNode[]): readonly CastleNode[] {
+  return nodes.filter((node) => !others.some((other) => isSameMachine(node, other)));
+}
+
+/** The run for the castle as it stands: with the nodes to be pruned, and without those that will take their place. */
+export function includePruned(run: CastleRun, { pruned = [] }: SpecEdit): CastleRun {
+  if (pruned.length === 0) return run;
+  const others = run.castle.nodes.filter((node) =>
+    pruned.every(
+      ({ name, vmid, address }) => name !== node.name && vmid !== node.vmid && address !== node.address,
+    ),
+  );
+  return runForCastle(run, { castle: { ...run.castle, nodes: [...others, ...pruned] } });
+}
+
+/** The ledger's record of the operation, from which its command can be written. */
+export function describeScale(run: CastleRun, edit: SpecEdit): UnfinishedOperation {
+  const pools = [...findRemovedNodes(run, edit), ...findAddedNodes(run, edit)]
+    .map(({ pool }) => pool)
+    .filter((pool) => !BUILT_IN_POOLS.includes(pool));
+  return {
+    verb: "scale",
+    controlPlanes: countNodes(edit.castle, "controlPlanes"),
+    workers: countNodes(edit.castle, "workers"),
+    pools: Object.fromEntries(pools.map((pool) => [pool, countNodes(edit.castle, pool)])),
+    prune: edit.pruned !== undefined,
+    leaving: findRemovedNodes(includePruned(run, edit), edit).map(({ name }) => name),
+  };
 }
 
 /**
@@ -35,29 +75,26 @@ export function findAddedNodes(
  * @throws CastleError lifecycle/quorum, lifecycle/unfinished, lifecycle/upgrade-order, lifecycle/foreign-node,
  *   lifecycle/quarantined, infra/host-offline, infra/preflight
  */
-export async function scaleCastle(run: CastleRun, edit: SpecEdit): Promise<UpResult> {
+export async function scaleCastle(listed: CastleRun, edit: SpecEdit): Promise<UpResult> {
+  const run = includePruned(listed, edit);
   const { home, report, now } = run;
-  const counts = {
-    controlPlanes: controlPlanes(edit.castle).length,
-    workers: edit.castle.nodes.length - controlPlanes(edit.castle).length,
-  };
-  await assertNothingUnfinished(
-    run,
-    (other) =>
-      other.verb === "scale" &&
-      other.controlPlanes === counts.controlPlanes &&
-      other.workers === counts.workers,
-  );
+  const operation = describeScale(listed, edit);
+  await assertNothingUnfinished(listed, (other) => resumeCommand(other) === resumeCommand(operation));
   const leaving = findRemovedNodes(run, edit);
   if (leaving.length > 0) {
-    const names = leaving.map(({ name }) => name);
     await withClusterAccess(run, async (access) => {
       await assertUpWillSucceed(run, access, { leaving, raised: edit.castle.nodes });
-      await trackOperation(home, { verb: "scale", ...counts, leaving: names }, async () => {
+      await trackOperation(home, operation, async () => {
         for (const node of leaving) await removeNode(run, access, node);
       });
     });
-    await changeLedger(home, (ledger) => quarantineNodes(ledger, leaving, now().toISOString()));
+    // As in a replacement, a renamed node gets its address back at once.
+    const vacated = leaving.filter(({ address }) =>
+      edit.castle.nodes.every((node) => node.address !== address),
+    );
+    await changeLedger(home, (ledger) =>
+      quarantineNodes(releaseLeases(ledger, leaving), vacated, now().toISOString()),
+    );
   } else if (edit.before !== edit.text) {
     // castle.yaml is left as it is if there is no place for the new nodes.
     await assertHypervisorReady(run, [], edit.castle.nodes);

@@ -1,7 +1,9 @@
 import { readFile, stat } from "node:fs/promises";
 import { CastleError } from "../../errors/castle-error.ts";
-import { type Counts, type Layout, layoutOf, scaleLayout, shiftLayout } from "../../spec/edit/layout.ts";
-import { smallestEdit, type EditedSpec } from "../../spec/edit/spec-edit.ts";
+import { type Counts, type Layout, scaleLayout, shiftLayout } from "../../spec/edit/layout.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { listPoolSections } from "../../spec/edit/pool-section.ts";
+import { parseOrThrow, smallestEdit, type EditedSpec } from "../../spec/edit/spec-edit.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { previousTexts, readLedger, recordEdit, changeLedger } from "../infrastructure/ledger/ledger.ts";
 import { listQuarantinedAddresses } from "../infrastructure/ledger/address-guard.ts";
@@ -16,39 +18,62 @@ export interface SpecSource {
   readonly file: string;
 }
 
+export interface ScaleRequest extends Pick<Layout, "names"> {
+  readonly counts: Counts;
+}
+
 /**
  * The edit for a new number of nodes. New nodes get addresses that are not in quarantine and at which no other host
  * answers.
- * @throws CastleError spec/invalid, lifecycle/no-room
+ * @throws CastleError spec/invalid, command/usage, lifecycle/no-room
  */
-export async function planScaleEdit(run: CastleRun, source: SpecSource, counts: Counts): Promise<SpecEdit> {
+export async function planScaleEdit(
+  run: CastleRun,
+  source: SpecSource,
+  { counts, names }: ScaleRequest,
+): Promise<SpecEdit> {
   const { castle, infrastructure } = run;
+  const { spec } = parseOrThrow(source.text, source.file, castle.files);
+  const pools = [...listPoolSections(spec).keys()];
+  const unknown = Object.keys(counts).find((pool) => !pools.includes(pool));
+  if (unknown !== undefined) {
+    throw new CastleError("command/usage", {
+      message: `Castle ${castle.name} has no pool ${unknown}, only ${pools.join(", ")}`,
+      hint: `to add it, write nodes.pools.${unknown} in castle.yaml, then: castle up`,
+    });
+  }
   const current = new Set(castle.nodes.map(({ address }) => address));
   const avoid = [...(await listQuarantinedAddresses(run))];
   for (;;) {
-    const layout = scaleLayout(castle, counts, avoid);
-    const wanted = {
-      controlPlanes: counts.controlPlanes ?? layoutOf(castle).controlPlanes.length,
-      workers: counts.workers ?? layoutOf(castle).workers.length,
-    };
-    if (
-      layout === undefined ||
-      layout.controlPlanes.length < wanted.controlPlanes ||
-      layout.workers.length < wanted.workers
-    ) {
+    const layout = scaleLayout({ castle, spec }, counts, avoid);
+    if (layout === undefined) {
+      const wanted = Object.entries(counts).map(([pool, count]) => `${count} nodes in ${pool}`);
       throw new CastleError("lifecycle/no-room", {
-        message: `${castle.network.cidr} has no free addresses for ${wanted.controlPlanes} control planes and ${wanted.workers} workers`,
+        message: `${castle.network.cidr} has no free addresses for ${wanted.join(" and ")}`,
         hint: "ask for fewer nodes, or enlarge network.cidr in castle.yaml",
       });
     }
-    const fresh = [...layout.controlPlanes, ...layout.workers].filter((address) => !current.has(address));
+    const fresh = [...layout.nodes.values()].flat().filter((address) => !current.has(address));
     const answers = await Promise.all(
       fresh.map(async (address) => ({ address, occupant: await infrastructure.occupant(address) })),
     );
     const taken = answers.filter(({ occupant }) => occupant !== undefined);
-    if (taken.length === 0) return toSpecEdit(run, source, layout);
+    if (taken.length === 0) {
+      const edit = await toSpecEdit(run, source, { ...layout, names });
+      assertNamesUsed(edit, [...(names?.values() ?? [])].flat());
+      return edit;
+    }
     avoid.push(...taken.map(({ address }) => address));
   }
+}
+
+function assertNamesUsed({ castle }: SpecEdit, names: readonly string[]): void {
+  const unused = names.filter((name) => castle.nodes.every((node) => node.name !== name));
+  if (unused.length === 0) return;
+  throw new CastleError("command/usage", {
+    message: `No new node is left for ${unused.join(", ")}: a pool uses its spare names first`,
+    hint: "ask for more nodes, or delete the spare names from castle.yaml",
+  });
 }
 
 /** The edit that moves the whole castle. @throws CastleError spec/invalid */
@@ -76,6 +101,8 @@ export interface SpecEdit extends EditedSpec {
   readonly path: string;
   /** The text that the edit is based on. */
   readonly before: string;
+  /** Nodes to remove that this text has already lost. */
+  readonly pruned?: readonly CastleNode[];
 }
 
 /**

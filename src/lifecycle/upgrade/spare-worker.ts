@@ -3,6 +3,9 @@ import { join } from "node:path";
 import { z } from "zod";
 import { runStep } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { countNodes } from "../../spec/edit/layout.ts";
+import { isUntainted, listWorkloadNodes } from "../../spec/workload-nodes.ts";
 import { editVersions } from "../../spec/edit/versions-edit.ts";
 import { parseJson } from "../../support/json.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
@@ -48,12 +51,36 @@ export interface SpareContext {
 /** What castle.yaml describes after the change. */
 type ChangedCastle = Pick<SpareContext, "run" | "source">;
 
+/** The first pool that takes ordinary pods and needs no device of a host, which only one machine can have. */
+function chooseSparePool({ castle }: CastleRun): string {
+  const model = listWorkloadNodes(castle).find(
+    ({ role, pci, usb }) => role === "worker" && pci.length + usb.length === 0,
+  );
+  return model?.pool ?? "workers";
+}
+
+/** Whether there will be a spare worker that takes pods without tolerations. */
+export function makesRoom(
+  { castle }: CastleRun,
+  { surge = false, surgePool }: { readonly surge?: boolean; readonly surgePool?: string | undefined },
+): boolean {
+  if (surgePool === undefined) return surge;
+  return castle.nodes.every((node) => node.pool !== surgePool || isUntainted(node));
+}
+
 /** The edit for one more worker, and that worker. Changes nothing. @throws CastleError lifecycle/no-room */
 export async function planSpare(
   run: CastleRun,
   source: SpecSource,
+  pool = chooseSparePool(run),
 ): Promise<{ readonly edit: SpecEdit; readonly node: CastleNode }> {
-  const edit = await planScaleEdit(run, source, { workers: countWorkers(run) + 1 });
+  if (pool === "controlPlanes") {
+    throw new CastleError("command/usage", {
+      message: "A spare node cannot be a control plane",
+      hint: "castle upgrade --surge adds a worker",
+    });
+  }
+  const edit = await planScaleEdit(run, source, { counts: { [pool]: countNodes(run.castle, pool) + 1 } });
   const [node] = findAddedNodes(run, edit);
   if (node === undefined) throw new Error("one worker more is a new worker");
   return { edit, node };
@@ -66,6 +93,7 @@ export async function planSpare(
 export async function addSpare(
   context: SpareContext,
   steps: readonly Pick<UpgradeStep, "product">[],
+  pool?: string,
 ): Promise<ChangedCastle> {
   const { run, source } = context;
   if ((await readSpare(run.home)) !== undefined) return { run, source };
@@ -74,7 +102,7 @@ export async function addSpare(
     run.report({ type: "skipped", id: "spare", title: "A spare worker", reason });
     return { run, source };
   }
-  const { edit, node } = await planSpare(run, source);
+  const { edit, node } = await planSpare(run, source, pool);
   return runStep(run.report, { id: "spare", title: `${node.name}: a spare worker` }, async () => {
     const note: SpareWorker = { name: node.name, before: edit.before, after: edit.text };
     await writeFileAtomic(noteFile(run.home), JSON.stringify(note));
@@ -88,14 +116,15 @@ export async function removeSpare(context: SpareContext): Promise<ChangedCastle>
   const spare = await readSpare(run.home);
   if (spare === undefined) return { run, source };
   let changed: ChangedCastle = { run, source };
-  if (run.castle.nodes.some(({ name }) => name === spare.name)) {
+  const pool = findPool(run, spare);
+  if (pool !== undefined) {
     changed = await runStep(
       run.report,
       { id: "spare-away", title: `${spare.name}: taken away` },
       async () => {
         const edit =
           restoreSpec(context, spare) ??
-          (await planScaleEdit(run, source, { workers: countWorkers(run) - 1 }));
+          (await planScaleEdit(run, source, { counts: { [pool]: countNodes(run.castle, pool) - 1 } }));
         return { ...(await applyEdit(context, edit)), detail: "castle.yaml is as before" };
       },
     );
@@ -107,11 +136,12 @@ export async function removeSpare(context: SpareContext): Promise<ChangedCastle>
 /** After a failure: the next upgrade takes it away, but there may be none. */
 export async function warnOfSpare(run: CastleRun): Promise<void> {
   const spare = await readSpare(run.home);
-  if (spare === undefined) return;
+  const pool = spare && findPool(run, spare);
+  if (spare === undefined || pool === undefined) return;
   run.report({
     type: "warning",
     message: `${spare.name}, the spare worker, stays until an upgrade comes to its end`,
-    hint: `castle upgrade; or, without an upgrade: castle scale --workers ${countWorkers(run) - 1}`,
+    hint: `castle upgrade; or, without an upgrade: castle scale --pool ${pool}=${countNodes(run.castle, pool) - 1}`,
   });
 }
 
@@ -172,6 +202,6 @@ export function isRemoval(
   return name !== undefined && unfinished?.verb === "scale" && unfinished.leaving?.includes(name) === true;
 }
 
-function countWorkers({ castle }: Pick<CastleRun, "castle">): number {
-  return castle.nodes.filter(({ role }) => role === "worker").length;
+function findPool({ castle }: CastleRun, spare: SpareWorker): string | undefined {
+  return castle.nodes.find(({ name }) => name === spare.name)?.pool;
 }

@@ -1,64 +1,69 @@
 import { type Cidr, formatAddress, isUsable, parseAddress, parseCidr, parseRange } from "../address.ts";
-import type { Castle, Role } from "../castle.ts";
+import type { Castle } from "../castle.ts";
+import type { Spec } from "../schema.ts";
+import { listPoolSections } from "./pool-section.ts";
 
 /** Where a castle stands in its network. */
 export interface Layout {
   readonly vip: string | undefined;
-  readonly controlPlanes: readonly string[];
-  readonly workers: readonly string[];
-  /** FIRST-LAST */
+  /** The nodes' addresses, for each pool that has any. */
+  readonly nodes: ReadonlyMap<string, readonly string[]>;
+  /** The load balancer's addresses: FIRST-LAST. */
   readonly pool: string | undefined;
+  readonly ingress: string | undefined;
+  /** Further names for the nodes of a pool. */
+  readonly names?: ReadonlyMap<string, readonly string[]> | undefined;
 }
 
-export function layoutOf({ network, nodes, loadBalancer }: Castle): Layout {
-  const addresses = (role: Role) => nodes.filter((node) => node.role === role).map(({ address }) => address);
-  return {
-    vip: network.vip,
-    controlPlanes: addresses("controlplane"),
-    workers: addresses("worker"),
-    pool: loadBalancer?.pool,
-  };
+export function layoutOf({ network, nodes, loadBalancer, ingress }: Castle): Layout {
+  const addresses = new Map<string, readonly string[]>();
+  for (const { pool, address } of nodes) addresses.set(pool, [...(addresses.get(pool) ?? []), address]);
+  return { vip: network.vip, nodes: addresses, pool: loadBalancer?.pool, ingress: ingress?.address };
 }
 
-export interface Counts {
-  /** Undefined: as many as there are. */
-  readonly controlPlanes?: number | undefined;
-  readonly workers?: number | undefined;
+export function listNodeAddresses({ nodes }: Layout, pool: string): readonly string[] {
+  return nodes.get(pool) ?? [];
 }
+
+export function countNodes({ nodes }: Pick<Castle, "nodes">, pool: string): number {
+  return nodes.filter((node) => node.pool === pool).length;
+}
+
+/** Numbers of nodes by pool. Other pools stay as they are. */
+export type Counts = Readonly<Record<string, number>>;
 
 /**
  * The layout with so many nodes: existing ones keep their address, the last ones go first, and new ones take the next
- * free addresses.
+ * free addresses. Undefined: there are too few.
  * @param avoid addresses that are not free for another reason, such as quarantine or a strange machine
  */
-export function scaleLayout(castle: Castle, counts: Counts, avoid: readonly string[]): Layout | undefined {
+export function scaleLayout(
+  { castle, spec }: { readonly castle: Castle; readonly spec: Spec },
+  counts: Counts,
+  avoid: readonly string[],
+): Layout | undefined {
   const layout = layoutOf(castle);
   const taken = new Set([...listTakenAddresses(castle), ...avoid]);
-  const pool = layout.pool === undefined ? undefined : parseRange(layout.pool);
+  const ranges = [layout.pool, spec.network?.dhcp].flatMap((range) => parseRange(range ?? "") ?? []);
   const network = parseCidr(castle.network.cidr);
   if (network === undefined) return undefined;
   const isFree = (address: number) =>
     !taken.has(formatAddress(address)) &&
-    !(pool !== undefined && address >= pool.first && address <= pool.last);
-  const scaled = (group: readonly string[], count = group.length): readonly string[] => {
-    const kept = group.slice(0, count);
+    !ranges.some(({ first, last }) => address >= first && address <= last);
+  const nodes = new Map(layout.nodes);
+  for (const [pool, count] of Object.entries(counts)) {
+    const kept = listNodeAddresses(layout, pool).slice(0, count);
+    const start = listPoolSections(spec).get(pool)?.from ?? listNodeAddresses(layout, "controlPlanes").at(-1);
     while (kept.length < count) {
-      const next = nextFree(
-        network,
-        numberOf(kept.at(-1) ?? layout.controlPlanes.at(-1) ?? castle.network.gateway),
-        isFree,
-      );
-      if (next === undefined) return kept;
+      const next = nextFree(network, numberOf(kept.at(-1) ?? start ?? ""), isFree);
+      if (next === undefined) return undefined;
       taken.add(next);
       kept.push(next);
     }
-    return kept;
-  };
-  return {
-    ...layout,
-    controlPlanes: scaled(layout.controlPlanes, counts.controlPlanes),
-    workers: scaled(layout.workers, counts.workers),
-  };
+    if (count === 0) nodes.delete(pool);
+    else nodes.set(pool, kept);
+  }
+  return { ...layout, nodes };
 }
 
 /**
@@ -67,31 +72,41 @@ export function scaleLayout(castle: Castle, counts: Counts, avoid: readonly stri
  */
 export function shiftLayout(castle: Castle, to: string, pool?: string): Layout {
   const layout = layoutOf(castle);
-  const offset = numberOf(to) - numberOf(layout.controlPlanes[0] ?? to);
+  const offset = numberOf(to) - numberOf(listNodeAddresses(layout, "controlPlanes")[0] ?? to);
   const move = (address: string) => formatAddress(numberOf(address) + offset);
-  const moved = layout.pool === undefined ? undefined : layout.pool.split("-").map((end) => move(end.trim()));
+  const isExternal = castle.loadBalancer?.provider === "external";
+  const range =
+    layout.pool && (pool ?? (isExternal ? layout.pool : layout.pool.split("-").map(move).join("-")));
+  // The ingress keeps its position in the pool.
+  const poolOffset = (parseRange(range ?? "")?.first ?? 0) - (parseRange(layout.pool ?? "")?.first ?? 0);
   return {
     vip: layout.vip && move(layout.vip),
-    controlPlanes: layout.controlPlanes.map(move),
-    workers: layout.workers.map(move),
-    pool: layout.pool === undefined ? undefined : (pool ?? moved?.join("-")),
+    nodes: new Map([...layout.nodes].map(([name, addresses]) => [name, addresses.map(move)])),
+    pool: range,
+    ingress: layout.ingress && formatAddress(numberOf(layout.ingress) + poolOffset),
   };
 }
 
-function listTakenAddresses({ network, nodes }: Castle): readonly string[] {
+export function listTakenAddresses({ network, nodes, ingress }: Castle): readonly string[] {
   return [
-    ...(network.vip === undefined ? [] : [network.vip]),
+    network.vip,
+    ingress?.address,
     network.gateway,
     ...network.dns,
     ...network.ntp,
     ...nodes.map(({ address }) => address),
-  ];
+    ...nodes.flatMap(({ nics }) => nics.map(({ address }) => address?.split("/")[0])),
+  ].filter((address) => address !== undefined);
 }
 
-/** The first free one behind an address; at the network's end the search goes on from its beginning. */
-function nextFree(network: Cidr, after: number, isFree: (address: number) => boolean): string | undefined {
-  for (let step = 1; step <= network.last - network.base; step++) {
-    const address = network.base + ((after - network.base + step) % (network.last - network.base + 1));
+/** The first free one from an address on; at the network's end the search goes on from its beginning. */
+export function nextFree(
+  network: Cidr,
+  from: number,
+  isFree: (address: number) => boolean,
+): string | undefined {
+  for (let step = 0; step <= network.last - network.base; step++) {
+    const address = network.base + ((from - network.base + step) % (network.last - network.base + 1));
     if (isUsable(network, address) && isFree(address)) return formatAddress(address);
   }
   return undefined;

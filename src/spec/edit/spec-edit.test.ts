@@ -3,9 +3,9 @@ import { describe, expect, it } from "vitest";
 import type { Castle } from "../castle.ts";
 import { parseSpec } from "../parse.ts";
 import { renderTemplate } from "../template.ts";
-import { layoutOf, scaleLayout, shiftLayout } from "./layout.ts";
+import { type Counts, layoutOf, scaleLayout, shiftLayout } from "./layout.ts";
 import { lineDifference } from "./line-difference.ts";
-import { editLayout, smallestEdit } from "./spec-edit.ts";
+import { editLayout, parseOrThrow, smallestEdit } from "./spec-edit.ts";
 
 function castleOf(text: string): Castle {
   const parsed = parseSpec(text, "castle.yaml");
@@ -13,12 +13,8 @@ function castleOf(text: string): Castle {
   return parsed.castle;
 }
 
-function scaled(
-  text: string,
-  counts: { controlPlanes?: number; workers?: number },
-  avoid: string[] = [],
-): string {
-  const layout = scaleLayout(castleOf(text), counts, avoid);
+function scaled(text: string, counts: Counts, avoid: string[] = []): string {
+  const layout = scaleLayout(parseOrThrow(text, "castle.yaml"), counts, avoid);
   if (layout === undefined) throw new Error("no layout");
   return editLayout(text, "castle.yaml", layout).text;
 }
@@ -40,7 +36,7 @@ describe("scale", () => {
 
   it("moves nobody who stands: control planes go round the workers", () => {
     const after = castleOf(scaled(shortest, { controlPlanes: 5 }));
-    expect(layoutOf(after)).toMatchObject({
+    expect(Object.fromEntries(layoutOf(after).nodes)).toMatchObject({
       controlPlanes: [211, 212, 213, 216, 217].map((last) => `192.168.1.${last}`),
       workers: ["192.168.1.214", "192.168.1.215"],
     });
@@ -49,8 +45,8 @@ describe("scale", () => {
   it("leads back to what was written, also beside another change", () => {
     const written = `${shortest}nodes:\n  controlPlanes: { count: 3, cores: 2 } # odd\n  workers: { count: 2 }\n`;
     const five = scaled(written, { controlPlanes: 5 });
-    const back = (counts: { controlPlanes: number; workers?: number }) => {
-      const layout = scaleLayout(castleOf(five), counts, []);
+    const back = (counts: Counts) => {
+      const layout = scaleLayout(parseOrThrow(five, "castle.yaml"), counts, []);
       if (layout === undefined) throw new Error("no layout");
       return smallestEdit({ text: five, former: [written] }, "castle.yaml", layout).text;
     };
@@ -64,7 +60,7 @@ describe("scale", () => {
 
   it("goes round an address in quarantine", () => {
     const after = castleOf(scaled(shortest, { workers: 3 }, ["192.168.1.216"]));
-    expect(layoutOf(after).workers).toEqual(["192.168.1.214", "192.168.1.215", "192.168.1.217"]);
+    expect(layoutOf(after).nodes.get("workers")).toEqual(["192.168.1.214", "192.168.1.215", "192.168.1.217"]);
   });
 
   it("does not make an even number of control planes", () => {
@@ -75,7 +71,7 @@ describe("scale", () => {
     const text = `${shortest}nodes: { workers: { addresses: [192.168.1.219] } }\n`;
     const none = scaled(text, { workers: 0 });
     expect(none).toBe(`${shortest}nodes: { workers: { count: 0 } }\n`);
-    expect(layoutOf(castleOf(scaled(none, { workers: 2 }))).workers).toHaveLength(2);
+    expect(layoutOf(castleOf(scaled(none, { workers: 2 }))).nodes.get("workers")).toHaveLength(2);
   });
 });
 
@@ -85,8 +81,10 @@ describe("shift", () => {
     const after = castleOf(shifted(text, "192.168.1.221", "192.168.1.240-192.168.1.249"));
     expect(layoutOf(after)).toEqual({
       vip: "192.168.1.220",
-      controlPlanes: ["192.168.1.221", "192.168.1.222", "192.168.1.223"],
-      workers: ["192.168.1.224", "192.168.1.225"],
+      nodes: new Map([
+        ["controlPlanes", ["192.168.1.221", "192.168.1.222", "192.168.1.223"]],
+        ["workers", ["192.168.1.224", "192.168.1.225"]],
+      ]),
       pool: "192.168.1.240-192.168.1.249",
     });
   });

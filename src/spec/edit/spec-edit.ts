@@ -4,8 +4,11 @@ import { CastleError } from "../../errors/castle-error.ts";
 import type { Castle } from "../castle.ts";
 import { formatFaults } from "../fault-text.ts";
 import { parseSpec } from "../parse.ts";
+import type { PoolSpec } from "../schema-nodes.ts";
 import type { Spec } from "../schema.ts";
-import { type Layout, layoutOf } from "./layout.ts";
+import { type Layout, layoutOf, listNodeAddresses } from "./layout.ts";
+import { planMemberChanges } from "./member-changes.ts";
+import { BUILT_IN_POOLS, listPoolSections, locatePool } from "./pool-section.ts";
 import { lineDifference } from "./line-difference.ts";
 import { type YamlChange, editYaml } from "./yaml-edit.ts";
 import type { SpecFiles } from "../references.ts";
@@ -16,9 +19,6 @@ export interface EditedSpec {
   readonly castle: Castle;
 }
 
-type Group = "controlPlanes" | "workers";
-const NONE: readonly Group[] = [];
-
 /**
  * The castle.yaml that says this layout, with as few changes as say it: a count where the addresses go on from the
  * first, a list where they do not; what was a default of the lab and would move with the change is written out.
@@ -26,14 +26,15 @@ const NONE: readonly Group[] = [];
  */
 export function editLayout(text: string, file: string, wanted: Layout, files?: SpecFiles): EditedSpec {
   const { castle, spec } = parseOrThrow(text, file, files);
-  for (const pinned of [NONE, ["workers"], ["controlPlanes", "workers"]] as const) {
+  const { names: _names, ...addresses } = wanted;
+  for (const pinned of [[], ["workers"], BUILT_IN_POOLS]) {
     const edited = editYaml(text, changesFor(spec, castle, wanted, pinned));
     const after = parseSpec(edited, file, files);
-    if ("castle" in after && isDeepStrictEqual(layoutOf(after.castle), wanted)) {
+    if ("castle" in after && isDeepStrictEqual(layoutOf(after.castle), addresses)) {
       return { text: edited, castle: after.castle };
     }
   }
-  const edited = editYaml(text, changesFor(spec, castle, wanted, ["controlPlanes", "workers"]));
+  const edited = editYaml(text, changesFor(spec, castle, wanted, BUILT_IN_POOLS));
   parseOrThrow(edited, file, files);
   throw new Error("the edited spec has no fault and another layout");
 }
@@ -41,7 +42,7 @@ export function editLayout(text: string, file: string, wanted: Layout, files?: S
 /**
  * The smallest edit of the present file, or of its text before castle's own edits: a way back leads to the
  * bytes that a person wrote.
- * @param former texts that differ from this one in their layout only, the newest first
+ * @param former texts that castle has edited into this one, the newest first
  */
 export function smallestEdit(
   { text, former }: { readonly text: string; readonly former: readonly string[] },
@@ -49,17 +50,32 @@ export function smallestEdit(
   wanted: Layout,
   files?: SpecFiles,
 ): EditedSpec {
-  let smallest = editLayout(text, file, wanted, files);
-  let lines = lineDifference(text, smallest.text).length;
+  const direct = editLayout(text, file, wanted, files);
+  let [smallest, lines] = [direct, lineDifference(text, direct.text).length];
+  const existing = new Set(parseOrThrow(text, file, files).castle.nodes.map(({ name }) => name));
+  // A former text may have other names, card addresses or overrides for the nodes that exist now.
+  const describe = ({ castle }: EditedSpec) =>
+    castle.nodes.map((node) => (existing.has(node.name) ? node : node.name));
   for (const base of former) {
-    const edit = editLayout(base, file, wanted, files);
+    const edit = tryEdit(() => editLayout(base, file, wanted, files));
+    if (edit === undefined || !isDeepStrictEqual(describe(edit), describe(direct))) continue;
     const length = lineDifference(base, edit.text).length;
     if (length < lines) [smallest, lines] = [edit, length];
   }
   return smallest;
 }
 
-function parseOrThrow(text: string, file: string, files?: SpecFiles): { castle: Castle; spec: Spec } {
+function tryEdit(edit: () => EditedSpec): EditedSpec | undefined {
+  try {
+    return edit();
+  } catch (error) {
+    if (error instanceof CastleError) return undefined;
+    throw error;
+  }
+}
+
+/** @throws CastleError spec/invalid */
+export function parseOrThrow(text: string, file: string, files?: SpecFiles): { castle: Castle; spec: Spec } {
   const parsed = parseSpec(text, file, files);
   if (!("faults" in parsed)) return parsed;
   throw new CastleError("spec/invalid", {
@@ -73,41 +89,43 @@ function changesFor(
   spec: Spec,
   castle: Castle,
   wanted: Layout,
-  pinned: readonly Group[],
+  pinned: readonly string[],
 ): readonly YamlChange[] {
   const now = layoutOf(castle);
   return [
     ...(now.vip === wanted.vip ? [] : [{ path: ["network", "vip"], value: wanted.vip } as const]),
-    ...(["controlPlanes", "workers"] as const).flatMap((group) =>
-      groupChanges(group, spec.nodes?.[group] ?? {}, {
-        now: now[group],
-        wanted: wanted[group],
-        pin: pinned.includes(group),
+    ...[...listPoolSections(spec)].flatMap(([pool, section]) =>
+      groupChanges(pool, section, {
+        now: listNodeAddresses(now, pool),
+        wanted: listNodeAddresses(wanted, pool),
+        pin: pinned.includes(pool),
       }),
     ),
+    ...planMemberChanges(spec, castle, wanted),
+    ...(now.ingress === wanted.ingress
+      ? []
+      : [{ path: ["ingress", "address"], value: wanted.ingress } as const]),
     ...(wanted.pool === undefined || now.pool === wanted.pool
       ? []
       : [{ path: ["loadBalancer", "pool"], value: wanted.pool } as const]),
   ];
 }
 
-interface GroupSpec {
-  readonly count?: number | undefined;
-  readonly from?: string | undefined;
-  readonly addresses?: readonly string[] | undefined;
-}
-
 function groupChanges(
-  group: Group,
-  groupSpec: GroupSpec,
+  pool: string,
+  groupSpec: PoolSpec,
   { now, wanted, pin }: { now: readonly string[]; wanted: readonly string[]; pin: boolean },
 ): readonly YamlChange[] {
   if (isDeepStrictEqual(now, wanted) && !pin) return [];
-  const at = (key: string) => ["nodes", group, key] as const;
+  const at = (key: string) => [...locatePool(pool), key] as const;
   const [first] = wanted;
   if (first === undefined) {
     return [
       ...(groupSpec.count === 0 ? [] : [{ path: at("count"), value: 0 }]),
+      // The pool starts there again when it grows.
+      ...(groupSpec.addresses === undefined || BUILT_IN_POOLS.includes(pool)
+        ? []
+        : [{ path: at("from"), value: now[0] }]),
       { path: at("addresses"), value: undefined },
     ];
   }

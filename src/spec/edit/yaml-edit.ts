@@ -1,14 +1,14 @@
 import { isDeepStrictEqual } from "node:util";
-import { type Document, isMap, isPair, isScalar, isSeq, type Node, parseDocument } from "yaml";
+import { type Document, isMap, isNode, isPair, isScalar, isSeq, type Node, parseDocument } from "yaml";
 import type { Pair, YAMLMap, YAMLSeq } from "yaml";
 import { CastleError } from "../../errors/castle-error.ts";
-import { formatPath } from "../fault.ts";
+import { formatPath, type Path } from "../fault.ts";
 
 type Value = string | number | readonly string[];
 
 /** What shall stand at a path of castle.yaml; undefined: nothing. */
 export interface YamlChange {
-  readonly path: readonly [string, ...string[]];
+  readonly path: readonly [string, ...Path];
   readonly value: Value | undefined;
 }
 
@@ -36,8 +36,18 @@ export function editYaml(text: string, changes: readonly YamlChange[]): string {
   }
   // The last guard, against an anchor that is used elsewhere and against a fault of castle's own.
   const after = parseOrThrow(edited);
-  if (after.errors.length > 0 || !isDeepStrictEqual(after.toJS(), wanted)) throw notEditableError(changes);
+  if (after.errors.length > 0 || !hasValue(after, wanted)) throw notEditableError(changes);
   return edited;
+}
+
+function hasValue(document: Document.Parsed, wanted: unknown): boolean {
+  try {
+    return isDeepStrictEqual(document.toJS(), wanted);
+  } catch (error) {
+    // An alias whose anchor was deleted.
+    if (error instanceof ReferenceError) return false;
+    throw error;
+  }
 }
 
 function parseOrThrow(text: string): Document.Parsed {
@@ -46,8 +56,12 @@ function parseOrThrow(text: string): Document.Parsed {
 
 function splicesOf(text: string, change: YamlChange): readonly Splice[] {
   const document = parseOrThrow(text);
-  let node: Node | null = document.contents;
+  let node: unknown = document.contents;
   for (const [depth, key] of change.path.entries()) {
+    if (typeof key === "number") {
+      node = isSeq(node) ? node.items[key] : undefined;
+      continue;
+    }
     if (!isMap(node)) throw notEditableError([change]);
     const pair = pairOf(node, key);
     const rest = change.path.slice(depth + 1);
@@ -135,9 +149,7 @@ function insertKey(text: string, map: YAMLMap, key: string, value: string): Spli
   const first = map.items[0];
   if (last === undefined || first === undefined) throw notEditableError([{ path: [key], value }]);
   const indent = " ".repeat(keyStart(first) - lineStart(text, keyStart(first)));
-  const end = pairEnd(last);
-  // A block scalar ends behind its own line.
-  const at = text[end - 1] === "\n" ? end - (text[end - 2] === "\r" ? 2 : 1) : lineEnd(text, end);
+  const at = pairLineEnd(text, last);
   return { start: at, end: at, text: `${newline(text)}${indent}${key}: ${value}` };
 }
 
@@ -148,7 +160,7 @@ function removePair(text: string, map: YAMLMap, pair: Pair): Splice {
     const start = lineStart(text, keyStart(pair));
     return {
       start,
-      end: Math.min(text.length, lineEnd(text, pairEnd(pair)) + newline(text).length),
+      end: Math.min(text.length, pairLineEnd(text, pair) + newline(text).length),
       text: "",
     };
   }
@@ -158,9 +170,9 @@ function removePair(text: string, map: YAMLMap, pair: Pair): Splice {
   return { start: keyStart(pair), end: after === undefined ? pairEnd(pair) : keyStart(after), text: "" };
 }
 
-function flowText(rest: readonly string[], value: Value): string {
+function flowText(rest: Path, value: Value): string {
   const written = typeof value === "object" ? `[${value.join(", ")}]` : String(value);
-  return rest.reduceRight((inner, key) => `{ ${key}: ${inner} }`, written);
+  return rest.reduceRight<string>((inner, key) => `{ ${key}: ${inner} }`, written);
 }
 
 function pairOf(map: YAMLMap, key: string): Pair | undefined {
@@ -177,14 +189,18 @@ function keyStart({ key }: Pair): number {
 
 /** Behind the pair's last character, without the comments and line breaks that a block's range takes in. */
 function pairEnd(pair: Pair): number {
-  const value = valueOf(pair);
-  if ((isMap(value) || isSeq(value)) && value.flow !== true) {
-    const last: unknown = value.items.at(-1);
-    if (isPair(last)) return pairEnd(last);
-    if (isScalar(last)) return last.range?.[1] ?? 0;
-  }
-  const end = value?.range?.[1];
-  return end ?? (isScalar(pair.key) ? (pair.key.range?.[1] ?? 0) + 1 : 0);
+  return contentEnd(pair.value) ?? (isScalar(pair.key) ? (pair.key.range?.[1] ?? 0) + 1 : 0);
+}
+
+function contentEnd(node: unknown): number | undefined {
+  if (isPair(node)) return pairEnd(node);
+  if ((isMap(node) || isSeq(node)) && node.flow !== true) return contentEnd(node.items.at(-1));
+  return isNode(node) ? node.range?.[1] : undefined;
+}
+
+/** The end of the pair's last line. A block scalar includes its line break. */
+function pairLineEnd(text: string, pair: Pair): number {
+  return lineEnd(text, pairEnd(pair) - 1);
 }
 
 function startOf(node: unknown, change: YamlChange): number {
@@ -212,8 +228,10 @@ function newline(text: string): string {
   return text.includes("\r\n") ? "\r\n" : "\n";
 }
 
-function withValue(value: unknown, [key, ...rest]: readonly string[], put: Value | undefined): unknown {
+function withValue(value: unknown, [key, ...rest]: Path, put: Value | undefined): unknown {
   if (key === undefined) return put;
+  if (Array.isArray(value))
+    return value.map((item: unknown, index) => (index === key ? withValue(item, rest, put) : item));
   const map = isRecord(value) ? value : {};
   if (rest.length === 0 && put === undefined) {
     return Object.fromEntries(Object.entries(map).filter(([name]) => name !== key));

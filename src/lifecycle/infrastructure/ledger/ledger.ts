@@ -29,6 +29,9 @@ export type UnfinishedOperation =
       readonly verb: "scale";
       readonly controlPlanes: number;
       readonly workers: number;
+      /** The other pools that change. */
+      readonly pools?: Readonly<Record<string, number>> | undefined;
+      readonly prune?: boolean | undefined;
       readonly leaving: readonly string[];
     }
   /** A node that is being wiped because its etcd data is useless. */
@@ -226,6 +229,8 @@ const fileShape = z.object({
         verb: z.literal("scale"),
         controlPlanes: z.int(),
         workers: z.int(),
+        pools: z.record(z.string(), z.int()).optional(),
+        prune: z.boolean().optional(),
         leaving: z.array(z.string()),
       }),
       z.object({ verb: z.literal("ghosts"), node: z.string() }),

@@ -28,7 +28,11 @@ export function resumeCommand(unfinished: UnfinishedOperation | InterruptedResto
     case "replace":
       return `castle replace ${unfinished.node}`;
     case "scale":
-      return `castle scale --control-planes ${unfinished.controlPlanes} --workers ${unfinished.workers}`;
+      return [
+        `castle scale --control-planes ${unfinished.controlPlanes} --workers ${unfinished.workers}`,
+        ...Object.entries(unfinished.pools ?? {}).map(([pool, count]) => `--pool ${pool}=${count}`),
+        ...(unfinished.prune === true ? ["--prune"] : []),
+      ].join(" ");
     case "ghosts":
       return "castle ghosts --cure";
     case "restore":

@@ -1,0 +1,46 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import type { ScaleRequest } from "../../lifecycle/nodes/spec-edit.ts";
+import { parseRange } from "../../spec/address.ts";
+
+export interface ScaleRequestFlags {
+  readonly controlPlanes?: number;
+  readonly workers?: number;
+  readonly pool?: readonly string[];
+  readonly count?: number;
+  readonly names?: readonly string[];
+}
+
+/**
+ * Reads `--pool db=3`, and `--pool db` with its number as an argument, in `--count` or in `--workers`.
+ * @throws CastleError command/usage
+ */
+export function readScaleRequest(flags: ScaleRequestFlags, argument?: number): ScaleRequest {
+  const { controlPlanes, count, names = [] } = flags;
+  // CASTLE_POOL may be set for castle shift, where it is a range of addresses.
+  const pools = (flags.pool ?? []).filter((word) => parseRange(word) === undefined);
+  const bare = pools.filter((word) => !word.includes("="));
+  const isWorkersLent = bare.length > 0 && (count ?? argument) === undefined;
+  const numbers = [count, argument, isWorkersLent ? flags.workers : undefined].filter(
+    (number) => number !== undefined,
+  );
+  if (bare.length > 1 || bare.length !== numbers.length)
+    throw usageError("each pool needs exactly one number of nodes");
+  const entries = [
+    ...Object.entries({ controlPlanes, workers: isWorkersLent ? undefined : flags.workers }),
+    ...pools.map((word) => (bare.includes(word) ? ([word, numbers[0]] as const) : parsePoolCount(word))),
+  ].flatMap(([pool, number]) => (number === undefined ? [] : [[pool, number] as const]));
+  const counts = Object.fromEntries(entries);
+  if (Object.keys(counts).length < entries.length) throw usageError("a pool is given twice");
+  if (names.length > 0 && entries.length !== 1) throw usageError("--names needs exactly one pool to scale");
+  return { counts, names: new Map(entries.map(([pool]) => [pool, names])) };
+}
+
+function parsePoolCount(word: string): readonly [string, number] {
+  const [, pool, number] = /^(.+)=(\d+)$/.exec(word) ?? [];
+  if (pool === undefined) throw usageError(`--pool is ${word}, expected a name and a whole number`);
+  return [pool, Number(number)];
+}
+
+function usageError(message: string): CastleError {
+  return new CastleError("command/usage", { message, hint: "castle scale --pool NAME=N" });
+}

@@ -1,0 +1,121 @@
+import { z } from "zod";
+import { CastleError } from "../../../errors/castle-error.ts";
+import { ignoreFailure } from "../../../errors/failure.ts";
+import { ownershipTag } from "../../../infra/ownership.ts";
+import { type Machine, withProxmox } from "../../../infra/proxmox-client.ts";
+import { readState } from "../../../infra/state-file.ts";
+import { readResource } from "../../../kubernetes/read-resource.ts";
+import type { Castle, CastleNode } from "../../../spec/castle.ts";
+import { controlPlanes } from "../../../spec/control-planes.ts";
+import type { CastleRun } from "../../castle-run.ts";
+import { queryRunningCluster } from "../cluster-access.ts";
+import { readLedger } from "./ledger.ts";
+
+type Sources = Pick<CastleRun, "castle" | "home" | "infrastructure" | "store" | "signal">;
+
+const nodesShape = z.object({ items: z.array(z.object({ metadata: z.object({ name: z.string() }) })) });
+
+/**
+ * The machines of nodes that castle.yaml no longer lists with their name and VM id, under the names of these nodes. The
+ * castle's tag alone does not make a machine a node, because a clone has it too.
+ */
+export async function findUnlistedMachines(run: Sources): Promise<readonly Machine[]> {
+  const { castle, home, infrastructure, signal } = run;
+  const isListed = (machine: Machine) => castle.nodes.some((node) => isSameMachine(node, machine));
+  const machines = await withProxmox(infrastructure.proxmox, (client) => client.machines(signal));
+  const tagged = machines.filter(({ tags }) => tags.includes(ownershipTag(castle.name)));
+  if (tagged.every(isListed)) return [];
+  const [state, { unfinished }, nodes] = await Promise.all([
+    readState(home.terraform),
+    readLedger(home),
+    queryRunningCluster(run, (api, until) =>
+      readResource(api, { path: "/api/v1/nodes", shape: nodesShape, signal: until }),
+    ),
+  ]);
+  const unclaimed = new Set([
+    ...(nodes?.items ?? []).map(({ metadata }) => metadata.name),
+    ...(unfinished?.verb === "scale" ? unfinished.leaving : []),
+  ]);
+  for (const { name } of tagged.filter(isListed)) unclaimed.delete(name);
+  return tagged
+    .filter((machine) => !isListed(machine))
+    .flatMap((machine) => {
+      // The state has the node's name even if the machine was renamed in Proxmox.
+      const address = state.find((resource) => resource.machine?.vmid === machine.vmid)?.address;
+      const name = /\._?(?!taken-)(.+)$/.exec(address ?? "")?.[1];
+      if (name !== undefined) return [{ ...machine, name }];
+      return unclaimed.has(machine.name) ? [machine] : [];
+    })
+    .filter((machine) => !isListed(machine))
+    .sort((one, other) => one.vmid - other.vmid);
+}
+
+export function isSameMachine(
+  one: Pick<Machine, "name" | "vmid">,
+  other: Pick<Machine, "name" | "vmid">,
+): boolean {
+  return one.name === other.name && one.vmid === other.vmid;
+}
+
+/**
+ * Stops an operation that would take one node's machine for another's, or overlook one.
+ * @param allowsDeleted accepts machines whose name and VM id castle.yaml does not use
+ * @throws CastleError infra/plan-refused
+ */
+export async function assertMachinesListed(run: Sources, { allowsDeleted = false } = {}): Promise<void> {
+  // The operation itself reports a hypervisor that does not answer.
+  const machines = (await findUnlistedMachines(run).catch(ignoreFailure)) ?? [];
+  if (machines.every((machine) => allowsDeleted && describeReuse(run.castle, machine) === undefined)) return;
+  throw new CastleError("infra/plan-refused", {
+    ...explainUnlisted(run.castle, machines),
+    details: { machines },
+  });
+}
+
+export function explainUnlisted(
+  castle: Castle,
+  machines: readonly Machine[],
+): { readonly message: string; readonly hint: string } {
+  const names = machines.map(({ name }) => name).join(", ");
+  const reuses = machines.flatMap((machine) => describeReuse(castle, machine) ?? []);
+  const keepsEtcd = controlPlanes(castle).some((node) =>
+    machines.every(({ name, vmid }) => name !== node.name && vmid !== node.vmid),
+  );
+  const removal = keepsEtcd
+    ? `to drain ${names}, delete them with their disks, and create what castle.yaml lists: castle scale --prune`
+    : "because no control plane would remain, delete the castle with its data and raise it again: castle down, then castle up";
+  return {
+    message: `the edit of castle.yaml would destroy ${names}: ${reuses.length === 0 ? "no pool lists them" : `a node cannot change its name, its pool or its position (${reuses.join("; ")})`}`,
+    hint: `undo the edit; or, ${removal}`,
+  };
+}
+
+function describeReuse({ nodes }: Castle, { name, vmid }: Machine): string | undefined {
+  const moved = nodes.find((node) => node.name === name);
+  if (moved !== undefined) return `${name} is VM ${vmid} and would be VM ${moved.vmid}`;
+  const renamed = nodes.find((node) => node.vmid === vmid);
+  return renamed && `${name} would become ${renamed.name}`;
+}
+
+/** The nodes of the unlisted machines, as far as their removal needs them. */
+export async function readUnlistedNodes(run: Sources): Promise<readonly CastleNode[]> {
+  const { castle, infrastructure, signal } = run;
+  const [model] = castle.nodes;
+  if (model === undefined) throw new Error("a castle has a node");
+  const readNode = async (machine: Machine): Promise<CastleNode> => {
+    const { name, vmid, host, tags } = machine;
+    const options = await withProxmox(infrastructure.proxmox, (client) =>
+      client.options(machine, "current", signal),
+    );
+    const address = /\bip=([\d.]+)/.exec(options["ipconfig0"] ?? "")?.[1];
+    if (address === undefined) {
+      throw new CastleError("infra/plan-refused", {
+        message: `The address of ${name} is unknown: VM ${vmid} on ${host} has none in ipconfig0`,
+        hint: `put ${name} back into castle.yaml, then remove it with castle scale`,
+      });
+    }
+    const role = tags.includes("controlplane") ? "controlplane" : "worker";
+    return { ...model, name, role, vmid, host, address };
+  };
+  return Promise.all((await findUnlistedMachines(run)).map(readNode));
+}

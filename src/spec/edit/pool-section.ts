@@ -1,0 +1,18 @@
+import type { PoolSpec } from "../schema-nodes.ts";
+import type { Spec } from "../schema.ts";
+
+/** The pools that every castle has, beside those of nodes.pools. */
+export const BUILT_IN_POOLS: readonly string[] = ["controlPlanes", "workers"];
+
+/** What castle.yaml says of each pool, including the empty ones. */
+export function listPoolSections({ nodes }: Pick<Spec, "nodes">): ReadonlyMap<string, PoolSpec> {
+  return new Map<string, PoolSpec>([
+    ["controlPlanes", nodes?.controlPlanes ?? {}],
+    ["workers", nodes?.workers ?? {}],
+    ...Object.entries(nodes?.pools ?? {}),
+  ]);
+}
+
+export function locatePool(pool: string): readonly [string, ...string[]] {
+  return BUILT_IN_POOLS.includes(pool) ? ["nodes", pool] : ["nodes", "pools", pool];
+}
