@@ -166,7 +166,7 @@ export async function assertRunsCilium(kernel = hostKernel): Promise<void> {
   if (missing.length === 0) return;
   throw new CastleError("lan/kernel-feature-missing", {
     message: `Linux ${kernel.release} lacks what Cilium needs: ${missing.join(", ")}`,
-    hint: "boot your distribution's standard kernel with cgroup v2, or use network.cni: flannel in the lab",
+    hint: "boot this host with your distribution's standard kernel and cgroup v2",
   });
 }
 

@@ -29,3 +29,8 @@ it("only a castle with metrics-server needs its parts", () => {
   expect(partSets({ gitops, monitoring })).toEqual(["machines", "platform", "castle-metrics"]);
   expect(partSets({ monitoring })).toEqual(["machines"]);
 });
+
+it("asks for Cilium only where the spec names it, with or without a platform", () => {
+  expect(partSets({ network: { cni: "cilium" } })).toEqual(["machines", "cilium"]);
+  expect(partSets({ gitops, network: { cni: "none" } })).toEqual(["machines", "platform"]);
+});

@@ -33,3 +33,7 @@ it("are built for Linux where they end in an image", () => {
   );
   expect(pieces.map(({ wanted }) => wanted)).toEqual([false, false, false]);
 });
+
+it("have Cilium's chart, and none of its programs", () => {
+  expect(rackParts({ network: { cni: "cilium" } }, partsCatalogue)).toEqual(["cilium-chart"]);
+});

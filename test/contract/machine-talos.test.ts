@@ -119,16 +119,23 @@ describe.skipIf(!canRunLab)("a Talos node in a container", () => {
       root: { path: "root" },
       process: {
         cwd: "/",
+        capabilities: {
+          bounding: ["CAP_SYS_RESOURCE", "CAP_KILL"],
+          permitted: ["CAP_KILL", "CAP_SYS_RESOURCE"],
+        },
         env: ["PATH=/usr/bin"],
-        args: ["sh", "-c", "cat /proc/mounts; ls /proc/sys/net/core; stat -c 'cgroup %i' /cgroup"],
+        args: ["sh", "-c", "cat /proc/mounts; ls /proc/sys/net/core; stat -c 'cgroup %i' /sys/fs/cgroup"],
       },
       mounts: [
         { destination: "/proc", type: "proc", source: "proc" },
         ...["/usr", "/lib", "/lib64"].map((path) => bind(path, path, "ro")),
         bind("/proc/sys/kernel", "/host/proc/sys/kernel"),
-        bind("/run/cilium/cgroupv2", "/cgroup"),
+        bind("/sys/fs/cgroup", "/sys/fs/cgroup"),
       ],
-      annotations: { "io.kubernetes.cri.sandbox-namespace": "kube-system" },
+      annotations: {
+        "io.kubernetes.cri.sandbox-namespace": "kube-system",
+        "io.kubernetes.cri.sandbox-name": "cilium-x",
+      },
       linux: { cgroupsPath: "/pod", namespaces: [{ type: "pid" }, { type: "mount" }] },
     };
     const names = machineNames({ lab: NAME, state: lab.state }, 211);
@@ -149,7 +156,7 @@ describe.skipIf(!canRunLab)("a Talos node in a container", () => {
     }
     expect(stdout).not.toMatch(/bpf_jit_enable|default_qdisc|fb_tunnels|netdev_max_backlog/);
     const own = (await cgroupFolders(names.cgroup)).find((path) => existsSync(join(path, "cgroup.type")));
-    expect(stdout).toContain(" /cgroup cgroup2 ");
+    expect(stdout).toContain(" /sys/fs/cgroup cgroup2 ");
     expect(stdout.split("\n")).toContain(`cgroup ${(await stat(own ?? "")).ino}`);
   });
 

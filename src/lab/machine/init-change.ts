@@ -15,6 +15,8 @@ import { bind, type InitChange, type Mount, tmpfs } from "./oci-spec.ts";
  * - The kubelet gets all mounts below /sys, and no way back. Talos binds only the top one there, which on a host with
  *   cgroup v1 has no controllers in it; and where its mounts reach the node again, they double with every restart.
  * - Privileged pods get a new, writable /proc. Cilium's settings are read-only there.
+ * - Cilium's pods run with the values for a rack: their /sys/fs/cgroup is the machine's cgroup v2 on every host, and they
+ *   do without CAP_SYS_RESOURCE where the host lacks it.
  * - Without CAP_SYS_RESOURCE the kernel refuses to lower an oom_score_adj, and runc gives up over that: a negative score
  *   becomes 0.
  * - Talos' own containers and the pods of kube-system get the machine's settings of Go's runtime. Other pods do not.
@@ -83,6 +85,10 @@ const READ_ONLY_PATHS = JSON.stringify(CILIUM_SYSCTLS.map((key) => `/proc/sys/${
 /** Other pods have all of /proc/sys read-only, or a user namespace. */
 const PRIVILEGED_PROC = String.raw`/${POD_NAMESPACE}/ { /"(readonlyPaths|uidMappings)":/! s#"linux":\{#&"readonlyPaths":${READ_ONLY_PATHS},#; }`;
 
+const CILIUM_POD = '/"io.kubernetes.cri.sandbox-name":"cilium-/';
+const CILIUM_MOUNT = `${CILIUM_POD} s#"source":"/sys/fs/cgroup"#"source":"${CILIUM_CGROUP}"#`;
+const CILIUM_CAPABILITIES = `${CILIUM_POD} s/,"CAP_SYS_RESOURCE"|"CAP_SYS_RESOURCE",?//g`;
+
 /** Before a container's own variables, so that those win. */
 function prependEnvironment(environment: readonly string[]): readonly string[] {
   if (environment.length === 0) return [];
@@ -93,10 +99,11 @@ function prependEnvironment(environment: readonly string[]): readonly string[] {
 /** @param environment NAME=VALUE of letters and digits, for the containers of Talos and Kubernetes */
 export function runcWrapper(capabilities: readonly string[], environment: readonly string[] = []): string {
   const changes = [
+    CILIUM_MOUNT,
     KUBELET_PROC,
     KUBELET_MOUNTS,
     PRIVILEGED_PROC,
-    ...(capabilities.includes(CAPABILITY) ? [] : [NO_NEGATIVE_SCORE]),
+    ...(capabilities.includes(CAPABILITY) ? [] : [NO_NEGATIVE_SCORE, CILIUM_CAPABILITIES]),
     ...prependEnvironment(environment),
   ];
   return `#!/bin/sh
