@@ -18,6 +18,7 @@ import { loadBalancerAddress } from "./diseases/load-balancer-address.ts";
 import { loadBalancerSilent } from "./diseases/load-balancer-silent.ts";
 import { missingConfig } from "./diseases/missing-config.ts";
 import { outOfMemory } from "./diseases/out-of-memory.ts";
+import { podNetwork } from "./diseases/pod-network.ts";
 import { podPending } from "./diseases/pod-pending.ts";
 import { podSecurity } from "./diseases/pod-security.ts";
 import { poolClash } from "./diseases/pool-clash.ts";
@@ -64,6 +65,7 @@ export const diseases: readonly Disease[] = [
   kubeletEnded,
   versionSkew,
   secretsOutOfStep,
+  podNetwork,
   clusterDns,
   ...applicationDiseases,
   poolClash,

@@ -198,6 +198,7 @@ export interface WorkloadState {
   readonly name: string;
   readonly wanted: number;
   readonly ready: number;
+  readonly isNetworkAgent?: true;
 }
 
 /** The nodes that answered. */

@@ -7,7 +7,7 @@ import { openLabRegistry } from "../../context/platform-inputs.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
 import { openRegistry } from "../../image/open-registry.ts";
 import { asSubsteps, type Report, runStep } from "../../journal/step.ts";
-import { assertBootable } from "../../lab/host-kernel.ts";
+import { assertBootable, assertRunsCilium } from "../../lab/host-kernel.ts";
 import { findReleases } from "../../parts/releases.ts";
 import type { Infrastructure } from "../../lifecycle/infrastructure.ts";
 import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
@@ -44,6 +44,7 @@ export async function rehearseOnTwin(
   assertRoot(context);
   assertBootable(findReleases(plan.targets).talos, () => "upgrade without --rehearse");
   const { castle, signal } = context;
+  if (castle.network.cni === "cilium") await assertRunsCilium();
   const step = { id: "rehearsal", title: "Rehearsal on a twin in a lab" };
   return runStep(context.report, step, async () => {
     const report = reportTwin(context.report);

@@ -29,8 +29,10 @@ export const dns: Check = {
 };
 
 /** The objects' state and, if they are healthy, the name servers' own responses. */
-function checkClusterDns({ objects, nameServers }: Examination): readonly Finding[] {
+function checkClusterDns({ castle, objects, nameServers }: Examination): readonly Finding[] {
   if (objects.silent !== undefined || objects.unread.has("EndpointSlice")) return [];
+  // The user's own name server may have another Service.
+  if (!castle.network.coreDns && findClusterDns(objects.objects) === undefined) return [];
   if (listReadyDnsPods(objects.objects).length === 0) {
     return [
       criticalFinding(

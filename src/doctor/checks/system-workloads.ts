@@ -1,28 +1,58 @@
+import type { Network } from "../../spec/castle.ts";
 import type { Check } from "../check.ts";
+import type { ClusterExamination } from "../examination.ts";
+import type { Finding } from "../finding.ts";
+import {
+  describeReadiness,
+  findSystemWorkload,
+  INSTALL_NETWORK,
+  lacksNetwork,
+  listAgents,
+  nameWorkload,
+  POD_NETWORK,
+  type SystemWorkload,
+} from "../pod-network.ts";
 
-/** What every pod of the castle needs; Talos installs it. */
-export const SYSTEM_WORKLOADS = [
-  { kind: "DaemonSet", name: "kube-proxy" },
-  { kind: "DaemonSet", name: "kube-flannel" },
-  { kind: "Deployment", name: "coredns" },
-] as const;
+const CILIUM_OPERATOR = "cilium-operator";
+
+/** What every pod of the cluster needs. */
+export function listSystemWorkloads(
+  network: Network,
+  cluster: ClusterExamination,
+): readonly SystemWorkload[] {
+  const expect = (isConfigured: boolean, kind: SystemWorkload["kind"], name: string) =>
+    isConfigured
+      ? [findSystemWorkload(cluster, kind, name)]
+      : cluster.workloads.filter(
+          (one) => one.namespace === "kube-system" && one.name === name && one.wanted > 0,
+        );
+  return [
+    ...expect(network.kubeProxy, "DaemonSet", "kube-proxy"),
+    ...listAgents(network, cluster),
+    ...expect(network.cni === "cilium", "Deployment", CILIUM_OPERATOR),
+    ...expect(network.coreDns, "Deployment", "coredns"),
+  ];
+}
 
 export const systemWorkloads: Check = {
   id: "system-workloads",
-  title: "kube-proxy, the pod network and CoreDNS are ready",
-  judge: ({ cluster }) => {
+  title: "The pod network, Services and cluster DNS are ready",
+  judge: ({ castle: { network }, cluster }) => {
     if (cluster.silent !== undefined) return { unknown: cluster.silent };
-    return SYSTEM_WORKLOADS.flatMap(({ kind, name }) => {
-      const found = cluster.workloads.find(
-        (one) => one.kind === kind && one.namespace === "kube-system" && one.name === name,
-      );
-      if (found !== undefined && found.wanted > 0 && found.ready >= found.wanted) return [];
+    if (lacksNetwork(network, cluster)) {
+      return [{ severity: "critical", object: POD_NETWORK, message: "no CNI runs", fix: INSTALL_NETWORK }];
+    }
+    return listSystemWorkloads(network, cluster).flatMap((workload): Finding[] => {
+      const { kind, namespace, name, ready, wanted } = workload;
+      // Cilium's chart asks for two operators, and a node takes only one.
+      const possible = name === CILIUM_OPERATOR ? Math.min(wanted, cluster.nodes.length) : wanted;
+      if (ready > 0 && ready >= possible) return [];
       return [
         {
-          severity: found?.ready === 0 || found === undefined ? ("critical" as const) : ("warning" as const),
-          object: `${kind} kube-system/${name}`,
-          message: found === undefined ? "it is not there" : `${found.ready} of ${found.wanted} are ready`,
-          fix: `castle kubectl -- -n kube-system describe ${kind.toLowerCase()} ${name}`,
+          severity: ready === 0 ? "critical" : "warning",
+          object: nameWorkload(workload),
+          message: describeReadiness(workload),
+          fix: `castle kubectl -- -n ${namespace} describe ${kind.toLowerCase()} ${name}`,
         },
       ];
     });

@@ -1,18 +1,15 @@
 import type { Check } from "../check.ts";
 import { markApplication } from "./application-name.ts";
-import { SYSTEM_WORKLOADS } from "./system-workloads.ts";
+import { listSystemWorkloads } from "./system-workloads.ts";
 
 export const workloads: Check = {
   id: "workloads",
   title: "Everything that Kubernetes should run is ready",
-  judge: ({ cluster, objects }) => {
+  judge: ({ castle, cluster, objects }) => {
     if (cluster.silent !== undefined) return { unknown: cluster.silent };
+    const system = listSystemWorkloads(castle.network, cluster);
     return cluster.workloads
-      .filter(({ wanted, ready }) => ready < wanted)
-      .filter(
-        ({ namespace, name }) =>
-          namespace !== "kube-system" || !SYSTEM_WORKLOADS.some((one) => one.name === name),
-      )
+      .filter((one) => one.ready < one.wanted && !system.includes(one))
       .map(({ kind, namespace, name, wanted, ready }) => ({
         severity: ready === 0 ? ("critical" as const) : ("warning" as const),
         object: `${kind} ${namespace}/${name}`,

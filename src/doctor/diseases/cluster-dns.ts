@@ -23,6 +23,7 @@ function notReadyDiagnosis(input: DoctorInput, service: ServiceObject): Diagnosi
   return {
     severity: "critical",
     object: CLUSTER_DNS_SERVICE,
+    explainedBy: [CLUSTER_DNS_SERVICE],
     message: "names do not resolve in any pod: no CoreDNS is ready",
     evidence: [
       describeService(service),

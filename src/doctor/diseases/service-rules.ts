@@ -1,15 +1,16 @@
 import { z } from "zod";
+import { isNetworkAgent } from "../../kubernetes/network-agents.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { DoctorInput, Disease, DiagnosisBody } from "../disease.ts";
 import type { ExposedPort, Examination } from "../examination.ts";
 import { type Hop, traceHops } from "../open-ports.ts";
 import { hasLabels } from "../manifests/pods.ts";
-import { objectName } from "../manifests/manifest.ts";
+import { type Manifest, objectName } from "../manifests/manifest.ts";
 import { type ServiceObject, services } from "../manifests/services.ts";
 import { describeMac, findHolders } from "../address-holders.ts";
 import { kubectlCommand } from "../remedy.ts";
 
-const Pod = z.object({ spec: z.object({ nodeName: z.string().optional() }) });
+const Pod = z.object({ spec: z.looseObject({ nodeName: z.string().optional() }) });
 
 /** Both ends are healthy: a node takes the connection, the pods listen, and the node does not forward to them. */
 export const serviceRules: Disease = {
@@ -73,7 +74,9 @@ function lostConnectionDiagnosis(
   { service, unreachable, workingPath, announcingNode }: LostConnection,
 ): DiagnosisBody {
   const { address, port: outside } = workingPath.door;
-  const proxy = findKubeProxy(input, announcingNode);
+  const { kubeProxy } = examination.castle.network;
+  const proxy = findProxy(input, announcingNode, kubeProxy);
+  const program = kubeProxy ? "kube-proxy" : "CNI agent";
   return {
     severity: "critical",
     object: objectName(service.manifest),
@@ -86,24 +89,23 @@ function lostConnectionDiagnosis(
           `Pod ${pod} on ${node ?? "no node"} listens on ${[...ports.values()].join(", ")}`,
       ),
       proxy === undefined
-        ? `no kube-proxy runs on ${announcingNode.name}`
-        : `Pod kube-system/${proxy} writes that node's rules`,
+        ? `no ${program} runs on ${announcingNode.name}`
+        : `${objectName(proxy)} writes that node's rules`,
     ],
-    fix: `kube-proxy on ${announcingNode.name} writes its rules anew when it starts`,
+    fix: `the ${program} on ${announcingNode.name} writes its rules anew when it starts`,
     command:
       proxy === undefined
-        ? kubectlCommand(input, "-n kube-system get daemonset kube-proxy")
-        : kubectlCommand(input, `-n kube-system delete pod ${proxy}`),
+        ? kubectlCommand(input, kubeProxy ? "-n kube-system get daemonset kube-proxy" : "get daemonsets -A")
+        : kubectlCommand(input, `-n ${proxy.namespace} delete pod ${proxy.name}`),
     symptoms: unreachable.map(({ port }) => `${address}:${port}`),
   };
 }
 
-function findKubeProxy({ manifests }: DoctorInput, node: CastleNode): string | undefined {
-  return manifests.find(
-    ({ kind, namespace, labels, body }) =>
-      kind === "Pod" &&
-      namespace === "kube-system" &&
-      hasLabels(labels, { "k8s-app": "kube-proxy" }) &&
-      Pod.safeParse(body).data?.spec.nodeName === node.name,
-  )?.name;
+/** The pod that writes a node's rules for Services. */
+function findProxy({ manifests }: DoctorInput, node: CastleNode, kubeProxy: boolean): Manifest | undefined {
+  return manifests.find(({ kind, labels, body }) => {
+    const spec = kind === "Pod" ? Pod.safeParse(body).data?.spec : undefined;
+    if (spec?.nodeName !== node.name) return false;
+    return kubeProxy ? hasLabels(labels, { "k8s-app": "kube-proxy" }) : isNetworkAgent(spec);
+  });
 }

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { reportsReady } from "../../kubernetes/conditions.ts";
+import { daemonSetShape, isNetworkAgent } from "../../kubernetes/network-agents.ts";
 import type { ClusterExamination, ClusterNodeState, PodState, WorkloadState } from "../examination.ts";
 import type { ClusterObjects, ObjectKind } from "../manifests/cluster-objects.ts";
 
@@ -23,10 +24,7 @@ const Pod = z.object({
   spec: z.object({ nodeName: z.string().optional() }),
   status: z.object({ conditions }),
 });
-const DaemonSet = z.object({
-  metadata,
-  status: z.object({ desiredNumberScheduled: z.number().default(0), numberReady: z.number().default(0) }),
-});
+const DaemonSet = daemonSetShape.extend({ metadata });
 /** Deployments and StatefulSets. */
 const Replicated = z.object({
   metadata,
@@ -62,8 +60,11 @@ export function clusterState({
     nodes: all("Node", Node).map((node) => nodeState(node, renewals.get(node.metadata.name))),
     pods: all("Pod", Pod).map(podState),
     workloads: [
-      ...all("DaemonSet", DaemonSet).map((one) =>
-        workload("DaemonSet", one.metadata, one.status.desiredNumberScheduled, one.status.numberReady),
+      ...all("DaemonSet", DaemonSet).map(
+        (one): WorkloadState => ({
+          ...workload("DaemonSet", one.metadata, one.status.desiredNumberScheduled, one.status.numberReady),
+          ...(isNetworkAgent(one.spec?.template.spec) ? { isNetworkAgent: true } : {}),
+        }),
       ),
       ...(["Deployment", "StatefulSet"] as const).flatMap((kind) =>
         all(kind, Replicated).map(({ metadata, spec, status }) =>

@@ -34,14 +34,24 @@ function annotationsOf({ metadata }: TalosObject): object {
   return typeof annotations === "object" && annotations !== null ? annotations : {};
 }
 
+export interface TalosManifests {
+  /** kube-proxy, CoreDNS, flannel, and what nodes need to join. */
+  readonly own: readonly TalosObject[];
+  /** The user's inline manifests, extra manifests and CNI URLs. */
+  readonly extra: readonly TalosObject[];
+}
+
+/** The IDs of the user's manifests have a higher number, or a URL after it. */
+const OWN_ID = /^[01]\d-[\w-]+$/;
+
 /**
- * What Talos installs in the cluster (kube-proxy, CoreDNS, flannel, the nodes' way in), as its nodes render it at present.
+ * What Talos installs in the cluster, as its nodes render it at present.
  * @throws CastleError talos/unreachable
  */
 export async function readTalosManifests(
   { castle, signal }: Pick<CastleRun, "castle" | "signal">,
   clients: NodeClients,
-): Promise<readonly TalosObject[]> {
+): Promise<TalosManifests> {
   let reasons = "";
   const lists = await firstSuccess(
     controlPlanes(castle).map(async (node) =>
@@ -51,7 +61,11 @@ export async function readTalosManifests(
       reasons = failures.map(({ message }) => message).join("; ");
     },
   );
-  if (lists !== undefined) return lists.flatMap(({ spec }) => spec);
+  if (lists !== undefined) {
+    const select = (isOwn: boolean) =>
+      lists.flatMap(({ id, spec }) => (OWN_ID.test(id) === isOwn ? spec : []));
+    return { own: select(true), extra: select(false) };
+  }
   throw new CastleError("talos/unreachable", {
     message: `No control plane reports Talos' manifests: ${reasons}`,
     hint: "castle status",

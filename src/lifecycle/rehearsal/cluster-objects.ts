@@ -24,17 +24,22 @@ export interface ClusterContent {
 
 const PARALLEL_CALLS = 4;
 
-/** What Kubernetes writes by itself, all the time or at its own upgrade. */
+/** What Kubernetes, Cilium and Calico write by themselves, all the time or at an upgrade. */
 const OWN_KINDS: ReadonlySet<string> = new Set([
   "APIService",
+  "BlockAffinity",
   "CSINode",
   "CertificateSigningRequest",
+  "CiliumEndpointSlice",
+  "CiliumIdentity",
   "ComponentStatus",
   "ControllerRevision",
   "EndpointSlice",
   "Endpoints",
   "Event",
   "FlowSchema",
+  "IPAMBlock",
+  "IPAMHandle",
   "IPAddress",
   "Lease",
   "LeaseCandidate",

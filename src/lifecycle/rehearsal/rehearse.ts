@@ -13,6 +13,7 @@ import { upgradeCastle, type UpgradeTools } from "../upgrade/upgrade.ts";
 import { runWithVersions } from "../upgrade/versions-edit.ts";
 import { type ClusterContent, findChangedObjects, readContent } from "./cluster-objects.ts";
 import { findRefused, findUnservedVersions, listDeadWebhooks } from "./refused-objects.ts";
+import { waitForTwinNetwork } from "./twin-network.ts";
 import { dropUnmetBudgets } from "./unmet-budgets.ts";
 import { findBrokenWorkloads, lacksImage, restartPods, settleWorkloads, type Workload } from "./workloads.ts";
 
@@ -59,6 +60,7 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
   const budgets: string[] = [];
   try {
     const before = await look({ id: "before", title: "The twin as it is" }, async () => {
+      await waitForTwinNetwork(run, api);
       const workloads = await settleWorkloads(api, waiting);
       budgets.push(...(await dropUnmetBudgets(api, workloads, signal)));
       const content = await readContent(api, signal);

@@ -1,13 +1,13 @@
-import type { Castle, CastleNode, UserPatch } from "../../spec/castle.ts";
+import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { ownImage } from "../../spec/defaults.ts";
 import { versions } from "../../versions.ts";
 import { throwawayHypervisor } from "../throwaway-hypervisor.ts";
 import type { Versions } from "../../spec/versions.ts";
-import { isJsonPatch } from "../../spec/user-patches.ts";
+import { selectPortable } from "./portable-patches.ts";
 
 /**
  * The same castle in a lab of its own: the same nodes under the same names and addresses, so that every object of its
- * backup fits. What Flux installs is in the backup, and is not installed again.
+ * backup fits. The pod network and what Flux installs are in the backup, and are not installed again.
  */
 export function createTwinSpec(castle: Castle, running: Versions): Castle {
   const { name, network, hypervisor, nodes, talos } = castle;
@@ -25,7 +25,7 @@ export function createTwinSpec(castle: Castle, running: Versions): Castle {
         : { vipWarden: ownImage(undefined, "vip-warden", versions.vipWarden) }),
       dns: [gateway],
       ntp: [],
-      cni,
+      cni: cni === "cilium" ? "none" : cni,
       kubeProxy,
       coreDns,
     },
@@ -45,23 +45,4 @@ export function createTwinSpec(castle: Castle, running: Versions): Castle {
 
 function keepPortablePatches(node: CastleNode): CastleNode {
   return { ...node, patches: selectPortable(node.patches) };
-}
-
-/** What patches say of the cluster and the kubelet; the rest is for disks, cards and kernels that a lab does not have. */
-function selectPortable(patches: readonly UserPatch[]): readonly UserPatch[] {
-  return patches.flatMap((patch): UserPatch[] => {
-    if (isJsonPatch(patch.content)) {
-      const content = patch.content.filter(({ path }) => /^\/(?:cluster|machine\/kubelet)\b/.test(path));
-      return content.length === 0 ? [] : [{ ...patch, content }];
-    }
-    const { cluster, machine, ...document } = patch.content;
-    if ("kind" in document) return [];
-    const kubelet =
-      typeof machine === "object" && machine !== null && "kubelet" in machine && machine.kubelet;
-    const portable = {
-      ...(cluster === undefined ? {} : { cluster }),
-      ...(kubelet === false || kubelet === undefined ? {} : { machine: { kubelet } }),
-    };
-    return Object.keys(portable).length === 0 ? [] : [{ ...patch, content: portable }];
-  });
 }

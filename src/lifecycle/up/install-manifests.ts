@@ -22,7 +22,7 @@ export async function installManifests(
   const api = new KubernetesApi(access);
   const apply = () =>
     readTalosManifests(run, clients)
-      .then((manifests) => applyTalosManifests(api, manifests, run.signal))
+      .then(({ own }) => applyTalosManifests(api, own, run.signal))
       .then(() => true, ignoreFailure);
   try {
     await tryPoll(apply, { interval: POLL_INTERVAL_MS, timeout: TIMEOUT_MS, signal: run.signal });

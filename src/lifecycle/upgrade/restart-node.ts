@@ -1,6 +1,7 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { listReadyAgents } from "../../kubernetes/network-agents.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { poll } from "../../support/poll.ts";
 import { getVersion } from "../../talos/machine.ts";
@@ -12,6 +13,8 @@ import type { NodeClients } from "../infrastructure/node-clients.ts";
 import type { PowerControl } from "../infrastructure/power-control.ts";
 import { withDrainedNode } from "../drain/drain-node.ts";
 import { openApiWithout } from "../infrastructure/direct-api.ts";
+import { withApiRetry } from "../infrastructure/cluster-access.ts";
+import { waitForNodeNetwork } from "./node-network.ts";
 
 export interface RestartContext {
   readonly run: CastleRun;
@@ -43,10 +46,12 @@ export async function restartNode(
   const api = await openApiWithout(run, node);
   try {
     await withDrainedNode(run, api, node.name, async () => {
+      const agents = await withApiRetry(run, () => listReadyAgents(api, node.name, signal));
       await assertAllowed();
       const before = await readBootId(await clients.trusted(node), { signal });
       await begin(api, before);
       await waitForRestart(context, node, { before, to });
+      await waitForNodeNetwork(run, api, node.name, agents);
     });
   } finally {
     api.close();

@@ -8,6 +8,7 @@ import { poll } from "../../support/poll.ts";
 import type { TalosObject } from "../../talos/kubernetes-components.ts";
 import { applyTalosManifests, readTalosManifests } from "../infrastructure/talos-manifests.ts";
 import { pullAhead } from "./pull-ahead.ts";
+import { selectManifests } from "./select-manifests.ts";
 import type { UpgradeContext } from "./upgrade-kubernetes.ts";
 
 /**
@@ -17,7 +18,7 @@ import type { UpgradeContext } from "./upgrade-kubernetes.ts";
  */
 export async function syncManifests(context: UpgradeContext): Promise<{ detail: string }> {
   const { run, clients, api } = context;
-  const manifests = await readTalosManifests(run, clients);
+  const manifests = await selectManifests(run, api, await readTalosManifests(run, clients));
   await pullNetworkImages(context, manifests);
   await applyTalosManifests(api, manifests, run.signal);
   const workloads = manifests.filter(({ kind }) => kind === "DaemonSet" || kind === "Deployment");
@@ -94,7 +95,7 @@ async function checkRollout(
   signal: AbortSignal,
 ): Promise<boolean> {
   const { kind, metadata } = object;
-  const path = `/apis/apps/v1/namespaces/${metadata.namespace}/${kind.toLowerCase()}s/${metadata.name}`;
+  const path = `/apis/apps/v1/namespaces/${metadata.namespace ?? "default"}/${kind.toLowerCase()}s/${metadata.name}`;
   try {
     const found = await readIfExists(api, { path, shape: workloadShape, signal });
     return found !== undefined && isRolledOut(found);

@@ -144,3 +144,13 @@ test("Talos' daemon sets stay as they are while a node cannot pull their image",
   });
   expect(nodes.applied).toEqual([]);
 });
+
+test("no node pulls kube-proxy where it is turned off", async () => {
+  const nodes = new UpgradableNodes(castle, "v1.34.4");
+  const context = await open(nodes);
+  const run = { ...context.run, castle: { ...castle, network: { ...castle.network, kubeProxy: false } } };
+  const steps = solvePath(await readRunningNodes(run, context), TARGETS, releasesFor({ kind: "proxmox" }));
+  await pullImages({ ...context, run }, steps);
+  expect(nodes.pulled).toHaveLength(2 * 4 + 1);
+  expect(nodes.pulled.join()).not.toContain("kube-proxy");
+});

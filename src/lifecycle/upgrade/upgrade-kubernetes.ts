@@ -47,7 +47,7 @@ export async function pullImages(
 }
 
 async function pullOnNode(
-  { run: { signal }, clients }: Pick<UpgradeContext, "run" | "clients">,
+  { run: { castle, signal }, clients }: Pick<UpgradeContext, "run" | "clients">,
   node: CastleNode,
   images: NodeImages,
 ): Promise<void> {
@@ -56,8 +56,10 @@ async function pullOnNode(
   const proxy = [...images.values()].find((named) => "kube-proxy" in named)?.["kube-proxy"];
   const wanted = { ...(proxy === undefined ? {} : { "kube-proxy": proxy }), ...images.get(node.name) };
   // One after the other: a node's line is no faster for two.
-  for (const [name, image] of Object.entries(wanted))
+  for (const [name, image] of Object.entries(wanted)) {
+    if (name === "kube-proxy" && !castle.network.kubeProxy) continue;
     await pullAhead(client, image, { namespace: name === "kubelet" ? "SYSTEM" : "CRI", signal });
+  }
 }
 
 /**
@@ -93,8 +95,10 @@ export async function upgradeKubernetes(context: UpgradeContext, step: Kubernete
     await restarts;
   }
   // The control planes' configuration decides which kube-proxy Talos' own manifests name.
-  for (const node of controlPlanes(castle))
-    await configureImages(context, node, { "kube-proxy": getImage(images, node.name, "kube-proxy") });
+  for (const node of controlPlanes(castle)) {
+    const image = images.get(node.name)?.["kube-proxy"];
+    if (image !== undefined) await configureImages(context, node, { "kube-proxy": image });
+  }
 }
 
 /**

@@ -249,7 +249,7 @@ async function takeStep(work: UpgradeWork, { run, running }: Progress, step: Upg
     };
     await upgradeTalos({ ...context, ...machines }, step);
   }
-  const title = "kube-proxy, CoreDNS and the pod network";
+  const title = "The manifests that Talos installs";
   await runStep(run.report, { id: `${step.id}-manifests`, title }, () => syncManifests(context));
 }
 
