@@ -1,0 +1,7 @@
+machine:
+  kubelet:
+    extraMounts:
+      - type: bind
+        source: /var/lib/longhorn
+        destination: /var/lib/longhorn
+        options: [bind, rshared, rw]

@@ -1,0 +1,5 @@
+cluster:
+  apiServer:
+    extraArgs:
+      oidc-issuer-url: https://id.example.org
+      oidc-client-id: cli
