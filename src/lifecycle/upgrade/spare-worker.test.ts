@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { rackSpec, upgradableCastles } from "../../../test/fixtures/talos/upgradable-castle.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { parseOrThrow } from "../../spec/edit/spec-edit.ts";
 import { changeLedger, setUnfinished } from "../infrastructure/ledger/ledger.ts";
-import { addSpare, readSpare } from "./spare-worker.ts";
+import { addSpare, planSpare, readSpare } from "./spare-worker.ts";
 import { type UpgradeOptions, upgradeCastle } from "./upgrade.ts";
 
 const openCastle = upgradableCastles();
@@ -70,4 +71,19 @@ test("no worker is added for Kubernetes alone, nor where something stands in the
   nodes.barePods.push({ name: "web", namespace: "blog" });
   await expect(upgrade()).rejects.toMatchObject({ code: "lifecycle/upgrade-blocked" });
   expect([nodes.calls, await spec()]).toEqual([[], SPEC]);
+});
+
+test("the spare joins a pool that takes ordinary pods, unless another is named", async () => {
+  const { run, source } = await (await open()).start();
+  const pools = `  pools:
+    db: { from: 192.168.1.30, names: [sql-1], taints: ["db:NoSchedule"] }
+    gpu: { from: 192.168.1.40, count: 1, pci: [{ mapping: igpu }] }
+    web: { from: 192.168.1.50, count: 1, cores: 7 }
+`;
+  const text = rackSpec(0).replace("talos:", `${pools}talos:`);
+  const { castle } = parseOrThrow(text, source.file);
+  const plan = async (pool?: string) => (await planSpare({ ...run, castle }, { ...source, text }, pool)).node;
+  expect(await plan()).toMatchObject({ name: "fortress-web-2", cores: 7 });
+  expect(await plan("db")).toMatchObject({ name: "sql-2", taints: [{ key: "db" }] });
+  await expect(plan("other")).rejects.toThrow("has no pool other");
 });

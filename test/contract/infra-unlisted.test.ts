@@ -1,0 +1,74 @@
+import { afterAll, beforeAll, expect, it } from "vitest";
+import type { CastleRun } from "../../src/lifecycle/castle-run.ts";
+import { resumeCommand } from "../../src/lifecycle/infrastructure/ledger/unfinished.ts";
+import {
+  assertMachinesListed,
+  findUnlistedMachines,
+  readUnlistedNodes,
+} from "../../src/lifecycle/infrastructure/ledger/unlisted-machines.ts";
+import { getNode } from "../../src/lifecycle/nodes/replace.ts";
+import { describeScale } from "../../src/lifecycle/nodes/scale.ts";
+import { parseOrThrow } from "../../src/spec/edit/spec-edit.ts";
+import { part } from "../fixtures/parts.ts";
+import { fakeCastles } from "../fixtures/talos/fake-castle.ts";
+import { testCastle } from "./infra-castle.ts";
+import { editMachine, type Rack, startRack } from "./infra-hypervisor.ts";
+
+const POOL = "db: { from: 192.168.1.30, names: [oak, elm, ash] }";
+const SPEC = `castle: fortress
+hypervisor: lab
+nodes: { controlPlanes: { names: [keep] }, workers: { count: 0 }, pools: { ${POOL} } }`;
+const parse = (text: string) => testCastle({ nodes: parseOrThrow(text, "castle.yaml").castle.nodes });
+const raised = fakeCastles();
+let rack: Rack;
+
+beforeAll(async () => {
+  rack = await startRack(await part("terraform-provider-proxmox"));
+  await rack.terraform(parse(SPEC)).apply();
+});
+afterAll(() => rack.lab.remove());
+
+async function edit(from: string, to: string): Promise<CastleRun> {
+  const { run } = await raised(() => undefined, parse(SPEC.replace(from, to)));
+  const infrastructure = { ...run.infrastructure, proxmox: rack.connection };
+  return { ...run, infrastructure, home: { ...run.home, terraform: rack.directory } };
+}
+
+it.each([
+  [POOL, "", "oak, elm, ash: no pool lists them"],
+  ["db:", "sql:", "oak, elm, ash: a node cannot change"],
+  ["elm", "fir", "elm: a node cannot change"],
+  ["oak, elm", "elm, oak", "oak, elm: a node cannot change"],
+  ["elm, ", "", "elm, ash: a node cannot change"],
+])("refuses the edit of '%s' to '%s'", async (from, to, message) => {
+  await expect(assertMachinesListed(await edit(from, to))).rejects.toMatchObject({
+    message: expect.stringContaining(`would destroy ${message}`),
+    hint: expect.stringContaining("castle scale --prune"),
+  });
+});
+
+it("does not offer to prune the only control plane", async () => {
+  const run = await edit("keep", "tower");
+  await expect(assertMachinesListed(run)).rejects.toMatchObject({
+    hint: expect.stringContaining("castle down"),
+  });
+  expect(await readUnlistedNodes(run)).toMatchObject([{ name: "keep", role: "controlplane" }]);
+});
+
+it("prunes nodes at their present addresses, and records how to resume", async () => {
+  const run = await edit("elm, ", "");
+  const pruned = await readUnlistedNodes(run);
+  expect(pruned.map(({ address }) => address)).toEqual(["192.168.1.31", "192.168.1.32"]);
+  const castle = parse(SPEC.replace("elm, ", "").replace("db:", "web: { count: 1 }, db:"));
+  const operation = describeScale(run, { castle, pruned, path: "", before: "", text: "" });
+  expect(operation).toMatchObject({ leaving: ["ash", "elm"] });
+  expect(resumeCommand(operation)).toBe("castle scale --control-planes 1 --workers 0 --pool web=1 --prune");
+});
+
+it("accepts a new node, a machine that was renamed in Proxmox, and a clone with the castle's tag", async () => {
+  const run = await edit("ash", "ash, yew");
+  const node = getNode(run, "oak");
+  await editMachine(rack, node, { name: "mine" });
+  await rack.lab.task("POST", `nodes/${node.host}/qemu`, { vmid: 900, name: "elm", tags: "castle-fortress" });
+  expect(await findUnlistedMachines(run)).toEqual([]);
+});
