@@ -25,6 +25,7 @@ import { readRunningNodes, requireApi } from "./running-versions.ts";
 import {
   addSpare,
   isRemoval,
+  makesRoom,
   readSpare,
   removeSpare,
   settleSpare,
@@ -42,6 +43,8 @@ export interface UpgradeOptions {
   readonly until?: string | undefined;
   /** Add a worker for as long as nodes are drained. */
   readonly surge?: boolean;
+  /** The same, in this pool. */
+  readonly surgePool?: string | undefined;
   readonly source: SpecSource;
   readonly tools: UpgradeTools;
 }
@@ -88,7 +91,8 @@ export interface UpgradeTools {
  *   lifecycle/upgrade-failed, lifecycle/timed-out
  */
 export async function upgradeCastle(run: CastleRun, options: UpgradeOptions): Promise<UpgradePlan> {
-  const { wanted, until, surge = false, tools } = options;
+  const { wanted, until, surgePool, tools } = options;
+  const surge = makesRoom(run, options);
   const { scale } = tools;
   const spare = await readSpare(run.home);
   await assertNothingUnfinished(run, (other) => isRemoval(other, spare?.name));
@@ -106,8 +110,8 @@ export async function upgradeCastle(run: CastleRun, options: UpgradeOptions): Pr
     const { running } = plan;
     const failing =
       steps.length === 0 ? [] : await prepare({ ...start, access, api, tools }, plan, { steps, surge });
-    if (surge && steps.length > 0) {
-      start = await addSpare({ ...start, running, scale }, steps);
+    if ((surge || surgePool !== undefined) && steps.length > 0) {
+      start = await addSpare({ ...start, running, scale }, steps, surgePool);
       steps = selectSteps(await planFor(start.run), until);
     }
     const work = { access, api, tools, before: new Set(failing.map(({ id }) => id)) };
