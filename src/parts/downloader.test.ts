@@ -10,6 +10,7 @@ import type { HostPlatform } from "../support/architecture.ts";
 import { metallb } from "../platform/metallb.ts";
 import { versions } from "../versions.ts";
 import { sha256 } from "../support/sha256.ts";
+import { writeFileAtomic } from "../support/write-file.ts";
 import { applyPlan } from "./builder.ts";
 import { partsCatalogue } from "./catalogue.ts";
 import { Downloader } from "./downloader.ts";
@@ -49,6 +50,7 @@ function open(host: HostPlatform = LINUX, signal = new AbortController().signal)
 test.each([
   "talosctl",
   "kubectl",
+  "helm",
   "hugo",
   "tofu",
   "terraform-provider-proxmox",
@@ -147,6 +149,25 @@ test("manifests that differ from the pinned module are refused", async () => {
   await expect(open().download("metallb-manifests")).rejects.toMatchObject({
     code: "download/checksum-mismatch",
   });
+});
+
+test("a folder of a module is downloaded with all that is below it", async () => {
+  const [module, modules] = ["example.org/net", join(root, "modules")];
+  const names = ["chart/Chart.yaml", "chart/templates/a.yaml", "charts.md"].map(
+    (name) => `${module}@v1.0.0/${name}`,
+  );
+  const hash = Buffer.from(sha256(names.map((name) => `${sha256(name)}  ${name}\n`).join("")), "hex");
+  await writeFileAtomic(join(modules, "net/go.mod"), `require ${module} v1.0.0`);
+  await writeFileAtomic(join(modules, "net/go.sum"), `${module} v1.0.0 h1:${hash.toString("base64")}`);
+  const zip = zipSync(Object.fromEntries(names.map((name) => [name, Buffer.from(name)])));
+  mirror.files.set(`/proxy.golang.org/${module}/@v/v1.0.0.zip`, zip);
+  const source = { kind: "module-files", group: "net", files: { "./": { module, path: "chart/" } } } as const;
+  const part = { ...partsStore.part("cilium-chart"), source };
+  const store = new PartsStore({ root, catalogue: [part], modules, architecture: "amd64" });
+  const plan = { downloads: [part], builds: [], unavailable: new Map() };
+  await applyPlan(store, plan, { env: { CASTLE_MIRROR: mirror.url }, report: () => undefined });
+  const files = await readdir(await store.resolve(part.name), { recursive: true });
+  expect(files.toSorted()).toEqual(["Chart.yaml", "templates", "templates/a.yaml"]);
 });
 
 test("an image without the program is reported by the program's path", async () => {

@@ -24,7 +24,7 @@ import { takeBackup } from "./upgrade-backup.ts";
 import { createUpgradeTools } from "./upgrade-tools.ts";
 
 interface RehearsalOptions {
-  readonly plan: UpgradePlan;
+  readonly plan: Pick<UpgradePlan, "running" | "targets">;
   readonly until: string | undefined;
   /** The worker that the upgrade adds: the twin has it from the beginning. */
   readonly spare: CastleNode | undefined;

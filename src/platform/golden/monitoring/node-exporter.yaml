@@ -52,7 +52,7 @@ spec:
             - --collector.time
             - --collector.uname
             - --collector.netdev.address-info
-            - --collector.netdev.device-exclude=^(lo|veth.*|cni.*|flannel.*)$
+            - --collector.netdev.device-exclude=^(lo|veth.*|cni.*|flannel.*|lxc.*|cilium.*|cali.*)$
             - --collector.filesystem.fs-types-exclude=^(autofs|bpf|cgroup2?|debugfs|devpts|devtmpfs|fuse.*|mqueue|nsfs|overlay|proc|pstore|ramfs|securityfs|sysfs|tmpfs|tracefs)$
             - --collector.filesystem.mount-points-exclude=^/(dev|proc|run|sys|var/(lib/(containerd|kubelet)|run)/.+)($|/)
           env:
