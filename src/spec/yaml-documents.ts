@@ -43,6 +43,12 @@ export function readYamlDocuments(
   return { documents };
 }
 
+/** What comes along when a patch is copied from a web page. */
+const PASTED = [
+  [/\u00A0/, "a non-breaking space", "replace it with an ordinary space"],
+  [/^```/, "a Markdown fence", "remove the line"],
+] as const;
+
 function findProblem(document: Document, text: string): Problem | undefined {
   const error = document.errors[0] ?? document.warnings.find(({ code }) => code === "TAG_RESOLVE_FAILED");
   const offset = error?.pos[0] ?? findMappingAsKey(document);
@@ -56,6 +62,8 @@ function findProblem(document: Document, text: string): Problem | undefined {
   if (placeholder !== undefined) {
     return { offset, message: `${placeholder} is a template placeholder`, hint: PLACEHOLDER_HINT };
   }
+  const pasted = PASTED.find(([pattern]) => pattern.test(line));
+  if (pasted !== undefined) return { offset, message: `this line has ${pasted[1]}`, hint: pasted[2] };
   const code = error?.code ?? "NON_STRING_KEY";
   const { description = code.toLowerCase().replaceAll("_", " "), hint } = explainYamlError(code);
   return { offset, message: `the YAML cannot be read: ${description}`, ...(hint && { hint }) };

@@ -16,6 +16,7 @@ import { SeededRandom } from "./seed.ts";
 const seed = new SeededRandom();
 /** Starts and ends of steps that a restore has at least. */
 const MIN_STEP_EVENTS = 22;
+const PATCH = "cluster: { allowSchedulingOnControlPlanes: true }\n";
 
 const backupShape = z.object({
   kind: z.literal("CastleBackup"),
@@ -42,10 +43,11 @@ describe.skipIf(!canRunLab)(`backup and restore (CASTLE_TEST_SEED=${seed.value})
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-backup");
+    await writeFile(join(castle.folder, "pods.yaml"), PATCH);
     await castle.spec(
       [
         "nodes: { controlPlanes: { count: 3 }, workers: { count: 0 } }",
-        "talos: { patches: [{ cluster: { allowSchedulingOnControlPlanes: true } }] }",
+        'talos: { patches: ["@pods.yaml"] }',
         `backup: { to: ${join(castle.folder, "kept")}, keep: 5 }`,
         "",
       ].join("\n"),
@@ -134,6 +136,7 @@ describe.skipIf(!canRunLab)(`backup and restore (CASTLE_TEST_SEED=${seed.value})
     await mkdir(join(elsewhere.folder, "config", "castle"), { recursive: true });
     await copyFile(join(castle.folder, identity), join(elsewhere.folder, identity));
     const { healthy } = await elsewhere.ask(restoredShape, "restore", "newest", "--yes");
+    expect(await readFile(join(elsewhere.folder, "pods.yaml"), "utf8")).toBe(PATCH);
     await rm(elsewhere.folder, { recursive: true });
     expect(healthy).toBe(true);
     expect(await castle.kubectl("get", "configmaps", "-o", "name")).toContain("configmap/before");
