@@ -43,7 +43,7 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
   const fileLines =
     files.length === 0 ? [] : [`Missing files come back from the backup: ${files.join(", ")}.`];
   const { taken } = contents.manifest;
-  const effects = [...formatLoss(loss, taken), ...fileLines];
+  const effects = [...fileLines, ...formatLoss(loss, taken)];
   const common = {
     castle: castle.name,
     place: location.storage.description,
