@@ -141,6 +141,18 @@ const regularSuites: readonly Suite[] = [
     sets: PLATFORM,
   },
   {
+    name: "cilium",
+    tests: ["test/contract/pod-network", "test/e2e/cilium"],
+    covers: [
+      "src/{platform,parts}/cilium*",
+      "src/lifecycle/up/pod-network/**",
+      "src/kubernetes/helm.ts",
+      "parts/{cilium,helm}/**",
+    ],
+    sets: [...PLATFORM, "cilium"],
+    parts: [...API_SERVER, "helm", "cilium-chart"],
+  },
+  {
     name: "nodes",
     tests: ["test/e2e/{moves,clean-slate}"],
     covers: [

@@ -130,6 +130,10 @@ export const documents = {
           kubernetes: z.object({ running: z.string(), wanted: z.string() }).optional(),
         }),
       ),
+      podNetwork: z
+        .array(z.string())
+        .optional()
+        .meta({ description: "What castle up would apply of Cilium or network.bootstrap" }),
       platform: platformPlan.optional().meta({ description: "With gitops: the repository" }),
       warnings: z.array(warning),
       notes: z

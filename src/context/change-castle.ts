@@ -7,18 +7,19 @@ import { createRackInfrastructure } from "../lifecycle/infrastructure/rack.ts";
 import { withCastleLock } from "../lifecycle/lock/castle-lock.ts";
 import { withLocalLock } from "../lifecycle/lock/local-lock.ts";
 import { saveOwnKeys } from "../lifecycle/platform/sops-secret.ts";
+import { CILIUM_CHART_PART } from "../platform/cilium.ts";
 import { readGivenKeys } from "../secrets/own-keys.ts";
 import type { CastleContext } from "./context.ts";
 import { findInfrastructure, readProxmoxToken } from "./infrastructure.ts";
 import { openLab } from "./lab.ts";
-import { openCastleParts, provideManifests } from "./parts.ts";
+import { openCastleParts, provideManifests, provideProgram } from "./parts.ts";
 import {
   createImageSources,
   loadPlatformInputs,
   resolveCastleImages,
   resolveLabPlatformParts,
 } from "./platform-inputs.ts";
-import { findTalosctl, findTerraform, writeTerraformConfig } from "./programs.ts";
+import { findHelm, findTalosctl, findTerraform, writeTerraformConfig } from "./programs.ts";
 import { recordRun } from "./record-run.ts";
 import { openSecretStore } from "./secret-store.ts";
 import { assertConfigsValid } from "./validate-configs.ts";
@@ -103,6 +104,12 @@ function createRun(
     castle,
     ...opened,
     imageSources,
+    charts: {
+      folder: context.folder,
+      insecureRegistries: context.insecureRegistries ?? [],
+      findHelm: () => findHelm(context),
+      findCilium: () => provideProgram(context, CILIUM_CHART_PART, openCastleParts(context, castle)),
+    },
     healthyBudgets: new Set(),
     report,
     timeout: DEFAULT_TIMEOUT_MS,

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import { selectLabVersions } from "../lab/host-kernel.ts";
 import { buildCatalogue } from "../parts/catalogue.ts";
-import { listReleaseParts, manifestParts } from "../parts/manifest-parts.ts";
+import { listReleaseParts, listRenderParts } from "../parts/manifest-parts.ts";
 import { allPartSets, partSets } from "../parts/part-sets.ts";
 import type { PartSet } from "../parts/part.ts";
 import { omitUnpackedImages, type PartsPlan, planParts } from "../parts/plan.ts";
@@ -215,9 +215,5 @@ export function provideProgram(
 
 /** Downloads the upstream manifests that a platform is rendered from. */
 export function provideManifests(context: CastleContext): Promise<void> {
-  return provideParts(
-    context,
-    openParts(context),
-    [...manifestParts, ...listReleaseParts(context.castle)].map(({ name }) => name),
-  );
+  return provideParts(context, openParts(context), listRenderParts(context.castle));
 }

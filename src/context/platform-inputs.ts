@@ -3,7 +3,7 @@ import { parseImageName } from "../image/image-name.ts";
 import { openRegistry } from "../image/open-registry.ts";
 import { RegistryClient } from "../image/registry-client.ts";
 import type { ImageRecipe } from "../parts/image-recipe.ts";
-import { listReleaseParts, manifestParts } from "../parts/manifest-parts.ts";
+import { listRenderParts } from "../parts/manifest-parts.ts";
 import { partSets } from "../parts/part-sets.ts";
 import { ownImageParts } from "../parts/rack-parts.ts";
 import type { PartsStore } from "../parts/store.ts";
@@ -60,9 +60,9 @@ export async function resolveManifestFolders(
   castle: Castle,
 ): Promise<PlatformInputs["manifests"]> {
   const folders = await Promise.all(
-    [...manifestParts, ...listReleaseParts(castle)].map(async ({ name, source }) => {
+    listRenderParts(castle).map(async (name) => {
       const path = await parts.resolve(name);
-      return [name, source.kind === "release" ? dirname(path) : path] as const;
+      return [name, parts.part(name).source.kind === "release" ? dirname(path) : path] as const;
     }),
   );
   return Object.fromEntries(folders);

@@ -18,6 +18,8 @@ export interface CastleRun {
     /** Path of the talosctl that generates secrets and configurations. */
     readonly talosctl: string;
   };
+  /** For a pod network that Helm installs. */
+  readonly charts?: ChartSources;
   /** Inputs for the platform; only if the spec has gitops and the run may change the castle. */
   readonly platform?: PlatformInputs | undefined;
   /** Only if the spec names a registry for them and the run may change the castle. */
@@ -40,6 +42,15 @@ export interface CastleRun {
   readonly timeout: number;
   readonly now: () => Date;
   readonly signal: AbortSignal;
+}
+
+interface ChartSources {
+  /** The spec's folder, where the path of a local chart starts. */
+  readonly folder: string;
+  readonly insecureRegistries: readonly string[];
+  /** These return a path, and download what is missing. */
+  readonly findHelm: () => Promise<string>;
+  readonly findCilium: () => Promise<string>;
 }
 
 /** Images that castle builds itself, and the spec's registry from which the nodes pull them. */

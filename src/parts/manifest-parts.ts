@@ -1,3 +1,4 @@
+import { cilium, CILIUM_CHART_PART } from "../platform/cilium.ts";
 import type { ModuleFiles, PlatformSpec } from "../platform/component.ts";
 import { allComponents } from "../platform/components.ts";
 import type { PartRecipe } from "./part.ts";
@@ -16,6 +17,12 @@ export function listReleaseParts(castle?: PlatformSpec): readonly PartRecipe[] {
     const source = { kind: "release", file: { url, checksums } } as const;
     return { ...about, set: "platform", needs: [], wanted: false, source };
   });
+}
+
+/** The names of the parts that this castle's platform is rendered from. */
+export function listRenderParts(castle: PlatformSpec): readonly string[] {
+  const names = [...manifestParts, ...listReleaseParts(castle)].map(({ name }) => name);
+  return cilium.isEnabled(castle) ? [...names, CILIUM_CHART_PART] : names;
 }
 
 export function toFilesPart({ group, folders, ...about }: ModuleFiles): PartRecipe {

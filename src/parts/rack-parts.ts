@@ -26,7 +26,7 @@ export function rackPrograms({ sites = [] }: Pick<Castle, "sites">): readonly st
 
 /** Whether castle installs the pod network from a chart. */
 export function needsHelm({ network }: Pick<Castle, "network">): boolean {
-  return network.cni === "cilium";
+  return network.cni === "cilium" || network.bootstrap?.chart !== undefined;
 }
 
 /** The images that castle made itself and this castle runs. */

@@ -12,6 +12,7 @@ export type ComponentName =
   | "flux-system"
   | "castle-helm"
   | "castle-flux-extras"
+  | "castle-cilium"
   | "metallb"
   | "traefik-crds"
   | "traefik"
@@ -21,7 +22,9 @@ export type ComponentName =
   | "castle-apps"
   | (typeof ADD_ONS)[number];
 
-export type PlatformSpec = Pick<Castle, "gitops" | "loadBalancer" | "ingress" | "sites" | "monitoring">;
+export type PlatformSpec = Pick<Castle, "gitops" | "loadBalancer" | "ingress" | "sites" | "monitoring"> & {
+  readonly network?: Pick<Castle["network"], "cni">;
+};
 
 /** Everything that castle knows about a component. The manifests and the catalogue of parts are derived from it. */
 export interface Descriptor<Images = unknown> {

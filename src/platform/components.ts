@@ -9,6 +9,7 @@ import {
   OWN_REGISTRY,
   type PlatformSpec,
 } from "./component.ts";
+import { cilium } from "./cilium.ts";
 import { flux } from "./flux.ts";
 import { fluxExtras } from "./flux-extras.ts";
 import { fluxHelm } from "./flux-helm.ts";
@@ -26,6 +27,7 @@ export const descriptors = {
   "flux-system": flux,
   "castle-helm": fluxHelm,
   "castle-flux-extras": fluxExtras,
+  "castle-cilium": cilium,
   metallb,
   "traefik-crds": traefikDefinitions,
   traefik,

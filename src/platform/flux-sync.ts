@@ -79,7 +79,7 @@ function hasOnlyDefinitions(objects: readonly Manifest[]): boolean {
   return objects.length > 0 && objects.every(({ kind }) => kind === "CustomResourceDefinition");
 }
 
-const WORKLOADS = new Set(["DaemonSet", "Deployment", "StatefulSet"]);
+const WORKLOADS = new Set(["DaemonSet", "Deployment", "StatefulSet", "HelmRelease"]);
 
 /**
  * A component counts as applied when its workloads are healthy. `wait: true` would ask for every object once more after
@@ -87,7 +87,7 @@ const WORKLOADS = new Set(["DaemonSet", "Deployment", "StatefulSet"]);
  */
 function healthChecks(objects: readonly Manifest[], optional: readonly string[] = []): object {
   const checks = objects
-    .filter(({ kind, metadata }) => WORKLOADS.has(kind) && !optional.includes(metadata.name))
+    .filter(({ kind, metadata }) => WORKLOADS.has(kind) && ![APPS, ...optional].includes(metadata.name))
     .map(({ apiVersion, kind, metadata: { name, namespace } }) => ({ apiVersion, kind, name, namespace }));
   return checks.length === 0 ? {} : { healthChecks: checks };
 }

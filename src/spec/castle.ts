@@ -185,7 +185,7 @@ export interface Network {
   readonly bootstrap?: { readonly manifests: readonly BootstrapManifest[]; readonly chart?: BootstrapChart };
 }
 
-interface HelmValues {
+export interface HelmValues {
   readonly values: Readonly<Record<string, unknown>>;
   /** They are from an encrypted file, and must stay out of output and Git. */
   readonly encrypted: boolean;
@@ -194,7 +194,7 @@ interface HelmValues {
 export interface BootstrapManifest {
   readonly apiVersion: string;
   readonly kind: string;
-  readonly metadata: { readonly name: string; readonly namespace?: string };
+  readonly metadata: { readonly name: string; readonly namespace?: string | undefined };
 }
 
 export interface BootstrapChart extends HelmValues {

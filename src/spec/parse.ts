@@ -10,6 +10,7 @@ import { readDocument } from "./document.ts";
 import { Draft } from "./draft.ts";
 import type { Fault } from "./fault.ts";
 import { outline } from "./outline.ts";
+import { addPodNetwork } from "./resolve-pod-network.ts";
 import { resolve } from "./resolve.ts";
 import { type Spec, specSchema } from "./schema.ts";
 import { reportIssues } from "./structure.ts";
@@ -43,7 +44,8 @@ export function parseSpec(text: string, file: string, files: SpecFiles = new Map
   if (!parsed.success) reportIssues(parsed.error.issues, document.value, draft);
   if (typeof document.value === "object") checkDraft(draft);
   if (draft.faults.length > 0 || !parsed.success) return withFaults(draft);
-  const castle = applyPatchFacts(resolve(parsed.data, outline(draft), draft), draft);
+  const patched = applyPatchFacts(resolve(parsed.data, outline(draft), draft), draft);
+  const castle = addPodNetwork(patched, parsed.data, draft);
   if (draft.faults.length > 0) return withFaults(draft);
   const read = [...files].flatMap(([name, content]) =>
     "problem" in content ? [] : [[name, content] as const],

@@ -50,7 +50,7 @@ function formatPlan(
   labMissing: boolean,
   unchecked: readonly SpecWarning[],
 ): ResultOf<"CastlePlan"> {
-  const { machines, faults, nodes, platform } = plan;
+  const { machines, faults, nodes, platform, podNetwork = [] } = plan;
   const { creates, updates, replaces, destroys, adopts, refusal, foreignDevices = [] } = machines;
   const lab = castle.hypervisor.kind === "lab" ? castle.hypervisor.lab : undefined;
   const standIns = lab === undefined ? [] : LAB_DIFFERENCES;
@@ -75,6 +75,7 @@ function formatPlan(
       },
       faults,
       nodes,
+      ...(podNetwork.length === 0 ? {} : { podNetwork }),
       ...(platform === undefined ? {} : { platform }),
       warnings: specWarnings,
       notes: specNotes,
@@ -86,6 +87,7 @@ function formatPlan(
       ...machineLines(machines),
       ...faults.flatMap(faultLines),
       ...nodes.flatMap(nodeLines),
+      ...podNetwork.map((change) => `  + pod network: ${change}`),
       ...(platform === undefined ? [] : platformLines(platform)),
       ...specWarnings.flatMap(warningLines),
       ...specNotes.map((note) => `  · ${note}`),

@@ -17,6 +17,7 @@ import { createRackInfrastructure } from "../../lifecycle/infrastructure/rack.ts
 import { readGitAccess } from "../../lifecycle/platform/gitops/git-access.ts";
 import { renderManifests } from "../../lifecycle/platform/gitops/manifests.ts";
 import { ensureIdentity } from "../../lifecycle/up/identity.ts";
+import { renderBootstrap } from "../../lifecycle/up/pod-network/render.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
@@ -47,12 +48,13 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
   // An existing folder keeps its mode otherwise.
   await chmod(folder, 0o700);
   const { trust } = infrastructure.proxmox;
-  const contents = new Map<string, string>([
+  const contents = new Map<string, string | Uint8Array>([
     ["main.tf.json", renderTerraform(castle, infrastructure.proxmox)],
     ...(trust.kind === "certificate" ? [["endpoint.pem", trust.pem] as const] : []),
     ...[...configs.nodes].map(([name, config]) => [`${name}.yaml`, config.reveal()] as const),
     ["talosconfig", lanTalosconfig(castle, configs.talosconfig).reveal()],
     ["README.md", renderReadme(castle, trust.kind === "certificate")],
+    ...renderBootstrap(castle).files,
     ...(await renderPlatformFiles(castleContext, infrastructure)),
   ]);
   await Promise.all([...contents].map(([name, content]) => writeFileAtomic(join(folder, name), content)));
@@ -67,7 +69,7 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
 async function renderPlatformFiles(
   context: CastleContext,
   infrastructure: Infrastructure,
-): Promise<readonly (readonly [string, string])[]> {
+): Promise<readonly (readonly [string, Uint8Array])[]> {
   const { castle } = context;
   if (castle.gitops === undefined) return [];
   const platform = await infrastructure.platform().catch((error: unknown) => {
@@ -82,7 +84,7 @@ async function renderPlatformFiles(
   return [
     ...[...folder.files].map(([path, content]) => [`${folder.path}/${path}`, content] as const),
     ...folder.scaffolds,
-  ].map(([path, content]) => [join("gitops", path), Buffer.from(content).toString("utf8")]);
+  ].map(([path, content]) => [join("gitops", path), content]);
 }
 
 /** Rendering sends no request to a rack, so it needs no token. */
@@ -105,6 +107,7 @@ function renderReadme(castle: Castle, certificate: boolean): string {
   const lines = castle.nodes.map(
     ({ name, address }) => `    talosctl apply-config --insecure --nodes ${address} --file ${name}.yaml`,
   );
+  const network = renderBootstrap(castle).commands.map((command) => `    ${command}\n`);
   return `# Castle ${castle.name}, rendered
 
 The input of \`castle up\` for Terraform and the nodes. The YAML files and talosconfig contain secrets.
@@ -115,5 +118,5 @@ ${lines.join("\n")}
     export TALOSCONFIG="$PWD/talosconfig"
     talosctl bootstrap --nodes ${first?.address ?? ""}
     talosctl kubeconfig --nodes ${first?.address ?? ""}
-`;
+${network.join("")}`;
 }

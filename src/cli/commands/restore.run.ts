@@ -14,6 +14,7 @@ import { runStep } from "../../journal/step.ts";
 import { type DataLoss, findDataLoss, restore } from "../../lifecycle/backup/restore.ts";
 import { parseHistory } from "../../lifecycle/backup/read-etcd.ts";
 import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
+import { assertBackupCni } from "../../lifecycle/up/pod-network/guard.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { confirm } from "../confirm.ts";
@@ -131,6 +132,7 @@ async function checkBackup(
         allowOld,
       },
     );
+    assertBackupCni(castle, location.name, history.keysAt());
     const loss = await computeLoss(context, history);
     return { loss, detail: `${history.objects} objects of ${contents.manifest.taken}` };
   });

@@ -22,6 +22,7 @@ export const lifecycleErrors = {
     exit: 1,
     meaning: "An earlier operation was interrupted and has to be finished first.",
   },
+  "lifecycle/cni-change": { exit: 2, meaning: "castle.yaml has another CNI than the cluster or the backup." },
   "lifecycle/upgrade-order": {
     exit: 2,
     meaning: "castle.yaml has other versions than the castle runs, or there is no way to the wanted ones.",

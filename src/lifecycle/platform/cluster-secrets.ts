@@ -1,6 +1,8 @@
 import { z } from "zod";
 import { ownSecret } from "../../kubernetes/castle-secrets.ts";
 import type { KubernetesObject } from "../../kubernetes/object.ts";
+import { buildCiliumValues } from "../../platform/cilium-values.ts";
+import { CILIUM_VALUES_SECRET } from "../../platform/cilium.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -27,6 +29,12 @@ export async function buildFluxSecrets(
     await buildSopsSecret(run.store),
     ...(secret === undefined ? [] : [ownSecret({ namespace: FLUX_NAMESPACE, name: GIT_SECRET }, secret)]),
   ];
+}
+
+/** Cilium's values for Flux, if they must stay out of Git. */
+export function buildCiliumSecrets({ castle }: Pick<CastleRun, "castle">): readonly KubernetesObject[] {
+  if (castle.network.cilium?.encrypted !== true) return [];
+  return [ownSecret(CILIUM_VALUES_SECRET, { "values.yaml": JSON.stringify(buildCiliumValues(castle)) })];
 }
 
 const savedShape = z.object({ scope: z.string(), username: z.string(), password: z.string() });

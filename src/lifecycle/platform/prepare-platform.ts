@@ -17,7 +17,7 @@ import { describeTakenFolder } from "./gitops/apps-folder.ts";
 import { type GitAccess, ensureGitAccess, openRepository } from "./gitops/git-access.ts";
 import { type PublishedManifests, publishManifests } from "./gitops/publish-manifests.ts";
 import { restoreManifests } from "./gitops/saved-manifests.ts";
-import { buildWebhookObjects } from "./cluster-secrets.ts";
+import { buildCiliumSecrets, buildWebhookObjects } from "./cluster-secrets.ts";
 
 /** The part of the platform that exists before the cluster: manifests in Git and images in the registry. */
 export interface PreparedPlatform {
@@ -26,7 +26,7 @@ export interface PreparedPlatform {
   readonly repository: Repository;
   readonly manifests: PlatformManifests;
   readonly publication: PublishedManifests;
-  /** castle's own objects for monitoring and issuers. */
+  /** castle's own objects for monitoring, Cilium and issuers. */
   readonly secrets: readonly KubernetesObject[];
 }
 
@@ -37,7 +37,11 @@ export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): P
   return runStep(report, step, async () => {
     const webhook = await buildWebhookObjects(run, inputs.webhook);
     const endpoints = await run.infrastructure.platform();
-    const secrets = [...webhook, ...(await buildIssuerSecrets(run, inputs.environment, endpoints))];
+    const secrets = [
+      ...webhook,
+      ...buildCiliumSecrets(run),
+      ...(await buildIssuerSecrets(run, inputs.environment, endpoints)),
+    ];
     const access = await ensureGitAccess(run, endpoints, { token: inputs.gitToken });
     const registry = run.ownImages?.registry ?? openLabRegistry(endpoints);
     const placeholder =

@@ -19,6 +19,9 @@ import type { CastleRun } from "../castle-run.ts";
 import { getNodeConfig } from "./identity.ts";
 import { planLabelsAndTaints } from "./labels-and-taints.ts";
 import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
+import { findCniChange } from "./pod-network/guard.ts";
+import { describeNetworkPlan, planBootstrap } from "./pod-network/plan.ts";
+import { readRunningConfigs } from "./preconditions.ts";
 import { planNodeChange } from "./node-change.ts";
 import { type PlatformPlan, planPlatform, planNewPlatform } from "../platform/gitops/plan.ts";
 import { createTerraform } from "../infrastructure/machines.ts";
@@ -62,6 +65,8 @@ export interface CastlePlan {
   /** Problems of the hypervisor at which `up` would stop. */
   readonly faults: readonly PreflightFault[];
   readonly nodes: readonly NodePlan[];
+  /** What would be installed, as sentences. */
+  readonly podNetwork?: readonly string[];
   /** With gitops. */
   readonly platform?: PlatformPlan;
 }
@@ -72,7 +77,20 @@ export async function planCastle(run: CastleRun): Promise<CastlePlan> {
     planMachines(run),
     run.platform === undefined ? undefined : planPlatform(run, run.platform),
   ]);
-  return platform === undefined ? plan : { ...plan, platform };
+  return { ...plan, ...(await planPodNetwork(run, plan)), ...(platform && { platform }) };
+}
+
+async function planPodNetwork(run: CastleRun, { nodes, faults }: CastlePlan): Promise<Partial<CastlePlan>> {
+  const { castle } = run;
+  const podNetwork = describeNetworkPlan(castle);
+  if (nodes.every(({ change }) => change === "configure")) return { podNetwork };
+  if (nodes.some(({ change }) => change === "reconfigure")) {
+    const refusal = findCniChange(castle, await readRunningConfigs(run));
+    if (refusal !== undefined) return { faults: [...faults, refusal] };
+  }
+  if (podNetwork.length === 0) return {};
+  const due = await queryRunningCluster(run, (api, signal) => planBootstrap({ ...run, signal }, api));
+  return due === undefined ? {} : { podNetwork: describeNetworkPlan(castle, due) };
 }
 
 async function planMachines(run: CastleRun): Promise<CastlePlan> {
@@ -135,12 +153,14 @@ export function planNewCastle(castle: Castle): CastlePlan {
     machines: summarizeCreation(addresses),
     faults: [],
     nodes: castle.nodes.map(planConfigure),
+    podNetwork: describeNetworkPlan(castle),
     ...(castle.gitops === undefined ? {} : { platform: planNewPlatform(castle) }),
   };
 }
 
 /** Whether `up` would change something, or could not bring the castle to its spec. */
-export function hasChanges({ machines, nodes, platform }: CastlePlan): boolean {
+export function hasChanges({ machines, nodes, platform, podNetwork = [] }: CastlePlan): boolean {
+  if (podNetwork.length > 0) return true;
   if (platform !== undefined && platform.changes.length + platform.edits.length > 0) return true;
   return (
     !machines.clean ||

@@ -3,7 +3,7 @@ import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import { fakeCastles } from "../../../test/fixtures/talos/fake-castle.ts";
 import { talosconfig } from "../../../test/fixtures/talos/node.ts";
 import { HealthyNodes } from "../../../test/fixtures/talos/healthy-nodes.ts";
-import { assertVersionRuns, findVersionConflict } from "./preconditions.ts";
+import { assertClusterMatches, findVersionConflict } from "./preconditions.ts";
 
 const raised = fakeCastles();
 
@@ -15,9 +15,9 @@ test("the control planes report their versions if the castle was ever raised", a
     `cluster: { apiServer: { image: "${image}" } }\n`,
   );
   const { run } = await raised((node) => (node.name.endsWith("cp-1") ? undefined : nodes.answersOf(node)));
-  await expect(assertVersionRuns(run)).resolves.toBeUndefined();
+  await expect(assertClusterMatches(run)).resolves.toBe(false);
   await run.store.put({ talosconfig: talosconfig("fortress") });
-  await expect(assertVersionRuns(run)).rejects.toMatchObject({ code: "lifecycle/upgrade-order" });
+  await expect(assertClusterMatches(run)).rejects.toMatchObject({ code: "lifecycle/upgrade-order" });
 });
 
 test.each([

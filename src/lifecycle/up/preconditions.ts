@@ -14,6 +14,7 @@ import { readComponentImages, versionOfImage } from "../../talos/component-image
 import { readCredentials } from "../../talos/talosconfig.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { assertVotersKnown } from "./etcd-voters.ts";
+import { findCniChange } from "./pod-network/guard.ts";
 
 /**
  * Checks everything that `up` would refuse, while the nodes to be removed still exist.
@@ -27,7 +28,7 @@ export async function assertUpWillSucceed(
   { leaving, raised }: { readonly leaving: readonly CastleNode[]; readonly raised: readonly CastleNode[] },
 ): Promise<void> {
   await Promise.all([
-    assertVersionRuns(run),
+    assertClusterMatches(run),
     assertVotersKnown(run, clients, leaving),
     assertAddressesAvailable(run, raised),
     assertHypervisorReady(run, leaving, raised),
@@ -89,34 +90,36 @@ function recoveryHint({ secrets }: Pick<CastleRun["castle"], "secrets">): string
 /** Milliseconds for a control plane to report its version; one that does not exist yet must not delay `up`. */
 const ANSWER_TIMEOUT_MS = 2_000;
 
+type ClusterRun = Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">;
+
 /**
- * Checks, before anything is touched, whether castle.yaml names a Kubernetes that the castle runs. `up` changes no
- * versions: API servers, kubelets and Talos' own manifests need an order, which `castle upgrade` keeps.
- * @throws CastleError lifecycle/upgrade-order
+ * Checks, before anything is touched, whether castle.yaml names the Kubernetes and the CNI that the castle runs. `up`
+ * changes no versions: API servers, kubelets and Talos' own manifests need an order, which `castle upgrade` keeps.
+ * @returns whether a control plane answered
+ * @throws CastleError lifecycle/upgrade-order, lifecycle/cni-change
  */
-export async function assertVersionRuns(
-  run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
-): Promise<void> {
+export async function assertClusterMatches(run: ClusterRun): Promise<boolean> {
+  const configs = await readRunningConfigs(run);
+  const change = findCniChange(run.castle, configs);
+  if (change !== undefined) throw new CastleError("lifecycle/cni-change", change);
+  const versions = configs
+    .flatMap((config) => Object.values(readComponentImages(config)))
+    .flatMap((image) => versionOfImage(image) ?? []);
+  const reason = findVersionConflict(versions, run.castle.kubernetes.version);
+  if (reason !== undefined) throw new CastleError("lifecycle/upgrade-order", reason);
+  return configs.length > 0;
+}
+
+/** The machine configurations of the control planes that answer. */
+export async function readRunningConfigs(run: ClusterRun): Promise<readonly string[]> {
   const { castle, signal, store } = run;
   const talosconfig = await store.get("talosconfig");
-  if (talosconfig === undefined) return;
+  if (talosconfig === undefined) return [];
   const clients = new NodeClients(run, readCredentials(talosconfig));
-  try {
-    const running = await Promise.all(
-      controlPlanes(castle).map(async (node) => {
-        const client = await clients.trusted(node);
-        const config = await activeConfig(client, { signal, deadline: ANSWER_TIMEOUT_MS }).catch(
-          ignoreFailure,
-        );
-        return Object.values(readComponentImages(config ?? "")).map(versionOfImage);
-      }),
-    );
-    const versions = running.flat().filter((version) => version !== undefined);
-    const reason = findVersionConflict(versions, castle.kubernetes.version);
-    if (reason !== undefined) throw new CastleError("lifecycle/upgrade-order", reason);
-  } finally {
-    clients.close();
-  }
+  const read = async (node: CastleNode) =>
+    activeConfig(await clients.trusted(node), { signal, deadline: ANSWER_TIMEOUT_MS }).catch(ignoreFailure);
+  const configs = await Promise.all(controlPlanes(castle).map(read)).finally(() => clients.close());
+  return configs.filter((config) => config !== undefined);
 }
 
 /**

@@ -26,8 +26,9 @@ import { uncordonLeftovers } from "./change-node.ts";
 import { configureAll } from "./configure-all.ts";
 import { type CastleIdentity, ensureIdentity } from "./identity.ts";
 import { allNodesReady, waitForApi, fetchKubeconfig } from "./kubernetes.ts";
-import { assertSecretsExist, assertVersionRuns } from "./preconditions.ts";
+import { assertClusterMatches, assertSecretsExist } from "./preconditions.ts";
 import { applyLabelsAndTaints } from "./labels-and-taints.ts";
+import { raisePodNetwork } from "./pod-network/raise.ts";
 import { failFast } from "./fail-fast.ts";
 import { waitUntilHealthy } from "./health.ts";
 import { waitForVoters } from "./etcd-voters.ts";
@@ -74,8 +75,8 @@ async function raise(original: CastleRun): Promise<UpResult> {
     { id: "identity", title: "Secrets and machine configurations" },
     async () => {
       // Configurations are used only after both succeed, so that none is applied with another version.
-      const [made] = await Promise.all([ensureIdentity(run), assertVersionRuns(run)]);
-      return { ...made, detail: run.store.description };
+      const [made, isChecked] = await Promise.all([ensureIdentity(run), assertClusterMatches(run)]);
+      return { ...made, isChecked, detail: run.store.description };
     },
   );
   const machines = runStep(
@@ -97,7 +98,9 @@ async function raise(original: CastleRun): Promise<UpResult> {
   const found = new FoundControlPlanes(castle);
   const roll = async (nodes: readonly CastleNode[]) => {
     if (nodes.length === 0) return { changed: 0, deferred: 0 };
-    const [{ configs }, opened] = await Promise.all([identity, clients, machines]);
+    const [{ configs, isChecked }, opened] = await Promise.all([identity, clients, machines]);
+    // Its machines were off when this run began.
+    if (!isChecked) await assertClusterMatches(run);
     const beforeDrain = () => saveKubeconfig(run, opened);
     return rollChanges({ run, clients: opened, configs: configs.nodes, beforeDrain }, nodes);
   };
@@ -239,12 +242,18 @@ function watchNodes(run: CastleRun, clients: NodeClients, access: Secret): Arriv
     admission.then((late) => restartLateKubelets(clients, late, until)),
     startStoppedKubelets(run, clients, until),
   ];
+  const waitForNodes = async () => {
+    const ready = await allNodesReady(run, clients, access);
+    await applyLabelsAndTaints(run, access);
+    return ready;
+  };
   const waitUntilReady = async () => {
-    const nodes = allNodesReady(run, clients, access).then(async (ready) => {
-      await applyLabelsAndTaints(run, access);
-      return ready;
-    });
     try {
+      if (run.castle.network.cni !== "flannel") {
+        await admission;
+        return await raisePodNetwork(run, access, waitForNodes);
+      }
+      const nodes = waitForNodes();
       await Promise.race([admission, nodes]);
       const [found] = await Promise.all([nodes, spreadNameServers(run, access, nodes)]);
       return found;

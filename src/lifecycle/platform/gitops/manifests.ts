@@ -1,6 +1,7 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join, relative } from "node:path";
 import type { GeneratedFolder, PreservedParts } from "../../../gitops/generated-folder.ts";
+import { CILIUM_CHART_FILE, CILIUM_CHART_PART } from "../../../platform/cilium.ts";
 import { componentNames, platformComponents, platformImages } from "../../../platform/components.ts";
 import type { ComponentName } from "../../../platform/component.ts";
 import type { Repository, Tip } from "../../../gitops/repository.ts";
@@ -21,6 +22,7 @@ import type { CastleRun, PlatformInputs } from "../../castle-run.ts";
 import { findOwnControllers, type OwnController } from "../flux/kept-controllers.ts";
 import { isAppsFolderTaken } from "./apps-folder.ts";
 import { GIT_SECRET, type GitAccess } from "./git-access.ts";
+import { packChart } from "./pack-chart.ts";
 
 /** The platform for this spec and infrastructure. */
 export interface PlatformManifests {
@@ -73,9 +75,10 @@ export async function renderManifests(
 ): Promise<PlatformManifests> {
   const { gitops } = castle;
   if (gitops === undefined) throw new Error("a castle without gitops has no platform");
+  const { [CILIUM_CHART_PART]: chart, ...sources } = manifests;
   const components = platformComponents(
     castle,
-    new SourceObjects(await readSources(manifests)),
+    new SourceObjects(await readSources(sources)),
     toPlatformContext(endpoints, hasCredentials),
   );
   const bootstrapObjects = components.flatMap(({ name, files }) =>
@@ -90,7 +93,10 @@ export async function renderManifests(
   return {
     folder: {
       path: generatedFolder(gitops),
-      files: encodeTexts(renderComponents(components)),
+      files: new Map([
+        ...encodeTexts(renderComponents(components)),
+        ...(chart === undefined ? [] : [[CILIUM_CHART_FILE, await packChart(chart)] as const]),
+      ]),
       preserved: preserveReleases(castle),
       scaffolds: encodeTexts(renderOverrides(castle)),
     },

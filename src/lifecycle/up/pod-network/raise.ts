@@ -1,0 +1,141 @@
+import { z } from "zod";
+import { CastleError } from "../../../errors/castle-error.ts";
+import { ignoreSilentApi } from "../../../errors/failure.ts";
+import { runStep } from "../../../journal/step.ts";
+import { KubernetesApi } from "../../../kubernetes/api.ts";
+import { COREDNS, listReadyNodes } from "../../../kubernetes/pod-network.ts";
+import { readIfExists } from "../../../kubernetes/read-resource.ts";
+import { listUnreadyPods } from "../../../kubernetes/unready-pods.ts";
+import type { Castle } from "../../../spec/castle.ts";
+import { talosInstallsManifests } from "../../../spec/patch-facts.ts";
+import { poll } from "../../../support/poll.ts";
+import type { Secret } from "../../../support/secret.ts";
+import type { CastleRun } from "../../castle-run.ts";
+import { withApiRetry } from "../../infrastructure/cluster-access.ts";
+import { spreadNameServers } from "../spread-name-servers.ts";
+import { installPodNetwork } from "./install.ts";
+import { describeBootstrap, findBootstrap } from "./plan.ts";
+
+const STEP = { id: "pod-network", title: "Pod network" };
+
+type NetworkRun = Pick<CastleRun, "castle" | "charts" | "home" | "report" | "signal" | "timeout">;
+
+/**
+ * Installs a pod network other than flannel, and waits until pods work.
+ * @param waitForNodes resolves once every node is Ready, which is up to a minute earlier
+ */
+export async function raisePodNetwork<Nodes>(
+  run: NetworkRun,
+  kubeconfig: Secret,
+  waitForNodes: () => Promise<Nodes>,
+): Promise<Nodes> {
+  const { castle, report, signal } = run;
+  const api = new KubernetesApi(kubeconfig);
+  const { nodes } = await runStep(report, STEP, async () => {
+    const detail = hasBootstrap(castle)
+      ? await installPodNetwork(run, { api, kubeconfig })
+      : await announceWait(run, api);
+    await waitUntil(run, api, async () => (await listReadyNodes(api, signal)).length > 0);
+    const ready = await waitForNodes();
+    if (castle.network.cni === "cilium") await waitUntil(run, api, () => areAgentsReady(run, api));
+    if (castle.network.coreDns) {
+      await spreadNameServers(run, kubeconfig, Promise.resolve());
+      await waitUntil(run, api, () => hasNameServer(api, signal));
+    }
+    return { nodes: ready, detail };
+  }).finally(() => api.close());
+  return nodes;
+}
+
+function hasBootstrap(castle: Castle): boolean {
+  return describeBootstrap(findBootstrap(castle)).length > 0;
+}
+
+async function announceWait(run: NetworkRun, api: KubernetesApi): Promise<string> {
+  const { castle, home, report, signal } = run;
+  if (
+    !talosInstallsManifests(castle) &&
+    (await withApiRetry(run, () => listReadyNodes(api, signal))).length === 0
+  ) {
+    report({
+      type: "warning",
+      message:
+        "castle waits for you to install a pod network: flannel is off, and network.bootstrap is not set",
+      hint: `install it now with KUBECONFIG=${home.kubeconfig}, or add its manifests or chart to network.bootstrap and run castle up again`,
+    });
+  }
+  return "your own";
+}
+
+const count = z.number().default(0);
+const agentsShape = z.object({
+  metadata: z.object({ generation: count }),
+  spec: z.object({ updateStrategy: z.object({ type: z.string() }) }),
+  status: z.object({
+    observedGeneration: count,
+    desiredNumberScheduled: count,
+    updatedNumberScheduled: count,
+    numberReady: count,
+  }),
+});
+
+async function areAgentsReady({ castle, signal }: NetworkRun, api: KubernetesApi): Promise<boolean> {
+  const path = "/apis/apps/v1/namespaces/kube-system/daemonsets/cilium";
+  const agents = await readIfExists(api, { path, shape: agentsShape, signal });
+  if (agents === undefined) return false;
+  const { metadata, spec, status } = agents;
+  // Kubernetes may still know a node that is gone.
+  const wanted = Math.min(status.desiredNumberScheduled, castle.nodes.length);
+  const isUpdated = spec.updateStrategy.type === "OnDelete" || status.updatedNumberScheduled >= wanted;
+  return status.observedGeneration >= metadata.generation && isUpdated && status.numberReady >= wanted;
+}
+
+const nameServersShape = z.object({
+  spec: z.object({ replicas: count }),
+  status: z.object({ readyReplicas: count }),
+});
+
+/** CoreDNS is ready once its pod has an address and has reached the API through a Service. */
+async function hasNameServer(api: KubernetesApi, signal: AbortSignal): Promise<boolean> {
+  const found = await readIfExists(api, { path: COREDNS, shape: nameServersShape, signal });
+  return found === undefined || found.spec.replicas === 0 || found.status.readyReplicas > 0;
+}
+
+const MAX_SHOWN_PODS = 3;
+
+async function waitUntil(run: NetworkRun, api: KubernetesApi, isDone: () => Promise<boolean>): Promise<void> {
+  const { castle, report, signal } = run;
+  // The nodes pull the images first.
+  const timeout = 2 * run.timeout;
+  let state = "the API does not answer";
+  const check = async () => {
+    if (await isDone()) return true;
+    const pods = await listUnreadyPods(api, signal);
+    const agents = pods.filter(({ owner }) => owner?.kind === "DaemonSet");
+    const shown = (agents.length > 0 ? agents : pods).slice(0, MAX_SHOWN_PODS);
+    const message =
+      shown.map(({ name, reason }) => `${name}: ${reason}`).join("; ") || "its pods are not there yet";
+    if (message !== state) report({ type: "progress", id: STEP.id, message });
+    state = message;
+    return undefined;
+  };
+  await poll(() => check().catch(ignoreSilentApi), {
+    interval: 1_000,
+    maxInterval: 3_000,
+    timeout,
+    signal,
+    onTimeout: () =>
+      new CastleError("lifecycle/timed-out", {
+        message: `The pod network (network.cni: ${castle.network.cni}) did not work within ${timeout / 1000} s: ${state}`,
+        hint: adviseOnTimeout(castle),
+      }),
+  });
+}
+
+function adviseOnTimeout(castle: Castle): string {
+  if (castle.network.cni === "cilium") {
+    return "castle kubectl -- -n kube-system logs daemonset/cilium --all-containers; correct network.cilium.values, then castle up. If Flux cannot apply them any more, delete that DaemonSet first";
+  }
+  const fix = hasBootstrap(castle) ? "correct" : "add your CNI's manifests or chart to";
+  return `castle kubectl -- get nodes,pods -A; ${fix} network.bootstrap, then castle up`;
+}

@@ -1,0 +1,208 @@
+import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { gunzipSync, gzipSync } from "node:zlib";
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { z } from "zod";
+import type { StepEvent } from "../../src/journal/step.ts";
+import { castleHome } from "../../src/lifecycle/home.ts";
+import { installPodNetwork } from "../../src/lifecycle/up/pod-network/install.ts";
+import { raisePodNetwork } from "../../src/lifecycle/up/pod-network/raise.ts";
+import { run } from "../../src/support/run.ts";
+import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
+import { serveOnLoopback } from "../fixtures/loopback-server.ts";
+import { canRunLab, part } from "../fixtures/parts.ts";
+import { parseCastle, RACK_SPEC } from "../fixtures/rack-spec.ts";
+import { openRegistry } from "../fixtures/registry.ts";
+
+const SYSTEM = "/api/v1/namespaces/kube-system";
+const RECORD = `${SYSTEM}/secrets/castle-pod-network`;
+const agentsPath = (name: string, namespace = "kube-system") =>
+  `/apis/apps/v1/namespaces/${namespace}/daemonsets/${name}`;
+
+function buildAgents(name: string, image: string, namespace = "kube-system") {
+  const template = { metadata: { labels: { name } }, spec: { containers: [{ name, image }] } };
+  const spec = { selector: { matchLabels: { name } }, template };
+  return { apiVersion: "apps/v1", kind: "DaemonSet", metadata: { name, namespace }, spec };
+}
+
+const DEFINITION = {
+  apiVersion: "apiextensions.k8s.io/v1",
+  kind: "CustomResourceDefinition",
+  metadata: { name: "pools.cni.test" },
+  spec: {
+    group: "cni.test",
+    names: { kind: "Pool", plural: "pools" },
+    scope: "Cluster",
+    versions: [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object" } } }],
+  },
+};
+
+let folder: string;
+let server: ApiServer;
+const insecureRegistries: string[] = [];
+
+async function createRun(network: object) {
+  return {
+    castle: parseCastle(
+      RACK_SPEC.replace("network: {", `network: { ${JSON.stringify(network).slice(1, -1)},`),
+    ),
+    charts: {
+      folder,
+      insecureRegistries,
+      findHelm: () => part("helm"),
+      findCilium: () => part("cilium-chart"),
+    },
+    home: await castleHome(folder, "home"),
+    signal: new AbortController().signal,
+    timeout: 120_000,
+  };
+}
+
+const install = async (network: object) => installPodNetwork(await createRun(network), server);
+const installOwn = (bootstrap: object) => install({ cni: "none", bootstrap });
+const installLocal = (release: string, image: string) =>
+  installOwn({ chart: { name: "demo", path: "demo", release, values: { image } } });
+const withMtu = (MTU: number) => ({ cni: "cilium", cilium: { values: { MTU } } });
+const read = async (path: string) => JSON.stringify((await server.api.call({ path })).body);
+const remove = (path: string) => server.api.call({ method: "DELETE", path });
+const patch = (path: string, body: object) =>
+  server.api.call({ method: "PATCH", path, contentType: "application/merge-patch+json", body });
+const helm = async (command: string) =>
+  run(await part("helm"), command.split(" "), { cwd: folder, env: { HOME: folder } });
+
+/** What a killed Helm leaves behind. */
+async function markPending(release: string, revision: number, status: string) {
+  const path = `${SYSTEM}/secrets/sh.helm.release.v1.${release}.v${revision}`;
+  const { data } = z.object({ data: z.object({ release: z.string() }) }).parse(JSON.parse(await read(path)));
+  const text = gunzipSync(Buffer.from(atob(data.release), "base64")).toString();
+  const pending = gzipSync(text.replace('"status":"deployed"', `"status":"${status}"`)).toString("base64");
+  await patch(path, { metadata: { labels: { status } }, stringData: { release: pending } });
+  await patch(RECORD, { stringData: { chart: "pending" } });
+}
+
+describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), "castle-pod-network-"));
+    server = await openApiServer();
+    for (const name of ["templates", "crds"]) await mkdir(join(folder, "demo", name), { recursive: true });
+    const files = {
+      "Chart.yaml": { apiVersion: "v2", name: "demo", version: "1.0.0" },
+      "values.yaml": { image: "agent:1" },
+      "crds/pool.yaml": DEFINITION,
+      "templates/agents.yaml": buildAgents(
+        "{{ .Release.Name }}",
+        "{{ .Values.image }}",
+        "{{ .Release.Namespace }}",
+      ),
+    };
+    for (const [name, content] of Object.entries(files))
+      await writeFile(join(folder, "demo", name), JSON.stringify(content));
+  });
+  afterAll(async () => {
+    await server.close();
+    await rm(folder, { recursive: true });
+  });
+  beforeEach(async () => {
+    await remove(RECORD);
+  });
+
+  it("installs a chart from a repository into a privileged namespace, and then objects of its kinds", async () => {
+    await helm("package demo");
+    await helm("repo index .");
+    const { url } = await serveOnLoopback((request, response) => {
+      void readFile(join(folder, basename(request.url ?? ""))).then((content) => response.end(content));
+    });
+    const chart = { name: "demo", repository: url, version: "1.0.0", namespace: "cni" };
+    await expect(installOwn({ chart: { ...chart, version: "2.0.0" } })).rejects.toThrow(
+      "cannot download demo 2.0.0",
+    );
+    await installOwn({
+      chart,
+      manifests: [{ apiVersion: "cni.test/v1", kind: "Pool", metadata: { name: "a" } }],
+    });
+    expect(await read(agentsPath("demo", "cni"))).toContain("agent:1");
+    expect(await read("/api/v1/namespaces/cni")).toContain('enforce":"privileged');
+    expect(await read("/apis/cni.test/v1/pools/a")).toContain('"uid"');
+  });
+
+  it("installs a chart from a registry, and does not need the registry again", async () => {
+    const registry = await openRegistry();
+    insecureRegistries.push(registry.host);
+    const chart = { name: "demo", repository: `oci://${registry.host}/charts`, version: "1.0.0" };
+    await helm(`push demo-1.0.0.tgz ${chart.repository} --plain-http`)
+      .then(() => installOwn({ chart }))
+      .finally(() => registry.close());
+    expect(await read(agentsPath("demo"))).toContain("agent:1");
+    expect(await installOwn({ chart })).toBe("no changes");
+  });
+
+  it("resumes after a failed and after an interrupted installation", async () => {
+    await expect(installLocal("failed", "")).rejects.toMatchObject({ code: "kubernetes/helm-failed" });
+    await installLocal("failed", "agent:2");
+    expect(await read(agentsPath("failed"))).toContain("agent:2");
+    await installLocal("killed", "agent:1");
+    await markPending("killed", 1, "pending-install");
+    await installLocal("killed", "agent:2");
+    expect(await read(agentsPath("killed"))).toContain("agent:2");
+  });
+
+  it.each([
+    ["Flux", "flux", { labels: { "kustomize.toolkit.fluxcd.io/name": "cni" } }],
+    ["Argo CD", "argo", { annotations: { "argocd.argoproj.io/tracking-id": "cni" } }],
+  ])("follows the spec until %s takes over", async (manager, name, metadata) => {
+    const ways = {
+      [`${name}-chart`]: installLocal,
+      [`${name}-plain`]: (own: string, image: string) => installOwn({ manifests: [buildAgents(own, image)] }),
+    };
+    for (const [own, apply] of Object.entries(ways)) {
+      await apply(own, "agent:1");
+      await apply(own, "agent:2");
+      await patch(agentsPath(own), { metadata });
+      expect(await apply(own, "agent:3")).toBe(`managed by ${manager}`);
+      expect(await read(agentsPath(own))).toContain("agent:2");
+    }
+  });
+
+  it("leaves a network alone that it has not installed", async () => {
+    await server.api.call({ method: "POST", path: agentsPath(""), body: buildAgents("manual", "agent:9") });
+    expect(await installOwn({ manifests: [buildAgents("manual", "agent:1")] })).toBe("managed by you");
+  });
+
+  it("says at once that it waits for a network, and names the key in the end", async () => {
+    const events: StepEvent[] = [];
+    const waiting = {
+      ...(await createRun({ cni: "none" })),
+      timeout: 500,
+      report: (event: StepEvent) => void events.push(event),
+    };
+    await expect(raisePodNetwork(waiting, server.kubeconfig, () => Promise.resolve())).rejects.toMatchObject({
+      code: "lifecycle/timed-out",
+      hint: expect.stringContaining("network.bootstrap"),
+    });
+    expect(events[1]).toMatchObject({
+      type: "warning",
+      hint: expect.stringContaining(waiting.home.kubeconfig),
+    });
+  });
+
+  it("hides encrypted values in Helm's errors", async () => {
+    const plain = await createRun({ cni: "cilium" });
+    const cilium = { values: { priorityClassName: "Very_Secret" }, encrypted: true };
+    const castle = { ...plain.castle, network: { ...plain.castle.network, cilium } };
+    await expect(installPodNetwork({ ...plain, castle }, server)).rejects.toThrow('Invalid value: "***"');
+  });
+
+  it("keeps Cilium at the spec, and touches Flux' release only when Flux cannot run", async () => {
+    await install(withMtu(1400));
+    expect(await read(agentsPath("cilium"))).toContain("SYS_RESOURCE");
+    expect(await install(withMtu(1400))).toBe("no changes");
+    await patch(agentsPath("cilium"), { metadata: { labels: { "helm.toolkit.fluxcd.io/name": "cilium" } } });
+    expect(await install(withMtu(1300))).toBe("managed by Flux");
+    expect(await read(`${SYSTEM}/configmaps/cilium-config`)).toContain('"mtu":"1400"');
+    await remove(agentsPath("cilium"));
+    await install(withMtu(1300));
+    expect(await read(agentsPath("cilium"))).toContain('"uid"');
+    expect(await read(`${SYSTEM}/configmaps/cilium-config`)).toContain('"mtu":"1300"');
+  });
+});
