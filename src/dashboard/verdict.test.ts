@@ -13,9 +13,10 @@ function readStatus(changes: Partial<CastleStatus["nodes"][number]> = {}): Castl
   return {
     castle: fortress.name,
     healthy: Object.keys(changes).length === 0,
-    nodes: fortress.nodes.map(({ name, role, address, host }) => ({
+    nodes: fortress.nodes.map(({ name, role, pool, address, host }) => ({
       name,
       role,
+      pool,
       address,
       host,
       machine: "running",

@@ -97,16 +97,19 @@ data:
             labels:
               node: fortress-cp-1
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.212:6443
             labels:
               node: fortress-cp-2
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.213:6443
             labels:
               node: fortress-cp-3
               role: controlplane
+              pool: controlPlanes
         metric_relabel_configs:
           - action: keep
             regex: apiserver_(current_inflight_requests|request_total|storage_(objects|size_bytes))|(apiserver|etcd)_request_duration_seconds_(count|sum)|process_(cpu_seconds_total|resident_memory_bytes|start_time_seconds)
@@ -124,16 +127,19 @@ data:
             labels:
               node: fortress-cp-1
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.212:2381
             labels:
               node: fortress-cp-2
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.213:2381
             labels:
               node: fortress-cp-3
               role: controlplane
+              pool: controlPlanes
         metric_relabel_configs:
           - action: keep
             regex: etcd_(disk|mvcc_db|network|server)_.*|process_(cpu_seconds_total|resident_memory_bytes)
@@ -146,16 +152,19 @@ data:
             labels:
               node: fortress-cp-1
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.212:10257
             labels:
               node: fortress-cp-2
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.213:10257
             labels:
               node: fortress-cp-3
               role: controlplane
+              pool: controlPlanes
         metric_relabel_configs:
           - action: keep
             regex: leader_election_master_status|workqueue_depth|scheduler_(pending_pods|schedule_attempts_total)|process_(cpu_seconds_total|resident_memory_bytes)
@@ -173,16 +182,19 @@ data:
             labels:
               node: fortress-cp-1
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.212:10259
             labels:
               node: fortress-cp-2
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.213:10259
             labels:
               node: fortress-cp-3
               role: controlplane
+              pool: controlPlanes
         metric_relabel_configs:
           - action: keep
             regex: leader_election_master_status|workqueue_depth|scheduler_(pending_pods|schedule_attempts_total)|process_(cpu_seconds_total|resident_memory_bytes)
@@ -200,26 +212,31 @@ data:
             labels:
               node: fortress-cp-1
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.212:10250
             labels:
               node: fortress-cp-2
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.213:10250
             labels:
               node: fortress-cp-3
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.214:10250
             labels:
               node: fortress-worker-1
               role: worker
+              pool: workers
           - targets:
               - 192.168.1.215:10250
             labels:
               node: fortress-worker-2
               role: worker
+              pool: workers
         metric_relabel_configs:
           - action: keep
             regex: kubelet_(running_containers|running_pods|volume_stats_.*)|process_(cpu_seconds_total|resident_memory_bytes)
@@ -237,26 +254,31 @@ data:
             labels:
               node: fortress-cp-1
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.212:10250
             labels:
               node: fortress-cp-2
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.213:10250
             labels:
               node: fortress-cp-3
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.214:10250
             labels:
               node: fortress-worker-1
               role: worker
+              pool: workers
           - targets:
               - 192.168.1.215:10250
             labels:
               node: fortress-worker-2
               role: worker
+              pool: workers
         metric_relabel_configs:
           - action: keep
             regex: container_(cpu_usage_seconds_total|fs_usage_bytes|memory_working_set_bytes|oom_events_total)|container_network_(receive|transmit)_bytes_total|machine_(cpu_cores|memory_bytes)
@@ -275,26 +297,31 @@ data:
             labels:
               node: fortress-cp-1
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.212:9100
             labels:
               node: fortress-cp-2
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.213:9100
             labels:
               node: fortress-cp-3
               role: controlplane
+              pool: controlPlanes
           - targets:
               - 192.168.1.214:9100
             labels:
               node: fortress-worker-1
               role: worker
+              pool: workers
           - targets:
               - 192.168.1.215:9100
             labels:
               node: fortress-worker-2
               role: worker
+              pool: workers
       - job_name: pods
         kubernetes_sd_configs:
           - role: pod
