@@ -153,6 +153,17 @@ const regularSuites: readonly Suite[] = [
     parts: [...API_SERVER, "helm", "cilium-chart"],
   },
   {
+    name: "pools",
+    tests: ["test/e2e/pools"],
+    covers: [
+      "src/spec/edit/**",
+      "src/lifecycle/nodes/**",
+      "src/lifecycle/up/labels-and-taints.ts",
+      "src/lifecycle/infrastructure/ledger/unlisted-machines.ts",
+    ],
+    sets: BARE,
+  },
+  {
     name: "nodes",
     tests: ["test/e2e/{moves,clean-slate}"],
     covers: [

@@ -21,6 +21,7 @@ export const API_VERSION = "castle.dev/v1alpha1";
 
 const milliseconds = z.int().min(0).meta({ description: "Milliseconds" });
 const role = z.enum(["controlplane", "worker"]);
+const pool = z.string().meta({ description: "controlPlanes, workers, or a key of nodes.pools" });
 const warning = z.object({ id: z.string().optional(), message: z.string(), hint: z.string().optional() });
 const path = z.string().meta({ description: "Absolute path of a file" });
 
@@ -53,6 +54,7 @@ const part = z.object({
 const nodeStatus = z.object({
   name: z.string(),
   role,
+  pool,
   address: z.string(),
   host: z.string(),
   machine: z.enum(["running", "stopped", "missing", "unknown"]),
@@ -85,7 +87,7 @@ export const documents = {
   Validation: z
     .object({
       castle: z.string().optional().meta({ description: "Absent: the file has only gitops and sites" }),
-      nodes: z.array(z.object({ name: z.string(), role, address: z.string(), host: z.string() })),
+      nodes: z.array(z.object({ name: z.string(), role, pool, address: z.string(), host: z.string() })),
       sites: z
         .array(z.object({ name: z.string(), host: z.string(), image: z.string() }))
         .optional()
@@ -120,6 +122,7 @@ export const documents = {
           change: z.enum(["configure", "reconfigure", "none", "foreign", "unknown"]),
           differences: z.array(z.string()).meta({ description: "Paths in the machine configuration" }),
           values: values.optional(),
+          labelsAndTaints: values.optional().meta({ description: "Changes of its Node object" }),
           restarts: z.boolean().optional().meta({ description: "With reconfigure: the node restarts" }),
           deferred: z
             .string()

@@ -4,6 +4,7 @@ import { type CastleHome, castleHome, withScratchHome } from "../lifecycle/home.
 import type { Infrastructure } from "../lifecycle/infrastructure.ts";
 import { createLabInfrastructure } from "../lifecycle/infrastructure/lab.ts";
 import { createRackInfrastructure } from "../lifecycle/infrastructure/rack.ts";
+import { assertMachinesListed } from "../lifecycle/infrastructure/ledger/unlisted-machines.ts";
 import { withCastleLock } from "../lifecycle/lock/castle-lock.ts";
 import { withLocalLock } from "../lifecycle/lock/local-lock.ts";
 import { saveOwnKeys } from "../lifecycle/platform/sops-secret.ts";
@@ -35,6 +36,9 @@ interface ChangeOptions {
 /** Milliseconds: the firmware and the disks of a rack are slow. */
 const DEFAULT_TIMEOUT_MS = 300_000;
 
+/** They need each machine under its own name. Replace, scale and shift check that while they plan. */
+const NAME_DEPENDENT: ReadonlySet<string> = new Set(["up", "rebuild", "restore", "upgrade", "ghosts"]);
+
 /**
  * Runs an operation that changes a castle. It holds the castle's locks, on this machine and among all operators, and
  * records every event in a journal. Every command that changes a castle uses this function.
@@ -55,6 +59,7 @@ export async function changeCastle<T>(
       const opened = await openRun(recorded, home, { isRaising });
       const run = { ...opened, platform, timeout };
       return withCastleLock({ run, verb, environment: env }, async (locked) => {
+        if (NAME_DEPENDENT.has(verb)) await assertMachinesListed(locked, { allowsDeleted: !isRaising });
         await saveOwnKeys(locked, keys);
         return operation(locked);
       });

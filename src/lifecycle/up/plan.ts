@@ -1,6 +1,8 @@
 import { machineAddress } from "../../infra/address.ts";
 import { listImages } from "../../infra/image.ts";
 import {
+  EMPTY_PLAN,
+  listResources,
   summarizeCreation,
   type PlanSummary,
   type ResourceChange,
@@ -22,9 +24,13 @@ import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
 import { findCniChange } from "./pod-network/guard.ts";
 import { describeNetworkPlan, planBootstrap } from "./pod-network/plan.ts";
 import { readRunningConfigs } from "./preconditions.ts";
+import { planLabelsAndTaints } from "./labels-and-taints.ts";
+import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
 import { planNodeChange } from "./node-change.ts";
 import { type PlatformPlan, planPlatform, planNewPlatform } from "../platform/gitops/plan.ts";
 import { createTerraform } from "../infrastructure/machines.ts";
+import { explainUnlisted, findUnlistedMachines } from "../infrastructure/ledger/unlisted-machines.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 
 /** Milliseconds for which a silent node is queried again before its state counts as unknown. */
@@ -49,6 +55,8 @@ export interface NodePlan {
   /** Why `up` leaves the configuration as it is. */
   readonly deferred?: string;
   readonly reason?: string;
+  /** Changes of its Node object. */
+  readonly labelsAndTaints?: readonly ValueChange[];
   /** Changes of its Node object. */
   readonly labelsAndTaints?: readonly ValueChange[];
   /** Only where they differ. */
@@ -95,6 +103,14 @@ async function planPodNetwork(run: CastleRun, { nodes, faults }: CastlePlan): Pr
 
 async function planMachines(run: CastleRun): Promise<CastlePlan> {
   const { castle, signal } = run;
+  const unlisted = (await findUnlistedMachines(run).catch(ignoreFailure)) ?? [];
+  // Any further comparison could take one node for another.
+  if (unlisted.length > 0) {
+    const { message, hint } = explainUnlisted(castle, unlisted);
+    const destroys = listResources(unlisted.map(({ name }) => machineAddress(name)));
+    const refusal = `${message}; ${hint}`;
+    return { machines: { ...EMPTY_PLAN, destroys, refusal, clean: false }, faults: [], nodes: [] };
+  }
   // A missing token ends the command here. If only this check fails, the plan itself is still useful.
   const client = new ProxmoxClient(run.infrastructure.proxmox);
   const checked = checkHypervisor(run, client).catch(() => []);
