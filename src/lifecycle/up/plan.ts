@@ -19,8 +19,6 @@ import { queryOwnershipWithRetry } from "../../talos/node-ownership.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { getNodeConfig } from "./identity.ts";
-import { planLabelsAndTaints } from "./labels-and-taints.ts";
-import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
 import { findCniChange } from "./pod-network/guard.ts";
 import { describeNetworkPlan, planBootstrap } from "./pod-network/plan.ts";
 import { readRunningConfigs } from "./preconditions.ts";
@@ -55,8 +53,6 @@ export interface NodePlan {
   /** Why `up` leaves the configuration as it is. */
   readonly deferred?: string;
   readonly reason?: string;
-  /** Changes of its Node object. */
-  readonly labelsAndTaints?: readonly ValueChange[];
   /** Changes of its Node object. */
   readonly labelsAndTaints?: readonly ValueChange[];
   /** Only where they differ. */
