@@ -275,7 +275,8 @@ describe("with another load balancer than MetalLB, and no ARP reply for its addr
   const examine = (provider: "cilium" | "external", isOpen: boolean) => (healthy: Examination) => {
     const silent = { ...healthy, ...holders(INGRESS, [])(healthy) };
     const castle = { ...healthy.castle, loadBalancer: { provider } };
-    return { ...silent, ...(isOpen ? {} : shut(INGRESS, 80)(silent)), castle };
+    const unprobed = { ...silent, lan: { ...silent.lan, exposedPorts: [] } };
+    return { ...silent, ...(isOpen ? {} : shut(INGRESS, 80)(unprobed)), castle };
   };
 
   it.each([

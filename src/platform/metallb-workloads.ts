@@ -2,7 +2,7 @@ import type { Castle } from "../spec/castle.ts";
 import { labels } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
 import { deadNodeTolerations, restrictedContainer, restrictedPod } from "./pod.ts";
-import { listWorkloadNodes } from "../spec/workload-nodes.ts";
+import { listPlatformNodes } from "../spec/workload-nodes.ts";
 
 export const METALLB_NAMESPACE = "metallb-system";
 export const SPEAKER_EXCLUSIONS = "metallb-excludel2";
@@ -78,7 +78,7 @@ export const IGNORES_EXCLUSION = "--ignore-exclude-lb";
 
 /** On every node that may run a Service's pods: with `externalTrafficPolicy: Local`, no other node announces it. */
 export function speakerDaemonSet(image: string, castle: Castle): Manifest {
-  const nodes = listWorkloadNodes(castle);
+  const nodes = listPlatformNodes(castle);
   const usesControlPlanes = nodes.length === 0 || nodes.some(({ role }) => role === "controlplane");
   const taintKeys = new Set(castle.nodes.flatMap(({ taints }) => taints.map(({ key }) => key)));
   const tolerations = [...taintKeys].toSorted().map((key) => ({ key, operator: "Exists" }));

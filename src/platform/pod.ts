@@ -1,5 +1,5 @@
 import type { Castle } from "../spec/castle.ts";
-import { listWorkloadNodes } from "../spec/workload-nodes.ts";
+import { listPlatformNodes } from "../spec/workload-nodes.ts";
 
 /** The numeric user of "nobody": images whose USER is a name, or root, cannot pass runAsNonRoot without it. */
 const NOBODY = 65534;
@@ -30,7 +30,7 @@ export function podSecurity(level: PodSecurity): Readonly<Record<string, string>
 
 /** A second replica is for the loss of a node. Beside the only control plane it would just take room. */
 export function countReplicas(castle: Castle): number {
-  const [first, second] = listWorkloadNodes(castle);
+  const [first, second] = listPlatformNodes(castle);
   return first?.role === "controlplane" && second === undefined ? 1 : 2;
 }
 
@@ -40,7 +40,7 @@ export function countReplicas(castle: Castle): number {
  * whose taints keep the replicas away do not count as empty nodes: a third replica would find no place.
  */
 export function spread(selector: Readonly<Record<string, string>>, castle: Castle) {
-  const nodes = listWorkloadNodes(castle).length;
+  const nodes = listPlatformNodes(castle).length;
   return [
     {
       labelSelector: { matchLabels: selector },

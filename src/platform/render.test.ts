@@ -273,3 +273,32 @@ it("Flux fetches for every component often enough to apply a push to its overrid
   );
   for (const source of sources) expect(source).toMatchObject({ spec: { interval: "20s" } });
 });
+
+describe("nodes that take the platform's pods", () => {
+  const PLANE = "controlPlanes: { count: 1, workloads: true }";
+  const POOL = 'pools: { db: { count: 2, taints: ["db=only:NoSchedule"] } }';
+  const renderNodes = (nodes: string, more = "") => render(castleOf(`${SPEC}nodes: { ${nodes} }\n${more}`));
+
+  it.each([
+    [PLANE, 1, "ScheduleAnyway"],
+    [`${PLANE}, ${POOL}`, 1, "ScheduleAnyway"],
+    [`workers: { count: 1 }, ${POOL}`, 2, "ScheduleAnyway"],
+    [`${PLANE}, workers: { count: 1 }`, 2, "DoNotSchedule"],
+    ["controlPlanes: { workloads: true }", 2, "DoNotSchedule"],
+  ])("%s: %i replicas, %s", (nodes, replicas, spread) => {
+    const files = renderNodes(nodes);
+    expect(files.get("traefik/deployment.yaml")).toMatch(new RegExp(`replicas: ${replicas}.*${spread}`, "s"));
+    const speaker = files.get("metallb/speaker.yaml");
+    expect(speaker?.includes("--ignore-exclude-lb")).toBe(nodes.includes("workloads"));
+    expect(speaker?.includes("key: db")).toBe(nodes.includes(POOL));
+  });
+
+  it("a patch that allows pods on control planes changes no manifest", () => {
+    const patch = "talos: { patches: [{ cluster: { allowSchedulingOnControlPlanes: true } }] }";
+    expect(renderNodes("workers: { count: 1 }", patch)).toEqual(renderNodes("workers: { count: 1 }"));
+  });
+
+  it("without a VIP, no alert expects one", () => {
+    expect(text(castleOf(`${SPEC}nodes: { ${PLANE} }\nnetwork: { vip: off }`))).not.toContain("vip_holder");
+  });
+});

@@ -47,7 +47,8 @@ function readEnabled(patch: UserPatch, section: string, kind: string): boolean |
   return disabled && !isTrue(disabled.value);
 }
 
-function readWorkloads(patch: UserPatch): boolean | undefined {
+/** Whether the patch allows or forbids pods on a control plane. */
+export function readWorkloads(patch: UserPatch): boolean | undefined {
   const taint = readChange(patch, ["taints", "node-role.kubernetes.io/control-plane"], "KubeNodeConfig");
   if (taint !== undefined) return taint.value === undefined;
   const allowed =

@@ -3,6 +3,7 @@ import { controlPlanes } from "./control-planes.ts";
 import { findPatchWarnings } from "./patch-warnings.ts";
 import type { Castle } from "./castle.ts";
 import { findDecimalPermissions, findLeftPlaceholders } from "./patch-leftovers.ts";
+import { listWorkloadNodes } from "./workload-nodes.ts";
 
 /** Settings that are allowed and yet worth knowing before the castle is raised. */
 export interface SpecWarning {
@@ -62,12 +63,12 @@ function noRedundancy(castle: Castle): SpecWarning | undefined {
   };
 }
 
-function noWorkers({ nodes }: Castle): SpecWarning | undefined {
-  if (nodes.some(({ workloads }) => workloads)) return undefined;
+function noWorkers(castle: Castle): SpecWarning | undefined {
+  if (listWorkloadNodes(castle).length > 0) return undefined;
   return {
     id: "no-workers",
-    message: "no workers: pods stay Pending unless a patch sets cluster.allowSchedulingOnControlPlanes",
-    hint: "set nodes.workers",
+    message: "no workers without taints: pods stay Pending unless they tolerate a taint",
+    hint: "set nodes.workers, or nodes.controlPlanes.workloads: true",
   };
 }
 
@@ -110,7 +111,14 @@ function nothingInstalls({ gitops, ingress, monitoring, sites }: Castle): SpecWa
 }
 
 function ingressWithoutPool({ ingress, loadBalancer }: Castle): SpecWarning | undefined {
-  if (ingress === undefined || loadBalancer !== undefined) return undefined;
+  if (ingress === undefined || (ingress.address ?? loadBalancer?.pool) !== undefined) return undefined;
+  if (loadBalancer !== undefined) {
+    return {
+      id: "ingress-without-address",
+      message: "castle cannot check or open the sites without knowing the address of the ingress",
+      hint: "set ingress.address to an address of your load balancer",
+    };
+  }
   return {
     id: "ingress-without-pool",
     message: "ingress gets no address without loadBalancer.pool",

@@ -1,4 +1,5 @@
 import type { Castle, CastleNode } from "./castle.ts";
+import { readWorkloads } from "./patch-facts.ts";
 
 /** Whether none of the node's taints in the spec keeps pods away. */
 export function isUntainted({ taints }: CastleNode): boolean {
@@ -13,4 +14,16 @@ export function listWorkloadNodes({ nodes }: Pick<Castle, "nodes">): readonly Ca
 /** Whether one node is the whole cluster and runs its pods, so that no pod can outlast a restart. */
 export function isSingleNode(castle: Pick<Castle, "nodes">): boolean {
   return castle.nodes.length === 1 && listWorkloadNodes(castle).length === 1;
+}
+
+/**
+ * The workload nodes that the platform's manifests count on. Control planes that a patch opens are left out, so that
+ * clusters that already run with such a patch keep their manifests.
+ */
+export function listPlatformNodes(castle: Castle): readonly CastleNode[] {
+  return listWorkloadNodes(castle).filter(
+    ({ role, patches }) =>
+      role === "worker" ||
+      ![...castle.talos.patches, ...patches].some((patch) => readWorkloads(patch) === true),
+  );
 }

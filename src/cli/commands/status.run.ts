@@ -77,9 +77,11 @@ function platformSummary({
   const ready = applications.filter(({ state }) => state === "ready").length;
   return [
     `  Flux: ${revision ?? source}`,
-    ...(wanted === undefined
+    ...((wanted ?? address) === undefined
       ? []
-      : [`  ingress: ${address ?? "no address"}${address === wanted ? "" : `, wanted ${wanted}`}`]),
+      : [
+          `  ingress: ${address ?? "no address"}${address === (wanted ?? address) ? "" : `, wanted ${wanted}`}`,
+        ]),
     ...(applications.length === 0 ? [] : [`  applications: ${ready} of ${applications.length} ready`]),
   ];
 }

@@ -5,6 +5,7 @@ import { COREDNS, isConnected, listReadyNodes } from "../../kubernetes/pod-netwo
 import { tryPoll } from "../../support/poll.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { isUntainted } from "../../spec/workload-nodes.ts";
 
 const FLANNEL = "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-flannel";
 const PROBE_PERIOD_SECONDS = 2;
@@ -45,7 +46,7 @@ export async function spreadNameServers(
     isLate = true;
   };
   nodesReady.then(late, late);
-  const wanted = Math.min(REPLICAS, castle.nodes.length);
+  const wanted = Math.min(REPLICAS, castle.nodes.filter(isUntainted).length);
   const api = new KubernetesApi(access);
   const check = async (): Promise<true | undefined> => {
     const [coredns, flannel, nodes] = await Promise.all([

@@ -11,9 +11,17 @@ const USE_EXTERNAL = "for a load balancer that you install yourself, set loadBal
 /** A load balancer that castle installs has to be able to serve the ingress. */
 export function checkLoadBalancer(draft: Draft): void {
   const provider = draft.text(PROVIDER, "metallb");
-  const { pool } = outline(draft);
-  if (provider === undefined || provider === "external" || pool === undefined) return;
+  const { pool, gateway } = outline(draft);
   const address = parseAddress(draft.text(ADDRESS) ?? "");
+  // A node's address is allowed: some load balancers assign those.
+  if (address !== undefined && address === gateway) {
+    draft.fault(ADDRESS, {
+      message: `ingress.address is ${formatAddress(address)}, the address of the gateway`,
+      hint: "use a free address",
+    });
+    return;
+  }
+  if (provider === undefined || provider === "external" || pool === undefined) return;
   if (address !== undefined && (address < pool.first || address > pool.last)) {
     draft.fault(ADDRESS, {
       message: `ingress.address is ${formatAddress(address)}, which is not in loadBalancer.pool`,

@@ -93,7 +93,8 @@ function checkOutside(draft: Draft): void {
     ...single("network.vip", ["network", "vip"], castle.vip),
     ...group(castle.controlPlanes),
     ...group(castle.workers),
-    ...pool(castle),
+    // An external load balancer may route its addresses.
+    ...(draft.text(["loadBalancer", "provider"]) === "external" ? [] : pool(castle)),
   ];
   const outside = named.filter(({ addresses }) => addresses.some((address) => !isUsable(cidr, address)));
   if (outside.length * 2 > named.length && outside.length > 1) {
