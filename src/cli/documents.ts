@@ -196,6 +196,10 @@ export const documents = {
         .string()
         .optional()
         .meta({ description: "The API server's version; absent: it did not answer" }),
+      podNetwork: z
+        .object({ ready: z.int(), wanted: z.int() })
+        .optional()
+        .meta({ description: "The agents of a CNI other than flannel" }),
       platform: platformStatus.optional().meta({ description: "With gitops, where the API answers" }),
     })
     .meta({ description: "castle status" }),

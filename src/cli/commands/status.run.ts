@@ -33,7 +33,16 @@ const HEADER = [
 /** Stages of Talos in which etcd should run on a control plane. */
 const ETCD_STAGES: ReadonlySet<string> = new Set(["booting", "running"]);
 
-function statusText({ castle, healthy, nodes, etcd, vip, kubernetes, platform }: CastleStatus): string {
+function statusText({
+  castle,
+  healthy,
+  nodes,
+  etcd,
+  vip,
+  kubernetes,
+  podNetwork,
+  platform,
+}: CastleStatus): string {
   const withoutVote = nodes.flatMap(({ name, role, talos, etcd: member }) =>
     role === "controlplane" && ETCD_STAGES.has(talos) && member !== "leader" && member !== "voter"
       ? [name]
@@ -60,6 +69,9 @@ function statusText({ castle, healthy, nodes, etcd, vip, kubernetes, platform }:
       ? `  No VIP: the API is at ${vip.address}`
       : `  VIP ${vip.address}: ${vip.holder ?? "no node holds it"}`,
     `  Kubernetes API: ${kubernetes ?? "does not answer"}`,
+    ...(podNetwork === undefined
+      ? []
+      : [`  Pod network: ${podNetwork.ready} of ${podNetwork.wanted} agents are ready`]),
     ...(platform === undefined ? [] : platformSummary(platform)),
     "",
     formatTable([HEADER.filter((title) => hasPools || title !== "POOL"), ...rows]),

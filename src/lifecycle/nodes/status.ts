@@ -1,7 +1,10 @@
 import { controlPlanes, apiAddress } from "../../spec/control-planes.ts";
+import { needsAgent } from "../../doctor/pod-network.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { type MachinePower, machinePowers } from "../../infra/machine-power.ts";
 import { ProxmoxClient } from "../../infra/proxmox-client.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
+import { type AgentCount, readNetworkAgents } from "../../kubernetes/network-agents.ts";
 import { type ClusterNode, connectCluster } from "../../kubernetes/cluster.ts";
 import type { Castle, CastleNode, Role } from "../../spec/castle.ts";
 import type { Secret } from "../../support/secret.ts";
@@ -43,6 +46,8 @@ export interface CastleStatus {
   readonly vip: { readonly address: string; readonly holder: string | undefined; readonly off?: true };
   /** Undefined: the API does not answer. */
   readonly kubernetes: string | undefined;
+  /** The agents of a CNI other than flannel. Nodes stay Ready without them. */
+  readonly podNetwork?: AgentCount;
   /** With gitops, and where the API answers. */
   readonly platform?: PlatformStatus;
 }
@@ -60,10 +65,11 @@ export interface StatusSources {
 /** The present state of the castle, from all sources at once. Those that do not answer are reported as silent. */
 export async function readCastleStatus(sources: StatusSources): Promise<CastleStatus> {
   const { castle } = sources;
-  const [machines, talos, cluster, platform] = await Promise.all([
+  const [machines, talos, cluster, podNetwork, platform] = await Promise.all([
     readMachines(sources),
     readTalos(sources),
     readCluster(sources),
+    readPodNetwork(sources),
     readPlatform(sources),
   ]);
   const nodes = castle.nodes.map((node, index): NodeStatus => {
@@ -96,13 +102,27 @@ export async function readCastleStatus(sources: StatusSources): Promise<CastleSt
       ) &&
       voters.length === expectedVoters &&
       (castle.network.vip === undefined || holder !== undefined) &&
+      (castle.network.cni === "flannel" || isNetworkReady(castle, podNetwork)) &&
       (castle.gitops === undefined || platform?.healthy === true),
     nodes,
     etcd: { voters, leader: nodes.find(({ etcd }) => etcd === "leader")?.name },
     vip: { address: apiAddress(castle), holder, ...(castle.network.vip === undefined ? { off: true } : {}) },
     kubernetes: cluster?.version,
+    ...(podNetwork === undefined ? {} : { podNetwork }),
     ...(platform === undefined ? {} : { platform }),
   };
+}
+
+function isNetworkReady({ network }: Castle, agents: AgentCount | undefined): boolean {
+  return agents !== undefined && agents.ready >= Math.max(agents.wanted, needsAgent(network) ? 1 : 0);
+}
+
+async function readPodNetwork({ castle, kubeconfig, signal }: StatusSources) {
+  if (castle.network.cni === "flannel" || kubeconfig === undefined) return undefined;
+  const api = new KubernetesApi(kubeconfig);
+  return readNetworkAgents(api, signal)
+    .catch(ignoreFailure)
+    .finally(() => api.close());
 }
 
 async function readPlatform({ castle, kubeconfig, now, signal }: StatusSources) {
