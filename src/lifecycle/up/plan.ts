@@ -68,6 +68,7 @@ export interface CastlePlan {
   readonly machines: PlanSummary;
   /** Problems of the hypervisor at which `up` would stop. */
   readonly faults: readonly PreflightFault[];
+  /** Empty if the spec no longer lists a node that exists. */
   readonly nodes: readonly NodePlan[];
   /** What would be installed, as sentences. */
   readonly podNetwork?: readonly string[];
@@ -86,6 +87,7 @@ export async function planCastle(run: CastleRun): Promise<CastlePlan> {
 
 async function planPodNetwork(run: CastleRun, { nodes, faults }: CastlePlan): Promise<Partial<CastlePlan>> {
   const { castle } = run;
+  if (nodes.length === 0) return {};
   const podNetwork = describeNetworkPlan(castle);
   if (nodes.every(({ change }) => change === "configure")) return { podNetwork };
   if (nodes.some(({ change }) => change === "reconfigure")) {

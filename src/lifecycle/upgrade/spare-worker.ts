@@ -61,11 +61,11 @@ function chooseSparePool({ castle }: CastleRun): string {
 
 /** Whether there will be a spare worker that takes pods without tolerations. */
 export function makesRoom(
-  { castle }: CastleRun,
+  run: CastleRun,
   { surge = false, surgePool }: { readonly surge?: boolean; readonly surgePool?: string | undefined },
 ): boolean {
-  if (surgePool === undefined) return surge;
-  return castle.nodes.every((node) => node.pool !== surgePool || isUntainted(node));
+  const pool = surgePool ?? (surge ? chooseSparePool(run) : undefined);
+  return pool !== undefined && run.castle.nodes.every((node) => node.pool !== pool || isUntainted(node));
 }
 
 /** The edit for one more worker, and that worker. Changes nothing. @throws CastleError lifecycle/no-room */

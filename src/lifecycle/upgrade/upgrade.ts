@@ -110,7 +110,7 @@ export async function upgradeCastle(run: CastleRun, options: UpgradeOptions): Pr
     const { running } = plan;
     const failing =
       steps.length === 0 ? [] : await prepare({ ...start, access, api, tools }, plan, { steps, surge });
-    if ((surge || surgePool !== undefined) && steps.length > 0) {
+    if ((options.surge === true || surgePool !== undefined) && steps.length > 0) {
       start = await addSpare({ ...start, running, scale }, steps, surgePool);
       steps = selectSteps(await planFor(start.run), until);
     }
