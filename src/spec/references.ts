@@ -2,7 +2,6 @@ import { posix } from "node:path";
 import type { Secret } from "../support/secret.ts";
 import type { Draft } from "./draft.ts";
 import { formatPath, type Path } from "./fault.ts";
-import { text } from "./schema-parts.ts";
 import { readYamlDocuments, type YamlDocument } from "./yaml-documents.ts";
 
 export interface ReferencedFile {
@@ -26,8 +25,6 @@ export interface UnreadableFile {
 export type SpecFiles = ReadonlyMap<string, ReferencedFile | UnreadableFile>;
 
 export const NOT_READ: UnreadableFile = { problem: "was not read", hint: "run the command again" };
-
-export const fileReference = text(/^@./, 'a file in quotes, such as "@values.yaml"');
 
 /** The file of a reference at this path of castle.yaml. Undefined: it is locked, or the draft has a fault now. */
 export function readReference(draft: Draft, path: Path, reference: string) {

@@ -9,6 +9,7 @@ import { openRestore, writeMissingFiles } from "../../src/context/restore-files.
 import { openSecretStore } from "../../src/context/secret-store.ts";
 import { loadCastle } from "../../src/context/spec-file.ts";
 import { assertConfigsValid, validateConfigsIfPossible } from "../../src/context/validate-configs.ts";
+import { createThrowawaySpec } from "../../src/lifecycle/backup/prove-backup.ts";
 import { SOPS_KEY } from "../../src/secrets/sops.ts";
 import { run } from "../../src/support/run.ts";
 import { Secret } from "../../src/support/secret.ts";
@@ -96,6 +97,27 @@ describe("a file that sops encrypted", () => {
     await expect(assertConfigsValid(context)).rejects.toThrow(message);
     expect((await validateConfigsIfPossible(context))[0]?.message).toContain(message);
   });
+});
+
+test("a backup's proof needs neither the files nor Cilium", async () => {
+  await write("p.yaml", await encrypt(PATCH));
+  await write(
+    "castle.yaml",
+    `castle: home
+hypervisor: lab
+network: { vip: off, cni: cilium, cilium: { values: "@p.yaml" } }
+nodes:
+  controlPlanes: { count: 1, names: [solo], patches: ["@p.yaml"] }
+  pools: { db: { count: 1, from: 192.168.1.50, patches: ["@p.yaml"] } }
+`,
+  );
+  const context = await loadCastle(fakeTerminal({ cwd }).context, "castle.yaml");
+  const castle = createThrowawaySpec(context.castle);
+  expect(castle).toMatchObject({
+    network: { cni: "none" },
+    nodes: [{ address: context.castle.nodes[0]?.address }],
+  });
+  expect(await validateConfigsIfPossible({ ...context, castle })).toEqual([]);
 });
 
 describe("a restore", () => {
