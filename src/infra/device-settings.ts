@@ -118,9 +118,9 @@ function formatDevice(
     .join(",");
 }
 
-/** A device's mapping, or the second half of a card's address. */
+/** A device's mapping, or a card's address. */
 function identify(option = ""): string {
-  return parseParts(option).get("mapping") ?? /^\w+=(?:\w\w:){3}([\w:]{8})/.exec(option)?.[1] ?? "";
+  return parseParts(option).get("mapping") ?? /^\w+=([\w:]{17})/.exec(option)?.[1] ?? "";
 }
 
 /** For example castle.hostpci0.igpu. */

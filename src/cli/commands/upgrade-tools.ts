@@ -36,7 +36,7 @@ export function createUpgradeTools(
     },
     scale: async (run, edit) => {
       for (const node of findRemovedNodes(run, edit))
-        await assertNoExtraDisks(run, node, resumeCommand(describeScale(run, edit)));
+        await assertNoExtraDisks(run, node, resumeCommand(describeScale(run, edit)), { isSpare: true });
       const scaling = await withPlatform(context, run);
       await assertNoHandEdits(scaling);
       return scaleCastle(scaling, edit);

@@ -40,7 +40,7 @@ export const infraErrors = {
   "infra/machine-running": { exit: 1, meaning: "A machine was started while castle was changing it." },
   "infra/extra-disks": {
     exit: 1,
-    meaning: "A machine was not deleted, because it has disks that castle did not add.",
+    meaning: "A machine was not deleted, because it has data disks.",
   },
   "infra/api-failed": { exit: 1, meaning: "The Proxmox API answered with an error." },
   "infra/foreign-machine": {

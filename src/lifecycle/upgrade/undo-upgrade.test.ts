@@ -113,7 +113,7 @@ test("only nodes whose own extensions changed are installed again, and one undo 
       ]),
     );
   const options = { source, tools: { ...usual, renderInstallers } };
-  await upgradeCastle({ ...run, castle }, { ...options, wanted: {} });
+  await upgradeCastle({ ...run, castle }, { ...options, wanted: { talos: castle.talos.version } });
   expect([...nodes.schematics.values()]).toEqual(own.map((extensions) => schematicId(extensions)));
   const undone = await undoUpgrade({ ...run, castle }, options);
   expect(undone.map(({ name }) => name)).toEqual(["fortress-worker-1", "fortress-worker-2"]);
