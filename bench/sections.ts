@@ -8,6 +8,7 @@ import { reconcileSection } from "./reconcile.ts";
 import { releaseSection } from "./release.ts";
 import { riseSection } from "./rise.ts";
 import { platformSection } from "./platform.ts";
+import { poolsSection } from "./pools.ts";
 import { publishSection } from "./publish.ts";
 import type { Section } from "./section.ts";
 import { siteSection } from "./site.ts";
@@ -17,6 +18,7 @@ import { workerLossSection } from "./worker-loss.ts";
 /** All sections, in the order in which they are run. */
 export const sections: readonly Section[] = [
   helpSection,
+  poolsSection,
   siteSection,
   riseSection,
   platformSection,

@@ -34,10 +34,11 @@ export const coreSuite: Suite = {
 const regularSuites: readonly Suite[] = [
   {
     name: "infra",
-    tests: ["test/contract/{infra*,roll,hypervisor,hypervisor-clone}"],
+    tests: ["test/contract/{examples,infra*,roll,hypervisor,hypervisor-clone}"],
     covers: [
       "src/{infra,lab/hypervisor}/**",
       "src/lifecycle/up/{rolling-update,change-node,node-*}.ts",
+      "examples/**/*.yaml",
       "parts/proxmox-provider/**",
       "test/fixtures/proxmox/**",
     ],

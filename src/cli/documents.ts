@@ -87,7 +87,17 @@ export const documents = {
   Validation: z
     .object({
       castle: z.string().optional().meta({ description: "Absent: the file has only gitops and sites" }),
-      nodes: z.array(z.object({ name: z.string(), role, pool, address: z.string(), host: z.string() })),
+      nodes: z.array(
+        z.object({
+          name: z.string(),
+          role,
+          pool,
+          address: z.string(),
+          host: z.string(),
+          vmid: z.int(),
+          macs: z.array(z.string()).meta({ description: "One for each network card" }),
+        }),
+      ),
       sites: z
         .array(z.object({ name: z.string(), host: z.string(), image: z.string() }))
         .optional()

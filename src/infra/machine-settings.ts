@@ -26,6 +26,7 @@ export function listSettings(spec: MachineSpec, options: MachineOptions): readon
     defineCard("net0", node.mac, connection.bridge),
     definePart("network_device", "net0", "bridge", connection.bridge),
     definePart("network_device", "net0", "tag", network.vlan?.toString()),
+    ...(network.mtu === undefined ? [] : [definePart("network_device", "net0", "mtu", String(network.mtu))]),
     definePart("initialization", "ipconfig0", "ip", `${node.address}/${network.prefix}`),
     definePart("initialization", "ipconfig0", "gw", network.gateway),
     defineOption("initialization", "nameserver", network.dns.join(" ")),

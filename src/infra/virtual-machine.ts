@@ -96,7 +96,10 @@ export function listCards(
   node: CastleNode,
   { bridge }: ProxmoxConnection,
 ): readonly Card[] {
-  return [{ mac: node.mac, bridge, vlan: network.vlan }, ...node.nics];
+  return [
+    { mac: node.mac, bridge, vlan: network.vlan, ...(network.mtu !== undefined && { mtu: network.mtu }) },
+    ...node.nics,
+  ];
 }
 
 function renderDisk(slot: string, { datastore, ...rest }: Disk): Record<string, unknown> {

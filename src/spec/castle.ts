@@ -8,7 +8,7 @@ import type { ReferencedFile } from "./references.ts";
 export interface Castle {
   readonly name: string;
   readonly network: Network;
-  /** Control planes first, each group in the order of its addresses. */
+  /** Control planes, workers, then the pools by name; each in the order of its addresses. */
   readonly nodes: readonly CastleNode[];
   readonly hypervisor: Hypervisor;
   readonly talos: TalosSettings;
@@ -175,6 +175,8 @@ export interface Network {
   /** Time servers; none means that the nodes keep Talos' default. */
   readonly ntp: readonly string[];
   readonly vlan?: number;
+  /** Of the first network card. */
+  readonly mtu?: number;
   /** The pod network, from network.cni or from the patches that turn flannel off. */
   readonly cni: "flannel" | "cilium" | "none";
   /** Whether Talos deploys kube-proxy. */

@@ -81,7 +81,23 @@ export function readDocument(text: string): SpecDocument {
     const message = `the key ${key} is written twice, first in line ${at(first).line}`;
     return { ...at(again), message, hint: "keep one of the two", path };
   });
+  keepLabelTexts(document);
   return { value: document.toJS({ maxAliasCount: 100 }), faults, place };
+}
+
+const LABEL_PATH = /^nodes (?:controlPlanes|workers|(?:pools|overrides) \S+) (?:labels|taints) /;
+
+/** The values of labels and taints are text: 1.10 and 007 must not become 1.1 and 7. */
+function keepLabelTexts(document: Document): void {
+  visit(document, {
+    Scalar(_key, scalar, ancestors) {
+      if (typeof scalar.value === "string") return;
+      const keys = ancestors.flatMap((one) =>
+        isPair(one) && isScalar(one.key) ? [String(one.key.value)] : [],
+      );
+      if (LABEL_PATH.test(keys.join(" "))) scalar.value = scalar.value === null ? "" : scalar.source;
+    },
+  });
 }
 
 /** YAML reports a line that is indented too far as a colon in the value above it. */

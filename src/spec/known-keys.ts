@@ -4,11 +4,18 @@ import { specSchema } from "./schema.ts";
 
 type Shape = z.core.JSONSchema._JSONSchema | undefined;
 
+let rootShape: Shape;
+
+function getRootShape(): Shape {
+  rootShape ??= z.toJSONSchema(specSchema, { io: "input" });
+  return rootShape;
+}
+
 /** The keys that a section of castle.yaml may have; none where the path leads to no section. */
 export function knownKeys(path: Path): readonly string[] {
   const shape = path.reduce<Shape>(
-    (at, step) => (typeof step === "number" ? itemsOf(at) : propertiesOf(at)[step]),
-    z.toJSONSchema(specSchema, { io: "input" }),
+    (at, step) => (typeof step === "number" ? itemsOf(at) : (valuesOf(at) ?? propertiesOf(at)[step])),
+    getRootShape(),
   );
   return Object.keys(propertiesOf(shape));
 }
@@ -22,7 +29,7 @@ export function sectionsWith(key: string): readonly Path[] {
       walk(child, [...path, name]);
     }
   };
-  walk(z.toJSONSchema(specSchema, { io: "input" }), []);
+  walk(getRootShape(), []);
   return found;
 }
 
@@ -32,7 +39,14 @@ function propertiesOf(shape: Shape): Readonly<Record<string, Shape>> {
   return properties ?? anyOf?.map(propertiesOf).find((found) => Object.keys(found).length > 0) ?? {};
 }
 
+/** The shape of the values in a mapping whose keys the user chooses. */
+function valuesOf(shape: Shape): Shape {
+  const values = typeof shape === "object" ? shape.additionalProperties : undefined;
+  return typeof values === "object" ? values : undefined;
+}
+
 function itemsOf(shape: Shape): Shape {
-  const items = typeof shape === "object" ? shape.items : undefined;
+  if (typeof shape !== "object") return undefined;
+  const items = shape.items ?? shape.anyOf?.map(itemsOf).find((found) => found !== undefined);
   return Array.isArray(items) ? undefined : items;
 }

@@ -2,7 +2,7 @@ import type { Castle } from "./castle.ts";
 import { checkClashes } from "./checks/clashes.ts";
 import { checkHypervisor } from "./checks/hypervisor.ts";
 import { checkNetwork } from "./checks/network.ts";
-import { checkNodes, checkPatches } from "./checks/nodes.ts";
+import { checkNodes } from "./checks/nodes.ts";
 import { checkRequired } from "./checks/required.ts";
 import { checkSections } from "./checks/sections.ts";
 import { checkVersions } from "./checks/versions.ts";
@@ -62,7 +62,6 @@ function checkDraft(draft: Draft): void {
   checkPatchLists(draft);
   checkNetwork(draft);
   checkClashes(draft);
-  checkPatches(draft);
   checkSections(draft);
 }
 

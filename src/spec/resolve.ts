@@ -1,5 +1,6 @@
 import { formatAddress } from "./address.ts";
 import type { Castle, Hypervisor, Network } from "./castle.ts";
+import { checkIdentities } from "./checks/identities.ts";
 import { LAB_HOSTS, ownImage } from "./defaults.ts";
 import { known } from "./known.ts";
 import type { Outline } from "./outline.ts";
@@ -14,11 +15,13 @@ import { resolvePatches } from "./user-patches.ts";
 /** The castle of a spec without faults: every default applied, every derived name, address and id filled in. */
 export function resolve(spec: Spec, outline: Outline, draft: Draft): Castle {
   const hypervisor = resolveHypervisor(spec);
+  const nodes = resolveNodes(spec, outline, hypervisor, draft);
+  checkIdentities(draft, nodes);
   const { discovery, extensions, kernelArgs, version } = spec.talos ?? {};
   return {
     name: spec.castle,
     network: resolveNetwork(spec, outline),
-    nodes: resolveNodes(spec, outline, hypervisor, draft),
+    nodes,
     hypervisor,
     talos: {
       version: version ?? DEFAULT_TALOS,
@@ -37,7 +40,7 @@ export function resolve(spec: Spec, outline: Outline, draft: Draft): Castle {
 function resolveNetwork(spec: Spec, outline: Outline): Network {
   const cidr = known(outline.cidr);
   const gateway = formatAddress(known(outline.gateway));
-  const { dns, ntp, vlan } = spec.network ?? {};
+  const { dns, ntp, vlan, mtu } = spec.network ?? {};
   const vipWarden = resolveWarden(spec, outline);
   return {
     cidr: `${formatAddress(cidr.base)}/${cidr.prefix}`,
@@ -48,6 +51,7 @@ function resolveNetwork(spec: Spec, outline: Outline): Network {
     dns: dns ?? [gateway],
     ntp: ntp ?? [],
     ...(vlan === undefined ? {} : { vlan }),
+    ...(mtu === undefined ? {} : { mtu }),
     cni: spec.network?.cni ?? "flannel",
     kubeProxy: spec.network?.cni !== "cilium",
     coreDns: true,

@@ -4,7 +4,7 @@ import { backupSection } from "./schema-backup.ts";
 import { upgradeSection } from "./schema-upgrade.ts";
 import { hypervisorSection } from "./schema-hypervisor.ts";
 import { addressPattern, cidrPattern, rangePattern } from "./address.ts";
-import { vlanTag } from "./schema-devices.ts";
+import { mtu, vlanTag } from "./schema-devices.ts";
 import { extensionName, nodesSection } from "./schema-nodes.ts";
 import { podNetworkKeys } from "./schema-pod-network.ts";
 import { ingressSection } from "./schema-ingress.ts";
@@ -85,6 +85,9 @@ const networkSection = section({
     "The router's DHCP range, as FIRST-LAST; castle uses no address in it.",
   ),
   vlan: vlanTag.describe("The VLAN tag of the machines' ports. Default: untagged."),
+  mtu: mtu.describe(
+    "The MTU of the nodes' first network card, at most that of the bridge. Default: not set.",
+  ),
   ...podNetworkKeys,
 }).partial();
 

@@ -16,8 +16,13 @@ export function reportIssues(issues: readonly Issue[], value: unknown, draft: Dr
   for (const issue of flat) {
     if (issue.code === "unrecognized_keys" || isMissing.has(issue)) continue;
     const path = toPath(issue.path);
-    if (draft.isIntact(path))
+    if (!draft.isIntact(path)) continue;
+    if (issue.code === "invalid_key") {
+      const message = `${formatValue(path.at(-1))} in ${formatPath(path.slice(0, -1))} is not a valid name, expected ${issue.issues[0]?.message}`;
+      draft.fault(path, { message, part: "key" });
+    } else {
       draft.fault(path, { message: wrongValue(path, valueAt(value, path), issue.message) });
+    }
   }
   for (const issue of flat) {
     if (issue.code === "unrecognized_keys") reportUnknown(issue, missing, { value, draft });

@@ -1,5 +1,6 @@
 import { hasPublicAuthority, isPrivateName } from "./authority.ts";
 import { controlPlanes } from "./control-planes.ts";
+import { findExtensionsInLab, findHardwareInLab, findQuorumOnOneHost } from "./node-warnings.ts";
 import { findPatchWarnings } from "./patch-warnings.ts";
 import type { Castle } from "./castle.ts";
 import { findDecimalPermissions, findLeftPlaceholders } from "./patch-leftovers.ts";
@@ -16,11 +17,12 @@ export interface SpecWarning {
 /** The warnings of a valid castle, in a fixed order. */
 export function warnings(castle: Castle): readonly SpecWarning[] {
   return [
-    quorumOnOneHost,
+    findQuorumOnOneHost,
     noRedundancy,
     noWorkers,
     noDiscovery,
-    extensionsInLab,
+    findExtensionsInLab,
+    findHardwareInLab,
     nothingInstalls,
     ingressWithoutPool,
     monitoringAlone,
@@ -33,25 +35,6 @@ export function warnings(castle: Castle): readonly SpecWarning[] {
     .map((look) => look(castle))
     .filter((warning) => warning !== undefined)
     .concat(findPatchWarnings(castle));
-}
-
-function quorumOnOneHost(castle: Castle): SpecWarning | undefined {
-  const planes = controlPlanes(castle);
-  const majority = Math.floor(planes.length / 2) + 1;
-  if (planes.length < 2) return undefined;
-  for (const host of new Set(planes.map((node) => node.host))) {
-    const names = planes.filter((node) => node.host === host).map(({ name }) => name);
-    if (names.length < majority) continue;
-    return {
-      id: "quorum-on-one-host",
-      message: `${names.length} of ${planes.length} control planes (${names.join(", ")}) are on ${host}: without this host etcd has no quorum`,
-      hint:
-        castle.hypervisor.kind === "proxmox"
-          ? "name three hosts in hypervisor.proxmox.nodes"
-          : "name three hosts in hypervisor.lab.hosts",
-    };
-  }
-  return undefined;
 }
 
 function noRedundancy(castle: Castle): SpecWarning | undefined {
@@ -81,16 +64,6 @@ function noDiscovery({ network, nodes, talos }: Castle): SpecWarning | undefined
     message:
       "talos.discovery is off: workers know the control planes by the VIP alone, so that each time its holder dies they are without the Kubernetes API until it has moved",
     hint: "leave talos.discovery out, or name a discovery service of your own",
-  };
-}
-
-function extensionsInLab({ hypervisor, talos }: Castle): SpecWarning | undefined {
-  if (hypervisor.kind !== "lab" || talos.extensions.length === 0) return undefined;
-  // A lab simulates the guest agent if it is the only extension.
-  if (talos.extensions.join() === "siderolabs/qemu-guest-agent") return undefined;
-  return {
-    id: "extensions-in-lab",
-    message: `the lab's machines have no image of their own and run without ${talos.extensions.join(", ")}`,
   };
 }
 

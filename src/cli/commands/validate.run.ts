@@ -1,5 +1,6 @@
 import { loadCastle, readSiteFile } from "../../context/spec-file.ts";
 import { validateConfigsIfPossible } from "../../context/validate-configs.ts";
+import { BUILT_IN_POOLS } from "../../spec/edit/pool-section.ts";
 import { warnings } from "../../spec/warnings.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
@@ -21,19 +22,24 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
   const castleContext = await loadCastle(context, file);
   const { castle } = castleContext;
   const specWarnings = [...warnings(castle), ...(await validateConfigsIfPossible(castleContext))];
-  const nodes = castle.nodes.map(({ name, role, pool, address, host }) => ({
+  const nodes = castle.nodes.map(({ name, role, pool, address, host, vmid, mac, nics }) => ({
     name,
     role,
     pool,
     address,
     host,
+    vmid,
+    macs: [mac, ...nics.map((card) => card.mac)],
   }));
   return {
     kind: "Validation",
     data: { castle: castle.name, nodes, faults: [], warnings: specWarnings },
     text: [
       `${file} is valid: castle ${castle.name}, ${castle.network.vip === undefined ? "API" : "VIP"} ${apiAddress(castle)}`,
-      ...nodes.map(({ name, address, host }) => `  ${name}  ${address}  on ${host}`),
+      ...nodes.map(
+        ({ name, pool, address, host }) =>
+          `  ${name}  ${address}  on ${host}${BUILT_IN_POOLS.includes(pool) ? "" : `  in pool ${pool}`}`,
+      ),
       ...specWarnings.map(({ message, hint }) => `! ${message}${hint === undefined ? "" : `\n  ${hint}`}`),
     ].join("\n"),
   };

@@ -2,18 +2,23 @@ import { formatAddress, isUsable, parseAddress, parseRange } from "../address.ts
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
 import { type Group, type Outline, outline } from "../outline.ts";
+import { checkCardAddresses } from "./devices.ts";
 
 /**
  * No address is given twice. A clash is a fault of the one that is easier to move: workers before control
  * planes, the gateway before nodes, the VIP before all of these, the pool before everything.
  */
 export function checkClashes(draft: Draft): void {
-  checkGroup(draft, outline(draft).controlPlanes, []);
-  checkGroup(draft, outline(draft).workers, [outline(draft).controlPlanes]);
+  const earlier: Group[] = [];
+  for (const group of outline(draft).groups) {
+    checkGroup(draft, group, earlier);
+    if (draft.isIntact(group.placeOf(0))) earlier.push(group);
+  }
   checkOne(draft, ["network", "gateway"]);
   checkOne(draft, ["network", "vip"]);
   checkPool(draft);
   checkDhcp(draft);
+  checkCardAddresses(draft);
 }
 
 function checkGroup(draft: Draft, group: Group, others: readonly Group[]): void {
@@ -30,7 +35,7 @@ function checkGroup(draft: Draft, group: Group, others: readonly Group[]): void 
         ? nodeLabel(group, earlier)
         : nodeLabel(other, other.addresses?.indexOf(address) ?? 0);
     const verb = index > 0 && name === formatPath(group.placeOf(0)) ? "reaches" : "is";
-    const message = `${name} ${verb} ${formatAddress(address)}, the address of ${holder}`;
+    const message = `${name} ${verb} ${formatAddress(address)}${group.isNamed && !draft.has(path) ? " by default" : ""}, the address of ${holder}`;
     const hint = suggestFreeAddress(outline(draft));
     draft.fault(path, { message, ...(hint !== undefined && { hint }) });
   }
@@ -69,7 +74,7 @@ function checkPool(draft: Draft): void {
         ? [`the name server ${text}`]
         : [],
     ),
-    ...[castle.controlPlanes, castle.workers].flatMap((group) =>
+    ...castle.groups.flatMap((group) =>
       (group.addresses ?? []).flatMap((address, index) =>
         isInside(address) ? [nodeLabel(group, index)] : [],
       ),
@@ -91,12 +96,12 @@ function checkDhcp(draft: Draft): void {
     draft.fault(path, { message: `network.dhcp is ${text}, which ends before it begins`, hint });
     return;
   }
-  const { vip, pool, controlPlanes, workers } = outline(draft);
+  const { vip, pool, groups } = outline(draft);
   const isInside = (address: number | undefined) =>
     address !== undefined && address >= range.first && address <= range.last;
   const met = [
     ...(isInside(vip) ? ["the VIP"] : []),
-    ...[controlPlanes, workers].flatMap((group) =>
+    ...groups.flatMap((group) =>
       (group.addresses ?? []).flatMap((address, index) =>
         isInside(address) ? [nodeLabel(group, index)] : [],
       ),
@@ -114,7 +119,7 @@ function checkDhcp(draft: Draft): void {
 }
 
 function findHolder(castle: Outline, address: number): string | undefined {
-  for (const group of [castle.controlPlanes, castle.workers]) {
+  for (const group of castle.groups) {
     const index = group.addresses?.indexOf(address) ?? -1;
     if (index >= 0) return nodeLabel(group, index);
   }
@@ -122,20 +127,14 @@ function findHolder(castle: Outline, address: number): string | undefined {
 }
 
 function nodeLabel(group: Group, index: number): string {
+  if (group.isNamed) return `node ${index + 1} of pool ${group.name}`;
   return `${group.role === "controlplane" ? "control plane" : "worker"} ${index + 1}`;
 }
 
 /** The next address of the network above everything that is known to be taken. */
-function suggestFreeAddress({
-  cidr,
-  gateway,
-  vip,
-  pool,
-  controlPlanes,
-  workers,
-}: Outline): string | undefined {
+function suggestFreeAddress({ cidr, gateway, vip, pool, groups }: Outline): string | undefined {
   if (cidr === undefined) return undefined;
-  const nodes = [...(controlPlanes.addresses ?? []), ...(workers.addresses ?? [])];
+  const nodes = groups.flatMap(({ addresses = [] }) => addresses);
   const isTaken = (address: number) =>
     address === gateway ||
     address === vip ||

@@ -91,8 +91,7 @@ function checkOutside(draft: Draft): void {
   const named = [
     ...single("network.gateway", ["network", "gateway"], castle.gateway),
     ...single("network.vip", ["network", "vip"], castle.vip),
-    ...group(castle.controlPlanes),
-    ...group(castle.workers),
+    ...castle.groups.flatMap(group),
     // An external load balancer may route its addresses.
     ...(draft.text(["loadBalancer", "provider"]) === "external" ? [] : pool(castle)),
   ];

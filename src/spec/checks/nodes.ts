@@ -1,24 +1,92 @@
 import type { Role } from "../castle.ts";
-import { DEFAULT_SIZE, type HypervisorKind, MIN_DISK_GIB, MIN_MEMORY_MIB } from "../defaults.ts";
+import { DEFAULT_SIZE, type HypervisorKind, LAB_HOSTS, MIN_DISK_GIB, MIN_MEMORY_MIB } from "../defaults.ts";
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
-import { nearest } from "../nearest.ts";
-import { hypervisorKind, outline } from "../outline.ts";
+import { resolveTaints, taints } from "../labels.ts";
+import { hypervisorKind, outline, POOLS } from "../outline.ts";
 import { formatSize, parseSize } from "../size.ts";
+import { checkDevices } from "./devices.ts";
+import { listItems, listMembers, OVERRIDES } from "./members.ts";
+import { checkNames } from "./names.ts";
 
 /** etcd's own advice: more members make every write slower and no castle safer. */
 const MAX_CONTROL_PLANES = 7;
+const MAX_POOLS = 50;
+const MAX_NODES = 1000;
 const MAX_MEMORY_MIB = 16 * 1024 * 1024;
 const MAX_DISK_MIB = 64 * 1024 * 1024;
 
-/** How many nodes there are, given in one way, and how large they are. */
+/** How many nodes there are, what they are called, where they run and what they are made of. */
 export function checkNodes(draft: Draft): void {
-  for (const role of ["controlplane", "worker"] as const) {
-    const section = ["nodes", role === "controlplane" ? "controlPlanes" : "workers"];
-    checkOneWay(draft, section);
-    checkSizes(draft, section, role);
-  }
+  checkTotals(draft);
+  const { groups } = outline(draft);
+  for (const { section } of groups) checkOneWay(draft, section);
   checkQuorum(draft, ["nodes", "controlPlanes"]);
+  checkNames(draft);
+  const overrides = listMembers(draft).map(({ name, group }) => ({
+    section: [...OVERRIDES, name],
+    role: group.role,
+  }));
+  for (const { section, role } of [...groups, ...overrides]) {
+    checkSizes(draft, section, role);
+    checkHosts(draft, section);
+    checkTaints(draft, [...section, "taints"]);
+  }
+  checkDevices(draft);
+}
+
+function checkTotals(draft: Draft): void {
+  const hint = "split them into several castles";
+  const pools = draft.keys(POOLS).length;
+  if (pools > MAX_POOLS) {
+    draft.fault(POOLS, {
+      message: `nodes.pools has ${pools} pools, expected at most ${MAX_POOLS}`,
+      hint,
+      part: "key",
+    });
+  }
+  const nodes = listMembers(draft).length;
+  if (nodes > MAX_NODES) {
+    draft.fault(POOLS, {
+      message: `the castle has ${nodes} nodes, expected at most ${MAX_NODES}`,
+      hint,
+      part: "key",
+    });
+  }
+}
+
+function checkHosts(draft: Draft, section: Path): void {
+  const one = [...section, "host"];
+  const several = [...section, "hosts"];
+  if (draft.text(one) !== undefined && draft.texts(several) !== undefined) {
+    const message = `${formatPath(section)} has both host and hosts`;
+    draft.fault(several, { message, hint: "keep one of them", part: "key" });
+  }
+  if (!draft.isIntact(["hypervisor"])) return;
+  const list =
+    hypervisorKind(draft) === "lab" ? ["hypervisor", "lab", "hosts"] : ["hypervisor", "proxmox", "nodes"];
+  const only = draft.text(["hypervisor", "proxmox", "node"]);
+  const hosts = draft.texts(list) ?? (only === undefined ? LAB_HOSTS : [only]);
+  for (const path of [one, ...listItems(draft, several)]) {
+    const host = draft.text(path);
+    if (host === undefined || hosts.includes(host)) continue;
+    draft.fault(path, {
+      message: `${formatPath(path)} is ${host}, expected one of the hypervisor's hosts: ${hosts.join(", ")}`,
+      hint: `correct the name, or list ${host} in ${formatPath(list)}`,
+    });
+  }
+}
+
+function checkTaints(draft: Draft, path: Path): void {
+  const pairs = resolveTaints(taints.optional().parse(draft.value(path))).map(
+    ({ key, effect }) => `${key}:${effect}`,
+  );
+  const index = pairs.findIndex((pair, position) => pairs.indexOf(pair) < position);
+  if (index < 0) return;
+  draft.fault([...path, index], {
+    message: `${formatPath(path)} has ${pairs[index]} twice`,
+    hint: "Kubernetes allows one value for each key and effect",
+  });
 }
 
 function checkOneWay(draft: Draft, section: Path): void {
@@ -30,8 +98,9 @@ function checkOneWay(draft: Draft, section: Path): void {
 }
 
 function checkQuorum(draft: Draft, section: Path): void {
-  const listed = draft.has([...section, "addresses"]);
-  const path = [...section, listed ? "addresses" : "count"];
+  const key = ["addresses", "count"].find((one) => draft.has([...section, one])) ?? "names";
+  const listed = key !== "count";
+  const path = [...section, key];
   const count = listed ? draft.texts(path)?.length : draft.number(path);
   if (count === undefined || !draft.isIntact(path)) return;
   const hint = "take an odd number: 1, 3 or 5";
@@ -64,6 +133,15 @@ function checkSizes(draft: Draft, section: Path, role: Role): void {
     what,
     usual: defaults.disk,
   });
+  checkWholeGib(draft, disk);
+  for (const data of listItems(draft, [...section, "disks"])) {
+    const size = [...data, "size"];
+    checkLimits(draft, size, { least: 1024, most: MAX_DISK_MIB, what: "a data disk", usual: "100GiB" });
+    checkWholeGib(draft, size);
+  }
+}
+
+function checkWholeGib(draft: Draft, disk: Path): void {
   const text = draft.text(disk);
   const mebibytes = text === undefined ? undefined : parseSize(text);
   if (mebibytes !== undefined && mebibytes % 1024 !== 0) {
@@ -86,21 +164,4 @@ function checkLimits(draft: Draft, path: Path, { least, most, what, usual }: Lim
   const limit = size < least ? `at least ${formatSize(least)}` : `at most ${formatSize(most)}`;
   const message = `${formatPath(path)} is ${text}, expected ${limit} for ${what}`;
   draft.fault(path, { message, hint: `usual: ${usual}` });
-}
-
-/** Patches belong to nodes that exist. */
-export function checkPatches(draft: Draft): void {
-  const section: Path = ["nodes", "patches"];
-  const { groups } = outline(draft);
-  const names = groups.every((group) => group.names)
-    ? groups.flatMap((group) => group.names ?? [])
-    : undefined;
-  for (const name of draft.keys(section)) {
-    const path = [...section, name];
-    if (names !== undefined && draft.isIntact(path) && !names.includes(name)) {
-      const meant = nearest(name, names);
-      const hint = meant === undefined ? `nodes: ${names.join(", ")}` : `did you mean ${meant}?`;
-      draft.fault(path, { message: `${name} in nodes.patches is no node of this castle`, hint, part: "key" });
-    }
-  }
 }

@@ -73,16 +73,13 @@ function checkNameServers(draft: Draft): void {
   }
 }
 
-/**
- * A TPM opens a disk to a system that secure boot vouches for. The images of these versions of Talos have no keys for the
- * machine's firmware to trust, and only a person at its console could put them there.
- */
+/** Talos seals the key to the PCR signing key, which only its signed images contain (uki.Builder.BuildSigned). */
 function checkTpm(draft: Draft): void {
   const path: Path = ["disks", "encryption", "key"];
   if (hypervisorKind(draft) !== "proxmox" || draft.text(path) !== "tpm") return;
   draft.fault(path, {
     message:
-      "disks.encryption.key is tpm, which takes secure boot: disk images of Talos 1.9 to 1.12 bring no keys for it",
+      "disks.encryption.key is tpm, which needs Talos' secure boot image and a virtual TPM; castle does not create such machines",
     hint: "take static (kept in castle's secret store), nodeID, or a kms",
   });
 }

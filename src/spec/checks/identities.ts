@@ -1,0 +1,34 @@
+import type { CastleNode } from "../castle.ts";
+import type { Draft } from "../draft.ts";
+import { formatPath } from "../fault.ts";
+import { POOLS } from "../outline.ts";
+import { listMembers, OVERRIDES } from "./members.ts";
+
+/** A collision is a fault: resolving it silently would make one node's id or MAC depend on another pool. */
+export function checkIdentities(draft: Draft, nodes: readonly CastleNode[]): void {
+  const cardLists = new Map(listMembers(draft).map(({ name, locate }) => [name, locate("nics").path]));
+  const claims = nodes.flatMap(({ name, pool, vmid, mac, nics }) => [
+    { name, what: `VM id ${vmid}`, path: [...POOLS, pool, "vmIds", "from"] },
+    { name, what: `MAC address ${mac}`, path: [...OVERRIDES, name, "mac"] },
+    ...nics.map((card, slot) => ({
+      name,
+      what: `MAC address ${card.mac}`,
+      path: [...(cardLists.get(name) ?? []), slot, "mac"],
+      remedy: [...OVERRIDES, name, "nics", slot, "mac"],
+    })),
+  ]);
+  // Derived values first, so that the fault is at a value that the user wrote.
+  claims.sort((one, other) => Number(draft.has(one.path)) - Number(draft.has(other.path)));
+  const holders = new Map<string, string>();
+  for (const claim of claims) {
+    const { name, what, path } = claim;
+    const holder = holders.get(what);
+    holders.set(what, name);
+    if (holder === undefined || !draft.isIntact(path)) continue;
+    const key = formatPath("remedy" in claim ? claim.remedy : path);
+    draft.fault(path, {
+      message: `${name} would have the ${what}, which ${holder} has too`,
+      hint: `set ${key} to a free value; if ${name} is already running, change ${holder} instead`,
+    });
+  }
+}

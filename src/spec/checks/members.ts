@@ -1,0 +1,31 @@
+import type { Draft } from "../draft.ts";
+import type { Path } from "../fault.ts";
+import { type Group, outline } from "../outline.ts";
+
+export const OVERRIDES: Path = ["nodes", "overrides"];
+
+interface Member {
+  readonly group: Group;
+  readonly name: string;
+  /** The section that sets this key for the node, and the node's position among those that the section describes. */
+  readonly locate: (key: string) => { readonly path: Path; readonly position: number };
+}
+
+/** The nodes whose names are known. */
+export function listMembers(draft: Draft): readonly Member[] {
+  return outline(draft).groups.flatMap((group) =>
+    (group.names ?? []).map((name, position) => ({
+      group,
+      name,
+      locate: (key: string) => {
+        const own = [...OVERRIDES, name, key];
+        return draft.has(own) ? { path: own, position: 0 } : { path: [...group.section, key], position };
+      },
+    })),
+  );
+}
+
+/** The paths of a list's items. */
+export function listItems(draft: Draft, list: Path): readonly Path[] {
+  return Array.from({ length: draft.count(list) }, (_, index) => [...list, index]);
+}

@@ -1,0 +1,57 @@
+import type { Castle, CastleNode } from "./castle.ts";
+import { controlPlanes } from "./control-planes.ts";
+import type { SpecWarning } from "./warnings.ts";
+
+export function findQuorumOnOneHost(castle: Castle): SpecWarning | undefined {
+  const planes = controlPlanes(castle);
+  const { kind, hosts } = castle.hypervisor;
+  if (planes.length < 2) return undefined;
+  for (const host of hosts) {
+    const names = planes.filter((node) => node.host === host).map(({ name }) => name);
+    if (names.length * 2 < planes.length) continue;
+    return {
+      id: "quorum-on-one-host",
+      message: `${names.length} of ${planes.length} control planes (${names.join(", ")}) are on ${host}: without this host etcd has no quorum`,
+      hint:
+        hosts.length < 3
+          ? `name three hosts in hypervisor.${kind === "lab" ? "lab.hosts" : "proxmox.nodes"}`
+          : `spread them over ${hosts.join(", ")}: change host or hosts in nodes.controlPlanes or nodes.overrides`,
+    };
+  }
+  return undefined;
+}
+
+export function findExtensionsInLab({ hypervisor, nodes }: Castle): SpecWarning | undefined {
+  // A lab simulates the guest agent if it is a node's only extension.
+  const missing = nodes.flatMap(({ extensions }) =>
+    extensions.join() === "siderolabs/qemu-guest-agent" ? [] : extensions,
+  );
+  if (hypervisor.kind !== "lab" || missing.length === 0) return undefined;
+  return {
+    id: "extensions-in-lab",
+    message: `the lab's machines have no image of their own and run without ${[...new Set(missing)].join(", ")}`,
+  };
+}
+
+const HARDWARE: readonly (keyof CastleNode)[] = [
+  "datastore",
+  "cpuType",
+  "machine",
+  "firmware",
+  "disks",
+  "pci",
+  "usb",
+];
+
+export function findHardwareInLab({ hypervisor, nodes, talos }: Castle): SpecWarning | undefined {
+  const keys = [
+    ...HARDWARE.filter((key) => nodes.some((node) => [node[key] ?? []].flat().length > 0)),
+    ...(nodes.some(({ nics }) => nics.some(({ dhcp }) => dhcp)) ? ["nics[].dhcp"] : []),
+    ...(talos.kernelArgs.length > 0 ? ["talos.kernelArgs"] : []),
+  ];
+  if (hypervisor.kind !== "lab" || keys.length === 0) return undefined;
+  return {
+    id: "hardware-in-lab",
+    message: `a lab accepts these settings, but they have no effect inside its nodes, which are containers: ${keys.join(", ")}`,
+  };
+}
