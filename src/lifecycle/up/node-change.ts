@@ -57,7 +57,7 @@ export async function planNodeChange(
   const guestAgent = forceGuestAgent || runsAgent || hasGuestAgent(node);
   const machine = await planMachineChange(run, node, { guestAgent });
   const wanted = config === undefined ? undefined : keepComponentVersions(config, active);
-  const encrypted = listUserPatches(castle, node).filter((patch) => patch.encrypted);
+  const encrypted = listUserPatches(run.castle, node).filter((patch) => patch.encrypted);
   const secrets = listPatchValues(encrypted.map(({ content }) => content));
   const differences = wanted === undefined ? [] : compareConfigs(active, wanted.reveal(), secrets);
   const deferred = differences.some(({ path }) => path.startsWith("VolumeConfig"))
