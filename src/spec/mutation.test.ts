@@ -67,6 +67,7 @@ interface Mutation {
   readonly replace: (found: RegExpExecArray, variant: Variant) => string;
   readonly at?: RegExp;
   readonly only?: Variant["kind"];
+  readonly controlPlanes?: number;
 }
 
 const set = (key: string, value: string | ((variant: Variant) => string)): Mutation => ({
@@ -127,7 +128,7 @@ const mutations: Readonly<Record<string, Mutation>> = {
   "network of the services": set("cidr", "10.100.0.0/16"),
   "loopback network": set("cidr", "127.0.0.0/8"),
   "network missing on a rack": drop("cidr", /^network:/m, "rack"),
-  "vip missing on a rack": drop("vip", /^network:/m, "rack"),
+  "vip missing on a rack": { ...drop("vip", /^network:/m, "rack"), controlPlanes: 3 },
   "gateway missing on a rack": drop("gateway", /^network:/m, "rack"),
   "endpoint missing": drop("endpoint", /^ {2}proxmox:/m, "rack"),
   "hosts missing on a rack": drop("nodes", /^ {2}proxmox:/m, "rack"),
@@ -198,7 +199,13 @@ test("the specs that are mutated are valid", () => {
 });
 
 test.each(Object.entries(mutations))("one mutation, one fault, at its line: %s", (_, mutation) => {
-  const fitting = variant.map((one): Variant => ({ ...one, kind: mutation.only ?? one.kind }));
+  const fitting = variant.map(
+    (one): Variant => ({
+      ...one,
+      kind: mutation.only ?? one.kind,
+      controlPlanes: mutation.controlPlanes ?? one.controlPlanes,
+    }),
+  );
   fc.assert(
     fc.property(fitting, (variant) => {
       const valid = write(variant);
