@@ -41,6 +41,7 @@ const regularSuites: readonly Suite[] = [
       "examples/**/*.yaml",
       "parts/proxmox-provider/**",
       "test/fixtures/proxmox/**",
+      "examples/*/castle.yaml",
     ],
     parts: ["terraform-provider-proxmox", "talosctl"],
   },
@@ -128,7 +129,7 @@ const regularSuites: readonly Suite[] = [
   {
     name: "changes",
     tests: ["test/e2e/changes"],
-    covers: ["src/lifecycle/{up,drain}/**", "src/infra/machine-*"],
+    covers: ["src/lifecycle/{up,drain}/**", "src/infra/{machine-*,*setting*}"],
     sets: BARE,
   },
   {

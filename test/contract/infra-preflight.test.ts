@@ -80,3 +80,22 @@ it("asks for Mapping.Use only if the spec has a device", async () => {
   const hints = (await check({ pci: [{ mapping: "igpu" }] })).map(({ hint }) => hint);
   expect(hints).toEqual([expect.stringContaining("pveum role modify Castle --privs Mapping.Use --append 1")]);
 });
+
+it("accepts any hardware in a lab", async () => {
+  const open = await TestLab.start({ hasAnyHardware: true });
+  onTestFinished(() => open.remove());
+  const { network, nodes } = testCastle();
+  const edit = {
+    disk: 1,
+    datastore: "fast",
+    nics: [{ ...card, bridge: "vmbr9" }],
+    pci: [{ mapping: "gpu" }],
+  };
+  const castle = testCastle({
+    network: { ...network, mtu: 9000, vlan: 30 },
+    nodes: nodes.map((node) => ({ ...node, ...edit })),
+  });
+  expect(
+    await withProxmox(open.connection, (client) => preflight(castle, open.connection, { client })),
+  ).toEqual([]);
+});

@@ -30,7 +30,12 @@ export function hostRoutes({ settings }: Datacenter): readonly Route[] {
         if (type !== undefined && !["bridge", "any_bridge", "any_local_bridge"].includes(type)) return [];
         return settings.bridges
           .filter((iface) => access.allowsAny(`/sdn/zones/localnetwork/${iface}`, "SDN.Audit", "SDN.Use"))
-          .map((iface) => ({ ...BRIDGE, ...settings.bridgeOptions?.[iface], iface }));
+          .map((iface) => ({
+            ...BRIDGE,
+            ...(settings.hasAnyHardware === true && { mtu: "65520" }),
+            ...settings.bridgeOptions?.[iface],
+            iface,
+          }));
       },
     },
     {
