@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { fortress, fortressNode } from "../../test/fixtures/talos/castle.ts";
-import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
+import type { Castle, CastleNode } from "../spec/castle.ts";
+import { getAt } from "../spec/config-tree.ts";
 import { labEnvironment, rackEnvironment } from "./node-environment.ts";
 import { callOwnApiServer } from "./config-text.ts";
 import { buildPatches } from "./patches.ts";
@@ -10,12 +11,7 @@ const rack = rackEnvironment({ schematic: () => "3765", version: "v1.11.5" });
 const controlPlane = fortressNode("controlplane", 1);
 const worker = fortressNode("worker", 1);
 
-function machineNetwork(patch: MachinePatch | undefined): unknown {
-  const machine = patch?.["machine"];
-  return typeof machine === "object" && machine !== null && "network" in machine
-    ? machine.network
-    : undefined;
-}
+const machineNetwork = (patch: unknown) => getAt(patch, "machine.network");
 
 function ours(castle: Castle, node: CastleNode, environment = lab as typeof lab | typeof rack) {
   return buildPatches(castle, node, environment)[0];

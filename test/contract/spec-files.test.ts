@@ -14,8 +14,11 @@ import { SOPS_KEY } from "../../src/secrets/sops.ts";
 import { run } from "../../src/support/run.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { writeFileAtomic } from "../../src/support/write-file.ts";
+import { labEnvironment } from "../../src/talos/node-environment.ts";
+import { findConfigFaults } from "../../src/talos/validate.ts";
 import { fakeTerminal } from "../fixtures/cli-context.ts";
 import { installCondaPackage } from "../fixtures/conda.ts";
+import { part } from "../fixtures/parts.ts";
 import { RACK_SPEC } from "../fixtures/rack-spec.ts";
 
 const PATH = await installCondaPackage("go-sops");
@@ -117,7 +120,9 @@ nodes:
     network: { cni: "none" },
     nodes: [{ address: context.castle.nodes[0]?.address }],
   });
-  expect(await validateConfigsIfPossible({ ...context, castle })).toEqual([]);
+  const tool = { path: await part("talosctl"), folder: cwd, signal: context.signal };
+  const environment = labEnvironment({ registry: "http://127.0.0.1", discovery: "http://127.0.0.1" });
+  expect(await findConfigFaults(tool, castle, environment)).toEqual([]);
 });
 
 describe("a restore", () => {
