@@ -24,6 +24,7 @@ it.each([
   ["patch-adds-gateway", "{ kind: LinkConfig, name: eth0, routes: [{ gateway: 192.168.1.9 }] }"],
   ["patch-adds-vip", "{ kind: Layer2VIPConfig, name: 192.168.1.9, link: eth0 }"],
   ["patch-adds-etcd-subnet", "cluster: { etcd: { advertisedSubnets: [10.0.0.0/24] } }"],
+  ["patch-adds-kubelet-subnet", "machine: { kubelet: { nodeIP: { validSubnets: [fd00::/64] } } }"],
   ["patch-pins-installer", "machine: { install: { image: installer } }"],
   ["patch-pins-version", "{ apiVersion: v1alpha1, kind: KubeletConfig, image: kubelet:v1.20.0 }"],
   ["patch-restricted-on-worker", "machine: { nodeLabels: { node-role.kubernetes.io/db: '' } }"],

@@ -2,6 +2,7 @@ import { isUsable, parseAddress, parseCidr } from "./address.ts";
 import type { Castle, CastleNode, UserPatch } from "./castle.ts";
 import { getAt, getList, getMapping, isDeletion } from "./config-tree.ts";
 import { formatPath } from "./fault.ts";
+import { choosesKubeletAddress, KUBELET_SUBNETS } from "./patched-subnets.ts";
 import { canTalosSetLabel } from "./node-labels.ts";
 import { listUserPatches, translatePatch } from "./patch-translation.ts";
 import { isJsonPatch } from "./user-patches.ts";
@@ -92,6 +93,26 @@ const RULES: readonly Rule[] = [
     check: (patch) =>
       getList(patch, "cluster.etcd.advertisedSubnets").length > 0 &&
       "cluster.etcd.advertisedSubnets is added to the node's own address, by which castle identifies members",
+  },
+  {
+    id: "patch-adds-kubelet-subnet",
+    hint: "include the node's own network, or add a card in that subnet with nics",
+    check: (patch, node) =>
+      getList(patch, KUBELET_SUBNETS).length > 0 &&
+      !choosesKubeletAddress(patch, node) &&
+      `validSubnets has no address of ${node.name} in castle.yaml, so the kubelet also keeps ${node.address}`,
+  },
+  {
+    id: "patch-moves-kubeprism",
+    hint: "remove it, or set k8sServiceHost and k8sServicePort in network.cilium.values",
+    check: (patch, _, { network }) => {
+      const { enabled = true, port = 7445 } = getMapping(patch, "machine.features.kubePrism");
+      return (
+        network.cni === "cilium" &&
+        (enabled !== true || port !== 7445) &&
+        "by default, Cilium reaches the Kubernetes API through KubePrism on port 7445"
+      );
+    },
   },
   {
     id: "patch-pins-installer",

@@ -1,8 +1,8 @@
-import { parseCidr } from "../spec/address.ts";
 import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
 import { getAt, getList, isDeletion, mergeTrees } from "../spec/config-tree.ts";
 import { API_PORT } from "../spec/control-planes.ts";
 import { listUserPatches, translatePatch } from "../spec/patch-translation.ts";
+import { isInSubnets } from "../spec/patched-subnets.ts";
 import { minorOf } from "../spec/versions.ts";
 import { splitDocuments } from "./config-text.ts";
 import { findFirstMinor } from "./document-kinds.ts";
@@ -88,14 +88,8 @@ const CONFLICTS: readonly Conflict[] = [
   {
     reason: "etcd must use the first network card, because castle identifies members by its address",
     hint: "remove advertisedSubnets: nodes.controlPlanes.from or addresses sets etcd's addresses",
-    isFound: ({ node: { nics }, get }) => {
-      const subnets = [get("cluster.etcd.advertisedSubnets")]
-        .flat()
-        .flatMap((text) => parseCidr(String(text)) ?? []);
-      return nics
-        .flatMap(({ address = "" }) => parseCidr(address) ?? [])
-        .some(({ address }) => subnets.some(({ base, last }) => base <= address && address <= last));
-    },
+    isFound: ({ node: { nics }, get }) =>
+      nics.some(({ address = "" }) => isInSubnets(address, [get("cluster.etcd.advertisedSubnets")].flat())),
   },
   {
     reason: "it turns flannel on beside another pod network",

@@ -2,6 +2,7 @@ import type { Castle, CastleNode, MachinePatch, NetworkCard, UserPatch } from ".
 import { getAt, getList, mergeTrees, nestAt, setAt } from "../spec/config-tree.ts";
 import { canTalosSetLabel } from "../spec/node-labels.ts";
 import { translatePatches } from "../spec/patch-translation.ts";
+import { choosesKubeletAddress, KUBELET_SUBNETS } from "../spec/patched-subnets.ts";
 import { API_PORT, apiAddress } from "../spec/control-planes.ts";
 import type { Secret } from "../support/secret.ts";
 import { isForControlPlanes } from "./document-kinds.ts";
@@ -23,7 +24,7 @@ export function buildPatches(
   node: CastleNode,
   environment: NodeEnvironment,
   diskKey?: Secret,
-): readonly UserPatch["content"][] {
+): readonly [MachinePatch, ...UserPatch["content"][]] {
   const shared = castle.talos.patches.filter(
     ({ content }) => node.role === "controlplane" || !isForControlPlanes(content),
   );
@@ -36,7 +37,8 @@ export function buildPatches(
     (paths) =>
       getAt(own, paths[0]) !== undefined &&
       paths.some((path) => ofUser.some((patch) => getList(patch, path).length > 0)),
-  ).map(([path]) => path);
+  ).map(([path]): string => path);
+  if (ofUser.some((patch) => choosesKubeletAddress(patch, node))) replaced.push(KUBELET_SUBNETS);
   return [
     replaced.reduce((patch, path) => setAt(patch, path, undefined), own),
     ...buildVolumePatches(castle, environment, diskKey),
@@ -55,7 +57,6 @@ const LAB_MIRROR = "machine.registries.mirrors.*.endpoints";
 const REPLACED_LISTS = [
   ["machine.network.nameservers", "nameservers"],
   ["machine.time.servers", "ntp.servers", "ptp.devices"],
-  ["machine.kubelet.nodeIP.validSubnets"],
   [LAB_MIRROR],
 ] as const;
 

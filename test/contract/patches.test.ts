@@ -126,6 +126,10 @@ describe("a patch", () => {
       KubeNodeConfig, labels: { a: b, ${EXCLUDED}: { $patch: delete } }`,
       { "cluster.allowSchedulingOnControlPlanes": true, "machine.nodeLabels": { ...plane.labels, a: "b" } },
     ],
+    [
+      "KubeNodeConfig, nodeIP: { validSubnets: [fd00::/64] }",
+      { "machine.kubelet.nodeIP.validSubnets": [`${plane.address}/32`, "fd00::/64"] },
+    ],
     ["KubeProxyConfig, enabled: false", { "cluster.proxy.disabled": true }],
     [
       "KubeProxyConfig, mode: nftables, config: { metricsBindAddress: 0.0.0.0 }",

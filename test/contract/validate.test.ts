@@ -106,6 +106,15 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
     expect(await readdir(join(cwd, "tmp"))).toEqual([]);
   });
 
+  it("points at the line in a patch file, and at the node that a shared host name does not fit", async () => {
+    await writeFile(
+      join(cwd, "p.yaml"),
+      "debug: true\n---\napiVersion: v1alpha1\nkind: HostnameConfig\nhostname: home-worker-1\n",
+    );
+    const { stderr } = await run(RACK.replace("count: 47", 'count: 2, patches: ["@p.yaml"]'), "validate");
+    expect(stderr).toMatch(/p\.yaml:5:\d+: castle refuses .* for home-worker-2: the host name/);
+  });
+
   it("accepts deprecated keys, new documents, and a fault that a later patch corrects", async () => {
     const spec = withPatches(`
 - cluster: { network: { dnsDomain: "not a name" } }

@@ -88,3 +88,12 @@ test.each([
 ])("%s on %s needs a reboot: %s", (path, talos, expected) => {
   expect(needsReboot(path, talos)).toBe(expected);
 });
+
+test("hides the values of encrypted patches in settings that are public otherwise", () => {
+  const active = "machine: { nodeLabels: { a: old, b: gone, c: x } }";
+  expect(compareConfigs(active, "machine: { nodeLabels: { a: new, c: z } }", ["new"])).toMatchObject([
+    { from: "(hidden)", to: "(hidden)" },
+    { from: "(hidden)", to: "(none)" },
+    { from: '"x"', to: '"z"' },
+  ]);
+});
