@@ -96,7 +96,7 @@ function ownSubnet({ address }: CastleNode): string {
   return `${address}/32`;
 }
 
-function network({ network: { prefix, gateway, vip, dns } }: Castle, node: CastleNode): MachinePatch {
+function network({ network: { prefix, gateway, vip, dns, mtu } }: Castle, node: CastleNode): MachinePatch {
   return {
     hostname: node.name,
     nameservers: dns,
@@ -107,6 +107,7 @@ function network({ network: { prefix, gateway, vip, dns } }: Castle, node: Castl
         dhcp: false,
         addresses: [`${node.address}/${prefix}`],
         routes: [{ network: "0.0.0.0/0", gateway }],
+        ...(mtu === undefined ? {} : { mtu }),
         ...(node.role === "controlplane" && vip !== undefined ? { vip: { ip: vip } } : {}),
       },
       ...node.nics.map(buildCard),
