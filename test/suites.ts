@@ -34,11 +34,10 @@ export const coreSuite: Suite = {
 const regularSuites: readonly Suite[] = [
   {
     name: "infra",
-    tests: ["test/contract/{examples,infra*,roll,hypervisor,hypervisor-clone}"],
+    tests: ["test/contract/{infra*,roll,hypervisor,hypervisor-clone}"],
     covers: [
       "src/{infra,lab/hypervisor}/**",
       "src/lifecycle/up/{rolling-update,change-node,node-*}.ts",
-      "examples/**/*.yaml",
       "parts/proxmox-provider/**",
       "test/fixtures/proxmox/**",
       "examples/*/castle.yaml",
@@ -83,16 +82,17 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "platform",
-    tests: ["test/contract/{certificates,scheduler}", "test/e2e/{platform,certificates}"],
+    tests: ["test/contract/{certificates,examples,scheduler}", "test/e2e/{platform,certificates}"],
     covers: [
       "src/platform/*",
+      "examples/**/*.yaml",
       "src/{secrets,gitops,lifecycle/platform}/**",
       "src/cli/commands/{certs,login,reconcile,secrets}.*",
       "src/context/{manifests,platform-inputs,secret-store}.ts",
       "parts/{cert-manager,flux,metallb,pebble,traefik}/**",
     ],
     sets: PLATFORM,
-    parts: [...API_SERVER, "cert-manager"],
+    parts: [...API_SERVER, "cert-manager", "cilium-chart"],
   },
   {
     name: "apps",

@@ -60,14 +60,17 @@ describe("a pool", () => {
     );
   });
 
-  it("takes hosts in turn, and keeps spare names and card addresses for later", () => {
+  it("takes hosts in turn, and keeps spare names, card addresses and overrides for later", () => {
     expect(resolvePool("hosts: [pve1, pve2], vmIds: { from: 500 }")).toMatchObject([
       { name: "a", role: "worker", address: "10.0.0.31", host: "pve1", vmid: 500 },
       { name: "b", role: "worker", address: "10.0.0.32", host: "pve2", vmid: 501 },
     ]);
-    expect(resolvePool("count: 1, nics: [{ addresses: [10.4.0.1/24, 10.4.0.2/24] }]")).toMatchObject([
-      { name: "a", nics: [{ bridge: "vmbr0", address: "10.4.0.1/24", dhcp: false }] },
-    ]);
+    expect(
+      resolvePool(
+        "count: 1, nics: [{ addresses: [10.4.0.1/24, 10.4.0.2/24] }]",
+        "  overrides: { b: { cores: 1 } }",
+      ),
+    ).toMatchObject([{ name: "a", nics: [{ bridge: "vmbr0", address: "10.4.0.1/24", dhcp: false }] }]);
   });
 
   it("adds an override's labels, extensions and patches, and replaces the rest", () => {
@@ -175,6 +178,7 @@ describe("one mistake is one fault", () => {
     ['  overrides: { a: { mac: "01:00:00:00:00:01" } }', "unicast"],
     ["  overrides: { home-cp1: { cores: 2 } }", "did you mean home-cp-1?"],
     ["  overrides: { home-cp-1: { memory: 1GiB } }", "for a control plane"],
+    ["  overrides: { a: { address: 10.0.0.9 } }", "set addresses in the node's pool"],
     ["  overrides: { a: { host: pve9 } }", "pve1, pve2"],
     ["loadBalancer: { pool: 10.0.0.32-10.0.0.40 }", "node 2 of pool db"],
   ])("%s", (line, expected) => {

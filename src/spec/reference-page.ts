@@ -18,12 +18,13 @@ const INTRODUCTION = `# castle.yaml
 
 \`castle init\` writes this file and \`castle validate\` checks it. Editors can use its [JSON Schema](schemas/castle.schema.json).
 A rack is a set of Proxmox hosts. A key marked *required* is required wherever its parent is a mapping.
-A lab default does not apply to a rack.
+A lab default does not apply to a rack. \`nodes.*\` stands for \`nodes.controlPlanes\`, \`nodes.workers\`, \`nodes.pools.NAME\` and
+\`nodes.overrides.NAME\`.
 `;
 
 /** The reference of castle.yaml, with a section for each top-level key. */
 export function renderReferencePage(): string {
-  const sections = listKeys(z.toJSONSchema(specSchema, { io: "input" }), "").map((key) => {
+  const sections = mergeNodeKeys(listKeys(z.toJSONSchema(specSchema, { io: "input" }), "")).map((key) => {
     const description = (key.schema.description ?? "").replaceAll("|", String.raw`\|`);
     const type = `${formatType(key.schema)}${key.isRequired ? ", *required*" : ""}`;
     if (description === "") throw new Error(`${key.path} has no description in the schema`);
@@ -33,6 +34,21 @@ export function renderReferencePage(): string {
       : `\n## ${key.path}\n\n| key | type | description |\n|---|---|---|\n${row}`;
   });
   return INTRODUCTION + sections.join("");
+}
+
+const NODE_SECTIONS = ["controlPlanes", "workers", "pools.NAME", "overrides.NAME"];
+const NODE_PREFIX = new RegExp(`^nodes.(?:${NODE_SECTIONS.join("|")}).`);
+
+/** Lists a key once if all sections of nodes describe it alike. */
+function mergeNodeKeys(keys: readonly SpecKey[]): readonly SpecKey[] {
+  const generic = keys.map((key) => ({ ...key, path: key.path.replace(NODE_PREFIX, "nodes.*.") }));
+  return generic.flatMap((key, index) => {
+    const alike = generic.filter(
+      ({ path, schema }) => path === key.path && schema.description === key.schema.description,
+    );
+    if (alike.length < NODE_SECTIONS.length) return keys[index] ?? [];
+    return alike.at(-1) === key ? key : [];
+  });
 }
 
 /** All keys below a schema, each before its own keys. */
@@ -56,7 +72,12 @@ function formatType(schema: Schema): string {
   const values = schema.const === undefined ? schema.enum : [schema.const];
   if (values !== undefined) return values.map((value) => `\`${value}\``).join(", ");
   if (anyOf !== undefined) return [...new Set(anyOf.map(formatType))].join(" or ");
-  if (isSchema(items)) return `list of ${formatType(items)}s`;
+  if (isSchema(items)) {
+    const kinds = (items.anyOf ?? [items]).map((one) =>
+      one.type === "array" ? "lists" : `${formatType(one)}s`,
+    );
+    return `list of ${[...new Set(kinds)].join(" or ")}`;
+  }
   if (type === "integer") return `${minimum} to ${maximum}`;
   return type === "object" ? "mapping" : String(type);
 }

@@ -74,7 +74,11 @@ function reportUnknown(
   for (const key of strangers) {
     const homes = sectionsWith(key);
     for (const home of homes) draft.markBroken([...home, key]);
-    if (strangers.length === 1 && unfilled.length === 1 && unfilled[0] !== undefined) {
+    const isOverride = section[1] === "overrides" && section.length === 3;
+    const poolKey = isOverride ? nearest(key, knownKeys(["nodes", "workers"])) : undefined;
+    if (poolKey !== undefined) {
+      reportKey(key, `set ${poolKey} in the node's pool`);
+    } else if (strangers.length === 1 && unfilled.length === 1 && unfilled[0] !== undefined) {
       // One key too many and one too few: they are the same key, whatever its spelling.
       reportKey(key, `did you mean ${unfilled[0]}?`);
       draft.markBroken([...section, unfilled[0]]);

@@ -26,7 +26,7 @@ beforeEach(async () => {
 afterEach(() => rm(cwd, { recursive: true }));
 
 async function runCastle(...words: readonly string[]): Promise<string> {
-  const env = { HOME: cwd, CASTLE_PARTS: partsStore.objects.root, CASTLE_PARTS_SOURCE: "build" };
+  const env = { HOME: cwd, CASTLE_PARTS: partsStore.objects.root, CASTLE_MIRROR: "http://127.0.0.1:1" };
   const { stdout, stderr, exit } = await castle({ cwd, env }, ...words);
   if (exit !== 0) throw new Error(stdout + stderr);
   return stdout;
@@ -38,6 +38,9 @@ it.each(RACKS)("examples/%s is valid, also by Talos' strict rules", async (examp
   await cp(join(EXAMPLES, example), cwd, { recursive: true });
   const { nodes, warnings } = await validate();
   expect(warnings.filter(({ id }) => !BY_DESIGN.has(id))).toEqual([]);
+  // The manifests of Flux' optional controllers exist only as a download.
+  const file = join(cwd, "castle.yaml");
+  await writeFile(file, (await readFile(file, "utf8")).replace(/^ {2}components: .*$/m, ""));
   await runCastle("render");
   const talosctl = await part("talosctl");
   for (const { name } of nodes) {

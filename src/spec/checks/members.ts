@@ -7,7 +7,7 @@ export const OVERRIDES: Path = ["nodes", "overrides"];
 interface Member {
   readonly group: Group;
   readonly name: string;
-  /** The section that sets this key for the node, and the node's position among those that the section describes. */
+  /** Where this key is set for the node, and the node's position in the lists there. */
   readonly locate: (key: string) => { readonly path: Path; readonly position: number };
 }
 

@@ -5,9 +5,10 @@ import { type Group, outline, POOLS } from "../outline.ts";
 import { listItems, OVERRIDES } from "./members.ts";
 
 const MAX_NAME_LENGTH = 63;
+/** The schema does not see a key named __proto__. */
 const RESERVED = /^(?:cp|control-?planes?|workers?|__proto__)$/;
 
-/** Every node has a host name of its own, and settings by name belong to nodes that exist. */
+/** Every node has a host name of its own, and settings by name belong to nodes or spare names. */
 export function checkNames(draft: Draft): void {
   for (const name of draft.keys(POOLS).filter((pool) => RESERVED.test(pool))) {
     draft.fault([...POOLS, name], {
@@ -64,7 +65,7 @@ function checkUnique(draft: Draft): void {
 function checkReferences(draft: Draft, section: Path): void {
   const { groups } = outline(draft);
   if (groups.some(({ names }) => names === undefined) || !draft.isIntact(POOLS)) return;
-  const names = groups.flatMap((group) => group.names ?? []);
+  const names = groups.flatMap((group) => draft.texts([...group.section, "names"]) ?? group.names ?? []);
   for (const name of draft.keys(section)) {
     const path = [...section, name];
     if (!draft.isIntact(path) || names.includes(name)) continue;

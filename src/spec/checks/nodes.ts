@@ -106,7 +106,8 @@ function checkQuorum(draft: Draft, section: Path): void {
   const hint = "take an odd number: 1, 3 or 5";
   const name = formatPath(path);
   if (count % 2 === 0) {
-    const why = `${count} of them survive no more losses than ${count - 1}`;
+    const why =
+      count === 0 ? "etcd needs a member" : `${count} of them survive no more losses than ${count - 1}`;
     const description = listed ? `holds ${count} control planes` : `is ${count}`;
     draft.fault(path, { message: `${name} ${description}, expected an odd number: ${why}`, hint });
   } else if (count > MAX_CONTROL_PLANES) {
