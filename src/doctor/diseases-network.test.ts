@@ -271,14 +271,14 @@ it("the node that holds the VIP may still have a neighbor entry for the previous
   expect(diagnoseOn("fortress-cp-3")).toMatchObject([{ disease: "stale-neighbour" }]);
 });
 
-describe("with another load balancer than MetalLB, and no ARP reply for its address", () => {
-  const examine = (provider: "cilium" | "external", isOpen: boolean) => (healthy: Examination) => {
-    const silent = { ...healthy, ...holders(INGRESS, [])(healthy) };
-    const castle = { ...healthy.castle, loadBalancer: { provider } };
-    const unprobed = { ...silent, lan: { ...silent.lan, exposedPorts: [] } };
-    return { ...silent, ...(isOpen ? {} : shut(INGRESS, 80)(unprobed)), castle };
-  };
+const examine = (provider: "cilium" | "external", isOpen: boolean) => (healthy: Examination) => {
+  const silent = { ...healthy, ...holders(INGRESS, [])(healthy) };
+  const castle = { ...healthy.castle, loadBalancer: { provider } };
+  const unprobed = { ...silent, lan: { ...silent.lan, exposedPorts: [] } };
+  return { ...silent, ...(isOpen ? {} : shut(INGRESS, 80)(unprobed)), castle };
+};
 
+describe("with another load balancer than MetalLB, and no ARP reply for its address", () => {
   it.each([
     ["cilium", "cilium-l2announce"],
     ["external", "your load balancer"],

@@ -274,10 +274,11 @@ it("Flux fetches for every component often enough to apply a push to its overrid
   for (const source of sources) expect(source).toMatchObject({ spec: { interval: "20s" } });
 });
 
+const renderNodes = (nodes: string, more = "") => render(castleOf(`${SPEC}nodes: { ${nodes} }\n${more}`));
+
 describe("nodes that take the platform's pods", () => {
   const PLANE = "controlPlanes: { count: 1, workloads: true }";
   const POOL = 'pools: { db: { count: 2, taints: ["db=only:NoSchedule"] } }';
-  const renderNodes = (nodes: string, more = "") => render(castleOf(`${SPEC}nodes: { ${nodes} }\n${more}`));
 
   it.each([
     [PLANE, 1, "ScheduleAnyway"],

@@ -53,7 +53,7 @@ describe.skipIf(!canRunLab)("castles without workers", () => {
     );
     await castle.spec(`gitops: {}\n${NO_VIP}${formatNodes("count: 1, cores: 3")}`);
     const { exitCode, stdout, stderr } = await castle.try("up");
-    expect(exitCode, stderr).toBe(0);
+    expect(exitCode, `${stdout}\n${stderr}`).toBe(0);
     expect(stdout + stderr).toContain("despite PodDisruptionBudget kube-system/dns");
     expect(await readPage()).toBe(published);
     expect(await castle.try("plan")).toMatchObject({ exitCode: 0 });

@@ -195,7 +195,7 @@ function summarizeReceipt(receipt: Receipt, url: string | undefined): readonly s
   }
   const files = pods.reduce((sum, pod) => sum + pod.files, 0);
   return [
-    `${tag} is live: proven in ${pods.length} pods (${files} files compared) after ${formatElapsed(milliseconds)}`,
+    `${tag} is live: proven in ${pods.length} ${pods.length === 1 ? "pod" : "pods"} (${files} files compared) after ${formatElapsed(milliseconds)}`,
     ...(publicProof === undefined ? [] : [url ?? publicProof.url]),
   ];
 }

@@ -55,7 +55,7 @@ export async function proveRollout(
     await waitForKustomizations(delivery, cluster, found, revisions);
     workloads = await waitForRollout(delivery, cluster, { release, place, sync: found, revisions });
     const pods = workloads.reduce((sum, one) => sum + one.pods.length, 0);
-    return { detail: `${pods} pods` };
+    return { detail: `${pods} ${pods === 1 ? "pod" : "pods"}` };
   });
   return run.phase({ phase: "proof", step: "proof", title: "Proof" }, async () => {
     const found = await pendingFacts;
@@ -65,7 +65,11 @@ export async function proveRollout(
     run.progress.isServed = true;
     const publicProof = await provingPublic;
     const where = publicProof === undefined ? "" : `, ${publicProof.url}`;
-    return { pods, public: publicProof, detail: `${pods.length} pods${where}` };
+    return {
+      pods,
+      public: publicProof,
+      detail: `${pods.length} ${pods.length === 1 ? "pod" : "pods"}${where}`,
+    };
   });
 }
 
