@@ -87,6 +87,7 @@ function defineSlot(
     name: key,
     key,
     attribute: kind.attribute,
+    needsHost: wanted !== undefined,
     wanted,
     read: (option) => formatDevice(kind, (part) => parseParts(option).get(part)) || undefined,
     // Device and tag change in one request, so that an interruption cannot separate them.

@@ -17,7 +17,7 @@ export function defineDisks({ node, connection }: MachineSpec, options: MachineO
   const [system, ...data] = listDisks(node, connection);
   const free = DATA_SLOTS.filter((slot) => options[slot] === undefined);
   const attached = findDataDisks(options);
-  return [
+  const settings = [
     ...defineCloudInitDrive(system.datastore, options),
     ...(options[SYSTEM_DISK] === undefined ? [] : defineSystemDisk(system, options)),
     ...(node.firmware === "uefi" && EFI_DISK in options ? [defineStorage("EFI disk", EFI_DISK, system)] : []),
@@ -28,6 +28,8 @@ export function defineDisks({ node, connection }: MachineSpec, options: MachineO
       return free.splice(0, 1).map((slot) => defineNewDisk(name, slot, disk));
     }),
   ];
+  const needsHost = [system, ...data].some(({ datastore }) => datastore !== connection.datastore);
+  return settings.map((setting) => ({ ...setting, needsHost }));
 }
 
 /** Why no change can give the machine the disks of its spec. */

@@ -52,7 +52,7 @@ export function compareMachine(
 ): ResourceChange | undefined {
   const { name, vmid, host, isRunning } = machine;
   const restarts = scope === "disruptive";
-  const differences = listSettings(spec, machine.next)
+  const differences = listApplicable(spec, machine)
     .filter((setting) => (restarts ? setting.isHarmless !== true : canWrite(setting, machine)))
     .flatMap((setting) => compareSetting(setting, machine));
   if (!restarts && !isRunning) differences.push(START);
@@ -106,7 +106,7 @@ async function writeSettings(
   for (;;) {
     const machine = await readOwnMachine(client, spec, signal);
     const { next } = machine;
-    const setting = listSettings(spec, next).find(
+    const setting = listApplicable(spec, machine).find(
       (one) =>
         !written.has(one.name) && canWrite(one, machine) && one.read(next[one.key] ?? "") !== one.wanted,
     );
@@ -132,6 +132,10 @@ async function readOwnMachine(
   }
   assertOwned(castle.name, machine);
   return machine;
+}
+
+function listApplicable(spec: MachineSpec, { host, next }: LiveMachine): readonly Setting[] {
+  return listSettings(spec, next).filter(({ needsHost }) => needsHost !== true || host === spec.node.host);
 }
 
 function canWrite({ isHarmless }: Setting, { isRunning }: LiveMachine): boolean {

@@ -58,7 +58,7 @@ export async function addMachineChanges(
 
 function listNotes({ node }: MachineSpec, { host, vmid, next }: LiveMachine): readonly string[] {
   const { name } = node;
-  const moved = `${name} stays on ${host}, although the spec places it on ${node.host}. To move it, migrate VM ${vmid} in Proxmox, or run: castle replace ${name}`;
+  const moved = `${name} stays on ${host}, although the spec places it on ${node.host}; changes that need the hardware of that host wait. To move it, migrate VM ${vmid} in Proxmox, or run: castle replace ${name}`;
   const unlisted = [...findDataDisks(next)]
     .filter(([position]) => position > node.disks.length)
     .map(

@@ -56,18 +56,18 @@ export async function preflight(
   ]);
   const known = [...members.keys()];
   const tag = ownershipTag(castle.name);
-  const nodes = castle.nodes.map((node): PlacedNode => {
-    const machine = machines.find(({ vmid, tags }) => vmid === node.vmid && tags.includes(tag));
+  const nodes = castle.nodes.map((node): CheckedNode => {
+    const isNew = !machines.some(({ vmid, tags }) => vmid === node.vmid && tags.includes(tag));
     // A lab has whatever datastore, bridge or mapping a node names.
     const unchecked =
       castle.hypervisor.kind === "lab"
         ? { datastore: connection.datastore, disks: [], nics: [], pci: [], usb: [] }
         : {};
-    return { ...node, ...unchecked, host: machine?.host ?? node.host, isNew: machine === undefined };
+    return { ...node, ...unchecked, isNew };
   });
   const check = { castle, connection, permissions, client, signal };
   const places = await Promise.all(
-    [...new Set([...hosts, ...nodes.map(({ host }) => host)])]
+    hosts
       .filter((host) => members.get(host) === "online")
       .map(async (host) => ({
         host,
@@ -87,8 +87,7 @@ export async function preflight(
   ];
 }
 
-/** A node on the host where its machine is now. */
-type PlacedNode = CastleNode & { readonly isNew: boolean };
+type CheckedNode = CastleNode & { readonly isNew: boolean };
 
 interface HostCheck {
   readonly castle: Castle;
@@ -102,7 +101,7 @@ interface HostCheck {
 async function checkHost(
   check: HostCheck,
   host: string,
-  nodes: readonly PlacedNode[],
+  nodes: readonly CheckedNode[],
 ): Promise<readonly PreflightFault[]> {
   const { castle, connection, permissions, client, signal } = check;
   const [storages, bridges, mappingFaults] = await Promise.all([
@@ -257,7 +256,6 @@ async function imageFaults(
   { castle, connection: { imageDatastore }, client, signal }: HostCheck,
 ): Promise<readonly PreflightFault[]> {
   const images = listImages(castle).filter((image) => image.host === host);
-  if (images.length === 0) return [];
   const storage = storages.find((candidate) => candidate.storage === imageDatastore);
   const hint = "correct hypervisor.proxmox.imageDatastore in castle.yaml";
   if (storage === undefined) return [{ message: noStorage(imageDatastore, host, storages), hint }];

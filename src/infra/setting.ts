@@ -18,6 +18,8 @@ export interface Setting {
   readonly write: (option: string) => readonly MachineRequest[];
   /** A running guest does not notice the change. All other settings are written only while the machine is off. */
   readonly isHarmless?: true;
+  /** It names a datastore, bridge or mapping that the preflight checks only on the host of the spec. */
+  readonly needsHost?: boolean;
 }
 
 export interface MachineSpec {

@@ -100,12 +100,15 @@ describe("a machine with devices, step by step", () => {
   });
 
   it("refuses a smaller data disk and another firmware, and stays on its host", async () => {
-    const { refusal, notes } = await open({
+    const { refusal, notes, updates } = await open({
       disks: [{ size: 19 }, { size: 5 }],
       firmware: "bios",
       host: "pve2",
+      datastore: "only-there",
+      pci: [...node.pci, { mapping: "only-there" }],
     }).plan();
     expect(refusal).toMatch(/data disk 1 .* cannot shrink from 20G to 19G; .* castle replace fortress-cp-1/);
+    expect(updates).toEqual([]);
     expect(notes).toEqual([expect.stringMatching(/stays on pve1.*castle replace fortress-cp-1/)]);
   });
 
