@@ -38,8 +38,7 @@ const regularSuites: readonly Suite[] = [
     covers: [
       "src/{infra,lab/hypervisor}/**",
       "src/lifecycle/up/{rolling-update,change-node,node-*}.ts",
-      "parts/proxmox-provider/**",
-      "test/fixtures/proxmox/**",
+      "{parts/proxmox-provider,test/fixtures/proxmox}/**",
       "examples/*/castle.yaml",
     ],
     parts: ["terraform-provider-proxmox", "talosctl"],
