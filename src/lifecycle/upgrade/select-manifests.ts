@@ -1,5 +1,4 @@
 import { z } from "zod";
-import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { objectName } from "../../kubernetes/object.ts";
 import { readIfExists } from "../../kubernetes/read-resource.ts";
@@ -7,6 +6,7 @@ import { Resources } from "../../kubernetes/resources.ts";
 import type { TalosObject } from "../../talos/kubernetes-components.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { TalosManifests } from "../infrastructure/talos-manifests.ts";
+import { ignoreUnknownKind } from "../up/pod-network/plan.ts";
 
 /** Field managers that install from a source of their own. Labels do not tell: a rendered chart has Helm's. */
 const INSTALLERS = /^(?:kustomize-controller|helm|flux|argocd|terraform|cilium$)/i;
@@ -40,9 +40,4 @@ export async function selectManifests(
     }
   }
   return selected;
-}
-
-function ignoreUnknownKind(error: unknown): undefined {
-  if (error instanceof CastleError && error.code === "kubernetes/unknown-kind") return undefined;
-  throw error;
 }

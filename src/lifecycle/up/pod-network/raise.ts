@@ -18,7 +18,10 @@ import { describeBootstrap, findBootstrap } from "./plan.ts";
 
 const STEP = { id: "pod-network", title: "Pod network" };
 
-type NetworkRun = Pick<CastleRun, "castle" | "charts" | "home" | "report" | "signal" | "timeout">;
+type NetworkRun = Pick<
+  CastleRun,
+  "castle" | "charts" | "home" | "report" | "signal" | "snapshot" | "timeout"
+>;
 
 /**
  * Installs a pod network other than flannel, and waits until pods work.
@@ -53,6 +56,7 @@ function hasBootstrap(castle: Castle): boolean {
 
 async function announceWait(run: NetworkRun, api: KubernetesApi): Promise<string> {
   const { castle, home, report, signal } = run;
+  if (run.snapshot !== undefined) return "from the backup";
   if (
     !talosInstallsManifests(castle) &&
     (await withApiRetry(run, () => listReadyNodes(api, signal))).length === 0
@@ -127,12 +131,15 @@ async function waitUntil(run: NetworkRun, api: KubernetesApi, isDone: () => Prom
     onTimeout: () =>
       new CastleError("lifecycle/timed-out", {
         message: `The pod network (network.cni: ${castle.network.cni}) did not work within ${timeout / 1000} s: ${state}`,
-        hint: adviseOnTimeout(castle),
+        hint: adviseOnTimeout(run),
       }),
   });
 }
 
-function adviseOnTimeout(castle: Castle): string {
+function adviseOnTimeout({ castle, snapshot }: NetworkRun): string {
+  if (snapshot !== undefined && !hasBootstrap(castle)) {
+    return "the backup's pod network may need an image, a network card or a kernel feature that these nodes lack";
+  }
   if (castle.network.cni === "cilium") {
     return "castle kubectl -- -n kube-system logs daemonset/cilium --all-containers; correct network.cilium.values, then castle up. If Flux cannot apply them any more, delete that DaemonSet first";
   }
