@@ -20,7 +20,7 @@ export const scaleCommand = buildCommand({
   docs: {
     brief: "Change the number of nodes",
     fullDescription:
-      "Edits castle.yaml, leaving everything else in it as it is, and applies the change. Scaling down removes the last nodes one after the other: drained, removed from etcd and Kubernetes, machine deleted. Scaling up adds control planes one learner after the other. The number of control planes must be odd. New nodes take their pool's spare names first; the overrides and patches of removed nodes are deleted from castle.yaml.",
+      "Edits castle.yaml, leaving everything else in it as it is, and applies the change. Scaling down removes the last nodes one after the other: drained, removed from etcd and Kubernetes, machine deleted. Scaling up adds control planes one learner after the other. The number of control planes must be odd. New nodes take their pool's spare names first.",
   },
   parameters: {
     positional: {

@@ -17,14 +17,15 @@ nodes:
             - 10.0.40.1/24 # oak
             - 10.0.40.2/24
 `;
-const ELM = `    elm:
+const UNNAMED = POOLS.replace(/ +names.*\n/, "");
+const PATCH = `    home-db-2:
       - machine:
           env:
             NOTE: |
               text
 `;
-const OVERRIDES = "  overrides:\n    elm: { cores: 4 }\n";
-const SETTINGS = `${OVERRIDES}  patches:\n${ELM}    oak: [{ machine: { env: { A: b } } }]\n`;
+const OVERRIDES = "  overrides:\n    home-db-2: { cores: 4 }\n";
+const SETTINGS = `${OVERRIDES}  patches:\n${PATCH}    home-db-1: [{ machine: { env: { A: b } } }]\n`;
 
 const parse = (text: string) => parseOrThrow(text, "castle.yaml");
 const listMembers = (text: string, pool = "db") =>
@@ -75,14 +76,19 @@ test("a former text comes back only if it keeps the names of the nodes", () => {
 });
 
 test("removed nodes lose their overrides and patches", () => {
-  const text = `${POOLS}${SETTINGS}# end\n`;
-  expect(scale(text, { db: 1 })).toBe(text.replace("2 #", "1 #").replace(OVERRIDES, "").replace(ELM, ""));
+  const text = `${UNNAMED}${SETTINGS}# end\n`;
+  expect(scale(text, { db: 1 })).toBe(text.replace("2 #", "1 #").replace(OVERRIDES, "").replace(PATCH, ""));
   expect(scale(text, { db: 0 })).toBe(text.replace("2 #", "0 #").replace(SETTINGS, ""));
 });
 
+test("a name that stays as a spare keeps its override", () => {
+  const text = `${POOLS}  overrides: { elm: { cores: 4 } }\n`;
+  expect(scale(text, { db: 1 })).toBe(text.replace("2 #", "1 #"));
+});
+
 test("an override that another node shares by an anchor is not deleted", () => {
-  const text = `${POOLS}  overrides:\n    elm: &big { cores: 4 }\n    oak: *big\n`;
-  expect(() => scale(text, { db: 1 })).toThrow("without nodes.overrides.elm");
+  const text = `${UNNAMED}  overrides:\n    home-db-2: &big { cores: 4 }\n    home-db-1: *big\n`;
+  expect(() => scale(text, { db: 1 })).toThrow("without nodes.overrides.home-db-2");
 });
 
 test("an empty pool grows where it was", () => {

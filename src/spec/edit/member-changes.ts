@@ -77,12 +77,12 @@ function extendCards(spec: Spec, castle: Castle, wanted: Layout): readonly YamlC
   });
 }
 
-/** Deletes the overrides and patches of removed nodes. */
+/** Deletes the overrides and patches of removed nodes, unless their names stay as spares. */
 function dropSettings(spec: Spec, castle: Castle, wanted: Layout): readonly YamlChange[] {
   const removed = new Set(
-    [...listPoolSections(spec).keys()].flatMap((pool) =>
+    [...listPoolSections(spec)].flatMap(([pool, { names }]) =>
       castle.nodes
-        .filter((node) => node.pool === pool)
+        .filter((node) => node.pool === pool && names === undefined)
         .slice(listNodeAddresses(wanted, pool).length)
         .map(({ name }) => name),
     ),
