@@ -104,3 +104,11 @@ test.each([{ readonlyPaths: ["/proc/sys"] }, { uidMappings: [] }])(
     expect(await passThrough(runcWrapper([]), config)).toEqual(config);
   },
 );
+
+test("a hook does not ask for a capability that the host lacks", async () => {
+  await passThrough(runcWrapper([]), {});
+  const file = join(folder, "process.json");
+  await writeFile(file, JSON.stringify({ bounding: ["CAP_KILL", "CAP_SYS_RESOURCE"] }));
+  await run(join(folder, "runc"), ["exec", "--process", file, "name"]);
+  expect(JSON.parse(await readFile(file, "utf8"))).toEqual({ bounding: ["CAP_KILL"] });
+});

@@ -87,7 +87,10 @@ const PRIVILEGED_PROC = String.raw`/${POD_NAMESPACE}/ { /"(readonlyPaths|uidMapp
 
 const CILIUM_POD = '/"io.kubernetes.cri.sandbox-name":"cilium-/';
 const CILIUM_MOUNT = `${CILIUM_POD} s#"source":"/sys/fs/cgroup"#"source":"${CILIUM_CGROUP}"#`;
-const CILIUM_CAPABILITIES = `${CILIUM_POD} s/,"CAP_SYS_RESOURCE"|"CAP_SYS_RESOURCE",?//g`;
+const DROP_CAPABILITY = 's/,"CAP_SYS_RESOURCE"|"CAP_SYS_RESOURCE",?//g';
+const CILIUM_CAPABILITIES = `${CILIUM_POD} ${DROP_CAPABILITY}`;
+/** containerd describes the processes of hooks and probes from its own copy of the bundle. */
+const EXEC_CAPABILITIES = `--process) sed -i -E '${DROP_CAPABILITY}' "$argument" ;;`;
 
 /** Before a container's own variables, so that those win. */
 function prependEnvironment(environment: readonly string[]): readonly string[] {
@@ -111,6 +114,7 @@ previous=
 for argument; do
   case "$previous" in
   --bundle | -b) sed -i -E '${changes.join("; ")}' "$argument/config.json" ;;
+  ${capabilities.includes(CAPABILITY) ? "" : EXEC_CAPABILITIES}
   esac
   previous=$argument
 done
