@@ -4,6 +4,7 @@ import { object } from "../../test/fixtures/examination/platform.ts";
 import type { Network } from "../spec/castle.ts";
 import { systemWorkloads } from "./checks/system-workloads.ts";
 import { diagnose } from "./diagnose.ts";
+import { putNetworkFirst } from "./diseases/pod-network.ts";
 import { createDoctorInput } from "./doctor-input.ts";
 import type { Examination } from "./examination.ts";
 import { clusterState } from "./examine/cluster.ts";
@@ -94,6 +95,13 @@ test.each<[Partial<Network>, Manifest[], string, string]>([
 test("a missing CNI is found without a spec", () => {
   const { objects, at } = examine({}, [], NO_CNI);
   expect(diagnose(createDoctorInput(objects, undefined, at))).toMatchObject([{ fix: "install a CNI" }]);
+});
+
+test("a missing CNI is listed before the platform that cannot start", () => {
+  const { objects, at } = examine({}, [], NO_CNI);
+  const flux = { disease: "flux", severity: "critical", object: "Flux", message: "", evidence: [] } as const;
+  const found = putNetworkFirst([flux, ...diagnose(createDoctorInput(objects, undefined, at))]);
+  expect(found.map(({ disease }) => disease)).toEqual(["pod-network", "flux"]);
 });
 
 test("the CNI is not blamed while no kubelet reports", () => {

@@ -10,6 +10,7 @@ import { diagnoseGhosts } from "../../doctor/ghosts.ts";
 import { judgeHealth } from "../../doctor/health.ts";
 import type { LooseDocument, Manifest } from "../../doctor/manifests/manifest.ts";
 import { type ReadPath, readPath } from "../../doctor/repository/read.ts";
+import { putNetworkFirst } from "../../doctor/diseases/pod-network.ts";
 import { findUnexplained } from "../../doctor/unexplained.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { scanForGhosts } from "../../lifecycle/ghosts/scan.ts";
@@ -67,7 +68,7 @@ async function collectFindings(
   );
   return {
     ...findings,
-    diagnoses: [...findUnexplained(checks, diagnoses), ...diagnoses],
+    diagnoses: putNetworkFirst([...findUnexplained(checks, diagnoses), ...diagnoses]),
     unknown: [...unanswered, ...findings.unknown],
   };
 }

@@ -1,5 +1,5 @@
 import { CLUSTER_DNS_SERVICE } from "../cluster-dns.ts";
-import type { DiagnosisBody, Disease, DoctorInput } from "../disease.ts";
+import type { Diagnosis, DiagnosisBody, Disease, DoctorInput } from "../disease.ts";
 import type { ClusterExamination } from "../examination.ts";
 import { clusterState } from "../examine/cluster.ts";
 import {
@@ -36,6 +36,16 @@ export const podNetwork: Disease = {
       .map((agent) => diagnoseAgent(input, cluster, agent));
   },
 };
+
+/** Without a pod network, most other findings are its consequences. */
+export function putNetworkFirst(diagnoses: readonly Diagnosis[]): readonly Diagnosis[] {
+  return diagnoses.toSorted((one, other) => Number(stopsNetwork(other)) - Number(stopsNetwork(one)));
+}
+
+/** By its symptom, because the agent's crash or missing image is reported in the network's place. */
+function stopsNetwork({ symptoms = [] }: Diagnosis): boolean {
+  return symptoms.includes(CLUSTER_DNS_SERVICE);
+}
 
 function diagnoseAgent(
   input: DoctorInput,
