@@ -38,9 +38,6 @@ it.each(RACKS)("examples/%s is valid, also by Talos' strict rules", async (examp
   await cp(join(EXAMPLES, example), cwd, { recursive: true });
   const { nodes, warnings } = await validate();
   expect(warnings.filter(({ id }) => !BY_DESIGN.has(id))).toEqual([]);
-  // The manifests of Flux' optional controllers exist only as a download.
-  const file = join(cwd, "castle.yaml");
-  await writeFile(file, (await readFile(file, "utf8")).replace(/^ {2}components: .*$/m, ""));
   await runCastle("render");
   const talosctl = await part("talosctl");
   for (const { name } of nodes) {
