@@ -1,5 +1,7 @@
 import type { CastleNode } from "./castle.ts";
 
+export const ZONE_LABEL = "topology.kubernetes.io/zone";
+
 const RESERVED = /^([^/]+\.)?(kubernetes|k8s)\.io\//;
 const OPEN_TO_KUBELETS = [
   /^([^/]+\.)?(kubelet|node)\.kubernetes\.io\//,

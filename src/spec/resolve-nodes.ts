@@ -5,6 +5,7 @@ import type { Draft } from "./draft.ts";
 import { deriveMac, derivePoolVmId, hostOf, macAddresses, vmId } from "./identity.ts";
 import { known } from "./known.ts";
 import { resolveTaints } from "./labels.ts";
+import { ZONE_LABEL } from "./node-labels.ts";
 import type { Group, Outline } from "./outline.ts";
 import type { NodeSpec, PoolSpec } from "./schema-nodes.ts";
 import type { Spec } from "./schema.ts";
@@ -47,7 +48,7 @@ export function resolveNodes(
     };
     const labels = {
       "topology.kubernetes.io/region": spec.castle,
-      "topology.kubernetes.io/zone": host,
+      [ZONE_LABEL]: host,
       ...pool.labels,
       ...own.labels,
     };

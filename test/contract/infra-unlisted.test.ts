@@ -6,9 +6,11 @@ import {
   findUnlistedMachines,
   readUnlistedNodes,
 } from "../../src/lifecycle/infrastructure/ledger/unlisted-machines.ts";
+import { resolveZones } from "../../src/lifecycle/infrastructure/zones.ts";
 import { getNode } from "../../src/lifecycle/nodes/replace.ts";
 import { describeScale } from "../../src/lifecycle/nodes/scale.ts";
 import { parseOrThrow } from "../../src/spec/edit/spec-edit.ts";
+import { ZONE_LABEL } from "../../src/spec/node-labels.ts";
 import { part } from "../fixtures/parts.ts";
 import { fakeCastles } from "../fixtures/talos/fake-castle.ts";
 import { testCastle } from "./infra-castle.ts";
@@ -71,4 +73,12 @@ it("accepts a new node, a machine that was renamed in Proxmox, and a clone with 
   await editMachine(rack, node, { name: "mine" });
   await rack.lab.task("POST", `nodes/${node.host}/qemu`, { vmid: 900, name: "elm", tags: "castle-fortress" });
   expect(await findUnlistedMachines(run)).toEqual([]);
+});
+
+it.each([
+  ["host: pve2", ["pve3", "pve2", "pve1", "pve2"]],
+  [`labels: { ${ZONE_LABEL}: attic }`, ["attic", "attic", "attic", "attic"]],
+])("with '%s', three machines and a new one are in the zones %j", async (setting, zones) => {
+  const { castle } = await resolveZones(await edit("ash]", `ash, yew], ${setting}`));
+  expect(castle.nodes.slice(1).map(({ labels }) => labels[ZONE_LABEL])).toEqual(zones);
 });

@@ -5,6 +5,7 @@ import { deleteNode } from "../../kubernetes/node-removal.ts";
 import { formatQuorum } from "../../quorum/quorum-status.ts";
 import { tryPoll } from "../../support/poll.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { resolveZones } from "../infrastructure/zones.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { forgetInDiscovery, readDiscoveryMembers } from "../infrastructure/discovery.ts";
 import { assertNoExtraDisks } from "../infrastructure/extra-disks.ts";
@@ -127,7 +128,7 @@ export async function wipeAndRejoin(run: CastleRun, access: ClusterAccess, node:
     run.report,
     { id: `rejoin-${name}`, title: `${name}: configured, and let in again` },
     async () => {
-      const { configs } = await ensureIdentity(await omitMissingImages(run));
+      const { configs } = await ensureIdentity(await resolveZones(await omitMissingImages(run)));
       const { clients } = access;
       const joinQueue = new JoinQueue(run, clients);
       joinQueue.markEstablished();

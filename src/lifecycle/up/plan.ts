@@ -18,6 +18,7 @@ import { renderConfigs } from "../../talos/config.ts";
 import { queryOwnershipWithRetry } from "../../talos/node-ownership.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { resolveZones } from "../infrastructure/zones.ts";
 import { getNodeConfig } from "./identity.ts";
 import { findCniChange } from "./pod-network/guard.ts";
 import { describeNetworkPlan, planBootstrap } from "./pod-network/plan.ts";
@@ -125,7 +126,7 @@ async function planMachines(run: CastleRun): Promise<CastlePlan> {
   if (castle.nodes.every(isNew)) return { machines, faults, nodes: castle.nodes.map(planConfigure) };
   const existing = castle.nodes.filter((node) => !isNew(node));
   const [nodes, updates] = await Promise.all([
-    planNodes(run, isNew),
+    resolveZones(run).then((located) => planNodes(located, isNew)),
     queryRunningCluster(run, (api, until) => planLabelsAndTaints(api, existing, until)),
   ]);
   const examined = nodes.flatMap(({ machine }) => machine ?? []);

@@ -5,6 +5,7 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { resolveZones } from "../infrastructure/zones.ts";
 import { buildDnsRecords } from "../platform/dns-records.ts";
 import { FluxWatcher } from "../platform/flux/flux-wait.ts";
 import { type PlatformResult, installPlatform } from "../platform/install-platform.ts";
@@ -75,7 +76,10 @@ async function raise(original: CastleRun): Promise<UpResult> {
     { id: "identity", title: "Secrets and machine configurations" },
     async () => {
       // Configurations are used only after both succeed, so that none is applied with another version.
-      const [made, isChecked] = await Promise.all([ensureIdentity(run), assertClusterMatches(run)]);
+      const [made, isChecked] = await Promise.all([
+        resolveZones(run).then(ensureIdentity),
+        assertClusterMatches(run),
+      ]);
       return { ...made, isChecked, detail: run.store.description };
     },
   );

@@ -1,0 +1,22 @@
+import { ignoreFailure } from "../../errors/failure.ts";
+import { withProxmox } from "../../infra/proxmox-client.ts";
+import { ZONE_LABEL } from "../../spec/node-labels.ts";
+import type { CastleRun } from "../castle-run.ts";
+
+/**
+ * The run with each node's zone set to the host that has its machine. That differs from the spec after a migration or an
+ * edit of the hosts, and CSI drivers attach volumes by zone. A zone that is not the spec's host is the user's, and stays.
+ */
+export async function resolveZones(run: CastleRun): Promise<CastleRun> {
+  const { castle, infrastructure, signal } = run;
+  // The operation itself reports a hypervisor that does not answer.
+  const machines = await withProxmox(infrastructure.proxmox, (client) => client.machines(signal)).catch(
+    ignoreFailure,
+  );
+  const nodes = castle.nodes.map((node) => {
+    const host = machines?.find(({ vmid }) => vmid === node.vmid)?.host;
+    if (host === undefined || node.labels[ZONE_LABEL] !== node.host) return node;
+    return { ...node, labels: { ...node.labels, [ZONE_LABEL]: host } };
+  });
+  return { ...run, castle: { ...castle, nodes } };
+}
