@@ -32,6 +32,7 @@ import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
 import { rebuild } from "../../lifecycle/reset/rebuild.ts";
 import { reset } from "../../lifecycle/reset/reset.ts";
 import type { UpResult } from "../../lifecycle/up/up.ts";
+import { forgetRemovedSpare } from "../../lifecycle/upgrade/spare-worker.ts";
 import { formatQuorum } from "../../quorum/quorum-status.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
@@ -85,7 +86,10 @@ export const scale = createCommand((context, flags: ScaleFlags, count?: number) 
       const leaving = machines.flatMap(({ name, change }) => (change === "deleted" ? [name] : []));
       return leaving.length === 0 ? undefined : `delete ${leaving.join(", ")} with their disks`;
     },
-    operation: scaleCastle,
+    operation: async (run, edit) => {
+      await forgetRemovedSpare(run, edit);
+      return scaleCastle(run, edit);
+    },
   });
 });
 

@@ -3,7 +3,8 @@ import { rackSpec, upgradableCastles } from "../../../test/fixtures/talos/upgrad
 import { CastleError } from "../../errors/castle-error.ts";
 import { parseOrThrow } from "../../spec/edit/spec-edit.ts";
 import { changeLedger, setUnfinished } from "../infrastructure/ledger/ledger.ts";
-import { addSpare, planSpare, readSpare } from "./spare-worker.ts";
+import { planScaleEdit } from "../nodes/spec-edit.ts";
+import { addSpare, forgetRemovedSpare, planSpare, readSpare, removeSpare } from "./spare-worker.ts";
 import { type UpgradeOptions, upgradeCastle } from "./upgrade.ts";
 
 const openCastle = upgradableCastles();
@@ -87,3 +88,21 @@ test("the spare joins a pool that takes ordinary pods, unless another is named",
   expect(await plan("db")).toMatchObject({ name: "sql-2", taints: [{ key: "db" }] });
   await expect(plan("other")).rejects.toThrow("has no pool other");
 });
+
+test.each([[[3]], [[1, 2]]])(
+  "no node is taken for the spare after the user has scaled to %j",
+  async (counts) => {
+    const { tools, spec, start } = await open();
+    const shared = { running: { talos: "v1.12.6", kubernetes: "v1.34.4" }, scale: tools.scale };
+    await addSpare({ ...(await start()), ...shared }, [{ product: "talos" }]);
+    for (const workers of counts) {
+      const { run, source } = await start();
+      const edit = await planScaleEdit(run, source, { counts: { workers } });
+      await forgetRemovedSpare(run, edit);
+      await tools.scale(run, edit);
+    }
+    const before = await spec();
+    const { run } = await removeSpare({ ...(await start()), ...shared });
+    expect([await spec(), await readSpare(run.home)]).toEqual([before, undefined]);
+  },
+);

@@ -39,6 +39,12 @@ export async function readSpare(home: Pick<CastleHome, "folder">): Promise<Spare
   return noteShape.safeParse(parseJson(text)).data;
 }
 
+/** For a user's edit that removes the spare: a later node with its name is not the upgrade's to delete. */
+export async function forgetRemovedSpare({ home }: CastleRun, { castle }: SpecEdit): Promise<void> {
+  const spare = await readSpare(home);
+  if (castle.nodes.every(({ name }) => name !== spare?.name)) await rm(noteFile(home), { force: true });
+}
+
 /** castle.yaml and the castle that it describes, with the oldest versions that run. */
 export interface SpareContext {
   readonly run: CastleRun;
@@ -117,7 +123,12 @@ export async function removeSpare(context: SpareContext): Promise<ChangedCastle>
   if (spare === undefined) return { run, source };
   let changed: ChangedCastle = { run, source };
   const pool = findPool(run, spare);
-  if (pool !== undefined) {
+  const last = run.castle.nodes.findLast((node) => node.pool === pool);
+  if (last !== undefined && last.name !== spare.name) {
+    // A pool shrinks from its end.
+    const message = `${spare.name}, the spare worker, stays as an ordinary node, because ${last.name} was added after it`;
+    run.report({ type: "warning", message });
+  } else if (pool !== undefined) {
     changed = await runStep(
       run.report,
       { id: "spare-away", title: `${spare.name}: taken away` },
