@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import type { CastleRun } from "../../src/lifecycle/castle-run.ts";
 import { resumeCommand } from "../../src/lifecycle/infrastructure/ledger/unfinished.ts";
 import {
@@ -9,6 +9,8 @@ import {
 import { resolveZones } from "../../src/lifecycle/infrastructure/zones.ts";
 import { getNode } from "../../src/lifecycle/nodes/replace.ts";
 import { describeScale } from "../../src/lifecycle/nodes/scale.ts";
+import { shiftCastle } from "../../src/lifecycle/nodes/shift.ts";
+import { rebuild } from "../../src/lifecycle/reset/rebuild.ts";
 import { parseOrThrow } from "../../src/spec/edit/spec-edit.ts";
 import { ZONE_LABEL } from "../../src/spec/node-labels.ts";
 import { part } from "../fixtures/parts.ts";
@@ -81,4 +83,15 @@ it.each([
 ])("with '%s', three machines and a new one are in the zones %j", async (setting, zones) => {
   const { castle } = await resolveZones(await edit("ash]", `ash, yew], ${setting}`));
   expect(castle.nodes.slice(1).map(({ labels }) => labels[ZONE_LABEL])).toEqual(zones);
+});
+
+it("neither rebuilds nor shifts a castle that its hosts could not raise again", async () => {
+  const listed = await edit("ash]", "ash], pci: [{ mapping: typo }]");
+  const hypervisor = { ...rack.connection, kind: "proxmox", insecure: false } as const;
+  const report = vi.fn<CastleRun["report"]>();
+  const run = { ...listed, report, castle: { ...listed.castle, hypervisor } };
+  const shift = { castle: parse(SPEC.replace(".30", ".40")), path: "", before: "", text: "" };
+  await expect(rebuild(run)).rejects.toThrow("no PCI mapping typo");
+  await expect(shiftCastle(run, shift)).rejects.toThrow("no PCI mapping typo");
+  expect(report).not.toHaveBeenCalled();
 });

@@ -9,6 +9,7 @@ import { saveCertificates } from "../platform/certificates/saved-certificates.ts
 import { saveClusterKeys } from "../platform/sops-secret.ts";
 import { createTerraform } from "../infrastructure/machines.ts";
 import { reset } from "../reset/reset.ts";
+import { assertHypervisorReady } from "../up/preconditions.ts";
 import { type UpResult, up } from "../up/up.ts";
 import { releaseLeases, changeLedger } from "../infrastructure/ledger/ledger.ts";
 import { assertNothingUnfinished } from "../infrastructure/ledger/unfinished.ts";
@@ -27,6 +28,7 @@ export async function shiftCastle(run: CastleRun, edit: SpecEdit): Promise<UpRes
   // A changed pool is checked too. If the spec is already edited, an earlier shift did this.
   if (edit.text !== edit.before) await assertAddressesFree(run, edit.castle);
   if (changesNodeAddresses(run, edit)) {
+    await assertHypervisorReady(run, [], run.castle.nodes);
     if ((await run.store.get("talosconfig")) !== undefined) {
       await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
       await reset(run);
