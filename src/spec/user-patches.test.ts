@@ -21,7 +21,7 @@ describe("a patch file", () => {
   test("gives one patch for each document that is not empty", () => {
     const origin = { path: ["talos", "patches", 0], file: "p.yaml" };
     expect(
-      parse("---\n# none\n---\ndebug: true\n---\n{ op: remove, path: /debug }\n---\n").talos.patches,
+      parse("---\n# none\n---\ndebug: true\n---\n{ op: remove, path: /debug }\n---\n{}\n---\n").talos.patches,
     ).toEqual([
       { content: { debug: true }, origin: { ...origin, line: 4 } },
       { content: [{ op: "remove", path: "/debug" }], origin: { ...origin, line: 6 } },

@@ -90,6 +90,7 @@ const operations = z.array(
 function toPatch(draft: Draft, patch: Unchecked): UserPatch | undefined {
   const { content, origin } = patch;
   const name = formatPath(origin.path);
+  if (isMapping(content) && Object.keys(content).length === 0) return undefined;
   if (isMapping(content) && !("op" in content)) return includeManifests(draft, { ...patch, content });
   if (typeof content !== "object") {
     reportPatch(draft, origin, { message: `${name} is a single value, expected ${EXPECTED}` });

@@ -34,7 +34,6 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
     /already .*v1alpha1|v1alpha1 config/,
     "another patch sets this section under machine or cluster: write both in the same form",
   ],
-  [/config not found/, "the patch is empty: remove it, or add its settings"],
 ];
 
 export function explainRejection(reason: string, patches: readonly object[]): Rejection {

@@ -87,7 +87,6 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
       withPatches("\n- { apiVersion: v1alpha1, kind: HostnameConfig, hostname: x } # here"),
     ],
     ['"Nope"', withPatches("\n- apiVersion: v1alpha1 # here\n  kind: Nope\n  name: x")],
-    ["the patch is empty", withPatches("\n- {} # here")],
     ["interfaces[0]", withPatches("\n- machine:\n    network: { interfaces: [null] } # here")],
     [
       "nodes.patches.home-worker-30[0].machine.netwrok for home-worker-30",
