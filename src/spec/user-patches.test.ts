@@ -31,6 +31,7 @@ describe("a patch file", () => {
   test.each([
     ["permissions: 0644", { permissions: 420 }],
     ["permissions: 0o644", { permissions: 420 }],
+    ["a: { $$patch: delete }", { a: { $patch: "delete" } }],
     ["auto: off", { auto: "off" }],
     ["labels: { v: 1.10, mode: 007, a: True }", { labels: { v: "1.10", mode: "007", a: "True" } }],
     ["sysctls: { max: 18446744073692774399 }", { sysctls: { max: "18446744073692774399" } }],

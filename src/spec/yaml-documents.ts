@@ -99,6 +99,8 @@ function correctScalars(document: Document, reader: "talos" | "kubernetes"): voi
   visit(document, {
     Scalar(position, scalar, ancestors) {
       const { value, source = "", type, tag } = scalar;
+      // talhelper passes patches through envsubst, so its users double the dollar sign.
+      if (reader === "talos" && position === "key" && value === "$$patch") scalar.value = "$patch";
       if (type !== "PLAIN" || tag !== undefined || value === null || position === "key") return;
       if (reader === "kubernetes" && /^(?:y|yes|on|n|no|off)$/i.test(source)) {
         scalar.value = /^(?:y|on)/i.test(source);
