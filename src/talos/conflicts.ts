@@ -86,6 +86,19 @@ const CONFLICTS: readonly Conflict[] = [
         .some((addresses) => addresses.size > 1 && nics.some(({ address }) => addresses.has(address))),
   },
   {
+    reason:
+      "it gives the node's address to a bond, bridge or VLAN, and the first network card has it already",
+    hint: "remove that link: network.vlan, network.mtu and network.vip configure the first card, and nics adds others",
+    isFound: ({ node, cards, findDocuments }) =>
+      [
+        ...["BondConfig", "BridgeConfig", "VLANConfig"].flatMap(findDocuments),
+        ...cards.filter((card) => (getAt(card, "bond") ?? getAt(card, "bridge")) !== undefined),
+        ...cards.flatMap((card) => getList(card, "vlans")),
+      ]
+        .flatMap((link) => getList(link, "addresses"))
+        .some((entry) => String(getAt(entry, "address") ?? entry).startsWith(`${node.address}/`)),
+  },
+  {
     reason: "etcd must use the first network card, because castle identifies members by its address",
     hint: "remove advertisedSubnets: nodes.controlPlanes.from or addresses sets etcd's addresses",
     isFound: ({ node: { nics }, get }) =>

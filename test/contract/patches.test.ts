@@ -302,6 +302,8 @@ describe("a node with cards, labels and taints", () => {
     ["[{ op: replace, path: /machine/network/hostname, value: pantry }]", "names"],
     ["HostnameConfig, auto: stable", "names"],
     ["cluster: { etcd: { advertisedSubnets: [10.0.40.0/24] } }", "nodes.controlPlanes"],
+    [`BondConfig, name: lan, links: [eth0], addresses: [{ address: ${node.address}/24 }]`, "nics"],
+    [patchCard(node.mac, `vlans: [{ vlanId: 7, addresses: [${node.address}/24] }]`), "network.vlan"],
     ["machine: { type: worker }", "nodes.workers"],
     ["KubeAPIServerConfig, apiPort: 443, startupProbes: true", "port"],
     ["KubeletConfig, extraArgs: { register-with-taints: 'a:NoSchedule' }", "taints"],
