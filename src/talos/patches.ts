@@ -43,10 +43,17 @@ export function buildPatches(
     replaced.reduce((patch, path) => setAt(patch, path, undefined), own),
     ...buildVolumePatches(castle, environment, diskKey),
     ...ofUser,
+    ...restoreLabels(node, ofUser),
+    ...(node.role === "controlplane" && castle.network.cni === "cilium"
+      ? [nestAt("machine.nodeAnnotations", { [CILIUM_MARK]: "cilium" })]
+      : []),
     // The lab's registry stays as the last endpoint: no other has the images that castle builds.
     ...(replaced.includes(LAB_MIRROR) ? [nestAt(LAB_MIRROR, getAt(own, LAB_MIRROR))] : []),
   ];
 }
+
+/** An annotation of control planes. It tells `cni: cilium` from `none`, which are the same to Talos. */
+export const CILIUM_MARK = "castle.dev/cni";
 
 const LAB_MIRROR = "machine.registries.mirrors.*.endpoints";
 
@@ -75,10 +82,6 @@ function machine(castle: Castle, node: CastleNode, environment: NodeEnvironment)
       ? {}
       : { registries: { mirrors: mirrors(environment) } }),
     kubelet: { extraConfig: kubelet(node, environment), nodeIP: { validSubnets: [ownSubnet(node)] } },
-    // Tells castle's Cilium from the user's own pod network while the Kubernetes API is down.
-    ...(node.role === "controlplane" && castle.network.cni === "cilium"
-      ? { nodeAnnotations: { "castle.dev/cni": "cilium" } }
-      : {}),
     ...monitoringAccess(castle, node),
     ...(pods.length === 0 ? {} : { pods }),
     install:
@@ -135,13 +138,29 @@ const EXCLUDED_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers"
 
 function buildLabels(node: CastleNode, ofUser: readonly unknown[]): MachinePatch {
   // A patch that deletes the label would fail if it were gone already.
-  const isPatched = JSON.stringify(ofUser).replaceAll("~1", "/").includes(`${EXCLUDED_LABEL}"`);
-  const announces = node.role === "controlplane" && node.workloads && !isPatched;
+  const announces = node.role === "controlplane" && node.workloads && !mentionsKey(ofUser, EXCLUDED_LABEL);
   const nodeLabels = {
     ...(announces ? { [EXCLUDED_LABEL]: { $patch: "delete" } } : {}),
     ...Object.fromEntries(Object.entries(node.labels).filter(([key]) => canTalosSetLabel(node, key))),
   };
   return Object.keys(nodeLabels).length === 0 ? {} : { machine: { nodeLabels } };
+}
+
+/** Patches that are written for plain Talos replace or delete all labels at once, because it has at most one. */
+function restoreLabels(node: CastleNode, ofUser: readonly unknown[]): readonly MachinePatch[] {
+  const ofLabels = ofUser.filter((patch) => JSON.stringify(patch).includes("nodeLabels"));
+  const kept = Object.entries(node.labels).filter(
+    ([key]) => canTalosSetLabel(node, key) && !mentionsKey(ofLabels, key),
+  );
+  return ofLabels.length === 0 || kept.length === 0
+    ? []
+    : [nestAt("machine.nodeLabels", Object.fromEntries(kept))];
+}
+
+/** In a mapping, or at the end of a JSON pointer. */
+function mentionsKey(patches: readonly unknown[], key: string): boolean {
+  const text = JSON.stringify(patches);
+  return text.includes(`"${key}":`) || text.includes(`/${key.replace("/", "~1")}"`);
 }
 
 function time({ network: { ntp } }: Castle, environment: NodeEnvironment): MachinePatch {

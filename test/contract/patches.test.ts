@@ -276,6 +276,17 @@ describe("a node with cards, labels and taints", () => {
   };
   const node = { ...plane, ...settings };
 
+  it("keeps the labels and annotations that a JSON patch does not name", async () => {
+    const castle =
+      withPatches(`[{ op: add, path: /machine/nodeLabels, value: { topology.kubernetes.io/zone: attic } }]
+      [{ op: add, path: /machine/nodeAnnotations, value: { a: b } }]`);
+    const config = await render({ ...castle, network: { ...castle.network, cni: "cilium" } }, node);
+    expect(getAt(await validate(config), "machine")).toMatchObject({
+      nodeLabels: { ...settings.labels, "topology.kubernetes.io/zone": "attic" },
+      nodeAnnotations: { a: "b", "castle.dev/cni": "cilium" },
+    });
+  });
+
   it("gets what a worker may set", async () => {
     const result = await validate(await render(base, { ...worker, ...settings }));
     expect(result).toHaveProperty("machine.nodeLabels", { "topology.kubernetes.io/zone": "pve1" });
@@ -289,6 +300,7 @@ describe("a node with cards, labels and taints", () => {
 
   it.each([
     "",
+    "machine: { nodeLabels: { $patch: delete } }",
     `machine: { nodeLabels: { ${EXCLUDED}: { $patch: delete } } }`,
     `[{ op: remove, path: /machine/nodeLabels/${EXCLUDED.replace("/", "~1")} }]`,
   ])("runs pods and load balancers as a control plane, with the patch '%s'", async (patch) => {

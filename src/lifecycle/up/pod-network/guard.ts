@@ -2,9 +2,7 @@ import { parseAllDocuments } from "yaml";
 import type { Keys } from "../../../backup/snapshot/history.ts";
 import { CastleError } from "../../../errors/castle-error.ts";
 import type { Castle, Network } from "../../../spec/castle.ts";
-
-/** The control planes of a castle with `cni: cilium` have this annotation. To Talos, cilium and none are the same. */
-const CILIUM_MARK = "castle.dev/cni";
+import { CILIUM_MARK } from "../../../talos/patches.ts";
 
 /** Why `up` must stop, if it must. @param configs the active machine configurations of control planes */
 export function findCniChange({ name, network }: Castle, configs: readonly string[]) {
