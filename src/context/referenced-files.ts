@@ -128,8 +128,8 @@ async function readLocalKeys(context: HostContext): Promise<readonly Secret[]> {
   return [identity, await readGivenKeys(context)].flat();
 }
 
-/** SOPS leaves keys readable. These are the ones that `applyPatchFacts` reads. */
-const FACT_KEY = /\b(?:cni|proxy|coreDNS|allowSchedulingOn\w+|patch|enabled)"?:/;
+/** SOPS leaves keys readable. These are the ones that src/spec/patch-facts.ts reads. */
+const FACT_KEY = /\b(?:cni|proxy|coreDNS|dnsDomain|allowSchedulingOn\w+|patch|enabled)"?:/;
 
 /** Commands work without locked files, but may then expect the wrong pods. */
 export function warnAboutLockedFacts({ report }: HostContext, castle: Castle): void {

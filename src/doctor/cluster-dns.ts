@@ -3,8 +3,6 @@ import { type Endpoint, endpointsOf } from "./manifests/endpoints.ts";
 import { type Manifest, objectName } from "./manifests/manifest.ts";
 import { type ServiceObject, services } from "./manifests/services.ts";
 
-/** The one name that every cluster has. */
-export const API_NAME = "kubernetes.default.svc.cluster.local";
 /** Talos' name for it, whatever runs there. */
 export const CLUSTER_DNS_SERVICE = "Service kube-system/kube-dns";
 const API_SERVICE = "Service default/kubernetes";

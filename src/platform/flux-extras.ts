@@ -1,3 +1,5 @@
+import type { Castle } from "../spec/castle.ts";
+import { findPatchedDomain } from "../spec/patch-facts.ts";
 import { z } from "zod";
 import { OPTIONAL_CONTROLLERS } from "../spec/castle.ts";
 import type { Descriptor, PlatformSpec, RenderInput } from "./component.ts";
@@ -50,7 +52,12 @@ export function listExtraControllers({ gitops }: PlatformSpec): readonly string[
 export function renderEventArgs({ castle, context }: Pick<RenderInput, "castle" | "context">): string[] {
   if (!listExtraControllers(castle).includes(NOTIFICATION)) return [];
   const namespace = context.keptControllers?.[NOTIFICATION]?.split("/")[0] ?? FLUX_NAMESPACE;
-  return [`${EVENTS_FLAG}http://${NOTIFICATION}.${namespace}.svc.cluster.local./`];
+  return [`${EVENTS_FLAG}http://${nameService(castle, NOTIFICATION, namespace)}/`];
+}
+
+/** The search list of a pod supplies a patched domain, which thus stays out of Git. */
+export function nameService(castle: Castle, name: string, namespace: string): string {
+  return `${name}.${namespace}.svc${findPatchedDomain(castle) === undefined ? ".cluster.local." : ""}`;
 }
 
 function selectObjects(name: string, input: RenderInput): Manifest[] {

@@ -2,7 +2,7 @@ import type { ComponentFiles, Descriptor, Image, Program, RenderInput } from "./
 import { slimDefinition } from "./definition.ts";
 import { bindClusterAdmin, renderAccess } from "./flux-access.ts";
 import { FLUX_NAMESPACE, fluxController } from "./flux-controller.ts";
-import { renderEventArgs } from "./flux-extras.ts";
+import { nameService, renderEventArgs } from "./flux-extras.ts";
 import { networkPolicies } from "./flux-network.ts";
 import { SOPS_SECRET } from "./flux-sync.ts";
 import { labels } from "./labels.ts";
@@ -115,7 +115,7 @@ function render({ castle, sources, images, context }: RenderInput<typeof IMAGES>
           // A wrong deploy key that has been mended is tried again within half a minute, not a quarter of an hour.
           args: [
             "--storage-path=/data",
-            `--storage-adv-addr=${SOURCE}.${FLUX_NAMESPACE}.svc.cluster.local.`,
+            `--storage-adv-addr=${nameService(castle, SOURCE, FLUX_NAMESPACE)}`,
             "--max-retry-delay=30s",
             // castle's components are fetched all at once, also while some of the user's sources do not answer.
             "--concurrent=16",

@@ -303,3 +303,10 @@ describe("nodes that take the platform's pods", () => {
     expect(text(castleOf(`${SPEC}nodes: { ${PLANE} }\nnetwork: { vip: off }`))).not.toContain("vip_holder");
   });
 });
+
+it("Flux finds its sources in a cluster with another DNS domain", () => {
+  const patch = "talos: { patches: [{ cluster: { network: { dnsDomain: k8s.lan } } }] }";
+  expect(render(castleOf(SPEC + patch)).get("flux-system/source-controller.yaml")).toContain(
+    "--storage-adv-addr=source-controller.flux-system.svc\n",
+  );
+});

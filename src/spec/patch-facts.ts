@@ -57,23 +57,36 @@ export function readWorkloads(patch: UserPatch): boolean | undefined {
   return allowed && isTrue(allowed.value);
 }
 
+function findNetworkSetting(patches: readonly UserPatch[], key: string): unknown {
+  return findLast(
+    patches,
+    (patch) =>
+      readChange(patch, [key], "KubeNetworkConfig") ?? readChange(patch, ["cluster", "network", key]),
+  )?.fact.value;
+}
+
+function listClusterPatches(castle: Castle): readonly UserPatch[] {
+  return [castle.talos, ...controlPlanes(castle)].flatMap((owner) => owner.patches);
+}
+
+/** The cluster's DNS domain, unless it is cluster.local. It may come from an encrypted file. */
+export function findPatchedDomain(castle: Castle): string | undefined {
+  const domain = findNetworkSetting(listClusterPatches(castle), "dnsDomain");
+  return typeof domain === "string" && domain !== "cluster.local" ? domain : undefined;
+}
+
 /** podSubnets or serviceSubnets of the last patch that sets them. */
 export function findPatchedSubnets(
   patches: readonly UserPatch[],
   key: string,
 ): readonly string[] | undefined {
-  const subnets = findLast(
-    patches,
-    (patch) =>
-      readChange(patch, [key], "KubeNetworkConfig") ?? readChange(patch, ["cluster", "network", key]),
-  )?.fact.value;
+  const subnets = findNetworkSetting(patches, key);
   return Array.isArray(subnets) ? subnets.filter((subnet) => typeof subnet === "string") : undefined;
 }
 
 /** Whether Talos applies manifests of the user, among which a pod network may be. */
 export function talosInstallsManifests(castle: Castle): boolean {
-  const patches = [castle.talos, ...controlPlanes(castle)].flatMap((owner) => owner.patches);
-  return patches.some(
+  return listClusterPatches(castle).some(
     (patch) =>
       readCni(patch) === "custom" ||
       ["inlineManifests", "extraManifests"].some((list) => addsToList(patch, list)) ||

@@ -1,3 +1,4 @@
+import { findPatchedDomain } from "../../spec/patch-facts.ts";
 import { X509Certificate } from "node:crypto";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { readCredentials } from "../../kubernetes/credentials.ts";
@@ -30,7 +31,9 @@ export async function examine(probes: Probes): Promise<Examination> {
   const [nodes, clusterObjects, nameServers, lan, servers, gitState, storeState] = await Promise.all([
     Promise.all(castle.nodes.map((node) => queryNode(probes, node))),
     objects,
-    kubeconfig === undefined ? [] : queryNameServers(kubeconfig, objects, { signal, timeout }),
+    kubeconfig === undefined
+      ? []
+      : queryNameServers(kubeconfig, objects, { signal, timeout }, findPatchedDomain(castle)),
     answerInTime<LanExamination>({ signal, timeout }, (until) => examineLan(probes, objects, until)),
     examineServers(probes, timeout),
     git === undefined ? undefined : answerInTime({ signal, timeout }, git),

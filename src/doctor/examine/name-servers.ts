@@ -2,11 +2,13 @@ import type { Duplex } from "node:stream";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { openPodPort } from "../../kubernetes/pod-port.ts";
 import type { Secret } from "../../support/secret.ts";
-import { API_NAME, listReadyDnsPods } from "../cluster-dns.ts";
+import { listReadyDnsPods } from "../cluster-dns.ts";
 import type { NameServerAnswer } from "../examination.ts";
 import type { ClusterObjects } from "../manifests/cluster-objects.ts";
 import { queryName } from "./name-query.ts";
 
+/** The one name that every cluster has, below its domain. */
+const API_NAME = "kubernetes.default.svc";
 const DNS_PORT = 53;
 /**
  * Milliseconds that a response may take; a server that had less, because others were slow before, does not count as
@@ -19,6 +21,7 @@ export async function queryNameServers(
   kubeconfig: Secret,
   cluster: Promise<ClusterObjects | { readonly silent: string }>,
   { signal, timeout }: { readonly signal: AbortSignal; readonly timeout: number },
+  domain = "cluster.local",
 ): Promise<readonly NameServerAnswer[]> {
   const deadline = AbortSignal.any([signal, AbortSignal.timeout(timeout)]);
   const objects = await cluster;
@@ -26,7 +29,9 @@ export async function queryNameServers(
   const api = new KubernetesApi(kubeconfig);
   try {
     return await Promise.all(
-      listReadyDnsPods(objects.objects).map(({ pod }) => queryNameServer(api, pod, { signal, deadline })),
+      listReadyDnsPods(objects.objects).map(({ pod }) =>
+        queryNameServer(api, pod, domain, { signal, deadline }),
+      ),
     );
   } finally {
     api.close();
@@ -36,6 +41,7 @@ export async function queryNameServers(
 async function queryNameServer(
   api: KubernetesApi,
   id: string,
+  domain: string,
   { signal, deadline }: { readonly signal: AbortSignal; readonly deadline: AbortSignal },
 ): Promise<NameServerAnswer> {
   const unanswered = {
@@ -56,7 +62,7 @@ async function queryNameServer(
   const late = () => connection.destroy(new Error("it did not answer in time"));
   deadline.addEventListener("abort", late, { once: true });
   try {
-    return { ...unanswered, addresses: await queryName(connection, API_NAME) };
+    return { ...unanswered, addresses: await queryName(connection, `${API_NAME}.${domain}`) };
   } catch (error) {
     const words = failureText(error, signal);
     const isFair = !deadline.aborted || performance.now() - opened >= MIN_ANSWER_MS;
