@@ -89,11 +89,27 @@ export function talosInstallsManifests(castle: Castle): boolean {
   return listClusterPatches(castle).some(
     (patch) =>
       readCni(patch) === "custom" ||
+      readChange(patch, ["cluster", "externalCloudProvider", "manifests"])?.value !== undefined ||
       ["inlineManifests", "extraManifests"].some((list) => addsToList(patch, list)) ||
       ["KubeInlineManifestConfig", "KubeExternalManifestConfig"].some(
         (kind) => readChange(patch, [], kind)?.value !== undefined,
       ),
   );
+}
+
+/** Whether kubelets leave the initialization of their nodes to a cloud controller manager. */
+export function usesCloudProvider({ talos, nodes }: Castle): boolean {
+  return [talos, ...nodes]
+    .flatMap((owner) => owner.patches)
+    .some((patch) => {
+      const flag = ["extraArgs", "cloud-provider"];
+      const provider =
+        readChange(patch, flag, "KubeletConfig") ?? readChange(patch, ["machine", "kubelet", ...flag]);
+      return (
+        provider?.value === "external" ||
+        isTrue(readChange(patch, ["cluster", "externalCloudProvider", "enabled"])?.value)
+      );
+    });
 }
 
 function addsToList(patch: UserPatch, list: string): boolean {

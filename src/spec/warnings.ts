@@ -1,4 +1,5 @@
 import { hasPublicAuthority, isPrivateName } from "./authority.ts";
+import { findBootstrapWarnings } from "./bootstrap-warnings.ts";
 import { controlPlanes } from "./control-planes.ts";
 import { findExtensionsInLab, findHardwareInLab, findQuorumOnOneHost } from "./node-warnings.ts";
 import { findPatchWarnings } from "./patch-warnings.ts";
@@ -34,7 +35,7 @@ export function warnings(castle: Castle): readonly SpecWarning[] {
   ]
     .map((look) => look(castle))
     .filter((warning) => warning !== undefined)
-    .concat(findPatchWarnings(castle));
+    .concat(findPatchWarnings(castle), findBootstrapWarnings(castle));
 }
 
 function noRedundancy(castle: Castle): SpecWarning | undefined {
