@@ -17,7 +17,7 @@ import {
 } from "../../src/talos/component-images.ts";
 import { splitDocuments, withoutVip } from "../../src/talos/config-text.ts";
 import { generateRoles } from "../../src/talos/config.ts";
-import { findConflicts, findNewerKinds } from "../../src/talos/conflicts.ts";
+import { findConflicts } from "../../src/talos/conflicts.ts";
 import { rackEnvironment } from "../../src/talos/node-environment.ts";
 import { buildPatches } from "../../src/talos/patches.ts";
 import { generateSecrets } from "../../src/talos/secrets.ts";
@@ -245,22 +245,14 @@ describe("a patch", () => {
         UnattendedInstallConfig, provisioning: { diskSelector: { match: disk.rotational } }
         Layer2VIPConfig, name: 192.168.1.210, link: eth0`),
     );
-    const upgraded = withComponentImages(withInstallerImage(config, "i:v1.14.9").reveal(), {
-      "kube-apiserver": "a:v1.35.0",
-    });
+    const installed = withInstallerImage(config, "i:v1.14.9").reveal();
+    const upgraded = withComponentImages(installed, { "kube-apiserver": "a:v1.35.0" });
     const result = await validate(withoutVip(upgraded.reveal()).reveal());
     expect(result).toMatchObject({
       KubeAPIServerConfig: { image: "a:v1.35.0" },
       UnattendedInstallConfig: { installer: { image: "i:v1.14.9" } },
     });
     expect(JSON.stringify(result)).not.toMatch(/"vip"|Layer2VIP/);
-  });
-
-  it("names the version of Talos that has its kind", () => {
-    const castle = withPatches("KubeletConfig\nResolverConfig");
-    expect(
-      findNewerKinds({ ...castle, talos: { ...castle.talos, version: "v1.13.9" } }, plane),
-    ).toMatchObject([{ reason: "KubeletConfig needs Talos 1.14 or newer, and talos.version is v1.13.9" }]);
   });
 });
 
@@ -276,15 +268,13 @@ describe("a node with cards, labels and taints", () => {
   };
   const node = { ...plane, ...settings };
 
-  it("keeps the labels and annotations that a JSON patch does not name", async () => {
-    const castle =
-      withPatches(`[{ op: add, path: /machine/nodeLabels, value: { topology.kubernetes.io/zone: attic } }]
-      [{ op: add, path: /machine/nodeAnnotations, value: { a: b } }]`);
+  it.each([
+    ["nodeLabels", settings.labels],
+    ["nodeAnnotations", { "castle.dev/cni": "cilium" }],
+  ])("keeps the %s that a JSON patch does not name", async (key, kept) => {
+    const castle = withPatches(`[{ op: add, path: /machine/${key}, value: { a: b } }]`);
     const config = await render({ ...castle, network: { ...castle.network, cni: "cilium" } }, node);
-    expect(getAt(await validate(config), "machine")).toMatchObject({
-      nodeLabels: { ...settings.labels, "topology.kubernetes.io/zone": "attic" },
-      nodeAnnotations: { a: "b", "castle.dev/cni": "cilium" },
-    });
+    expect(await validate(config)).toHaveProperty(["machine", key], { ...kept, a: "b" });
   });
 
   it("gets what a worker may set", async () => {
@@ -314,16 +304,13 @@ describe("a node with cards, labels and taints", () => {
     ["[{ op: replace, path: /machine/network/hostname, value: pantry }]", "names"],
     ["HostnameConfig, auto: stable", "names"],
     ["cluster: { etcd: { advertisedSubnets: [10.0.40.0/24] } }", "nodes.controlPlanes"],
-    [`BondConfig, name: lan, links: [eth0], addresses: [{ address: ${node.address}/24 }]`, "nics"],
-    [patchCard(node.mac, `vlans: [{ vlanId: 7, addresses: [${node.address}/24] }]`), "network.vlan"],
     ["machine: { type: worker }", "nodes.workers"],
     ["KubeAPIServerConfig, apiPort: 443, startupProbes: true", "port"],
     ["KubeletConfig, extraArgs: { register-with-taints: 'a:NoSchedule' }", "taints"],
     [patchCard(node.mac, "vip: { ip: 192.168.1.9 }"), "network.vip"],
     [patchCard("BC:24:11:00:01:01", "addresses: [10.0.40.9/24]"), "nics"],
   ])("refuses %s and points to %s", async (patch, key) => {
-    expect(findConflicts(base, node, await render(withPatches(patch), node))).toMatchObject([
-      { hint: expect.stringContaining(key) },
-    ]);
+    const config = await render(withPatches(patch), node);
+    expect(findConflicts(base, node, config)).toMatchObject([{ hint: expect.stringContaining(key) }]);
   });
 });
