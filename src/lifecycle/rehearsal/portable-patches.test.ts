@@ -17,3 +17,11 @@ test("a rack's twin keeps what patches of every form say of Kubernetes", () => {
   const kept = selectPortable(contents.map((content) => ({ content, origin: { path: [] } })));
   expect(kept.map(({ content }) => content)).toEqual([kubelet, { machine: { features } }, [label]]);
 });
+
+test("a twin keeps the host entries that may name the API", () => {
+  const patches = [
+    { machine: { network: { extraHostEntries: [{ ip: "192.168.1.10", aliases: ["api.lan"] }] } } },
+    { kind: "StaticHostConfig", name: "192.168.1.10", hostnames: ["api.lan"] },
+  ].map((content) => ({ content, origin: { path: [] } }));
+  expect(selectPortable(patches)).toEqual(patches);
+});

@@ -5,6 +5,8 @@ import { isJsonPatch } from "../../spec/user-patches.ts";
 const SECTIONS = [
   "cluster",
   "machine.kubelet",
+  // The name of the API may be known only from here.
+  "machine.network.extraHostEntries",
   "machine.nodeAnnotations",
   "machine.nodeLabels",
   "machine.nodeTaints",
@@ -12,7 +14,7 @@ const SECTIONS = [
   "machine.features.kubernetesTalosAPIAccess",
 ];
 /** The documents that replace these sections. */
-const KINDS = /^Kube(?!Span|StaticPod)/;
+const KINDS = /^Kube(?!Span|StaticPod)|^StaticHostConfig$/;
 
 /** What patches say of Kubernetes; the rest is for disks, cards and kernels that a lab does not have. */
 export function selectPortable(patches: readonly UserPatch[]): readonly UserPatch[] {
