@@ -11,7 +11,7 @@ import { NodeClients } from "../infrastructure/node-clients.ts";
 import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
 import { saveClusterKeys } from "../platform/sops-secret.ts";
 import { reset } from "../reset/reset.ts";
-import { assertHypervisorReady } from "../up/preconditions.ts";
+import { assertMachinesReusable } from "../up/preconditions.ts";
 import { type UpResult, up } from "../up/up.ts";
 import { readEtcd } from "./read-etcd.ts";
 
@@ -28,7 +28,7 @@ export async function restore(
   backup: string,
 ): Promise<UpResult> {
   const { report, store } = run;
-  await assertHypervisorReady(run, [], run.castle.nodes);
+  await assertMachinesReusable(run);
   await runStep(report, { id: "secrets", title: "Secrets of the backup" }, async () => {
     const lost = await findLostSecrets(run, secrets);
     const names = Object.keys(lost);

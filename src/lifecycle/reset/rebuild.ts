@@ -2,7 +2,7 @@ import type { CastleRun } from "../castle-run.ts";
 import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
 import { saveClusterKeys } from "../platform/sops-secret.ts";
 import { markRestoreFinished } from "../infrastructure/ledger/unfinished.ts";
-import { assertHypervisorReady } from "../up/preconditions.ts";
+import { assertMachinesReusable } from "../up/preconditions.ts";
 import { type UpResult, up } from "../up/up.ts";
 import { runStep } from "../../journal/step.ts";
 import { formerName } from "../../secrets/store.ts";
@@ -20,7 +20,7 @@ export async function rebuild(
   run: CastleRun,
   { newIdentity }: { readonly newIdentity: boolean } = { newIdentity: false },
 ): Promise<UpResult> {
-  await assertHypervisorReady(run, [], run.castle.nodes);
+  await assertMachinesReusable(run);
   if ((await run.store.get("talosconfig")) !== undefined) {
     await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
     await reset(run);

@@ -1,6 +1,8 @@
+import { readMachine } from "../../infra/machine-changes.ts";
+import { findConflicts } from "../../infra/machine-settings.ts";
 import { assertHostsOnline } from "../../infra/offline-hosts.ts";
 import { assertNoFaults, preflight } from "../../infra/preflight.ts";
-import { ProxmoxClient } from "../../infra/proxmox-client.ts";
+import { ProxmoxClient, withProxmox } from "../../infra/proxmox-client.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
@@ -52,6 +54,27 @@ export async function assertHypervisorReady(
   } finally {
     await client.close();
   }
+}
+
+/**
+ * Checks, before the nodes are wiped, that `up` will accept their machines.
+ * @throws CastleError infra/host-offline, infra/preflight, infra/plan-refused
+ */
+export async function assertMachinesReusable(run: CastleRun): Promise<void> {
+  const { castle, infrastructure, signal } = run;
+  await assertHypervisorReady(run, [], castle.nodes);
+  const conflicts: string[] = [];
+  await withProxmox(infrastructure.proxmox, async (client) => {
+    for (const node of castle.nodes) {
+      const machine = await readMachine(client, node.vmid, signal);
+      if (machine !== undefined) conflicts.push(...findConflicts(node, machine.next));
+    }
+  });
+  if (conflicts.length === 0) return;
+  throw new CastleError("infra/plan-refused", {
+    message: conflicts.join("; "),
+    hint: "nothing was wiped. Set the machines' current values in castle.yaml, or first delete the machines and their disks: castle down",
+  });
 }
 
 /**
