@@ -310,3 +310,9 @@ it("Flux finds its sources in a cluster with another DNS domain", () => {
     "--storage-adv-addr=source-controller.flux-system.svc\n",
   );
 });
+
+it("a site finds its peers in a cluster with another service network and DNS domain", () => {
+  const network = "{ dnsDomain: k8s.lan, serviceSubnets: [10.43.0.0/16] }";
+  const files = render(castleOf(`${SPEC}talos: { patches: [{ cluster: { network: ${network} } }] }`));
+  expect(files.get("sites/site-blog.yaml")).toMatch(/svc\.k8s\.lan:8080";\s+resolver 10\.43\.0\.10 /);
+});

@@ -1,4 +1,5 @@
 import type { Castle } from "../spec/castle.ts";
+import { findClusterDns } from "../spec/patch-facts.ts";
 import { type Descriptor, OWN_REGISTRY, type RenderInput } from "./component.ts";
 import { plain, secure } from "./entry-points.ts";
 import { DIRECTORY_ANNOTATION, type Issuer, ISSUER_KIND, siteIssuer } from "./issuers.ts";
@@ -17,11 +18,6 @@ import { SITE, SITE_CERTIFICATE, siteNamespace } from "./site-names.ts";
 type Site = NonNullable<Castle["sites"]>[number];
 
 const COMPONENT = "sites";
-/**
- * The service of the cluster's DNS: the tenth address of Talos' usual service network. An address, since nginx does not
- * start where a resolver's name is unknown; where it is another, assets of the other release are all that is missed.
- */
-const CLUSTER_DNS = "10.96.0.10";
 const PEERS = `${SITE}-peers`;
 const HTTP = { name: "http", containerPort: 8080, protocol: "TCP" };
 
@@ -70,7 +66,7 @@ function siteObjects(site: Site, { castle, images, context }: RenderInput<typeof
         selector: matchLabels,
       },
     },
-    ...peers(namespace, matchLabels),
+    ...peers(castle, namespace, matchLabels),
     ...(castle.ingress === undefined ? [] : route(metadata, site, castle.ingress.tls !== undefined)),
     ...certificate(metadata, site, siteIssuer(castle, context.acme)),
   ];
@@ -134,9 +130,11 @@ function deployment(castle: Castle, { image, metadata, matchLabels }: Named): Ma
 }
 
 /** Where a pod asks for an asset that only another release has: docs/decisions/assets-of-two-releases.md. */
-function peers(namespace: string, matchLabels: Named["matchLabels"]): Manifest[] {
+function peers(castle: Castle, namespace: string, matchLabels: Named["matchLabels"]): Manifest[] {
   const metadata = { name: PEERS, namespace, labels: labels(COMPONENT, SITE) };
-  const host = `${PEERS}.${namespace}.svc.cluster.local:${HTTP.containerPort}`;
+  // An address, because nginx does not start if it cannot resolve the name of its resolver.
+  const { address, domain } = findClusterDns(castle);
+  const host = `${PEERS}.${namespace}.svc.${domain}:${HTTP.containerPort}`;
   return [
     {
       apiVersion: "v1",
@@ -155,7 +153,7 @@ function peers(namespace: string, matchLabels: Named["matchLabels"]): Manifest[]
       kind: "ConfigMap",
       metadata,
       data: {
-        "peers.conf": `set $castle_peers "${host}";\nresolver ${CLUSTER_DNS} valid=1s ipv6=off;\n`,
+        "peers.conf": `set $castle_peers "${host}";\nresolver ${address} valid=1s ipv6=off;\n`,
       },
     },
   ];

@@ -1,3 +1,4 @@
+import { formatAddress, parseCidr } from "./address.ts";
 import type { Castle, CastleNode, UserPatch } from "./castle.ts";
 import { controlPlanes } from "./control-planes.ts";
 import { isDeletion, isMapping } from "./config-tree.ts";
@@ -73,6 +74,18 @@ function listClusterPatches(castle: Castle): readonly UserPatch[] {
 export function findPatchedDomain(castle: Castle): string | undefined {
   const domain = findNetworkSetting(listClusterPatches(castle), "dnsDomain");
   return typeof domain === "string" && domain !== "cluster.local" ? domain : undefined;
+}
+
+/** The cluster's name server, for manifests in Git: encrypted patches are not read. Talos gives it the tenth service address. */
+export function findClusterDns(castle: Castle): { readonly address: string; readonly domain: string } {
+  const patches = listClusterPatches(castle).filter(({ encrypted }) => encrypted !== true);
+  const [services] =
+    findPatchedSubnets(patches, "serviceSubnets")?.flatMap((text) => parseCidr(text) ?? []) ?? [];
+  const domain = findNetworkSetting(patches, "dnsDomain");
+  return {
+    address: services === undefined ? "10.96.0.10" : formatAddress(services.base + 10),
+    domain: typeof domain === "string" && /^[\w.-]+$/.test(domain) ? domain : "cluster.local",
+  };
 }
 
 /** podSubnets or serviceSubnets of the last patch that sets them. */

@@ -18,7 +18,7 @@ test.each([
   expect(CNIS.filter((cni) => findCniChange(withCni(cni), [config]) === undefined)).toEqual(accepted);
 });
 
-test.each([
+test.each<[string, Record<string, string>]>([
   ["flannel", { "daemonsets/kube-system/kube-flannel": "", "pods/kube-system/kube-flannel-abcde": "" }],
   ["cilium", { "daemonsets/kube-system/cilium": "", "minions/cp": "castle.dev/cni" }],
   ["none", { "daemonsets/kube-system/cilium": "", "minions/cp": "" }],
@@ -26,7 +26,7 @@ test.each([
   const keys = new Map(
     Object.entries(objects).map(([key, text]) => [
       `/registry/${key}`,
-      { value: Buffer.from(String(text)), created: 1n, modified: 1n },
+      { value: Buffer.from(text), created: 1n, modified: 1n },
     ]),
   );
   assertBackupCni(withCni(saved), "backup", keys);
