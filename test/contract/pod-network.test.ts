@@ -21,7 +21,9 @@ const agentsPath = (name: string, namespace = "kube-system") =>
   `/apis/apps/v1/namespaces/${namespace}/daemonsets/${name}`;
 
 function buildAgents(name: string, image: string, namespace = "kube-system") {
-  const template = { metadata: { labels: { name } }, spec: { containers: [{ name, image }] } };
+  const volumes = [{ name: "cni", hostPath: { path: "/etc/cni/net.d" } }];
+  const pod = { hostNetwork: true, containers: [{ name, image }], volumes };
+  const template = { metadata: { labels: { name } }, spec: pod };
   const spec = { selector: { matchLabels: { name } }, template };
   return { apiVersion: "apps/v1", kind: "DaemonSet", metadata: { name, namespace }, spec };
 }
@@ -68,6 +70,9 @@ const read = async (path: string) => JSON.stringify((await server.api.call({ pat
 const remove = (path: string) => server.api.call({ method: "DELETE", path });
 const patch = (path: string, body: object) =>
   server.api.call({ method: "PATCH", path, contentType: "application/merge-patch+json", body });
+/** No controller runs here. */
+const schedule = (name: string) =>
+  patch(`${agentsPath(name)}/status`, { status: { desiredNumberScheduled: 1 } });
 const helm = async (command: string) =>
   run(await part("helm"), command.split(" "), { cwd: folder, env: { HOME: folder } });
 
@@ -105,6 +110,7 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
   });
   beforeEach(async () => {
     await remove(RECORD);
+    await remove(agentsPath(""));
   });
 
   it("installs a chart from a repository into a privileged namespace, and then objects of its kinds", async () => {
@@ -134,6 +140,7 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
       .then(() => installOwn({ chart }))
       .finally(() => registry.close());
     expect(await read(agentsPath("demo"))).toContain("agent:1");
+    await schedule("demo");
     expect(await installOwn({ chart })).toBe("no changes");
   });
 
@@ -142,6 +149,7 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
     await installLocal("failed", "agent:2");
     expect(await read(agentsPath("failed"))).toContain("agent:2");
     await installLocal("killed", "agent:1");
+    await schedule("killed");
     await markPending("killed", 1, "pending-install");
     await installLocal("killed", "agent:2");
     expect(await read(agentsPath("killed"))).toContain("agent:2");
@@ -157,6 +165,7 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
     };
     for (const [own, apply] of Object.entries(ways)) {
       await apply(own, "agent:1");
+      await schedule(own);
       await apply(own, "agent:2");
       await patch(agentsPath(own), { metadata });
       expect(await apply(own, "agent:3")).toBe(`managed by ${manager}`);
@@ -164,9 +173,14 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
     }
   });
 
-  it("leaves a network alone that it has not installed", async () => {
+  it("leaves a network alone that it has not installed, until that is deleted", async () => {
     await server.api.call({ method: "POST", path: agentsPath(""), body: buildAgents("manual", "agent:9") });
-    expect(await installOwn({ manifests: [buildAgents("manual", "agent:1")] })).toBe("managed by you");
+    await schedule("manual");
+    const manifests = [buildAgents("manual", "agent:1")];
+    expect(await installOwn({ manifests })).toBe("managed by you");
+    await remove(agentsPath("manual"));
+    await installOwn({ manifests });
+    expect(await read(agentsPath("manual"))).toContain("agent:1");
   });
 
   it("says at once that it waits for a network, and names the key in the end", async () => {
@@ -196,6 +210,7 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
   it("keeps Cilium at the spec, and touches Flux' release only when Flux cannot run", async () => {
     await install(withMtu(1400));
     expect(await read(agentsPath("cilium"))).toContain("SYS_RESOURCE");
+    await schedule("cilium");
     expect(await install(withMtu(1400))).toBe("no changes");
     await patch(agentsPath("cilium"), { metadata: { labels: { "helm.toolkit.fluxcd.io/name": "cilium" } } });
     expect(await install(withMtu(1300))).toBe("managed by Flux");

@@ -5,7 +5,7 @@ import { CastleError } from "../../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { PARALLEL_CALLS } from "../../../kubernetes/apply.ts";
 import { readRevision } from "../../../kubernetes/helm.ts";
-import { listReadyNodes } from "../../../kubernetes/pod-network.ts";
+import { readNetworkAgents } from "../../../kubernetes/network-agents.ts";
 import { METADATA_ONLY, readIfExists, readResource } from "../../../kubernetes/read-resource.ts";
 import { Resources } from "../../../kubernetes/resources.ts";
 import { buildCiliumValues } from "../../../platform/cilium-values.ts";
@@ -84,13 +84,13 @@ export async function planBootstrap(run: PlanRun, api: KubernetesApi): Promise<B
   const { castle, signal } = run;
   const path = `/api/v1/namespaces/${RECORD.namespace}/secrets/${RECORD.name}`;
   const secret = await readIfExists(api, { path, shape: recordShape, signal });
-  const last = secret?.data ?? {};
+  const hasAgents = (await readNetworkAgents(api, signal)).wanted > 0;
+  // A network that was deleted is installed again.
+  const last = hasAgents && secret !== undefined ? secret.data : {};
   const [plain, release] = await Promise.all([planManifests(run, api, last), planChart(run, api, last)]);
   const manager = release.manager ?? plain.manager;
-  if (secret === undefined && castle.network.cni !== "cilium") {
-    const exists = plain.exists || release.exists || (await listReadyNodes(api, signal)).length > 0;
-    if (exists) return { manifests: [], manager: manager ?? "you" };
-  }
+  if (hasAgents && secret === undefined && castle.network.cni !== "cilium")
+    return { manifests: [], manager: manager ?? "you" };
   const record: Installed = { ...plain.record, ...release.record };
   const usesSecret = castle.gitops !== undefined && castle.network.cilium?.encrypted === true;
   const hasNewSecret = usesSecret && record["chart"] !== last["chart"];
@@ -109,13 +109,13 @@ async function planManifests({ castle, signal }: PlanRun, api: KubernetesApi, la
   const due = manifests.filter(
     (_, index) => isDue && findManager([objects[index]], { helm: true }) === undefined,
   );
-  return { due, manager, record, exists: workloads.some(Boolean) };
+  return { due, manager, record };
 }
 
 async function planChart(run: PlanRun, api: KubernetesApi, last: Installed) {
   const { castle, signal } = run;
   const { chart } = findBootstrap(castle);
-  if (chart === undefined) return { exists: false };
+  if (chart === undefined) return {};
   const [workloads, revision] = await Promise.all([
     listWorkloads(api, chart, signal),
     readRevision(api, chart, signal),
@@ -129,7 +129,7 @@ async function planChart(run: PlanRun, api: KubernetesApi, last: Installed) {
   // Without agents, Flux cannot repair it.
   const isGone = isCilium && !workloads.some(({ metadata }) => metadata.name === "cilium");
   const isDue = isGone || (manager === undefined && (isChanged || hasDrifted));
-  return { due: isDue ? chart : undefined, manager, record, exists: workloads.length > 0 };
+  return { due: isDue ? chart : undefined, manager, record };
 }
 
 /** What `up` would do about the pod network, as sentences. @param plan undefined: the cluster is new */
