@@ -69,7 +69,7 @@ describe.skipIf(!canRunLab)("a castle with Cilium", () => {
     await clone.push(`clusters/${castle.name}/overrides/castle-cilium/kustomization.yaml`, override);
     await castle.run("reconcile");
     expect(await readSource()).toBe("git");
-    expect(await castle.run("up")).toContain("managed by Flux");
+    expect(await castle.try("up")).toMatchObject({ exitCode: 0, stderr: expect.stringContaining("managed by Flux") });
     expect(await readSource()).toBe("git");
   });
 
@@ -85,7 +85,10 @@ describe.skipIf(!canRunLab)("a castle with Cilium", () => {
 
   it("takes an upgrade of Talos, which restarts both nodes", async () => {
     const boots = await readBoots();
-    await (await prepareNextPatch(castle)).upgrade({ talos: nextPatch.talos });
+    const { upgrade } = await prepareNextPatch(castle);
+    // No other node takes the pods of the only worker.
+    const ignoredBudgets = ["site-blog/web", "traefik/traefik"];
+    await upgrade({ talos: nextPatch.talos }, (run) => ({ ...run, ignoredBudgets }));
     await expect.poll(async () => (await systemsOf(castle)).join(), EVENTUALLY).toContain(nextPatch.talos);
     expect(await readBoots()).not.toEqual(boots);
     expect(await readSource()).toBe("git");
