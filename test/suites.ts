@@ -14,6 +14,7 @@ export interface Suite {
 
 const BARE = ["machines"] as const;
 const PLATFORM = ["machines", "platform"] as const;
+const FLUX = ["source-controller", "kustomize-controller", "helm-controller"];
 const API_SERVER = ["etcd", "kube-apiserver"];
 
 /** What `npm test` runs. */
@@ -102,13 +103,7 @@ const regularSuites: readonly Suite[] = [
       "src/platform/{flux*,metrics-server.ts}",
     ],
     sets: [...PLATFORM, "castle-metrics"],
-    parts: [
-      ...API_SERVER,
-      "metrics-server-chart",
-      "source-controller",
-      "kustomize-controller",
-      "helm-controller",
-    ],
+    parts: [...API_SERVER, "metrics-server-chart", ...FLUX],
   },
   {
     name: "recovery",
@@ -151,7 +146,7 @@ const regularSuites: readonly Suite[] = [
       "parts/{cilium,helm}/**",
     ],
     sets: [...PLATFORM, "cilium"],
-    parts: [...API_SERVER, "helm", "cilium-chart"],
+    parts: [...API_SERVER, "helm", "cilium-chart", ...FLUX],
   },
   {
     name: "pools",

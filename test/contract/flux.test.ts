@@ -4,17 +4,13 @@ import { basename, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { applyObjects } from "../../src/kubernetes/apply.ts";
-import { platformComponents } from "../../src/platform/components.ts";
-import type { Manifest } from "../../src/platform/manifest.ts";
-import { SourceObjects } from "../../src/platform/sources.ts";
 import { run } from "../../src/support/run.ts";
-import { type ApiServer, freePorts, openApiServer, start } from "../fixtures/api-server.ts";
+import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { installCondaPackage } from "../fixtures/conda.ts";
+import { startFlux } from "../fixtures/flux-controllers.ts";
 import { serveOnLoopback } from "../fixtures/loopback-server.ts";
-import { canRunLab, part } from "../fixtures/parts.ts";
-import { readPlatformSources } from "../fixtures/read-platform-sources.ts";
+import { canRunLab } from "../fixtures/parts.ts";
 import { openRegistry, REGISTRY_LOGIN } from "../fixtures/registry.ts";
-import { fortress } from "../fixtures/talos/castle.ts";
 
 const SOURCE = "source.toolkit.fluxcd.io/v1";
 const EVENTUALLY = { interval: 500, timeout: 100_000 };
@@ -81,20 +77,6 @@ async function publishChart() {
   });
 }
 
-const podShape = z.object({
-  spec: z.object({ containers: z.tuple([z.object({ args: z.array(z.string()) })]) }),
-});
-
-async function startController({ metadata: { name }, spec }: Manifest) {
-  const [{ args }] = z.object({ template: podShape }).parse(spec).template.spec.containers;
-  const address = `127.0.0.1:${(await freePorts(1))[0]}`;
-  const storage = [`--storage-path=${folder}`, `--storage-addr=${address}`, `--storage-adv-addr=${address}`];
-  const local = ["--enable-leader-election=false", "--metrics-addr=0", "--health-addr=0"];
-  const all = [...args, ...local, ...(name === "source-controller" ? storage : [])];
-  const env = { KUBECONFIG: join(folder, "kubeconfig"), HOME: folder, TMPDIR: folder };
-  cleanups.push(await start(await part(name), join(folder, `${name}.log`), all, env));
-}
-
 describe.skipIf(!canRunLab)("Flux' controllers with the flags that castle renders", () => {
   const access = { interval: "1h", insecure: true, secretRef: { name: "login" } };
 
@@ -103,16 +85,7 @@ describe.skipIf(!canRunLab)("Flux' controllers with the flags that castle render
     cleanups.push(() => rm(folder, { recursive: true }));
     server = await openApiServer();
     cleanups.push(() => server.close());
-    await writeFile(join(folder, "kubeconfig"), server.kubeconfig.reveal());
-    const castle = { ...fortress, gitops: { branch: "main", path: "cluster" } };
-    const objects = platformComponents(castle, new SourceObjects(await readPlatformSources()), {
-      repository: { url: "" },
-    })
-      .filter(({ name }) => name === "flux-system" || name === "castle-helm")
-      .flatMap(({ files }) => Object.values(files).flat());
-    const ofKind = (wanted: string) => objects.filter(({ kind }) => kind === wanted);
-    await applyObjects(server.api, ofKind("CustomResourceDefinition"));
-    for (const deployment of ofKind("Deployment")) await startController(deployment);
+    await startFlux(server, folder, cleanups);
     await publishChart();
     const spec = { ...access, url: `oci://${registryHost}/demo`, ref: { tag: "1.0.0" } };
     await apply(SOURCE, FROM_OCI.kind, FROM_OCI.name, { spec });

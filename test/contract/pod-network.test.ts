@@ -8,14 +8,22 @@ import type { StepEvent } from "../../src/journal/step.ts";
 import { castleHome } from "../../src/lifecycle/home.ts";
 import { installPodNetwork } from "../../src/lifecycle/up/pod-network/install.ts";
 import { raisePodNetwork } from "../../src/lifecycle/up/pod-network/raise.ts";
+import { applyObjects } from "../../src/kubernetes/apply.ts";
+import { buildCiliumSecrets } from "../../src/lifecycle/platform/cluster-secrets.ts";
+import { packChart } from "../../src/lifecycle/platform/gitops/pack-chart.ts";
+import { cilium } from "../../src/platform/cilium.ts";
+import { SourceObjects } from "../../src/platform/sources.ts";
+import type { Castle } from "../../src/spec/castle.ts";
 import { run } from "../../src/support/run.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
+import { startFlux } from "../fixtures/flux-controllers.ts";
 import { serveOnLoopback } from "../fixtures/loopback-server.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
 import { parseCastle, RACK_SPEC } from "../fixtures/rack-spec.ts";
 import { openRegistry } from "../fixtures/registry.ts";
 
 const SYSTEM = "/api/v1/namespaces/kube-system";
+const EVENTUALLY = { interval: 500, timeout: 100_000 };
 const RECORD = `${SYSTEM}/secrets/castle-pod-network`;
 const agentsPath = (name: string, namespace = "kube-system") =>
   `/apis/apps/v1/namespaces/${namespace}/daemonsets/${name}`;
@@ -42,6 +50,7 @@ const DEFINITION = {
 
 let folder: string;
 let server: ApiServer;
+const cleanups: (() => Promise<void>)[] = [];
 const insecureRegistries: string[] = [];
 
 async function createRun(network: object) {
@@ -76,6 +85,54 @@ const schedule = (name: string) =>
 const helm = async (command: string) =>
   run(await part("helm"), command.split(" "), { cwd: folder, env: { HOME: folder } });
 
+async function serveCharts() {
+  await helm("repo index .");
+  const { url } = await serveOnLoopback((request, response) => {
+    void readFile(join(folder, basename(request.url ?? ""))).then((content) => response.end(content));
+  });
+  return url;
+}
+
+async function createEncryptedRun(values: Record<string, unknown>) {
+  const { castle, ...rest } = await createRun({ cni: "cilium" });
+  return {
+    ...rest,
+    castle: { ...castle, network: { ...castle.network, cilium: { values, encrypted: true } } },
+  };
+}
+
+/** castle's HelmRelease for a cluster without Git and pods. */
+async function buildRelease(castle: Castle) {
+  await writeFile(join(folder, "cilium.tgz"), await packChart(await part("cilium-chart")));
+  const url = await serveCharts();
+  const { files } = cilium.render({
+    castle,
+    sources: new SourceObjects({}),
+    images: {},
+    context: { repository: { url } },
+  });
+  return Object.values(files)
+    .flat()
+    .flatMap((release) => {
+      const { metadata } = release;
+      const chart = { spec: { chart: "cilium", sourceRef: { kind: "HelmRepository", name: metadata.name } } };
+      const spec = z.looseObject({ upgrade: z.looseObject({}) }).parse(release["spec"]);
+      return [
+        { apiVersion: "v1", kind: "Namespace", metadata: { name: "flux-system" } },
+        { apiVersion: "source.toolkit.fluxcd.io/v1", kind: "HelmRepository", metadata, spec: { url } },
+        {
+          ...release,
+          spec: {
+            ...spec,
+            chart,
+            upgrade: { ...spec.upgrade, disableWait: true },
+            uninstall: { disableWait: true },
+          },
+        },
+      ];
+    });
+}
+
 /** What a killed Helm leaves behind. */
 async function markPending(release: string, revision: number, status: string) {
   const path = `${SYSTEM}/secrets/sh.helm.release.v1.${release}.v${revision}`;
@@ -105,6 +162,7 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
       await writeFile(join(folder, "demo", name), JSON.stringify(content));
   });
   afterAll(async () => {
+    for (const cleanup of cleanups) await cleanup();
     await server.close();
     await rm(folder, { recursive: true });
   });
@@ -115,10 +173,7 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
 
   it("installs a chart from a repository into a privileged namespace, and then objects of its kinds", async () => {
     await helm("package demo");
-    await helm("repo index .");
-    const { url } = await serveOnLoopback((request, response) => {
-      void readFile(join(folder, basename(request.url ?? ""))).then((content) => response.end(content));
-    });
+    const url = await serveCharts();
     const chart = { name: "demo", repository: url, version: "1.0.0", namespace: "cni" };
     await expect(installOwn({ chart: { ...chart, version: "2.0.0" } })).rejects.toThrow(
       "cannot download demo 2.0.0",
@@ -136,9 +191,12 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
     const registry = await openRegistry();
     insecureRegistries.push(registry.host);
     const chart = { name: "demo", repository: `oci://${registry.host}/charts`, version: "1.0.0" };
-    await helm(`push demo-1.0.0.tgz ${chart.repository} --plain-http`)
-      .then(() => installOwn({ chart }))
-      .finally(() => registry.close());
+    try {
+      await helm(`push demo-1.0.0.tgz ${chart.repository} --plain-http`);
+      await installOwn({ chart });
+    } finally {
+      await registry.close();
+    }
     expect(await read(agentsPath("demo"))).toContain("agent:1");
     await schedule("demo");
     expect(await installOwn({ chart })).toBe("no changes");
@@ -201,10 +259,8 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
   });
 
   it("hides encrypted values in Helm's errors", async () => {
-    const plain = await createRun({ cni: "cilium" });
-    const cilium = { values: { priorityClassName: "Very_Secret" }, encrypted: true };
-    const castle = { ...plain.castle, network: { ...plain.castle.network, cilium } };
-    await expect(installPodNetwork({ ...plain, castle }, server)).rejects.toThrow('Invalid value: "***"');
+    const wrong = await createEncryptedRun({ priorityClassName: "Very_Secret" });
+    await expect(installPodNetwork(wrong, server)).rejects.toThrow('Invalid value: "***"');
   });
 
   it("keeps Cilium at the spec, and touches Flux' release only when Flux cannot run", async () => {
@@ -219,5 +275,24 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
     await install(withMtu(1300));
     expect(await read(agentsPath("cilium"))).toContain('"uid"');
     expect(await read(`${SYSTEM}/configmaps/cilium-config`)).toContain('"mtu":"1300"');
+  });
+
+  it("hands encrypted values to Flux, and keeps the agents when the HelmRelease is deleted", async () => {
+    const release = "/apis/helm.toolkit.fluxcd.io/v2/namespaces/flux-system/helmreleases/castle-cilium";
+    const config = `${SYSTEM}/configmaps/cilium-config`;
+    const first = await createEncryptedRun({ MTU: 1400 });
+    await remove("/apis/apps/v1/namespaces/kube-system/deployments");
+    await installPodNetwork(first, server);
+    await startFlux(server, folder, cleanups);
+    await applyObjects(server.api, [...buildCiliumSecrets(first), ...(await buildRelease(first.castle))]);
+    await expect.poll(() => read(release), EVENTUALLY).toContain("UpgradeSucceeded");
+    expect(await read(agentsPath("cilium"))).toContain('"generation":1,');
+    expect(await read(config)).toContain('"mtu"');
+    await applyObjects(server.api, buildCiliumSecrets(await createEncryptedRun({})));
+    await expect.poll(() => read(config), EVENTUALLY).not.toContain('"mtu"');
+    await remove(release);
+    await expect.poll(() => read(release), EVENTUALLY).toContain('"code":404');
+    for (const path of [agentsPath("cilium"), config, `${SYSTEM}/serviceaccounts/cilium`])
+      expect(await read(path)).toContain('"uid"');
   });
 });

@@ -69,7 +69,10 @@ describe.skipIf(!canRunLab)("a castle with Cilium", () => {
     await clone.push(`clusters/${castle.name}/overrides/castle-cilium/kustomization.yaml`, override);
     await castle.run("reconcile");
     expect(await readSource()).toBe("git");
-    expect(await castle.try("up")).toMatchObject({ exitCode: 0, stderr: expect.stringContaining("managed by Flux") });
+    expect(await castle.try("up")).toMatchObject({
+      exitCode: 0,
+      stderr: expect.stringContaining("managed by Flux"),
+    });
     expect(await readSource()).toBe("git");
   });
 
@@ -83,6 +86,10 @@ describe.skipIf(!canRunLab)("a castle with Cilium", () => {
     await castle.run("plan");
   });
 
+  it("proves a backup", async () => {
+    expect(await castle.try("backup", "--prove")).toMatchObject({ exitCode: 0 });
+  });
+
   it("takes an upgrade of Talos, which restarts both nodes", async () => {
     const boots = await readBoots();
     const { upgrade } = await prepareNextPatch(castle);
@@ -90,10 +97,11 @@ describe.skipIf(!canRunLab)("a castle with Cilium", () => {
     const ignoredBudgets = ["site-blog/web", "traefik/traefik"];
     await upgrade({ talos: nextPatch.talos }, (run) => ({ ...run, ignoredBudgets }));
     await expect.poll(async () => (await systemsOf(castle)).join(), EVENTUALLY).toContain(nextPatch.talos);
-    expect(await readBoots()).not.toEqual(boots);
+    expect((await readBoots()).filter((boot) => boots.includes(boot))).toEqual([]);
     expect(await readSource()).toBe("git");
     const stopVisitors = await blog.visitors({ interval: 200 });
-    await stopVisitors();
+    const { answers, lost } = await stopVisitors();
+    expect(lost).toBeLessThan(answers.length);
   });
 
   it("has changed neither the host's sysctls nor its root cgroup", async () => {
