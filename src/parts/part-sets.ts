@@ -1,15 +1,12 @@
 import { ADD_ONS, type PlatformSpec } from "../platform/component.ts";
 import { descriptors } from "../platform/components.ts";
-import type { Network } from "../spec/castle.ts";
 import type { Part, PartSet } from "./part.ts";
-
-export type PartsSpec = PlatformSpec & { readonly network?: Pick<Network, "cni"> };
 
 /** Every set, in the order of the catalogue. */
 export const allPartSets: readonly PartSet[] = ["machines", "cilium", "platform", ...ADD_ONS];
 
 /** The sets of parts that a castle's lab needs: nothing of the platform where no Git repository owns one. */
-export function partSets(castle: PartsSpec): readonly PartSet[] {
+export function partSets(castle: PlatformSpec): readonly PartSet[] {
   const cluster: PartSet[] = castle.network?.cni === "cilium" ? ["machines", "cilium"] : ["machines"];
   if (castle.gitops === undefined) return cluster;
   return [...cluster, "platform", ...ADD_ONS.filter((name) => descriptors[name].isEnabled(castle))];

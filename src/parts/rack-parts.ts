@@ -1,7 +1,9 @@
+import { CILIUM_CHART_PART } from "../platform/cilium.ts";
+import type { PlatformSpec } from "../platform/component.ts";
 import type { Castle } from "../spec/castle.ts";
 import { manifestParts } from "./manifest-parts.ts";
 import type { Part } from "./part.ts";
-import { partSets, type PartsSpec } from "./part-sets.ts";
+import { partSets } from "./part-sets.ts";
 
 /**
  * What castle itself works with to raise a platform on a rack: upstream's manifests, and the
@@ -9,11 +11,11 @@ import { partSets, type PartsSpec } from "./part-sets.ts";
  * @returns names
  */
 export function rackParts(
-  castle: PartsSpec & Pick<Castle, "registry">,
+  castle: PlatformSpec & Pick<Castle, "registry">,
   catalogue: readonly Part[],
 ): readonly string[] {
   return [
-    ...(castle.network?.cni === "cilium" ? ["cilium-chart"] : []),
+    ...(castle.network?.cni === "cilium" ? [CILIUM_CHART_PART] : []),
     ...(castle.gitops === undefined ? [] : manifestParts.map(({ name }) => name)),
     ...(castle.registry === undefined ? [] : ownImageParts(castle, catalogue).map(({ name }) => name)),
   ];
@@ -30,7 +32,7 @@ export function needsHelm({ network }: Pick<Castle, "network">): boolean {
 }
 
 /** The images that castle made itself and this castle runs. */
-export function ownImageParts(castle: PartsSpec, catalogue: readonly Part[]) {
+export function ownImageParts(castle: PlatformSpec, catalogue: readonly Part[]) {
   const sets = partSets(castle);
   return catalogue.flatMap(({ name, set, source }) =>
     source.kind === "image" && source.recipe.own === true && sets.includes(set)

@@ -14,6 +14,7 @@ import type { Manifest } from "./manifest.ts";
 export const apps: Descriptor = {
   isEnabled: () => true,
   dependsOn: ["castle-helm", "metallb", "traefik", "cert-manager"],
+  optionalWorkloads: [APPS],
   images: {},
   render({ castle, context }) {
     const { gitops } = castle;

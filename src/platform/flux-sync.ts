@@ -87,7 +87,7 @@ const WORKLOADS = new Set(["DaemonSet", "Deployment", "StatefulSet", "HelmReleas
  */
 function healthChecks(objects: readonly Manifest[], optional: readonly string[] = []): object {
   const checks = objects
-    .filter(({ kind, metadata }) => WORKLOADS.has(kind) && ![APPS, ...optional].includes(metadata.name))
+    .filter(({ kind, metadata }) => WORKLOADS.has(kind) && !optional.includes(metadata.name))
     .map(({ apiVersion, kind, metadata: { name, namespace } }) => ({ apiVersion, kind, name, namespace }));
   return checks.length === 0 ? {} : { healthChecks: checks };
 }

@@ -1,4 +1,5 @@
 import { basename, dirname, isAbsolute, join } from "node:path";
+import { isMapping } from "./config-tree.ts";
 import { type Fault, formatPath, type Path } from "./fault.ts";
 import type { Place, SpecDocument } from "./document.ts";
 import type { SpecFiles } from "./references.ts";
@@ -124,7 +125,7 @@ export class Draft {
 
   keys(path: Path): readonly string[] {
     const value = this.#at(path);
-    return isRecord(value) ? Object.keys(value) : [];
+    return isMapping(value) ? Object.keys(value) : [];
   }
 
   #read(path: Path, fallback: unknown): unknown {
@@ -134,13 +135,9 @@ export class Draft {
   #at(path: Path): unknown {
     return path.reduce<unknown>((value, step) => {
       if (Array.isArray(value)) return typeof step === "number" ? value[step] : undefined;
-      return isRecord(value) && Object.hasOwn(value, step) ? value[step] : undefined;
+      return isMapping(value) && Object.hasOwn(value, step) ? value[step] : undefined;
     }, this.#document.value);
   }
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string | number, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function startsWith(path: Path, start: Path): boolean {

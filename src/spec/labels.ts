@@ -8,9 +8,12 @@ const SYNTAX =
   "at most 63 letters, digits, dashes, underscores and dots, with a letter or digit at both ends";
 const EFFECTS = "NoSchedule, PreferNoSchedule or NoExecute";
 
-const key = text(new RegExp(`^${KEY}$`), `NAME or DOMAIN/NAME, where NAME has ${SYNTAX}`);
+export const labelKeyPattern = new RegExp(`^${KEY}$`);
+export const labelValuePattern = new RegExp(`^(?:${NAME})?$`);
+
+const key = text(labelKeyPattern, `NAME or DOMAIN/NAME, where NAME has ${SYNTAX}`);
 const valueExpected = `"" or ${SYNTAX}`;
-const value = z.union([text(new RegExp(`^(?:${NAME})?$`), valueExpected), z.number(), z.boolean()], {
+const value = z.union([text(labelValuePattern, valueExpected), z.number(), z.boolean()], {
   error: valueExpected,
 });
 const effect = z.enum(["NoSchedule", "PreferNoSchedule", "NoExecute"], { error: EFFECTS });

@@ -4,6 +4,7 @@ import { controlPlanes } from "./control-planes.ts";
 import { isDeletion, isMapping } from "./config-tree.ts";
 import type { Draft } from "./draft.ts";
 import { formatPath, type Path } from "./fault.ts";
+import { listUserPatches } from "./patch-translation.ts";
 import { isJsonPatch, reportPatch } from "./user-patches.ts";
 
 /** What a patch does to a key: undefined if nothing, and an undefined value if it removes the key. */
@@ -145,14 +146,14 @@ function findLast<Fact>(patches: readonly UserPatch[], read: (patch: UserPatch) 
  * component if any control plane asks for it. A patch that contradicts a key of castle.yaml is a fault.
  */
 export function applyPatchFacts(castle: Castle, draft: Draft): Castle {
-  const { network, talos } = castle;
+  const { network } = castle;
   const planes = controlPlanes(castle);
-  const listPatches = (node: CastleNode) => [...talos.patches, ...node.patches];
   const isDeployed = (section: string, kind: string, usual: boolean) =>
     planes.some(
-      (node) => findLast(listPatches(node), (patch) => readEnabled(patch, section, kind))?.fact ?? usual,
+      (node) =>
+        findLast(listUserPatches(castle, node), (patch) => readEnabled(patch, section, kind))?.fact ?? usual,
     );
-  const cnis = planes.map((node) => resolveCni(draft, listPatches(node), network.cni));
+  const cnis = planes.map((node) => resolveCni(draft, listUserPatches(castle, node), network.cni));
   return {
     ...castle,
     network: {
@@ -164,7 +165,7 @@ export function applyPatchFacts(castle: Castle, draft: Draft): Castle {
     nodes: castle.nodes.map((node) =>
       node.role === "worker"
         ? node
-        : { ...node, workloads: resolveWorkloads(draft, listPatches(node), node) },
+        : { ...node, workloads: resolveWorkloads(draft, listUserPatches(castle, node), node) },
     ),
   };
 }
@@ -182,7 +183,6 @@ function resolveWorkloads(draft: Draft, patches: readonly UserPatch[], node: Cas
   const found = findLast(patches, readWorkloads);
   if (found === undefined || found.fact === node.workloads) return node.workloads;
   const effect = `${found.fact ? "allows" : "forbids"} pods on ${node.name}`;
-  refuseIfSet(draft, ["nodes", "overrides", node.name, "workloads"], found.origin, effect);
   refuseIfSet(draft, ["nodes", "controlPlanes", "workloads"], found.origin, effect);
   return found.fact;
 }

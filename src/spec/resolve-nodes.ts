@@ -2,6 +2,7 @@ import { formatAddress } from "./address.ts";
 import type { CastleNode, Hypervisor, NetworkCard } from "./castle.ts";
 import { DEFAULT_SIZE, LAB_WORKLOADS_MEMORY, type NodeSize } from "./defaults.ts";
 import type { Draft } from "./draft.ts";
+import { listPoolSections } from "./edit/pool-section.ts";
 import { deriveMac, derivePoolVmId, hostOf, macAddresses, vmId } from "./identity.ts";
 import { known } from "./known.ts";
 import { resolveTaints } from "./labels.ts";
@@ -77,16 +78,15 @@ export function resolveNodes(
   });
 }
 
-function listMembers({ nodes = {} }: Spec, { groups }: Outline): readonly Member[] {
-  const { controlPlanes, workers, pools, overrides } = nodes;
-  const sections: Record<string, PoolSpec | undefined> = { ...pools, controlPlanes, workers };
+function listMembers(spec: Spec, { groups }: Outline): readonly Member[] {
+  const sections = listPoolSections(spec);
   return groups.flatMap((group) =>
     known(group.names).map((name, index) => ({
       group,
       index,
       name,
-      pool: sections[group.name] ?? {},
-      own: overrides?.[name] ?? {},
+      pool: sections.get(group.name) ?? {},
+      own: spec.nodes?.overrides?.[name] ?? {},
     })),
   );
 }

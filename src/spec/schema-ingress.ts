@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { parseAddress, addressPattern } from "./address.ts";
 import { rootCertificates } from "./certificate.ts";
+import { labelKeyPattern, labelValuePattern } from "./labels.ts";
 import { label, labelPattern, list, section, text, webAddress, yesOrNo } from "./schema-parts.ts";
 
 const acmeExpected = "letsencrypt, letsencrypt-staging or the https address of an ACME directory";
@@ -70,11 +71,7 @@ function isNameServer(server: string): boolean {
   return parseAddress(address) !== undefined && Number(port) <= 65_535;
 }
 
-const qualifiedName = "[A-Za-z0-9](?:[-\\w.]{0,61}[A-Za-z0-9])?";
-const metadataKey = text(
-  new RegExp(`^(?:(?=[^/]{1,253}/)${label}(?:\\.${label})*/)?${qualifiedName}$`),
-  "a name with an optional prefix, such as example.org/name",
-);
+const metadataKey = text(labelKeyPattern, "a name with an optional prefix, such as example.org/name");
 
 const serviceSection = section({
   annotations: z
@@ -85,11 +82,9 @@ const serviceSection = section({
     )
     .describe("Annotations for your load balancer."),
   labels: z
-    .record(
-      metadataKey,
-      text(new RegExp(`^(?:${qualifiedName})?$`), "a label value; quote numbers and booleans"),
-      { error: "a mapping from label names to strings" },
-    )
+    .record(metadataKey, text(labelValuePattern, "a label value; quote numbers and booleans"), {
+      error: "a mapping from label names to strings",
+    })
     .describe("Labels, for example those that an address pool or a BGP advertisement selects."),
   loadBalancerClass: metadataKey.describe(
     "The class of an external load balancer, such as io.cilium/bgp-control-plane.",

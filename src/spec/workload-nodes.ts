@@ -1,5 +1,6 @@
 import type { Castle, CastleNode } from "./castle.ts";
 import { readWorkloads } from "./patch-facts.ts";
+import { listUserPatches } from "./patch-translation.ts";
 
 /** Whether none of the node's taints in the spec keeps pods away. */
 export function isUntainted({ taints }: CastleNode): boolean {
@@ -22,8 +23,7 @@ export function isSingleNode(castle: Pick<Castle, "nodes">): boolean {
  */
 export function listPlatformNodes(castle: Castle): readonly CastleNode[] {
   return listWorkloadNodes(castle).filter(
-    ({ role, patches }) =>
-      role === "worker" ||
-      ![...castle.talos.patches, ...patches].some((patch) => readWorkloads(patch) === true),
+    (node) =>
+      node.role === "worker" || !listUserPatches(castle, node).some((patch) => readWorkloads(patch) === true),
   );
 }

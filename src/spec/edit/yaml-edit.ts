@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { type Document, isMap, isNode, isPair, isScalar, isSeq, type Node, parseDocument } from "yaml";
 import type { Pair, YAMLMap, YAMLSeq } from "yaml";
 import { CastleError } from "../../errors/castle-error.ts";
+import { isMapping } from "../config-tree.ts";
 import { formatPath, type Path } from "../fault.ts";
 
 type Value = string | number | readonly string[];
@@ -232,15 +233,11 @@ function withValue(value: unknown, [key, ...rest]: Path, put: Value | undefined)
   if (key === undefined) return put;
   if (Array.isArray(value))
     return value.map((item: unknown, index) => (index === key ? withValue(item, rest, put) : item));
-  const map = isRecord(value) ? value : {};
+  const map = isMapping(value) ? value : {};
   if (rest.length === 0 && put === undefined) {
     return Object.fromEntries(Object.entries(map).filter(([name]) => name !== key));
   }
   return { ...map, [key]: withValue(map[key], rest, put) };
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function notEditableError(changes: readonly YamlChange[]): CastleError {
