@@ -165,6 +165,8 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
     expect(calls.match(/^validate/gm)).toHaveLength(2);
     await assertConfigsValid(await load(`${RACK}# a comment\n`));
     expect(await readCalls()).toBe(calls);
-    await expect(assertConfigsValid(await load(withPatches("\n- {}")))).rejects.toThrow("Talos refuses");
+    await expect(assertConfigsValid(await load(withPatches("\n- machine: { netwrok: {} }")))).rejects.toThrow(
+      "Talos refuses",
+    );
   });
 });
