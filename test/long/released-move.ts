@@ -52,6 +52,11 @@ export function testMoveFrom(origin: Release): void {
     expect((await castle.try("app", "add", "web", "--image", "web:1")).stderr).toContain("castle up");
   });
 
+  it("plans no restart", async () => {
+    const { nodes } = JSON.parse((await castle.try("plan", "-o", "json")).stdout);
+    expect(nodes).toMatchObject(Array(3).fill({ change: "reconfigure", restarts: false }));
+  });
+
   it("moves to the current platform by castle up: no restart, no new certificate, no lost request", async () => {
     const nodes = await nodesOf(castle);
     const look = async () => ({
@@ -68,7 +73,13 @@ export function testMoveFrom(origin: Release): void {
     const { answers, failures } = await leave();
     console.log(`${answers.length} requests were answered during the move`);
     expect(answers.length).toBeGreaterThan(100);
-    expect(failures).toEqual({});
+    // A connection that is open while MetalLB moves the address to another node is reset.
+    const moves = await castle.kubectl(
+      ..."-n traefik get events --field-selector=reason=nodeAssigned".split(" "),
+      "-o=custom-columns=FIRST:.firstTimestamp,LAST:.lastTimestamp,MOVE:.message",
+    );
+    const lost = answers.filter(({ outcome }) => outcome !== "200").map(({ end }) => new Date(end));
+    expect(failures, `lost at ${JSON.stringify(lost)}\n${moves}`).toEqual({});
     expect(await look()).toEqual(before);
     expect(await visit(castle, blog.ingress)).toEqual(page);
     await castle.kubectl("-n", "site-blog", "wait", "certificates", "--all", "--for=condition=Ready");
