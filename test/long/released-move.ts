@@ -54,7 +54,9 @@ export function testMoveFrom(origin: Release): void {
 
   it("plans no restart", async () => {
     const { nodes } = JSON.parse((await castle.try("plan", "-o", "json")).stdout);
-    expect(nodes).toMatchObject(Array(3).fill({ change: "reconfigure", restarts: false }));
+    expect(nodes).toMatchObject(
+      Array.from({ length: 3 }, () => ({ change: "reconfigure", restarts: false })),
+    );
   });
 
   it("moves to the current platform by castle up: no restart, no new certificate, no lost request", async () => {
