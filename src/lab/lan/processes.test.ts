@@ -108,7 +108,9 @@ describe("supervised processes", () => {
   });
 
   it("replace the one that an earlier daemon left", async () => {
-    const left = identityOf(await newProcesses().start(sleeper));
+    // A daemon that has ended restarts nothing.
+    const earlier = new Processes({ run, logs: folder, restarts: 0 });
+    const left = identityOf(await earlier.start(sleeper));
     const fresh = identityOf(await processes.start(sleeper));
     expect(await isAlive(left)).toBe(false);
     expect(await isAlive(fresh)).toBe(true);
