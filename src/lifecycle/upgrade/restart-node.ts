@@ -14,7 +14,7 @@ import type { PowerControl } from "../infrastructure/power-control.ts";
 import { withDrainedNode } from "../drain/drain-node.ts";
 import { openApiWithout } from "../infrastructure/direct-api.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
-import { waitForNodeNetwork } from "./node-network.ts";
+import { waitForNodeNetwork } from "../drain/node-network.ts";
 
 export interface RestartContext {
   readonly run: CastleRun;
@@ -51,7 +51,7 @@ export async function restartNode(
       const before = await readBootId(await clients.trusted(node), { signal });
       await begin(api, before);
       await waitForRestart(context, node, { before, to });
-      await waitForNodeNetwork(run, api, node.name, agents);
+      await waitForNodeNetwork(run, api, { node: node.name, before: agents, command: "upgrade" });
     });
   } finally {
     api.close();

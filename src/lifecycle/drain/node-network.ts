@@ -5,17 +5,22 @@ import { listReadyAgents } from "../../kubernetes/network-agents.ts";
 import { poll } from "../../support/poll.ts";
 import type { CastleRun } from "../castle-run.ts";
 
+interface Restart {
+  readonly node: string;
+  /** What `listReadyAgents` returned before the restart. */
+  readonly before: readonly string[];
+  readonly command: "up" | "upgrade";
+}
+
 /**
  * Waits until a restarted node can connect pods again. It is Ready long before, because its CNI configuration is on its
  * disk, and for a while the API still shows the pods of its last boot.
- * @param before what `listReadyAgents` returned before the restart
- * @throws CastleError lifecycle/upgrade-failed
+ * @throws CastleError lifecycle/timed-out, lifecycle/upgrade-failed
  */
 export async function waitForNodeNetwork(
   { signal, timeout }: Pick<CastleRun, "signal" | "timeout">,
   api: Pick<KubernetesApi, "call">,
-  node: string,
-  before: readonly string[],
+  { node, before, command }: Restart,
 ): Promise<void> {
   const check = async () => {
     const now = (await listReadyAgents(api, node, signal).catch(ignoreSilentApi)) ?? [];
@@ -26,9 +31,9 @@ export async function waitForNodeNetwork(
     timeout,
     signal,
     onTimeout: () =>
-      new CastleError("lifecycle/upgrade-failed", {
+      new CastleError(command === "up" ? "lifecycle/timed-out" : "lifecycle/upgrade-failed", {
         message: `${node} has restarted, but its pod network is not ready after ${timeout / 1000} s`,
-        hint: "castle doctor names the cause; castle upgrade goes on from here",
+        hint: `castle doctor names the cause; fix it, then run castle ${command} again`,
         details: { node },
       }),
   });
