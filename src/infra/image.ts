@@ -1,5 +1,6 @@
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import { IMAGE_TYPE, imageKey } from "./address.ts";
+import type { ProxmoxClient } from "./proxmox-client.ts";
 import { nodeSchematicId, TALOS_FACTORY } from "./schematic.ts";
 
 /** A disk image on one host, from which machines are made there. */
@@ -45,6 +46,20 @@ export function listImages(castle: Castle): readonly TalosImage[] {
 export function imageVolumes({ baseName }: TalosImage, imageDatastore: string): readonly [string, string] {
   const volume = `${imageDatastore}:import/${baseName}`;
   return [`${volume}.${FORMAT}`, `${volume}.${EARLIER_FORMAT}`];
+}
+
+/** The images that their hosts still have to download. */
+export async function findMissingImages(
+  client: ProxmoxClient,
+  images: readonly TalosImage[],
+  imageDatastore: string,
+  signal?: AbortSignal,
+): Promise<readonly TalosImage[]> {
+  const missing = images.map(async (image) => {
+    const stored = await client.images(image.host, imageDatastore, signal);
+    return imageVolumes(image, imageDatastore).some((id) => stored.includes(id)) ? [] : [image];
+  });
+  return (await Promise.all(missing)).flat();
 }
 
 /** Whether a volume is an image that this castle made, of whatever version. */

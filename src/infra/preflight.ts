@@ -3,7 +3,7 @@ import type { Castle, CastleNode } from "../spec/castle.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { findCardFaults, findMappingFaults } from "./device-faults.ts";
 import { type WaitListener, guestsAtRest } from "./guests-at-rest.ts";
-import { imageVolumes, listImages } from "./image.ts";
+import { findMissingImages, listImages } from "./image.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { ownershipTag } from "./ownership.ts";
 import {
@@ -126,7 +126,8 @@ async function checkHost(
           ? findCardFaults(
               host,
               bridges,
-              card,
+              // A lab carries any VLAN, also if its daemon is too old to report that.
+              castle.hypervisor.kind === "lab" ? { ...card, vlan: undefined } : card,
               index === 0 ? "hypervisor.proxmox.bridge" : `the nics of ${node.pool}`,
             )
           : [],
@@ -269,10 +270,7 @@ async function imageFaults(
     const message = `storage ${imageDatastore} on ${host} does not hold the content type import`;
     return [{ message, hint: setContent(storage, "import") }];
   }
-  const stored = await client.images(host, imageDatastore, signal);
-  const { length } = images.filter(
-    (image) => !imageVolumes(image, imageDatastore).some((id) => stored.includes(id)),
-  );
+  const { length } = await findMissingImages(client, images, imageDatastore, signal);
   if (storage.avail === undefined || storage.avail >= length * IMAGE_SPACE) return [];
   const free = (storage.avail / GIB).toFixed(1);
   const message = `storage ${imageDatastore} on ${host} has ${free} GiB free, the Talos ${length === 1 ? "image needs" : "images need"} ${(length * IMAGE_SPACE) / GIB} GiB`;

@@ -1,8 +1,12 @@
+import { getGlobalDispatcher, MockAgent, setGlobalDispatcher } from "undici";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { preflight } from "../../src/infra/preflight.ts";
 import { ROLE_PRIVILEGES } from "../../src/infra/privileges.ts";
 import { withProxmox } from "../../src/infra/proxmox-client.ts";
+import { schematicId, TALOS_FACTORY } from "../../src/infra/schematic.ts";
+import { assertHypervisorReady } from "../../src/lifecycle/up/preconditions.ts";
 import type { CastleNode } from "../../src/spec/castle.ts";
+import { fakeCastles } from "../fixtures/talos/fake-castle.ts";
 import { TestLab } from "./hypervisor/lab.ts";
 import { testCastle } from "./infra-castle.ts";
 
@@ -13,6 +17,7 @@ const grants = {
   "/sdn/zones/localnetwork/vmbr0/66": ["SDN.Audit"],
 };
 const card = { mac: "BC:24:11:00:09:01", bridge: "vmbr0", dhcp: true };
+const raise = fakeCastles();
 let lab: TestLab;
 
 beforeAll(async () => {
@@ -98,4 +103,36 @@ it("accepts any hardware in a lab", async () => {
   expect(
     await withProxmox(open.connection, (client) => preflight(castle, open.connection, { client })),
   ).toEqual([]);
+});
+
+it("accepts a VLAN in a lab whose daemon reports a bridge without VLANs", async () => {
+  const { network, nodes } = testCastle();
+  const castle = testCastle({
+    network: { ...network, vlan: 30 },
+    nodes: nodes.map((node) => ({ ...node, disk: 1 })),
+  });
+  const connection = { ...lab.connection, bridge: "inner" };
+  expect(await withProxmox(connection, (client) => preflight(castle, connection, { client }))).toEqual([]);
+});
+
+it("refuses to replace a machine until the Image Factory has its image", async () => {
+  const extensions = ["siderolabs/iscsi-tools"];
+  const [agent, original] = [new MockAgent(), getGlobalDispatcher()];
+  agent.disableNetConnect();
+  setGlobalDispatcher(agent);
+  onTestFinished(() => setGlobalDispatcher(original));
+  const factory = agent.get(TALOS_FACTORY);
+  factory
+    .intercept({ method: "POST", path: "/schematics" })
+    .reply(201, { id: schematicId(extensions) })
+    .times(2);
+  for (const status of [400, 200]) factory.intercept({ method: "HEAD", path: /^\/image\// }).reply(status);
+
+  const nodes = testCastle().nodes.map((node) => ({ ...node, disk: 1, extensions }));
+  const { run } = await raise(() => undefined, testCastle({ nodes }));
+  const onRack = { ...run, infrastructure: { ...run.infrastructure, proxmox: lab.connection } };
+  const replace = () => assertHypervisorReady(onRack, nodes.slice(4), nodes);
+  await expect(replace()).rejects.toThrow("the factory has no such Talos image");
+  await replace();
+  expect(agent.pendingInterceptors()).toEqual([]);
 });

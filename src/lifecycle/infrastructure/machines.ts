@@ -8,7 +8,7 @@ import { assertNoFaults, preflight } from "../../infra/preflight.ts";
 import { type Machine, withProxmox } from "../../infra/proxmox-client.ts";
 import { describePlan, type PlanSummary, type ResourceChange } from "../../infra/plan-summary.ts";
 import { registerSchematics, waitForImage } from "../../infra/image-factory.ts";
-import { listImages } from "../../infra/image.ts";
+import { listImages, type TalosImage } from "../../infra/image.ts";
 import { TALOS_FACTORY } from "../../infra/schematic.ts";
 import { readState } from "../../infra/state-file.ts";
 import { Terraform } from "../../infra/terraform.ts";
@@ -132,21 +132,27 @@ export async function updateImage(run: CastleRun): Promise<void> {
   }
 }
 
+async function prepareImage(run: CastleRun, plan: PlanSummary): Promise<void> {
+  const made = new Set([...plan.creates, ...plan.replaces].map(({ address }) => address));
+  const images = listImages(run.castle).filter(({ address }) => made.has(address));
+  await waitForImages({ ...run, report: asSubsteps("machines", run.report) }, images);
+}
+
 /**
  * Waits for the image factory if hosts have to download an image: their download fails while the image is still being
  * built.
+ * @throws CastleError infra/image-factory
  */
-async function prepareImage(
+export async function waitForImages(
   { castle, infrastructure, report, signal }: CastleRun,
-  plan: PlanSummary,
+  images: readonly TalosImage[],
 ): Promise<void> {
-  const made = new Set([...plan.creates, ...plan.replaces].map(({ address }) => address));
-  const urls = new Set(listImages(castle).flatMap(({ address, url }) => (made.has(address) ? [url] : [])));
+  const urls = new Set(images.map(({ url }) => url));
   if (infrastructure.kind === "lab" || urls.size === 0) return;
   const id = "infra-image-factory";
   const onProgress = (message: string) => report({ type: "progress", id, message });
   const step = { id, title: `Talos image: built by ${new URL(TALOS_FACTORY).host}` };
-  await runStep(asSubsteps("machines", report), step, async () => {
+  await runStep(report, step, async () => {
     await registerSchematics(castle, { signal });
     let built = true;
     for (const url of urls) built &&= await waitForImage(url, { signal, onProgress });

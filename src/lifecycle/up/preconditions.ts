@@ -1,3 +1,4 @@
+import { findMissingImages, listImages } from "../../infra/image.ts";
 import { readMachine } from "../../infra/machine-changes.ts";
 import { findConflicts } from "../../infra/machine-settings.ts";
 import { assertHostsOnline } from "../../infra/offline-hosts.ts";
@@ -14,6 +15,7 @@ import { controlPlanes } from "../../spec/control-planes.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { readComponentImages, versionOfImage } from "../../talos/component-images.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
+import { waitForImages } from "../infrastructure/machines.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { assertVotersKnown } from "./etcd-voters.ts";
 import { findCniChange } from "./pod-network/guard.ts";
@@ -22,38 +24,39 @@ import { findCniChange } from "./pod-network/guard.ts";
  * Checks everything that `up` would refuse, while the nodes to be removed still exist.
  * @param nodes the nodes to be removed, and those that `up` will raise
  * @throws CastleError lifecycle/upgrade-order, lifecycle/foreign-node, lifecycle/address-changed,
- *   lifecycle/quarantined, infra/host-offline, infra/preflight
+ *   lifecycle/quarantined, infra/host-offline, infra/preflight, infra/image-factory
  */
 export async function assertUpWillSucceed(
   run: CastleRun,
   { clients }: Pick<ClusterAccess, "clients">,
   { leaving, raised }: { readonly leaving: readonly CastleNode[]; readonly raised: readonly CastleNode[] },
 ): Promise<void> {
+  // First, because an image may take minutes to build, and the cluster can change in that time.
+  await assertHypervisorReady(run, leaving, raised);
   await Promise.all([
     assertClusterMatches(run),
     assertVotersKnown(run, clients, leaving),
     assertAddressesAvailable(run, raised),
-    assertHypervisorReady(run, leaving, raised),
   ]);
 }
 
 /**
  * Checks that the hypervisor can delete these machines, and create those that the castle needs afterwards.
- * @throws CastleError infra/host-offline, infra/preflight
+ * @throws CastleError infra/host-offline, infra/preflight, infra/image-factory
  */
 export async function assertHypervisorReady(
-  { castle, infrastructure, signal }: CastleRun,
+  run: CastleRun,
   leaving: readonly CastleNode[],
   raised: readonly CastleNode[],
 ): Promise<void> {
+  const { castle, infrastructure, signal } = run;
   const wanted = { ...castle, nodes: raised };
-  const client = new ProxmoxClient(infrastructure.proxmox);
-  try {
+  const images = await withProxmox(infrastructure.proxmox, async (client) => {
     await assertHostsOnline(client, wanted, { leaving, signal });
     assertNoFaults(await preflight(wanted, infrastructure.proxmox, { client, signal }));
-  } finally {
-    await client.close();
-  }
+    return findMissingImages(client, listImages(wanted), infrastructure.proxmox.imageDatastore, signal);
+  });
+  await waitForImages({ ...run, castle: wanted }, images);
 }
 
 /**
