@@ -11,7 +11,8 @@ export function testFailover(getCastle: () => CastleCommand, holders: readonly s
       const castle = getCastle();
       const { holder, summary } = await cutHolder(castle, 12_000);
       expect(summary.answers.length).toBeGreaterThan(100);
-      expect(summary.lost).toBeGreaterThan(0);
+      // A warden waits for 0.8 s and a request for 1 s, so the answers pause even when no request is lost.
+      expect(summary.gap).toBeGreaterThan(500);
       const { nodes } = await waitForStatus(
         castle,
         ({ nodes: all, vip }) =>
