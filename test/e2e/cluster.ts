@@ -155,8 +155,8 @@ export async function suspendKustomization(castle: CastleCommand, name: string):
   const metadata = { annotations: { "reconcile.fluxcd.io/requestedAt": request } };
   const object = ["-n", "flux-system", `kustomization/${name}`];
   const patch = JSON.stringify({ metadata, spec: { suspend: true } });
-  // Flux removes fields that kubectl's manager owns: a reconciliation under way would take this very patch back.
-  await castle.kubectl("patch", ...object, "--field-manager=castle-tests", "--type=merge", "-p", patch);
+  // A running reconciliation would revert the patch of a manager whose name starts with "kubectl" or "castle".
+  await castle.kubectl("patch", ...object, "--field-manager=tests", "--type=merge", "-p", patch);
   const handled = `--for=jsonpath={.status.lastHandledReconcileAt}=${request}`;
   await castle.kubectl("wait", ...object, handled, "--timeout=180s");
 }
