@@ -119,6 +119,19 @@ describe.skipIf(!canRunLab)("the lab's LAN", () => {
     expect(await lan.probe("192.168.1.211")).toEqual({ present: false });
   });
 
+  it("keeps the gateway's MAC address while machines are added and removed", async () => {
+    const lan = await open(optionsOf("lan-test"));
+    const readMac = async () => {
+      const { stdout } = await run("ip", ["-n", lan.endpoints.namespace, "-json", "link", "show", "vmbr0"]);
+      return JSON.parse(stdout)[0].address;
+    };
+    const before = await readMac();
+    const machine = await plugIn(lan, "192.168.1.50");
+    const plugged = await readMac();
+    await machine.unplug();
+    expect([plugged, await readMac()]).toEqual([before, before]);
+  });
+
   it("hears everybody who answers for an address: two machines on one are two", async () => {
     const lan = await open(optionsOf("lan-test"));
     const [one, other] = [await plugIn(lan, "192.168.1.211"), await plugIn(lan, "192.168.1.211", "m1")];

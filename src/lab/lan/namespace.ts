@@ -93,6 +93,12 @@ for interface in /proc/sys/net/ipv4/conf/*/send_redirects; do echo 0 > "$interfa
 for family in ip ip6 arp; do set_value "bridge/bridge-nf-call-\${family}tables" 0; done
 `;
 
+/**
+ * Without an address of its own, a bridge uses the lowest one of its ports. That changes when machines start and stop, and
+ * the other machines cannot reach the gateway until their ARP entries expire.
+ */
+const BRIDGE_MAC = "02:ca:57:1e:00:01";
+
 async function ensureBridges(
   namespace: string,
   { cidr, gateway, bridges }: LanNamespaceOptions,
@@ -105,7 +111,8 @@ async function ensureBridges(
     if (existing !== undefined && existing.linkinfo?.info_kind !== "bridge") {
       commands.push(`link delete ${bridge}`);
     }
-    if (existing?.linkinfo?.info_kind !== "bridge") commands.push(`link add ${bridge} type bridge`);
+    if (existing?.linkinfo?.info_kind !== "bridge")
+      commands.push(`link add ${bridge} address ${BRIDGE_MAC} type bridge`);
     commands.push(`link set ${bridge} type bridge stp_state 0 forward_delay 0 mcast_snooping 0`);
     const wanted = index === 0 ? `${gateway}/${cidr.split("/")[1]}` : undefined;
     const addresses = (existing?.addr_info ?? [])
