@@ -55,9 +55,12 @@ export async function findMissingImages(
   imageDatastore: string,
   signal?: AbortSignal,
 ): Promise<readonly TalosImage[]> {
-  const missing = images.map(async (image) => {
-    const stored = await client.images(image.host, imageDatastore, signal);
-    return imageVolumes(image, imageDatastore).some((id) => stored.includes(id)) ? [] : [image];
+  const missing = [...new Set(images.map(({ host }) => host))].map(async (host) => {
+    const stored = await client.images(host, imageDatastore, signal);
+    return images.filter(
+      (image) =>
+        image.host === host && !imageVolumes(image, imageDatastore).some((id) => stored.includes(id)),
+    );
   });
   return (await Promise.all(missing)).flat();
 }
