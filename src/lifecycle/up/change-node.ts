@@ -1,6 +1,5 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import type { StepResult } from "../../journal/step.ts";
-import { listReadyAgents } from "../../kubernetes/network-agents.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { activeConfig } from "../../talos/active-config.ts";
@@ -8,8 +7,7 @@ import { applyConfig, shutdown } from "../../talos/machine.ts";
 import { getService, restartService } from "../../talos/services.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { listCordoned, uncordonNode } from "../drain/cordon.ts";
-import { withDrainedNode } from "../drain/drain-node.ts";
-import { waitForNodeNetwork } from "../drain/node-network.ts";
+import { drainAndRestart } from "../drain/node-network.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { assertInterruptible } from "../infrastructure/etcd/quorum-guard.ts";
 import { applyMachineChange } from "../infrastructure/machines.ts";
@@ -113,11 +111,7 @@ async function withDrain(
   await uncordonLeftovers(run, servers, node);
   const api = await openApiWithout(run, node, servers);
   try {
-    await withDrainedNode(run, api, node.name, async () => {
-      const before = await withApiRetry(run, () => listReadyAgents(api, node.name, run.signal));
-      await work();
-      await waitForNodeNetwork(run, api, { node: node.name, before, command: "up" });
-    });
+    await drainAndRestart(run, api, { node: node.name, command: "up" }, work);
     return undefined;
   } finally {
     api.close();

@@ -1,7 +1,6 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { listReadyAgents } from "../../kubernetes/network-agents.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { poll } from "../../support/poll.ts";
 import { getVersion } from "../../talos/machine.ts";
@@ -11,10 +10,8 @@ import { readBootId } from "../../talos/upgrade.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import type { PowerControl } from "../infrastructure/power-control.ts";
-import { withDrainedNode } from "../drain/drain-node.ts";
 import { openApiWithout } from "../infrastructure/direct-api.ts";
-import { withApiRetry } from "../infrastructure/cluster-access.ts";
-import { waitForNodeNetwork } from "../drain/node-network.ts";
+import { drainAndRestart } from "../drain/node-network.ts";
 
 export interface RestartContext {
   readonly run: CastleRun;
@@ -45,13 +42,11 @@ export async function restartNode(
   const { signal } = run;
   const api = await openApiWithout(run, node);
   try {
-    await withDrainedNode(run, api, node.name, async () => {
-      const agents = await withApiRetry(run, () => listReadyAgents(api, node.name, signal));
+    await drainAndRestart(run, api, { node: node.name, command: "upgrade" }, async () => {
       await assertAllowed();
       const before = await readBootId(await clients.trusted(node), { signal });
       await begin(api, before);
       await waitForRestart(context, node, { before, to });
-      await waitForNodeNetwork(run, api, { node: node.name, before: agents, command: "upgrade" });
     });
   } finally {
     api.close();
