@@ -13,7 +13,7 @@ import { createThrowawaySpec } from "../../lifecycle/backup/prove-backup.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import type { BackupTools } from "../../lifecycle/upgrade/upgrade.ts";
 import type { Context } from "../context.ts";
-import { isProved, proveInThrowawayLab } from "./backup.run.ts";
+import { isProved, proveInThrowawayLab } from "./backup-proof.ts";
 
 /** The backup that an upgrade takes first, and its proof. */
 export function createBackupTools(

@@ -1,0 +1,74 @@
+import { openBackup } from "../../backup/archive.ts";
+import { writeProof } from "../../backup/stored-backups.ts";
+import { type BackupLocation, readBackup } from "../../context/backups.ts";
+import type { CastleContext } from "../../context/context.ts";
+import { loadUserIdentity } from "../../context/secret-store.ts";
+import { assertRoot } from "../../context/lab.ts";
+import { createThrowawaySpec, type Proof, proveBackup } from "../../lifecycle/backup/prove-backup.ts";
+import { sha256 } from "../../support/sha256.ts";
+import type { Context } from "../context.ts";
+import { withThrowawayCastle } from "../throwaway-castle.ts";
+
+/** Whether every object came back and the API serves all of them. */
+export function isProved({ difference, served }: Proof): boolean {
+  const { missing, changed, added } = difference;
+  return [missing, changed, added, served.refused, served.unseen].every(({ length }) => length === 0);
+}
+
+/**
+ * Restores a backup into a throwaway castle, in a lab on this machine beside the running castle. A backup that comes back
+ * whole is marked as proved.
+ */
+export async function proveInThrowawayLab(
+  context: Context & CastleContext,
+  { installTools, timeout }: { readonly installTools: boolean; readonly timeout: number },
+  { storage, name }: BackupLocation,
+): Promise<Proof> {
+  assertRoot(context);
+  const castle = createThrowawaySpec(context.castle);
+  const encrypted = await readBackup({ storage, name });
+  const backup = await openBackup(encrypted, await loadUserIdentity(context, name), name);
+  const options = {
+    castle,
+    folder: "proof",
+    command: "backup --prove",
+    verb: "prove",
+    installTools,
+    timeout,
+  };
+  const proof = await withThrowawayCastle(context, options, (run) => proveBackup(run, backup));
+  if (isProved(proof)) {
+    const at = context.now().toISOString();
+    await writeProof(storage, name, { sha256: sha256(encrypted), at, objects: proof.difference.same });
+  }
+  return proof;
+}
+
+export function toProofData({ difference, served }: Proof, proved: boolean) {
+  const { same, missing, changed, added } = difference;
+  const { kinds, refused, unseen } = served;
+  return { proved, same, missing, changed, added, kinds, refused, unseen };
+}
+
+/** Differences in the text; -o json has all. */
+const MAX_SHOWN_DIFFERENCES = 20;
+
+export function formatProof({ difference, served }: Proof, proved: boolean): readonly string[] {
+  if (proved) {
+    return [
+      `Proved: restored into a castle of its own, ${difference.same} of ${difference.same} objects came back byte for byte, and its API serves all ${served.kinds} kinds`,
+    ];
+  }
+  const lines = [
+    ...difference.missing.map((key) => `  - ${key} did not come back`),
+    ...difference.changed.map((key) => `  ~ ${key} came back with different content`),
+    ...difference.added.map((key) => `  + ${key} is not in the backup`),
+    ...served.refused.map((kind) => `  ✗ the API does not list ${kind}`),
+    ...served.unseen.map((key) => `  ✗ the API does not show ${key}`),
+  ];
+  const more =
+    lines.length > MAX_SHOWN_DIFFERENCES
+      ? [`  and ${lines.length - MAX_SHOWN_DIFFERENCES} more: -o json`]
+      : [];
+  return ["Not proved; the restored castle differs:", ...lines.slice(0, MAX_SHOWN_DIFFERENCES), ...more];
+}
