@@ -75,6 +75,9 @@ export const versions = {
   pause: "1",
   cilium: "v1.20.5",
   helm: "v4.2.4",
+  restic: "v0.18.1",
+  localPathProvisioner: "v0.0.37",
+  nodeImage: "24.13.0-alpine",
 
   pebble: "v2.10.0",
   /** Newer ones want Go 1.27. */
