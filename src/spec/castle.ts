@@ -125,6 +125,8 @@ export type UpgradeCheck = { readonly url: string } | { readonly command: string
 interface BackupSettings {
   /** A folder, relative to the spec, or s3://BUCKET/PREFIX; absent: NAME.backups. */
   readonly to?: string;
+  /** Five cron fields or a macro such as `@daily`, in UTC; `to` is then S3. */
+  readonly schedule?: string;
   readonly keep?: number;
   readonly keepDays?: number;
   /** After that many hours a backup is missed. */
@@ -241,6 +243,8 @@ export interface CastleNode {
   readonly firmware?: "bios" | "uefi";
   /** Besides the system disk. */
   readonly disks: readonly DataDisk[];
+  /** The disk for volumes, which outlives the machine. */
+  readonly storage?: DataDisk;
   /** Besides the first network card. */
   readonly nics: readonly NetworkCard[];
   readonly pci: readonly PciDevice[];

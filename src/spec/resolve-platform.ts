@@ -127,9 +127,10 @@ function monitors({ prometheus, grafana, metricsServer, webhook }: NonNullable<S
   };
 }
 
-function backups({ to, keep, keepDays, maxAgeHours }: NonNullable<Spec["backup"]>) {
+function backups({ to, schedule, keep, keepDays, maxAgeHours }: NonNullable<Spec["backup"]>) {
   return {
     ...(to === undefined ? {} : { to }),
+    ...(schedule === undefined ? {} : { schedule }),
     ...(keep === undefined ? {} : { keep }),
     ...(keepDays === undefined ? {} : { keepDays }),
     maxAgeHours: maxAgeHours ?? MAX_AGE_HOURS,

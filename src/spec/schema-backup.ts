@@ -6,6 +6,9 @@ export const backupSection = section({
   to: text(/^(?:s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](?:\/\S*)?|(?!s3:)\S.*)$/, placeExpected).describe(
     "Where castle backup writes its files: a folder, relative to the spec, or s3://BUCKET/PREFIX. Default: NAME.backups.",
   ),
+  schedule: text(/\S/, 'a cron schedule in quotes, such as "0 3 * * *"').describe(
+    'When the cluster backs itself up, as a cron schedule in UTC such as `"0 3 * * *"`; needs S3. Default: never.',
+  ),
   keep: wholeNumber(1, 10_000, "how many backups stay").describe(
     "The number of newest backups to keep. Default: all.",
   ),

@@ -15,7 +15,7 @@ const mapping = text(
   "the name of a resource mapping in Proxmox (Datacenter > Resource Mappings), such as igpu",
 ).describe("The name of the resource mapping in Proxmox.");
 
-const disk = section({
+export const dataDisk = section({
   size: size.describe("The size, in whole GiB."),
   datastore: storageName.describe("The storage. Default: that of the system disk.").exactOptional(),
 });
@@ -63,9 +63,12 @@ export const deviceKeys = {
   firmware: z
     .enum(["uefi", "bios", "ovmf", "seabios"], { error: "uefi or bios" })
     .describe("The firmware; ovmf means uefi and seabios means bios. Default: bios."),
-  disks: listUpTo(30, disk, "disks, such as [{ size: 100GiB }]").describe(
+  disks: listUpTo(30, dataDisk, "disks, such as [{ size: 100GiB }]").describe(
     "Empty disks besides the system disk.",
   ),
+  storage: z
+    .union([z.literal("off"), dataDisk], { error: "off, or a section such as { size: 100GiB }" })
+    .describe("The data disk for volumes. Default: the top-level `storage`, whose `datastore` is inherited."),
   nics: listUpTo(31, card, "network cards, such as [{ bridge: vmbr1 }]").describe(
     "Network cards besides the first.",
   ),

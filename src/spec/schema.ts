@@ -4,7 +4,7 @@ import { backupSection } from "./schema-backup.ts";
 import { upgradeSection } from "./schema-upgrade.ts";
 import { hypervisorSection } from "./schema-hypervisor.ts";
 import { addressPattern, cidrPattern, rangePattern } from "./address.ts";
-import { mtu, vlanTag } from "./schema-devices.ts";
+import { dataDisk, mtu, vlanTag } from "./schema-devices.ts";
 import { extensionName, nodesSection } from "./schema-nodes.ts";
 import { podNetworkKeys } from "./schema-pod-network.ts";
 import { ingressSection } from "./schema-ingress.ts";
@@ -254,6 +254,11 @@ export const specSchema = section({
     .optional(),
   secrets: secretsSection
     .describe("The secret store. Default: file, an encrypted file beside the spec.")
+    .optional(),
+  storage: dataDisk
+    .describe(
+      "A data disk for each node that runs workloads, and a default storage class on them. The disks outlive their machines. Default: none.",
+    )
     .optional(),
   disks: disksSection.describe("Disk encryption by Talos, on a rack.").optional(),
   backup: backupSection

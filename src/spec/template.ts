@@ -132,7 +132,8 @@ ${prefix}kubernetes:
 # gitops: { repository: https://git.lan/tazlab-k8s.git, branch: main, path: clusters/${name} }
 # registry: registry.lan/tazlab # where castle puts images of its own for a rack's nodes; a lab serves them itself
 # secrets: file # or: { infisical: { project: ID, environment: prod } }
-# disks: { encryption: { key: nodeID } } # or: static, { kms: https://kms.lan:4443 }
+# storage: { size: 100GiB } # a default storage class, on data disks that outlive their machines
+# disks: { encryption: { key: nodeID, state: true } } # or: static, { kms: https://kms.lan:4443 }
 # sites:
 #   - { name: blog, host: blog.tazlab.net, source: ../blog-src, image: registry.lan/tazlab/blog }
 

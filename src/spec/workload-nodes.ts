@@ -12,6 +12,11 @@ export function listWorkloadNodes({ nodes }: Pick<Castle, "nodes">): readonly Ca
   return nodes.filter((node) => node.workloads && isUntainted(node));
 }
 
+/** The nodes with a data disk for volumes; none: the castle has no storage. */
+export function listStorageNodes({ nodes }: Pick<Castle, "nodes">): readonly CastleNode[] {
+  return nodes.filter(({ storage }) => storage !== undefined);
+}
+
 /** Whether one node is the whole cluster and runs its pods, so that no pod can outlast a restart. */
 export function isSingleNode(castle: Pick<Castle, "nodes">): boolean {
   return castle.nodes.length === 1 && listWorkloadNodes(castle).length === 1;

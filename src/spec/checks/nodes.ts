@@ -32,6 +32,7 @@ export function checkNodes(draft: Draft): void {
     checkHosts(draft, section);
     checkTaints(draft, [...section, "taints"]);
   }
+  checkDataDisk(draft, ["storage"]);
   checkDevices(draft);
 }
 
@@ -135,11 +136,14 @@ function checkSizes(draft: Draft, section: Path, role: Role): void {
     usual: defaults.disk,
   });
   checkWholeGib(draft, disk);
-  for (const data of listItems(draft, [...section, "disks"])) {
-    const size = [...data, "size"];
-    checkLimits(draft, size, { least: 1024, most: MAX_DISK_MIB, what: "a data disk", usual: "100GiB" });
-    checkWholeGib(draft, size);
-  }
+  for (const data of listItems(draft, [...section, "disks"])) checkDataDisk(draft, data);
+  checkDataDisk(draft, [...section, "storage"]);
+}
+
+function checkDataDisk(draft: Draft, disk: Path): void {
+  const size = [...disk, "size"];
+  checkLimits(draft, size, { least: 1024, most: MAX_DISK_MIB, what: "a data disk", usual: "100GiB" });
+  checkWholeGib(draft, size);
 }
 
 function checkWholeGib(draft: Draft, disk: Path): void {

@@ -4,6 +4,7 @@ import { formatPath, type Path } from "../fault.ts";
 import { hypervisorKind } from "../outline.ts";
 import { checkDuplicates } from "./duplicates.ts";
 import { checkLoadBalancer } from "./load-balancer.ts";
+import { checkSchedule } from "./schedule.ts";
 
 /** The sections above the nodes, as far as one entry of them means something for another. */
 export function checkSections(draft: Draft): void {
@@ -13,6 +14,7 @@ export function checkSections(draft: Draft): void {
   checkNameServers(draft);
   checkDisks(draft);
   checkTpm(draft);
+  checkSchedule(draft);
   checkApps(draft);
   checkLoadBalancer(draft);
 }
