@@ -19,11 +19,13 @@ import { secretsErrors } from "./catalogue/secrets.ts";
 import { sourceErrors } from "./catalogue/source.ts";
 import { specErrors } from "./catalogue/spec.ts";
 import { talosErrors } from "./catalogue/talos.ts";
+import { volumeErrors } from "./catalogue/volume.ts";
 import type { CatalogueEntry } from "./exit-code.ts";
 
 const entries = {
   ...appErrors,
   ...backupErrors,
+  ...volumeErrors,
   ...commandErrors,
   ...downloadErrors,
   ...secretsErrors,

@@ -161,6 +161,7 @@ export class KubernetesApi {
     throw new CastleError("kubernetes/refused", {
       message: `The Kubernetes API does not open ${upgrade.path.split("?")[0]}: ${opened}`,
       hint: "castle kubeconfig writes a kubeconfig that may",
+      details: { status: opened },
     });
   }
 

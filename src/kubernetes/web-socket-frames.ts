@@ -1,4 +1,4 @@
-import { randomBytes } from "node:crypto";
+import { randomInt } from "node:crypto";
 
 const BINARY = 0x82;
 const MASKED = 0x80;
@@ -17,8 +17,13 @@ export function clientFrame(payload: Buffer): Buffer {
     payload.length < 126
       ? Buffer.from([BINARY, MASKED | payload.length])
       : Buffer.from([BINARY, MASKED | 126, payload.length >> 8, payload.length & 0xff]);
-  const mask = randomBytes(4);
-  return Buffer.concat([header, mask, payload.map((byte, at) => byte ^ mask.readUInt8(at % 4))]);
+  // Word by word, because whole volumes pass through here. The first word is the mask.
+  const words = new Int32Array(1 + Math.ceil(payload.length / 4));
+  const bytes = Buffer.from(words.buffer, 0, 4 + payload.length);
+  payload.copy(bytes, 4);
+  const mask = randomInt(2 ** 32) | 0;
+  for (let at = 0; at < words.length; at += 1) words[at] = (words[at] ?? 0) ^ mask;
+  return Buffer.concat([header, bytes]);
 }
 
 /** Takes apart what a server sends, in whatever pieces it comes; a server masks nothing. */
@@ -48,7 +53,7 @@ export class ServerFrames {
     this.#received = received.subarray(start + length);
     return {
       closes: (received.readUInt8(0) & 0xf) === CLOSE,
-      payload: Buffer.from(received.subarray(start, start + length)),
+      payload: received.subarray(start, start + length),
     };
   }
 }

@@ -1,0 +1,167 @@
+import { type Duplex, Readable, Writable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { z } from "zod";
+import { CastleError } from "../errors/castle-error.ts";
+import { parseJson } from "../support/json.ts";
+import { quoteMessage } from "../support/quote.ts";
+import type { KubernetesApi } from "./api.ts";
+import { ServerFrames, clientFrame } from "./web-socket-frames.ts";
+
+export interface PodCommand {
+  readonly namespace: string;
+  readonly pod: string;
+  readonly container: string;
+  /** Part of the URL, and so of audit logs: never a secret. */
+  readonly command: readonly string[];
+  /** Closes the connection. The command then reads the end of its input, but is not killed. */
+  readonly signal: AbortSignal;
+  /** Milliseconds without any output after which the connection counts as lost. NUL on stderr serves as a heartbeat. */
+  readonly silenceTimeout?: number;
+  readonly onStderr?: ((chunk: Buffer) => void) | undefined;
+}
+
+export interface ExecResult {
+  readonly exitCode: number;
+  /** Its last 16 KiB. */
+  readonly stderr: string;
+}
+
+/** A running command. The streams never fail: only `finished` shows whether their data is complete. */
+export interface Exec {
+  /** Discards what is written after the command has ended. */
+  readonly stdin: Writable;
+  /** The command blocks while this is not read. */
+  readonly stdout: Readable;
+  /** Resolves for any exit code. Rejects if the connection ends without one. */
+  readonly finished: Promise<ExecResult>;
+  close(): void;
+}
+
+const PROTOCOL = "v5.channel.k8s.io";
+const CHANNEL = { stdin: 0, stdout: 1, stderr: 2, status: 3, close: 255 } as const;
+const MESSAGE_BYTES = 32 * 1024;
+const BUFFER_BYTES = 1024 * 1024;
+const STDERR_BYTES = 16 * 1024;
+const OPEN_TIMEOUT_MS = 40_000;
+
+const statusShape = z.object({
+  status: z.string(),
+  message: z.string().default(""),
+  details: z
+    .object({ causes: z.array(z.object({ reason: z.string().optional(), message: z.string() })).default([]) })
+    .optional(),
+});
+
+/**
+ * Starts a command in a container, as `kubectl exec -i` does.
+ * @throws CastleError kubernetes/unreachable, kubernetes/refused, command/interrupted
+ */
+export async function openExec(api: KubernetesApi, command: PodCommand): Promise<Exec> {
+  const { namespace, pod, container, signal } = command;
+  const query = new URLSearchParams({ container, stdin: "true", stdout: "true", stderr: "true" });
+  for (const word of command.command) query.append("command", word);
+  const path = `/api/v1/namespaces/${namespace}/pods/${pod}/exec?${query.toString()}`;
+  const late = new AbortController();
+  const timer = setTimeout(() => late.abort(), OPEN_TIMEOUT_MS);
+  try {
+    const opening = AbortSignal.any([signal, late.signal]);
+    return attach(await api.upgrade({ path, protocol: PROTOCOL, signal: opening }), command);
+  } catch (error) {
+    if (late.signal.aborted) throw lostError(command, "the node does not respond");
+    const status = error instanceof CastleError ? error.details["status"] : undefined;
+    if (typeof status !== "number" || status === 401 || status === 403) throw error;
+    throw lostError(command, `its container cannot be reached (status ${status})`);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Waits for a command with short output. @throws what `finished` rejects with */
+export async function collectOutput(exec: Exec): Promise<ExecResult & { readonly stdout: string }> {
+  const [stdout, result] = await Promise.all([text(exec.stdout), exec.finished]);
+  return { ...result, stdout };
+}
+
+function attach(socket: Duplex, command: PodCommand): Exec {
+  const { signal, silenceTimeout, onStderr } = command;
+  const frames = new ServerFrames();
+  let stderr = Buffer.alloc(0);
+  let status = "";
+  let reason = "the connection was closed";
+  const close = () => void socket.destroy();
+  const silence =
+    silenceTimeout === undefined
+      ? undefined
+      : setInterval(() => {
+          if (!socket.isPaused()) socket.destroy(new Error("the node stopped responding"));
+        }, silenceTimeout);
+  const stdout = new Readable({
+    highWaterMark: BUFFER_BYTES,
+    read: () => {
+      silence?.refresh();
+      socket.resume();
+    },
+  }).on("close", close);
+
+  socket.on("data", (chunk: Buffer) => {
+    silence?.refresh();
+    for (const { closes, payload } of frames.take(chunk)) {
+      const content = payload.subarray(1);
+      if (closes) close();
+      else if (content.length === 0) continue;
+      else if (payload[0] === CHANNEL.status) status += content.toString("utf8");
+      else if (payload[0] === CHANNEL.stdout && !stdout.push(content)) socket.pause();
+      else if (payload[0] === CHANNEL.stderr) {
+        const printed = Buffer.from(content.filter((byte) => byte !== 0));
+        stderr = Buffer.concat([stderr, printed]).subarray(-STDERR_BYTES);
+        onStderr?.(printed);
+      }
+    }
+  });
+  socket.on("error", ({ message }) => (reason = message));
+  socket.on("end", close);
+  signal.addEventListener("abort", close);
+  if (signal.aborted) close();
+
+  const finished = new Promise((resolve) => socket.on("close", resolve)).then(() => {
+    clearInterval(silence);
+    signal.removeEventListener("abort", close);
+    stdout.push(null);
+    if (signal.aborted)
+      throw new CastleError("command/interrupted", { message: "The command was interrupted" });
+    const parsed = statusShape.safeParse(parseJson(status)).data;
+    const code =
+      parsed?.status === "Success"
+        ? "0"
+        : parsed?.details?.causes.find((cause) => cause.reason === "ExitCode")?.message;
+    if (code === undefined) throw lostError(command, quoteMessage(parsed?.message ?? reason));
+    return { exitCode: Number(code), stderr: stderr.toString("utf8") };
+  });
+  // A caller that closes the command need not wait for it.
+  finished.catch(() => undefined);
+  return { stdin: createInput(socket), stdout, finished, close };
+}
+
+function createInput(socket: Duplex): Writable {
+  const frame = (channel: number, content: Buffer) =>
+    clientFrame(Buffer.concat([Buffer.of(channel), content]));
+  return new Writable({
+    highWaterMark: BUFFER_BYTES,
+    writev(chunks: { chunk: Buffer }[], done) {
+      const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk));
+      const messages = Array.from({ length: Math.ceil(bytes.length / MESSAGE_BYTES) }, (_, index) =>
+        frame(CHANNEL.stdin, bytes.subarray(index * MESSAGE_BYTES, (index + 1) * MESSAGE_BYTES)),
+      );
+      socket.write(Buffer.concat(messages), () => done());
+    },
+    final: (done) => void socket.write(frame(CHANNEL.close, Buffer.of(CHANNEL.stdin)), () => done()),
+  });
+}
+
+function lostError({ namespace, pod }: PodCommand, reason: string): CastleError {
+  return new CastleError("kubernetes/unreachable", {
+    message: `A command in pod ${namespace}/${pod} did not finish: ${reason}`,
+    hint: "castle status shows which machines are on",
+    details: { reason },
+  });
+}

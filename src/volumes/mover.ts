@@ -1,0 +1,190 @@
+import { z } from "zod";
+import { CastleError } from "../errors/castle-error.ts";
+import type { KubernetesApi } from "../kubernetes/api.ts";
+import { type Exec, type ExecResult, collectOutput, openExec } from "../kubernetes/pod-exec.ts";
+import { readResource } from "../kubernetes/read-resource.ts";
+import { quoteMessage } from "../support/quote.ts";
+import { Secret } from "../support/secret.ts";
+import { sha256 } from "../support/sha256.ts";
+import { type Claim, DISK_PATH, MOVER, MOVER_SELECTOR, STORAGE_NAMESPACE, formatClaim } from "./layout.ts";
+
+export interface MoverCommand {
+  readonly node: string;
+  /** Constant text for `sh -eu`, run in the disk's top folder. Variable text belongs in `args` or `env`. */
+  readonly script: string;
+  readonly args?: readonly string[];
+  /** Sent through stdin, so it may hold secrets. */
+  readonly env?: Readonly<Record<string, string | Secret | undefined>>;
+  /** Only one command on a node holds a claim's lock. The next one waits briefly, then fails. */
+  readonly lock?: Claim | undefined;
+  /**
+   * The script reads its input to the end, and cannot distinguish that end from a lost client. By default the end of
+   * the input terminates the script.
+   */
+  readonly readsToEnd?: boolean;
+  readonly onStderr?: ((chunk: Buffer) => void) | undefined;
+  readonly signal: AbortSignal;
+}
+
+export interface Mover {
+  readonly node: string;
+  readonly pod: string;
+  readonly ready: boolean;
+}
+
+/** Success is not 0, because the API also reports 0 for some commands whose container or kubelet went away. */
+const EXIT = { success: 200, notMounted: 201, locked: 202 } as const;
+const SILENCE_TIMEOUT_MS = 60_000;
+const LOCK_TIMEOUT_SECONDS = 20;
+
+/** The container runtime gives each command its own process group, which `kill -$$` ends as a whole. */
+const SUPERVISOR = String.raw`
+lock=$1 reads_to_end=$2 script=$3; shift 3
+read -r variables || exit 1
+eval "$(echo "$variables" | base64 -d)"
+grep -q " / ${DISK_PATH} " /proc/self/mountinfo && cd ${DISK_PATH} || exit ${EXIT.notMounted}
+trap 'trap "" TERM; kill -TERM -$$' EXIT
+while sleep 5 2>&-; do printf '\0' >&2 || break; done >/dev/null &
+if [ "$reads_to_end" = false ]; then
+  input=/dev/shm/input-$$
+  rm -f $input; mkfifo -m 600 $input || exit 1
+  exec 3<&0
+  { exec >$input; cat <&3; kill -TERM -$$; } >/dev/null 2>&1 &
+  exec <$input 3<&-
+  rm $input
+fi
+if [ "$lock" != - ]; then
+  exec 9>/dev/shm/lock-$lock
+  waited=0
+  until flock -n 9; do
+    [ $((waited += 1)) -le ${LOCK_TIMEOUT_SECONDS} ] || exit ${EXIT.locked}
+    sleep 1
+  done
+fi
+sh -euc "$script" sh "$@" || exit
+exit ${EXIT.success}`;
+
+const podsShape = z.object({
+  items: z.array(
+    z.object({
+      metadata: z.object({ name: z.string(), deletionTimestamp: z.string().optional() }),
+      spec: z.object({ nodeName: z.string().optional() }),
+      status: z.object({
+        conditions: z.array(z.object({ type: z.string(), status: z.string() })).default([]),
+      }),
+    }),
+  ),
+});
+
+export async function listMovers(api: KubernetesApi, signal: AbortSignal): Promise<readonly Mover[]> {
+  const path = `/api/v1/namespaces/${STORAGE_NAMESPACE}/pods?labelSelector=${encodeURIComponent(MOVER_SELECTOR)}`;
+  const { items } = await readResource(api, { path, shape: podsShape, signal });
+  return items.flatMap(({ metadata, spec: { nodeName: node }, status: { conditions } }) => {
+    if (node === undefined || metadata.deletionTimestamp !== undefined) return [];
+    const ready = conditions.some(({ type, status }) => type === "Ready" && status === "True");
+    return [{ node, pod: metadata.name, ready }];
+  });
+}
+
+/**
+ * Runs a script on a node's data disk and returns its output.
+ * @throws CastleError volume/failed, volume/disk-full, and as `openInMover`
+ */
+export async function runInMover(api: KubernetesApi, command: MoverCommand): Promise<string> {
+  const result = await collectOutput(await openInMover(api, command));
+  assertSucceeded(command.node, result);
+  return result.stdout;
+}
+
+/**
+ * Starts a script on a node's data disk. `finished` has the script's own exit code, and stderr without secrets.
+ * @throws CastleError volume/unreachable, volume/not-mounted, volume/busy; `finished` rejects with the same
+ */
+export async function openInMover(api: KubernetesApi, command: MoverCommand): Promise<Exec> {
+  const { node, script, args = [], env = {}, lock, readsToEnd = false, onStderr, signal } = command;
+  const mover = (await listMovers(api, signal)).find((one) => one.node === node && one.ready);
+  if (mover === undefined)
+    throw unreachableError(node, `no ${MOVER} pod of ${STORAGE_NAMESPACE} is ready there`);
+  const translate = (error: unknown): never => {
+    const reason = error instanceof CastleError ? error.details["reason"] : undefined;
+    throw typeof reason === "string" ? unreachableError(node, reason) : error;
+  };
+  const lockName = lock === undefined ? "-" : sha256(formatClaim(lock));
+  const exec = await openExec(api, {
+    namespace: STORAGE_NAMESPACE,
+    pod: mover.pod,
+    container: MOVER,
+    command: ["sh", "-c", SUPERVISOR, "sh", lockName, String(readsToEnd), script, ...args],
+    silenceTimeout: SILENCE_TIMEOUT_MS,
+    onStderr,
+    signal,
+  }).catch(translate);
+  exec.stdin.write(`${encodeVariables(env)}\n`);
+  const finished = exec.finished.then((result) => interpretResult(command, result), translate);
+  finished.catch(() => undefined);
+  return { ...exec, finished };
+}
+
+/** @throws CastleError volume/disk-full, volume/failed */
+export function assertSucceeded(node: string, { exitCode, stderr }: ExecResult): void {
+  if (exitCode === 0) return;
+  if (/no space left on device/i.test(stderr)) throw diskFullError(node, "is full");
+  throw new CastleError("volume/failed", {
+    message: `A command on the data disk of ${node} failed: ${quoteMessage(stderr) || `exit code ${exitCode}`}`,
+    hint: "fix the cause, then run the same command again",
+    details: { node, exitCode },
+  });
+}
+
+export function diskFullError(node: string, state: string): CastleError {
+  return new CastleError("volume/disk-full", {
+    message: `The data disk of ${node} ${state}`,
+    hint: "raise storage.size and run castle up, or delete what castle volumes lists as unused; then run the same command again",
+    details: { node },
+  });
+}
+
+function encodeVariables(env: NonNullable<MoverCommand["env"]>): string {
+  const lines = Object.entries(env).flatMap(([name, value]) => {
+    if (value === undefined) return [];
+    const assignment = `${name}=${value instanceof Secret ? value.reveal() : value}`;
+    return [`export '${assignment.replaceAll("'", String.raw`'\''`)}'`];
+  });
+  return Buffer.from(lines.join("\n")).toString("base64");
+}
+
+function interpretResult(
+  { node, lock, env = {} }: MoverCommand,
+  { exitCode, stderr }: ExecResult,
+): ExecResult {
+  if (exitCode === 0) throw unreachableError(node, `its ${MOVER} pod stopped during the command`);
+  if (exitCode === EXIT.notMounted) {
+    throw new CastleError("volume/not-mounted", {
+      message: `The data disk of ${node} is not mounted at ${DISK_PATH}`,
+      hint: "castle up attaches and mounts it",
+      details: { node },
+    });
+  }
+  if (exitCode === EXIT.locked && lock !== undefined) {
+    throw new CastleError("volume/busy", {
+      message: `A backup, restore or move is still working on ${formatClaim(lock)} on ${node}`,
+      hint: "wait for it to finish, then run the same command again",
+      details: { node },
+    });
+  }
+  const secrets = Object.values(env).flatMap((value) =>
+    value instanceof Secret ? value.reveal() || [] : [],
+  );
+  return {
+    exitCode: exitCode === EXIT.success ? 0 : exitCode,
+    stderr: secrets.reduce((rest, secret) => rest.replaceAll(secret, "***"), stderr),
+  };
+}
+
+function unreachableError(node: string, reason: string): CastleError {
+  return new CastleError("volume/unreachable", {
+    message: `The data disk of ${node} cannot be reached: ${reason}`,
+    hint: "castle status shows which machines are on, and castle up starts what is missing",
+    details: { node },
+  });
+}
