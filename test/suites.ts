@@ -184,6 +184,13 @@ const regularSuites: readonly Suite[] = [
     parts: ["etcd", "etcdctl"],
   },
   {
+    name: "volumes",
+    tests: ["test/contract/{released-backups,volume*}", "test/e2e/volumes*"],
+    covers: ["src/{volumes,agent,backup,lifecycle/volumes}/**", "src/cli/commands/volumes*"],
+    sets: [...PLATFORM, "storage"],
+    parts: API_SERVER,
+  },
+  {
     name: "upgrade",
     tests: ["test/e2e/upgrade*"],
     covers: [
