@@ -40,6 +40,13 @@ export async function hasHelm({ signal }: HostContext): Promise<boolean> {
   return found?.stdout.startsWith("v4.") === true;
 }
 
+/** restic 0.18 or later, from PATH or from the parts. @throws CastleError parts/missing */
+export async function findRestic(context: HostContext): Promise<string> {
+  const found = await run("restic", ["version"], { signal: context.signal }).catch(ignoreFailure);
+  const [, major, minor] = /^restic (\d+)\.(\d+)/.exec(found?.stdout ?? "") ?? [];
+  return Number(major) > 0 || Number(minor) >= 18 ? "restic" : provideProgram(context, "restic");
+}
+
 /** A kubectl within one minor version of the API server. Another one on PATH is the last resort. */
 export async function findKubectl(context: HostContext, castle: Castle): Promise<string> {
   const { signal } = context;

@@ -31,6 +31,8 @@ export const buildCosts: Readonly<Record<string, number>> = {
   "cilium-dbg": 22,
   "image-cilium": 15,
   helm: 200,
+  restic: 35,
+  "local-path-provisioner": 12,
   "nginx-base": 5,
   pebble: 7,
   hugo: 4,

@@ -6,6 +6,7 @@ import { imagePart } from "./image-part.ts";
 import { imageRecipes } from "./image-recipe.ts";
 import type { Part, PartRecipe, PinnedModule } from "./part.ts";
 import { platformCatalogue } from "./platform-catalogue.ts";
+import { storageCatalogue } from "./storage-catalogue.ts";
 import { type KubernetesRelease, type TalosRelease, talosComponents, versions } from "../versions.ts";
 
 /** What the machines of a lab run. */
@@ -310,10 +311,12 @@ const ofTalos: ReadonlySet<string> = new Set(["image-etcd", "image-kubelet"]);
 
 /** Every part of a lab with these releases, in an order in which each comes after its needs. */
 export function buildCatalogue(releases: LabReleases): readonly Part[] {
-  return [...machineCatalogue(releases), ...ciliumCatalogue, ...platformCatalogue].map((recipe) => ({
-    ...recipe,
-    seconds: recipe.seconds ?? buildCosts[recipe.name] ?? 1,
-  }));
+  return [...machineCatalogue(releases), ...ciliumCatalogue, ...storageCatalogue, ...platformCatalogue].map(
+    (recipe) => ({
+      ...recipe,
+      seconds: recipe.seconds ?? buildCosts[recipe.name] ?? 1,
+    }),
+  );
 }
 
 /** The parts of new castles. */

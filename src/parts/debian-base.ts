@@ -187,3 +187,18 @@ export const ciliumBase: DebianBase = {
 
 /** The shell and tools that the lab adds to Talos' official image. */
 export const busyboxBase: DebianBase = { packages: ["busybox-static"], drop: [] };
+
+/** The shell in restic's image. Unlike Alpine's BusyBox, Debian's has no flock and no mountpoint. */
+export const resticBase: DebianBase = {
+  packages: [
+    "busybox-static",
+    "ca-certificates",
+    "libblkid1",
+    "libc6",
+    "libmount1",
+    "libpcre2-8-0",
+    "libselinux1",
+    "util-linux",
+  ],
+  drop: imageBase.drop,
+};

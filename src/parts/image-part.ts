@@ -5,7 +5,7 @@ import type { PartRecipe, PartSet } from "./part.ts";
 export function imagePart(recipe: ImageRecipe, set: PartSet): PartRecipe {
   const needs = Object.values(recipe.programs);
   if (recipe.base) needs.unshift("image-base");
-  if (recipe.tree !== undefined) needs.push(recipe.tree.files);
+  if (recipe.tree?.files !== undefined) needs.push(recipe.tree.files);
   if (recipe.certificates === true) needs.push("ca-certificates");
   return {
     name: recipe.name,

@@ -15,7 +15,7 @@ export interface ImageRecipe {
   readonly tree?: {
     readonly debian: DebianBase;
     /** Name of the part that is copied over Debian's files. Scripts at its top become executable. */
-    readonly files: string;
+    readonly files?: string;
     /** Path → target. */
     readonly links: Readonly<Record<string, string>>;
   };

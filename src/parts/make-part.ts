@@ -9,6 +9,7 @@ import { imageBase } from "./debian-base.ts";
 import type { DebianDownloadOptions } from "./debian-download.ts";
 import { unpackDebian } from "./debian-tree.ts";
 import type { GoToolchain } from "./go-toolchain.ts";
+import { copyHostNode } from "./host-node.ts";
 import { assembleImage } from "./image-assembly.ts";
 import type { ImageRecipe } from "./image-recipe.ts";
 import { writeNginxBase } from "./nginx-base.ts";
@@ -47,6 +48,8 @@ export async function makePart(part: Part, folder: string, context: BuildContext
       await run("gcc", ["-Os", "-static", "-s", "-o", target, join(store.modules, source.file)]);
       return;
     }
+    case "host-node":
+      return copyHostNode(folder);
     case "image-base": {
       const tree = join(folder, "tree");
       await unpackDebian(imageBase, { ...debian, folder: tree });
@@ -151,7 +154,7 @@ async function provideBaseLayer(
   if (tree === undefined) return undefined;
   const folder = join(layout, "tree");
   await unpackDebian(tree.debian, { ...debian, folder });
-  await cp(await store.resolve(tree.files), folder, { recursive: true });
+  if (tree.files !== undefined) await cp(await store.resolve(tree.files), folder, { recursive: true });
   for (const name of await readdir(folder)) if (name.endsWith(".sh")) await chmod(join(folder, name), 0o755);
   for (const [path, target] of Object.entries(tree.links)) await symlink(target, join(folder, path));
   const blobs = join(layout, "blobs", "sha256");

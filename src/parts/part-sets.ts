@@ -1,13 +1,18 @@
 import { ADD_ONS, type PlatformSpec } from "../platform/component.ts";
 import { descriptors } from "../platform/components.ts";
+import type { Castle } from "../spec/castle.ts";
 import type { Part, PartSet } from "./part.ts";
 
 /** Every set, in the order of the catalogue. */
-export const allPartSets: readonly PartSet[] = ["machines", "cilium", "platform", ...ADD_ONS];
+export const allPartSets: readonly PartSet[] = ["machines", "cilium", "storage", "platform", ...ADD_ONS];
 
 /** The sets of parts that a castle's lab needs: nothing of the platform where no Git repository owns one. */
-export function partSets(castle: PlatformSpec): readonly PartSet[] {
+export function partSets(
+  castle: PlatformSpec & Partial<Pick<Castle, "nodes" | "backup">>,
+): readonly PartSet[] {
   const cluster: PartSet[] = castle.network?.cni === "cilium" ? ["machines", "cilium"] : ["machines"];
+  const hasDisks = castle.nodes?.some(({ storage }) => storage !== undefined) === true;
+  if (hasDisks || castle.backup?.schedule !== undefined) cluster.push("storage");
   if (castle.gitops === undefined) return cluster;
   return [...cluster, "platform", ...ADD_ONS.filter((name) => descriptors[name].isEnabled(castle))];
 }
@@ -18,6 +23,7 @@ export function partSets(castle: PlatformSpec): readonly PartSet[] {
  */
 export function isNeededFirst({ set, source }: Pick<Part, "set" | "source">): boolean {
   return (
-    set === "machines" || set === "cilium" || ["module-files", "release", "nginx-base"].includes(source.kind)
+    ["machines", "cilium", "storage"].includes(set) ||
+    ["module-files", "release", "nginx-base"].includes(source.kind)
   );
 }

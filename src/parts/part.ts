@@ -3,10 +3,10 @@ import type { ImageRecipe } from "./image-recipe.ts";
 import type { Wheel } from "./wheel.ts";
 
 /**
- * What a castle needs parts for: its machines and their cluster; Cilium; what Git owns on top of it; an add-on.
+ * What a castle needs parts for: its machines and their cluster; Cilium; volumes; what Git owns on top of it; an add-on.
  * Each is built only for a castle that has it.
  */
-export type PartSet = "machines" | "cilium" | "platform" | (typeof ADD_ONS)[number];
+export type PartSet = "machines" | "cilium" | "storage" | "platform" | (typeof ADD_ONS)[number];
 
 /** A Go module in `parts/` whose requirements are pinned. */
 export interface PinnedModule {
@@ -39,6 +39,8 @@ export type PartSource =
   | { readonly kind: "release"; readonly file?: Readonly<Record<"url" | "checksums", string>> }
   /** One C file in `parts/`, linked statically. */
   | { readonly kind: "c"; readonly file: string }
+  /** A copy of the running Node.js with its libraries. */
+  | { readonly kind: "host-node" }
   /** The layer that images with a Debian base share, as an OCI blob. */
   | { readonly kind: "image-base" }
   /** The certificates that Mozilla trusts, as one file: for images of programs that dial TLS. */

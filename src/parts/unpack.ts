@@ -11,9 +11,13 @@ import { run } from "../support/run.ts";
 const MAX_UNPACKED_BYTES = 1024 ** 3;
 const BLOCK_BYTES = 512;
 
-/** One regular file of a zip archive, a macOS package or a tar archive. Needs no program on PATH. */
+/** One regular file of a zip archive, a tar archive, or on macOS a package or a bzip2 file. */
 export async function readArchivedFile(archive: string, path: string): Promise<Uint8Array | undefined> {
   if (archive.endsWith(".pkg")) return readPackagedFile(archive, path);
+  if (archive.endsWith(".bz2")) {
+    await run("bzip2", ["--decompress", "--keep", "--force", archive]);
+    return readFile(archive.slice(0, -".bz2".length));
+  }
   const bytes = await readFile(archive);
   if (archive.endsWith(".zip")) return unzipSync(bytes, { filter: ({ name }) => name === path })[path];
   const isGzip = bytes[0] === 0x1f && bytes[1] === 0x8b;

@@ -59,6 +59,14 @@ function findProgram({ name, version }: Part, { os, architecture }: HostPlatform
       return { ...onGitHub("opentofu/opentofu", ...asZip), program: name };
     case "terraform-provider-proxmox":
       return { ...onGitHub(`bpg/${name}`, ...asZip), program: `${name}_${version}` };
+    case "restic":
+      // The releases are compressed with bzip2, which macOS always has and Linux may lack.
+      return os === "darwin"
+        ? {
+            ...onGitHub("restic/restic", `restic_${number}_${os}_${architecture}.bz2`, "SHA256SUMS"),
+            program: name,
+          }
+        : { ...describeImage("docker.io/restic/restic", number), program: "usr/bin/restic" };
     case "runc":
       return onGitHub("opencontainers/runc", `runc.${architecture}`, "runc.sha256sum");
     case "registry":
