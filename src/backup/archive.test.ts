@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { generateIdentity } from "age-encryption";
 import { beforeAll, describe, expect, it } from "vitest";
 import { Secret } from "../support/secret.ts";
-import { openBackup, sealBackup } from "./archive.ts";
+import { deriveRecipient, openBackup, sealBackup, sealConfiguration } from "./archive.ts";
 
 const manifest = {
   format: 1,
@@ -28,10 +28,20 @@ describe("a backup's file", () => {
     const secrets = new Map([["talos-secrets", new Secret("top secret")]]);
     sealed = Buffer.from(
       await sealBackup(
-        { manifest, spec: "castle: fortress\n", files: new Map(), secrets, snapshot },
-        identity,
+        { manifest, snapshot, configuration: { spec: "castle: fortress\n", files: new Map(), secrets } },
+        await deriveRecipient(identity),
       ),
     );
+  });
+
+  it("opens the same way if its configuration was sealed in advance", async () => {
+    const recipient = await deriveRecipient(identity);
+    const plain = { spec: "castle: fortress", files: new Map([["../a.yaml", Buffer.from("a: 1")]]) };
+    const secrets = new Map([["volumes-key", new Secret("top secret")]]);
+    const configuration = await sealConfiguration({ ...plain, secrets }, recipient);
+    const opened = await open(await sealBackup({ manifest, snapshot, configuration }, recipient));
+    expect(opened).toMatchObject(plain);
+    expect(opened.secrets.get("volumes-key")?.reveal()).toBe("top secret");
   });
 
   it("gives back what was put in, and shows none of it", async () => {

@@ -20,44 +20,70 @@ const FILES = {
   index: "files.json",
   secrets: "secrets.json",
   snapshot: "etcd.snapshot",
+  /** In a scheduled backup: the spec, its files and the secrets, in an archive of the same kind. */
+  configuration: "configuration.age",
 };
 const zip = promisify(gzip);
 const unzip = promisify(gunzip);
 
-/** @param identity the age identity that opens it again */
-export async function sealBackup(
-  {
-    manifest,
-    spec,
-    files: referenced,
-    secrets,
-    snapshot,
-  }: Omit<BackupContents, "manifest"> & { manifest: Omit<Manifest, "files"> },
-  identity: Secret,
+type Configuration = Pick<BackupContents, "spec" | "files" | "secrets">;
+type Entries = readonly (readonly [string, Buffer])[];
+
+export interface BackupDraft {
+  readonly manifest: Omit<Manifest, "files">;
+  readonly snapshot: Buffer;
+  /** Bytes are the result of `sealConfiguration`. */
+  readonly configuration: Configuration | Uint8Array;
+}
+
+/** The public half of an age identity: it encrypts, but cannot decrypt. */
+export async function deriveRecipient(identity: Secret): Promise<string> {
+  return (await import("age-encryption")).identityToRecipient(identity.reveal());
+}
+
+export function sealBackup(
+  { manifest, snapshot, configuration }: BackupDraft,
+  recipient: string,
 ): Promise<Uint8Array> {
-  const revealed = Object.fromEntries([...secrets].map(([name, secret]) => [name, secret.reveal()]));
-  const contents: readonly (readonly [string, Buffer])[] = [
-    [FILES.spec, Buffer.from(spec)],
-    [FILES.secrets, Buffer.from(JSON.stringify(revealed))],
+  const contents: Entries = [
+    ...(configuration instanceof Uint8Array
+      ? [[FILES.configuration, Buffer.from(configuration)] as const]
+      : packConfiguration(configuration)),
     [FILES.snapshot, snapshot],
-    ...packFiles(referenced),
   ];
   const files = Object.fromEntries(contents.map(([name, content]) => [name, sha256(content)]));
   const whole: Manifest = { ...manifest, files };
   const first = [FILES.manifest, Buffer.from(`${JSON.stringify(whole, undefined, 2)}\n`)] as const;
-  const modified = Math.floor(Date.parse(manifest.taken) / 1000);
+  return seal([first, ...contents], recipient, Math.floor(Date.parse(manifest.taken) / 1000));
+}
+
+/** Encrypts spec and secrets in advance, so that the cluster can put them into backups without reading them. */
+export function sealConfiguration(configuration: Configuration, recipient: string): Promise<Uint8Array> {
+  return seal(packConfiguration(configuration), recipient, 0);
+}
+
+async function seal(contents: Entries, recipient: string, modified: number): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
-  const entries = [first, ...contents].map(
+  const entries = contents.map(
     ([path, content]) => ({ type: "file", path, mode: 0o600, content, modified }) as const,
   );
   for await (const part of tarStream(entries)) parts.push(part);
   const age = await import("age-encryption");
   const encrypter = new age.Encrypter();
-  encrypter.addRecipient(await age.identityToRecipient(identity.reveal()));
+  encrypter.addRecipient(recipient);
   return encrypter.encrypt(await zip(Buffer.concat(parts)));
 }
 
-function packFiles(files: BackupContents["files"]): readonly (readonly [string, Buffer])[] {
+function packConfiguration({ spec, secrets, files }: Configuration): Entries {
+  const revealed = Object.fromEntries([...secrets].map(([name, secret]) => [name, secret.reveal()]));
+  return [
+    [FILES.spec, Buffer.from(spec)],
+    [FILES.secrets, Buffer.from(JSON.stringify(revealed))],
+    ...packFiles(files),
+  ];
+}
+
+function packFiles(files: BackupContents["files"]): Entries {
   if (files.size === 0) return [];
   const entries = [...files].map(([path, bytes], index) => {
     return {
@@ -87,16 +113,21 @@ export async function openBackup(
 ): Promise<BackupContents> {
   const files = await unpack(await decrypt(sealed, identity, name), name);
   const manifest = parse(manifestShape, files.get(FILES.manifest), name);
-  const take = (file: string): Buffer => {
+  const takeListed = (file: string): Buffer => {
     const content = files.get(file);
     if (content === undefined || sha256(content) !== manifest.files[file]) {
       throw damagedError(name, `${file} in it is not what its list says`);
     }
     return content;
   };
+  const inner =
+    FILES.configuration in manifest.files
+      ? await unpack(await decrypt(takeListed(FILES.configuration), identity, name), name)
+      : new Map<string, Buffer>();
+  const take = (file: string) => inner.get(file) ?? takeListed(file);
   const takeEntries = (file: string) =>
     Object.entries(parse(z.record(z.string(), z.string()), take(file), name));
-  const index = FILES.index in manifest.files ? takeEntries(FILES.index) : [];
+  const index = FILES.index in manifest.files || inner.has(FILES.index) ? takeEntries(FILES.index) : [];
   return {
     manifest,
     spec: take(FILES.spec).toString("utf8"),

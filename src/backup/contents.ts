@@ -1,6 +1,33 @@
 import { z } from "zod";
 import type { Secret } from "../support/secret.ts";
 
+const claim = z.string().meta({ description: "NAMESPACE/CLAIM" });
+
+export const volumesShape = z.object({
+  held: z.array(
+    z.object({
+      claim,
+      node: z.string(),
+      disk: z.string().meta({ description: "ID of the data disk that it was read from" }),
+      snapshot: z.string().meta({ description: "ID of its restic snapshot" }),
+      bytes: z.int(),
+      files: z.int(),
+      hook: z.boolean().meta({ description: "A pod's backup command ran for it" }),
+    }),
+  ),
+  missing: z
+    .array(z.object({ node: z.string(), claim: claim.optional(), reason: z.string() }))
+    .meta({ description: "What could not be backed up; without a claim, all volumes of the node" }),
+  foreign: z
+    .array(z.object({ claim, storageClass: z.string() }))
+    .meta({ description: "Volumes of other storage classes, which backups never hold" }),
+  disks: z.array(z.string()).meta({ description: "IDs of the data disks that were backed up completely" }),
+});
+
+/** The volumes that a backup holds, and those that it does not. */
+export type BackupVolumes = Readonly<z.infer<typeof volumesShape>>;
+export type HeldVolume = BackupVolumes["held"][number];
+
 export const manifestShape = z.strictObject({
   format: z.literal(1),
   castle: z.string(),
@@ -18,6 +45,7 @@ export const manifestShape = z.strictObject({
     /** Keys under /registry, which is to say Kubernetes' objects. */
     objects: z.int(),
   }),
+  volumes: volumesShape.optional(),
   /** SHA-256 of the other files by their names. */
   files: z.record(z.string(), z.string()),
 });

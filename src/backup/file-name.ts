@@ -25,3 +25,8 @@ export function parseBackupName(file: string): BackupName | undefined {
 export function proofFileName(file: string): string {
   return `${file}.proof.json`;
 }
+
+/** Beside the backup: its list of volumes, readable without a key. */
+export function volumesFileName(file: string): string {
+  return `${file}.volumes.json`;
+}

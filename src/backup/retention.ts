@@ -1,3 +1,4 @@
+import type { HeldVolume } from "./contents.ts";
 import type { StoredBackup } from "./stored-backups.ts";
 
 /** What stays; without either everything does. */
@@ -29,4 +30,21 @@ export function findExpired(
     const young = days !== undefined && now.getTime() - backup.taken.getTime() <= days * DAY_MS;
     return !counted && !young;
   });
+}
+
+/**
+ * The claims of which this backup may hold the last copy: no newer backup has read them from the same disk, or has found
+ * them gone from it. A claim of the same name on another disk does not count, because it may have started empty.
+ */
+export function findLastCopies(
+  { taken, volumes }: StoredBackup,
+  backups: readonly StoredBackup[],
+): readonly string[] {
+  const newer = backups.flatMap((other) => (other.taken > taken ? (other.volumes ?? []) : []));
+  const isSuperseded = ({ claim, disk }: HeldVolume) =>
+    newer.some(
+      ({ disks, held }) =>
+        disks.includes(disk) || held.some((copy) => copy.disk === disk && copy.claim === claim),
+    );
+  return (volumes?.held ?? []).filter((volume) => !isSuperseded(volume)).map(({ claim }) => claim);
 }

@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { parseBackupName, proofFileName } from "./file-name.ts";
+import { type BackupVolumes, volumesShape } from "./contents.ts";
+import { parseBackupName, proofFileName, volumesFileName } from "./file-name.ts";
 import type { BackupStorage } from "./storage/storage.ts";
 import { parseJson } from "../support/json.ts";
 
@@ -21,18 +22,25 @@ export interface StoredBackup {
   readonly taken: Date;
   readonly bytes: number;
   readonly proof: Proof | undefined;
+  readonly volumes?: BackupVolumes | undefined;
 }
 
 /** The castle's backups in a storage, newest first. @throws CastleError backup/place */
 export async function readBackups(storage: BackupStorage, castle: string): Promise<readonly StoredBackup[]> {
   const items = await storage.list();
   const names = new Set(items.map(({ name }) => name));
+  /** A file that cannot be parsed does not count. */
+  const readSidecar = async <T>(name: string, shape: z.ZodType<T>) => {
+    const text = names.has(name) ? await storage.read(name) : undefined;
+    return shape.safeParse(parseJson(text?.toString("utf8") ?? "")).data;
+  };
   const found = await Promise.all(
     items.map(async ({ name, bytes }) => {
       const parsed = parseBackupName(name);
       if (parsed === undefined || parsed.castle !== castle) return [];
-      const proof = names.has(proofFileName(name)) ? await readProof(storage, name) : undefined;
-      return [{ name, taken: parsed.taken, bytes, proof }];
+      const proof = await readSidecar(proofFileName(name), proofShape);
+      const volumes = await readSidecar(volumesFileName(name), volumesShape);
+      return [{ name, taken: parsed.taken, bytes, proof, volumes }];
     }),
   );
   return found.flat().toSorted((one, other) => other.taken.getTime() - one.taken.getTime());
@@ -45,11 +53,6 @@ export async function writeProof(storage: BackupStorage, name: string, proof: Pr
 /** The backup and all that lies there because of it. The proof goes last: a backup is never taken for one unproved. */
 export async function removeBackup(storage: BackupStorage, name: string): Promise<void> {
   await storage.remove(name);
+  await storage.remove(volumesFileName(name));
   await storage.remove(proofFileName(name));
-}
-
-/** A proof that cannot be read does not count. */
-async function readProof(storage: BackupStorage, name: string): Promise<Proof | undefined> {
-  const text = await storage.read(proofFileName(name));
-  return proofShape.safeParse(parseJson(text?.toString("utf8") ?? "")).data;
 }

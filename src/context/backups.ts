@@ -84,6 +84,7 @@ function openStorageAt({ env, now, signal }: HostContext, place: string, folder:
   return createS3Storage({
     ...parseS3Address(place),
     endpoint: endpoint.replace(/\/+$/, ""),
+    authorityFile: readVariable(env, "NODE_EXTRA_CA_CERTS"),
     credentials: {
       accessKey: requireVariable(env, "AWS_ACCESS_KEY_ID"),
       secretKey: new Secret(requireVariable(env, "AWS_SECRET_ACCESS_KEY")),

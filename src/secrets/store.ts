@@ -20,6 +20,7 @@ const SINGLE_NAMES = [
   "talosconfig",
   "kubeconfig",
   "disk-key",
+  "volumes-key",
   "gitops-credentials",
   "sops-age-key",
   "sops-own-keys",

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { sealBackup } from "../../src/backup/archive.ts";
+import { deriveRecipient, sealBackup } from "../../src/backup/archive.ts";
 import { backupFileName } from "../../src/backup/file-name.ts";
 import { openRestore, writeMissingFiles } from "../../src/context/restore-files.ts";
 import { openSecretStore } from "../../src/context/secret-store.ts";
@@ -151,7 +151,8 @@ describe("a restore", () => {
       secrets: new Map([[SOPS_KEY, new Secret(key)]]),
       snapshot: Buffer.from("etcd"),
     } as const;
-    await write(backup, Buffer.from(await sealBackup(contents, new Secret(identity))));
+    const recipient = await deriveRecipient(new Secret(identity));
+    await write(backup, Buffer.from(await sealBackup({ ...contents, configuration: contents }, recipient)));
   });
 
   test("in an empty folder takes the spec, its files and their key from the backup", async () => {

@@ -15,13 +15,14 @@ export function createFolderStorage(folder: string): BackupStorage {
   };
   return {
     description: folder,
-    list: async () => {
-      const names = await readdir(folder).catch((error: NodeJS.ErrnoException) =>
+    location: { folder },
+    list: async (subfolder = "") => {
+      const names = await readdir(join(folder, subfolder)).catch((error: NodeJS.ErrnoException) =>
         error.code === "ENOENT" ? [] : toPlaceError("read")(error),
       );
       const items = await Promise.all(
         names.map(async (name) => {
-          const found = await stat(join(folder, name)).catch(() => undefined);
+          const found = await stat(join(folder, subfolder, name)).catch(() => undefined);
           return found?.isFile() === true ? [{ name, bytes: found.size }] : [];
         }),
       );

@@ -1,15 +1,29 @@
-/** A place where backups lie: a folder, or a bucket. Names are file names, without folders. */
+import type { S3Credentials } from "./s3/signature.ts";
+
+/** A place where backups lie: a folder, or a bucket. Names are paths from there. */
 export interface BackupStorage {
   /** As `--to` names it: a path, or s3://BUCKET/PREFIX. */
   readonly description: string;
-  /** Everything that lies there. @throws CastleError backup/place */
-  list(): Promise<readonly StoredFile[]>;
+  /** For restic, which reads and writes there itself. */
+  readonly location: { readonly folder: string } | { readonly s3: S3Location };
+  /** The files that lie there, or in that subfolder. @throws CastleError backup/place */
+  list(subfolder?: string): Promise<readonly StoredFile[]>;
   /** Undefined: there is none of that name. @throws CastleError backup/place */
   read(name: string): Promise<Buffer | undefined>;
   /** Whole or not at all. @throws CastleError backup/place */
   write(name: string, content: Uint8Array): Promise<void>;
   /** A file that does not exist counts as removed. @throws CastleError backup/place */
   remove(name: string): Promise<void>;
+}
+
+export interface S3Location {
+  readonly endpoint: string;
+  readonly bucket: string;
+  /** With the slash at its end, or empty. */
+  readonly prefix: string;
+  readonly credentials: S3Credentials;
+  /** Path of the PEM file with further certificate authorities that this process trusts. */
+  readonly authorityFile?: string | undefined;
 }
 
 export interface StoredFile {

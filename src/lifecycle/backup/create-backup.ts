@@ -2,7 +2,7 @@ import type { BackupStorage } from "../../backup/storage/storage.ts";
 import { type Retention, findExpired } from "../../backup/retention.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { sealBackup } from "../../backup/archive.ts";
+import { deriveRecipient, sealBackup } from "../../backup/archive.ts";
 import { backupFileName } from "../../backup/file-name.ts";
 import { readBackups, removeBackup } from "../../backup/stored-backups.ts";
 import { CastleError } from "../../errors/castle-error.ts";
@@ -109,7 +109,7 @@ interface ArchiveParts {
   readonly bundle: Secret;
 }
 
-function buildArchive(
+async function buildArchive(
   { castle, spec, identity }: BackupRun,
   { reading, talos, taken, secrets, bundle }: ArchiveParts,
 ): Promise<Uint8Array> {
@@ -126,7 +126,10 @@ function buildArchive(
     etcd: { revision: String(history.revision), objects: history.objects },
   } as const;
   const files = new Map([...(castle.files ?? [])].map(([name, { bytes }]) => [name, bytes]));
-  return sealBackup({ manifest, spec, files, secrets, snapshot }, identity);
+  return sealBackup(
+    { manifest, snapshot, configuration: { spec, files, secrets } },
+    await deriveRecipient(identity),
+  );
 }
 
 /** Reads the backup back, so that broken storage is found now and not on the day of the restore. */

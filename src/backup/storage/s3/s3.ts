@@ -1,5 +1,5 @@
 import { CastleError } from "../../../errors/castle-error.ts";
-import type { BackupStorage, StoredFile } from "../storage.ts";
+import type { BackupStorage, S3Location, StoredFile } from "../storage.ts";
 import { elementText, S3Client, type S3Connection } from "./client.ts";
 
 export interface S3Address {
@@ -23,8 +23,9 @@ export function parseS3Address(text: string): S3Address {
 }
 
 /** Objects of a bucket whose keys begin with the prefix and have no further slash. */
-export function createS3Storage({ prefix, ...place }: S3Connection & S3Address): BackupStorage {
-  const client = new S3Client(place);
+export function createS3Storage({ now, signal, ...place }: S3Connection & S3Location): BackupStorage {
+  const { prefix } = place;
+  const client = new S3Client({ ...place, now, signal });
   const description = `s3://${place.bucket}/${prefix}`.replace(/\/$/, "");
   const missingBucketError = () =>
     new CastleError("backup/place", {
@@ -38,20 +39,22 @@ export function createS3Storage({ prefix, ...place }: S3Connection & S3Address):
     });
   return {
     description,
-    list: async () => {
+    location: { s3: place },
+    list: async (subfolder) => {
+      const listed = subfolder === undefined ? prefix : `${prefix}${subfolder}/`;
       const items: StoredFile[] = [];
       let next: string | undefined;
       do {
         const query = {
           "list-type": "2",
-          prefix,
+          prefix: listed,
           delimiter: "/",
           ...(next === undefined ? {} : { "continuation-token": next }),
         };
         const { status, bytes } = await client.call("GET", undefined, { query });
         if (status === 404) throw missingBucketError();
         const xml = bytes.toString("utf8");
-        items.push(...parseItems(xml, prefix));
+        items.push(...parseItems(xml, listed));
         const token = elementText(xml, "NextContinuationToken");
         if (token !== undefined && token === next) throw endlessListError();
         next = token;

@@ -1,0 +1,127 @@
+import { createDecipheriv, randomBytes, scryptSync } from "node:crypto";
+import { z } from "zod";
+import type { BackupStorage } from "../backup/storage/storage.ts";
+import { CastleError } from "../errors/castle-error.ts";
+import type { SecretStore } from "../secrets/store.ts";
+import { parseJson } from "../support/json.ts";
+import { Secret } from "../support/secret.ts";
+import { sha256 } from "../support/sha256.ts";
+
+/** The restic repository with a castle's volumes: NAME.volumes beside its backups. */
+export interface VolumeRepository {
+  readonly storage: BackupStorage;
+  readonly castle: string;
+  readonly key: Secret;
+  /** The S3 endpoint as pods reach it, if that differs. */
+  readonly podEndpoint?: string | undefined;
+}
+
+/** Returns the repository's password, and creates it on first use. */
+export async function ensureVolumesKey(store: SecretStore): Promise<Secret> {
+  const stored = await store.get("volumes-key");
+  if (stored !== undefined) return stored;
+  const key = new Secret(randomBytes(32).toString("hex"));
+  await store.put({ "volumes-key": key });
+  return key;
+}
+
+/** Its path or s3:// address. */
+export function describeRepository({ storage, castle }: VolumeRepository): string {
+  return `${storage.description}/${castle}.volumes`;
+}
+
+/** The variables with which restic opens the repository. @param endpoint replaces this machine's S3 endpoint */
+export function resticEnvironment(
+  repository: VolumeRepository,
+  endpoint?: string,
+): Readonly<Record<string, string | Secret>> {
+  const { storage, castle, key } = repository;
+  if ("folder" in storage.location)
+    return { RESTIC_REPOSITORY: describeRepository(repository), RESTIC_PASSWORD: key };
+  const { s3 } = storage.location;
+  const { accessKey, secretKey, sessionToken, region } = s3.credentials;
+  return {
+    RESTIC_REPOSITORY: `s3:${endpoint ?? s3.endpoint}/${s3.bucket}/${s3.prefix}${castle}.volumes`,
+    RESTIC_PASSWORD: key,
+    AWS_ACCESS_KEY_ID: accessKey,
+    AWS_SECRET_ACCESS_KEY: secretKey,
+    AWS_DEFAULT_REGION: region,
+    ...(s3.authorityFile === undefined ? {} : { SSL_CERT_FILE: s3.authorityFile }),
+    ...(sessionToken === undefined ? {} : { AWS_SESSION_TOKEN: sessionToken }),
+  };
+}
+
+export async function isInitialized({ storage, castle }: VolumeRepository): Promise<boolean> {
+  return (await storage.read(`${castle}.volumes/config`)) !== undefined;
+}
+
+/** restic names these files by their IDs. */
+export async function listIds(
+  { storage, castle }: VolumeRepository,
+  kind: "snapshots" | "keys" | "index",
+): Promise<readonly string[]> {
+  const files = await storage.list(`${castle}.volumes/${kind}`);
+  return files.map(({ name }) => name).filter((name) => /^[0-9a-f]{64}$/.test(name));
+}
+
+/**
+ * Checks, without restic or a cluster, that the key fits and the snapshots exist. Their data is not read.
+ * @throws CastleError backup/not-found, backup/key, backup/damaged, backup/place
+ */
+export async function assertRepositoryOpens(
+  repository: VolumeRepository,
+  snapshots: readonly string[],
+): Promise<void> {
+  const { storage, castle, key } = repository;
+  if (!(await isInitialized(repository))) throw missingRepositoryError(repository);
+  const read = (path: string) => storage.read(`${castle}.volumes/${path}`);
+  const keyFiles = await Promise.all((await listIds(repository, "keys")).map((id) => read(`keys/${id}`)));
+  if (!keyFiles.some((file) => opensKeyFile(key, file))) throw wrongKeyError(repository);
+  for (const id of snapshots) {
+    if (sha256((await read(`snapshots/${id}`)) ?? "") !== id) {
+      throw damagedRepositoryError(repository, `snapshot ${id.slice(0, 8)} is missing or was changed`);
+    }
+  }
+}
+
+const keyFileShape = z.object({
+  N: z.int(),
+  r: z.int(),
+  p: z.int(),
+  salt: z.base64(),
+  data: z.base64().min(44),
+});
+
+/** `data` is an IV, JSON under AES-256-CTR, and a MAC. Source: restic's references, "Keys, Encryption and MAC". */
+function opensKeyFile(key: Secret, file: Buffer | undefined): boolean {
+  const parsed = keyFileShape.safeParse(parseJson(file?.toString("utf8") ?? "")).data;
+  if (parsed === undefined) return false;
+  const { salt, data, ...cost } = parsed;
+  const derived = scryptSync(key.reveal(), Buffer.from(salt, "base64"), 32, { ...cost, maxmem: 2 ** 30 });
+  const bytes = Buffer.from(data, "base64");
+  const plain = createDecipheriv("aes-256-ctr", derived, bytes.subarray(0, 16)).update(
+    bytes.subarray(16, -16),
+  );
+  return parseJson(plain.toString("utf8")) !== undefined;
+}
+
+export function missingRepositoryError(repository: VolumeRepository): CastleError {
+  return new CastleError("backup/not-found", {
+    message: `There is no restic repository at ${describeRepository(repository)}`,
+    hint: `a backup's volumes are in ${repository.castle}.volumes beside its file: copy both together`,
+  });
+}
+
+export function wrongKeyError(repository: VolumeRepository): CastleError {
+  return new CastleError("backup/key", {
+    message: `The secret volumes-key does not open ${describeRepository(repository)}`,
+    hint: "it may belong to an earlier castle of this name: move it away with its backups, or use another place (castle backup --to PLACE)",
+  });
+}
+
+export function damagedRepositoryError(repository: VolumeRepository, reason: string): CastleError {
+  return new CastleError("backup/damaged", {
+    message: `${describeRepository(repository)} is damaged: ${reason}`,
+    hint: 'castle backups lists the other backups; to repair it, see "A damaged repository" in docs/backup.md',
+  });
+}

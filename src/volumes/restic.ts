@@ -1,0 +1,129 @@
+import { readFile } from "node:fs/promises";
+import { createInterface } from "node:readline";
+import { Duplex, PassThrough } from "node:stream";
+import { z } from "zod";
+import { CastleError } from "../errors/castle-error.ts";
+import type { KubernetesApi } from "../kubernetes/api.ts";
+import { parseJson } from "../support/json.ts";
+import { type MoverCommand, openInMover } from "./mover.ts";
+import { describeRepository, resticEnvironment, type VolumeRepository } from "./repository.ts";
+import { RESTIC_EXIT, resticError } from "./restic-errors.ts";
+import { serveFolder } from "./restic-folder.ts";
+
+export interface ResticCommand extends Pick<MoverCommand, "node" | "lock" | "signal"> {
+  readonly repository: VolumeRepository;
+  readonly args: readonly string[];
+  readonly onProgress?: ((doneBytes: number, totalBytes: number) => void) | undefined;
+}
+
+/**
+ * restic prints to stderr only. For a folder, stdin and stdout carry its requests: restic speaks HTTP/2 to the program
+ * that it takes for rclone, and two `cat`s pass that on.
+ */
+const SCRIPT = `
+export RESTIC_CACHE_DIR=/tmp/restic-cache RESTIC_PROGRESS_FPS=2
+unset SSL_CERT_FILE
+if [ -n "$AUTHORITY" ]; then
+  export SSL_CERT_DIR=/tmp/authorities
+  mkdir -p $SSL_CERT_DIR
+  echo "$AUTHORITY" >/tmp/authority-$$ && mv /tmp/authority-$$ $SSL_CERT_DIR/s3.pem
+fi
+exec restic --json --cleanup-cache --stuck-request-timeout 1m \\
+  -o "rclone.program=sh -c 'cat <&3 2>&- 4>&- & exec cat >&4'" "$@" 3<&0 4>&1 >&2 </dev/null`;
+
+/** How long restic may retry a request without success. By itself it would go on for 15 minutes. */
+const RETRY_TIMEOUT_MS = 30_000;
+const MAX_ERROR_LINES = 50;
+
+const messageShape = z.object({
+  message_type: z.string(),
+  bytes_done: z.number().optional(),
+  bytes_restored: z.number().optional(),
+  total_bytes: z.number().default(0),
+});
+
+/**
+ * Runs restic in a node's mover.
+ * @returns the JSON values that it printed, without progress and errors
+ * @throws CastleError as `resticError` and `openInMover`
+ */
+export async function runRestic(api: KubernetesApi, command: ResticCommand): Promise<readonly unknown[]> {
+  const { repository } = command;
+  const failure = new AbortController();
+  const output = watchOutput(command, failure);
+  const exec = await openInMover(api, {
+    ...command,
+    script: SCRIPT,
+    env: await buildEnvironment(repository),
+    onStderr: output.write,
+    signal: AbortSignal.any([command.signal, failure.signal]),
+  });
+  if ("folder" in repository.storage.location) {
+    const folder = describeRepository(repository);
+    const connection = Duplex.from({ readable: exec.stdout, writable: exec.stdin });
+    serveFolder(folder, connection, (cause) => failure.abort(folderError(folder, cause)));
+  }
+  try {
+    const { exitCode } = await exec.finished;
+    // Files of a running application may vanish while they are read. Any other error leaves a gap in the snapshot.
+    const onlyVanished =
+      exitCode === RESTIC_EXIT.unreadFiles && command.args[0] === "backup" && !output.hasFileErrors();
+    if (exitCode === 0 || onlyVanished) return output.messages;
+    throw output.toError(exitCode);
+  } catch (error) {
+    failure.signal.throwIfAborted();
+    throw error;
+  } finally {
+    output.close();
+  }
+}
+
+async function buildEnvironment(repository: VolumeRepository) {
+  const { location } = repository.storage;
+  const env = { ...resticEnvironment(repository, repository.podEndpoint), AUTHORITY: "" };
+  if ("folder" in location) return { ...env, RESTIC_REPOSITORY: "rclone:folder" };
+  const { authorityFile } = location.s3;
+  // Node.js also goes on without a file that it cannot read.
+  return authorityFile === undefined
+    ? env
+    : { ...env, AUTHORITY: await readFile(authorityFile, "utf8").catch(() => "") };
+}
+
+function watchOutput({ repository, onProgress }: ResticCommand, failure: AbortController) {
+  const input = new PassThrough();
+  const messages: unknown[] = [];
+  const errors: string[] = [];
+  let hasFileErrors = false;
+  let retrying: NodeJS.Timeout | undefined;
+  const toError = (exitCode?: number) => resticError(repository, { exitCode, output: errors.join("\n") });
+  const stopTimer = () => {
+    clearTimeout(retrying);
+    retrying = undefined;
+  };
+  createInterface({ input }).on("line", (line) => {
+    const value = parseJson(line);
+    const message = messageShape.safeParse(value).data;
+    if (message?.message_type === "status") {
+      onProgress?.(message.bytes_done ?? message.bytes_restored ?? 0, message.total_bytes);
+    } else if (value !== undefined && message?.message_type.endsWith("error") !== true) {
+      messages.push(value);
+    } else if (line.includes("operation successful after")) {
+      stopTimer();
+    } else {
+      if (errors.push(line) > MAX_ERROR_LINES) errors.shift();
+      hasFileErrors ||= message?.message_type === "error" && !line.includes("no such file or directory");
+      if (line.includes("retrying after"))
+        retrying ??= setTimeout(() => failure.abort(toError()), RETRY_TIMEOUT_MS);
+    }
+  });
+  const write = (chunk: Buffer) => void input.write(chunk);
+  return { write, messages, toError, hasFileErrors: () => hasFileErrors, close: stopTimer };
+}
+
+function folderError(folder: string, cause: Error): CastleError {
+  return new CastleError("backup/place", {
+    message: `${folder} cannot be used: ${cause.message}`,
+    hint: "check its free space and permissions, then run the command again",
+    cause,
+  });
+}
