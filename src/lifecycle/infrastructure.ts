@@ -93,6 +93,14 @@ export interface Infrastructure {
   readonly standIns: readonly string[];
 }
 
+/**
+ * The URL under which pods reach a server, such as S3, that this machine reaches under `endpoint`.
+ * @throws CastleError lab/unreachable-endpoint
+ */
+export async function reachFromPods({ lab }: Pick<Infrastructure, "lab">, endpoint: string): Promise<string> {
+  return lab === undefined ? endpoint : (await lab.call("relay", { endpoint })).endpoint;
+}
+
 /** The GitOps repository in the spec, on a server of the user's. */
 export function repositoryFromSpec(gitops: Castle["gitops"]): PlatformEndpoints["repository"] {
   const { repository = "", ca } = gitops ?? {};

@@ -1,8 +1,11 @@
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
 import { afterAll, afterEach, beforeEach, describe, expect, it } from "vitest";
 import type { LabGit } from "../../src/lab/descriptor.ts";
 import { Lan, type LanOptions, removeLan } from "../../src/lab/lan/lan.ts";
@@ -62,6 +65,26 @@ describe.skipIf(!canRunLab)("services of the lab's LAN on demand", () => {
   });
 
   afterAll(assertRootIsClean);
+
+  it("relays to a server on the host's loopback, also under the next daemon", async () => {
+    const server = createServer({ allowHalfOpen: true }, (client) => client.pipe(client));
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const address = server.address();
+    const port = typeof address === "object" ? (address?.port ?? 0) : 0;
+    const sent = randomBytes(4 * 1024 ** 2);
+    const echo = async () => buffer((await lan.dial(options.gateway, port)).end(sent));
+    try {
+      const open = () => lan.relays.open({ host: "127.0.0.1", port });
+      expect(await Promise.all([open(), open()])).toEqual([`192.168.1.1:${port}`, `192.168.1.1:${port}`]);
+      expect(sent.equals(await echo())).toBe(true);
+      await lan.close();
+      lan = await Lan.open(options);
+      expect(sent.equals(await echo())).toBe(true);
+    } finally {
+      server.close();
+    }
+    expect(await echo().catch(() => "")).toHaveLength(0);
+  });
 
   it("serves Git to who knows the token: begin, push, clone, fetch, and 401 to others", async () => {
     expect(lan.endpoints.git).toBeUndefined();

@@ -15,6 +15,7 @@ export const labErrors = {
     exit: 2,
     meaning: "A lab of that name is on this host, with its state in another folder.",
   },
+  "lab/unreachable-endpoint": { exit: 2, meaning: "Pods in the lab cannot reach the S3 server." },
   "lab/leftovers": { exit: 1, meaning: "Something of a lab could not be taken away." },
   "lab/version": { exit: 2, meaning: "The lab's parts are of another version than the spec asks for." },
   "lab/kernel-too-old": { exit: 2, meaning: "The kernel of this host cannot boot that version of Talos." },

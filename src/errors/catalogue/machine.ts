@@ -8,6 +8,7 @@ export const machineErrors = {
   "machine/start-timed-out": { exit: 4, meaning: "A lab machine's init did not begin in time." },
   "machine/shutdown-timed-out": { exit: 4, meaning: "A lab machine did not shut itself down in time." },
   "machine/running": { exit: 1, meaning: "The disks of a lab machine cannot be emptied while it runs." },
+  "machine/disk-in-use": { exit: 1, meaning: "The data disk of a lab machine is mounted elsewhere." },
   "machine/not-running": { exit: 1, meaning: "A lab machine has no network cable while it is off." },
   "machine/will-not-die": { exit: 4, meaning: "Something of a lab machine outlived its power-off." },
 } as const satisfies Record<string, CatalogueEntry>;

@@ -69,6 +69,11 @@ const operations = {
     request: z.object({ name: z.string(), targets: z.array(target).min(1) }),
     answer: z.object({ host: z.string(), port: z.int() }),
   },
+  /** The URL under which pods reach a server that the host reaches under this one. */
+  relay: {
+    request: z.object({ endpoint: z.url() }),
+    answer: z.object({ endpoint: z.string() }),
+  },
   /** Serves these sites, NAME.localhost each, and no others on a port of 127.0.0.1; it keeps its port. */
   sites: {
     request: z.object({ sites: z.array(proxiedSiteShape).min(1) }),

@@ -21,6 +21,7 @@ import { writeDescriptor } from "./descriptor-file.ts";
 import { clearFailure, writeFailure } from "./failure-file.ts";
 import { recordOwner } from "./owner.ts";
 import { type MachineControls, createMachineControls } from "./machine-controls.ts";
+import { mapPodEndpoint } from "./pod-endpoint.ts";
 import { SettingsFile } from "./settings-file.ts";
 import type { LabSettings } from "./settings.ts";
 import { createSystemHandlers } from "./system-handlers.ts";
@@ -208,6 +209,9 @@ function createHandlers(options: HandlerOptions): ControlHandlers {
       const { host, port } = await lan.forwards.forward(name, targets);
       return { host, port };
     },
+    relay: async ({ endpoint }) => ({
+      endpoint: await mapPodEndpoint(endpoint, file.current.uplink, lan.relays),
+    }),
     power: async ({ vmid, action }) => {
       await setPower(controls, vmid, action);
       return {};

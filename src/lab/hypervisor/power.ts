@@ -4,6 +4,7 @@ import { BootSlots } from "./boot-slots.ts";
 import { assertVolumesExist } from "./config/disk-change.ts";
 import { linkUp, machineConfig } from "./config/machine-config.ts";
 import { nextOptions } from "./config/pending.ts";
+import { assignDiskImage, findDataVolume } from "./inventory/data-disk.ts";
 import { KeyedQueue } from "./inventory/keyed-queue.ts";
 import type { VmRecord } from "./inventory/record.ts";
 import type { StateFile } from "./inventory/state-file.ts";
@@ -91,6 +92,7 @@ export class Power {
     await this.#driver.state(vm.vmid);
     await this.slots.prepareStart(vm);
     const config = machineConfig(vm, this.#file.state.volumes);
+    const dataDisk = await assignDiskImage(this.#file, vm);
     const wantedBefore = vm.onWanted;
     vm.onWanted = true;
     vm.everStarted = true;
@@ -99,7 +101,7 @@ export class Power {
     if (!isSelfRestart && (await this.#driver.hasBeenReady(vm.vmid))) await this.#takeTurn();
     this.#bootCounts.set(vm.vmid, this.#bootCount(vm.vmid) + 1);
     try {
-      await this.#driver.start(config);
+      await this.#driver.start({ ...config, dataDisk });
       if (!linkUp(vm)) await this.#driver.setLink(vm.vmid, false);
     } catch (error) {
       // A machine that was on before is tried again at the next `resume`; one that was off stays off.
@@ -149,6 +151,15 @@ export class Power {
     } finally {
       this.#restarting.delete(vm.vmid);
     }
+  }
+
+  /** Gives a running machine the data disk of its new configuration. */
+  async changeDataDisk(
+    { vmid, host, options: before }: VmRecord,
+    options: VmRecord["options"],
+  ): Promise<void> {
+    if (findDataVolume(before) === findDataVolume(options)) return;
+    await this.#driver.setDataDisk(vmid, await assignDiskImage(this.#file, { host, options }));
   }
 
   /** Takes a running machine's cables out, or puts them back. */

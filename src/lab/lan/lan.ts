@@ -20,6 +20,7 @@ import { OnDemandServices, type ServiceEndpoints, type RequestedServices } from 
 import { Processes, endRecordedProcesses } from "./processes.ts";
 import { registryStorage, type SeedImage, seedRegistry } from "./registry-seed.ts";
 import { prepareRegistryProgram } from "./registry.ts";
+import { Relays } from "./relays.ts";
 import type { ProcessState, Program } from "./supervised-process.ts";
 import { SiteProxy } from "./site-proxy.ts";
 import { raiseSysctls, restoreSysctls } from "./sysctls.ts";
@@ -60,6 +61,7 @@ const MAX_SOCKET_PATH_BYTES = 107;
 /** The LAN of a lab and all that runs on it besides machines: registry, names, discovery, and the way in. */
 export class Lan {
   readonly forwards: Forwards;
+  readonly relays: Relays;
   readonly #options: LanOptions;
   readonly #processes: Processes;
   readonly #onDemand: OnDemandServices;
@@ -71,6 +73,7 @@ export class Lan {
     this.#options = options;
     this.#processes = processes;
     this.forwards = forwards;
+    this.relays = new Relays(options, this.#closed.signal);
     const { namespace, socket } = endpointsOf(options);
     const { gateway: host, state, run, agent, report } = options;
     this.#onDemand = new OnDemandServices({
@@ -131,6 +134,7 @@ export class Lan {
       await lan.siteProxy.resume();
       if (options.uplink !== undefined)
         await serveUplink(options.uplink, uplinkSockets(options), lan.#closed.signal);
+      await lan.relays.resume();
       return lan;
     } catch (error) {
       await processes.stop();

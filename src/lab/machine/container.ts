@@ -10,7 +10,9 @@ import { identify, type ProcessIdentity, sendSignal } from "../../support/proces
 import { run } from "../../support/run.ts";
 import { cgroupProcesses, removeCgroup, weighSharedCgroup } from "./cgroup.ts";
 import { openConsole } from "./console.ts";
+import { DATA_MOUNT_OPTIONS, DATA_MOUNT_POINT } from "./data-disk.ts";
 import { lanNamespace } from "../namespaces.ts";
+import type { MachineConfig } from "./machine.ts";
 import { type MachineNames, runcRoot, SHARED_CGROUP } from "./names.ts";
 
 /** What machines of one Talos version boot. */
@@ -44,14 +46,19 @@ const TIMER_SLACK_NS = 2_000_000;
  * Supervises one boot of a machine, in a mount namespace of its own, so that the overlay goes away with the machine
  * whatever ends it. It outlives the daemon: when init ends without a daemon, the cables are pulled all the same (a
  * namespace that keeps its address goes on answering ARP), and the exit code is kept. Arguments: boot folder, root file
- * system, runc, runc's root, container, LAN namespace, VM id.
+ * system, runc, runc's root, container, LAN namespace, VM id, and optionally the data disk's image and mount point.
  */
 const SUPERVISOR = `
-boot=$1 rootfs=$2 runc=$3 records=$4 container=$5 lan=$6 vmid=$7
+boot=$1 rootfs=$2 runc=$3 records=$4 container=$5 lan=$6 vmid=$7 image=$8 data=$9
 echo $$ >"$boot/supervisor.pid"
 echo ${TIMER_SLACK_NS} >/proc/self/timerslack_ns
 cd "$boot" || exit
 mount -t overlay castle-machine -o "lowerdir=$rootfs,upperdir=$boot/upper,workdir=$boot/work" "$boot/root" || exit
+if test -n "$image"; then
+  # Shared, so that unplugging the disk in the machine unmounts it here too.
+  mkdir -p "$data" && mount --bind --make-shared "\${data%/*}" "\${data%/*}" || exit
+  mount -t ext4 -o ${DATA_MOUNT_OPTIONS} "$image" "$data" || exit
+fi
 "$runc" --root "$records" run --bundle "$boot" "$container" 3>&-
 code=$?
 for cable in $(ip -n "$lan" -o link show type veth 2>/dev/null | sed -nE "s/^[0-9]+: (vm\${vmid}n[0-9]+)@.*/\\1/p"); do
@@ -89,7 +96,7 @@ export async function readExitCode(names: MachineNames): Promise<number | undefi
   return text === undefined ? undefined : Number(text);
 }
 
-type BootParts = Pick<MachineParts, "rootfs" | "runc">;
+type BootParts = Pick<MachineParts, "rootfs" | "runc"> & Pick<MachineConfig, "dataDisk">;
 
 /**
  * Starts the supervisor and waits until init runs. The boot folder holds config.json, `upper`, `work` and `root`.
@@ -128,7 +135,8 @@ function supervisorArguments(lab: string, names: MachineNames, parts: BootParts)
   const place = ["--mount", "--propagation", "slave"];
   const shell = ["/bin/sh", "-c", SUPERVISOR, "castle-machine"];
   const root = [names.boot, parts.rootfs, parts.runc, runcRoot(lab)];
-  return [...place, ...shell, ...root, names.container, lanNamespace(lab), names.container];
+  const data = parts.dataDisk === undefined ? [] : [parts.dataDisk.file, join(names.disk, DATA_MOUNT_POINT)];
+  return [...place, ...shell, ...root, names.container, lanNamespace(lab), names.container, ...data];
 }
 
 async function findStartedInit(lab: string, names: MachineNames, supervisor: number) {

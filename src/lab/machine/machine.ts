@@ -16,6 +16,14 @@ export interface MachineConfig {
   /** Whether the machine has the guest agent's device. */
   readonly agentDevice?: boolean;
   readonly nameservers: readonly string[];
+  readonly dataDisk?: DiskImage | undefined;
+}
+
+/** A sparse file with a file system. It belongs to no machine, so it survives `wipe` and `destroy`. */
+export interface DiskImage {
+  readonly file: string;
+  /** Bytes */
+  readonly size: number;
 }
 
 export interface NetworkCard {
@@ -56,6 +64,8 @@ export interface MachineDriver {
   shutdown(vmid: number, timeout: number, force: boolean): Promise<void>;
   /** Takes the network cable out, or puts it back; processes go on. */
   setLink(vmid: number, up: boolean): Promise<void>;
+  /** Plugs a data disk into a running machine, or unplugs it. */
+  setDataDisk(vmid: number, disk: DiskImage | undefined): Promise<void>;
   /** Removes disks and everything else. */
   destroy(vmid: number): Promise<void>;
   /** Empties the disks, as a reset of a real machine does. */

@@ -47,6 +47,10 @@ export function machinesFolder(state: string): string {
   return join(state, "machines");
 }
 
+export function dataDisksFolder(state: string): string {
+  return join(state, "data-disks");
+}
+
 /** The switch's end of a machine's network cable, inside the LAN namespace. At most 15 characters. */
 export function cableName(vmid: number, card: number): string {
   return `vm${vmid}n${card}`;

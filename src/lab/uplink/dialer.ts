@@ -27,12 +27,17 @@ export class Dialer {
     return rule === undefined ? "public" : "denied";
   }
 
-  /** The ports on which pods may reach a host. @throws Error if there is none, or the host does not exist */
-  async listPorts(host: string): Promise<number[]> {
+  /** The ports that the rules allow for a host, without a lookup. */
+  listAllowedPorts(host: string): number[] {
     const named = this.#rules.flatMap((rule) => (matchesHost(rule.host, host) ? (rule.port ?? []) : []));
-    const ports = [...new Set([...named, ...DEFAULT_PORTS])].filter((port) =>
+    return [...new Set([...named, ...DEFAULT_PORTS])].filter((port) =>
       ["named", "public"].includes(this.classify(host, port)),
     );
+  }
+
+  /** The ports on which pods may reach a host. @throws Error if there is none, or the host does not exist */
+  async listPorts(host: string): Promise<number[]> {
+    const ports = this.listAllowedPorts(host);
     await this.#route(host, ports[0] ?? 443);
     return ports;
   }

@@ -1,4 +1,10 @@
-import type { Exit, MachineConfig, MachineDriver, PowerState } from "../../../src/lab/machine/machine.ts";
+import type {
+  DiskImage,
+  Exit,
+  MachineConfig,
+  MachineDriver,
+  PowerState,
+} from "../../../src/lab/machine/machine.ts";
 import type { MachineUsage } from "../../../src/lab/machine/usage.ts";
 
 interface MemoryMachine {
@@ -60,6 +66,12 @@ export class MemoryMachines implements MachineDriver {
 
   async setLink(vmid: number, up: boolean): Promise<void> {
     this.#machine(vmid).linkUp = up;
+  }
+
+  async setDataDisk(vmid: number, dataDisk: DiskImage | undefined): Promise<void> {
+    await this.#enter("setDataDisk");
+    const machine = this.#machine(vmid);
+    if (machine.config !== undefined) machine.config = { ...machine.config, dataDisk };
   }
 
   async destroy(vmid: number): Promise<void> {

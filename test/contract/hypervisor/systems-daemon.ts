@@ -22,6 +22,7 @@ const others: Omit<ControlHandlers, keyof ReturnType<typeof createSystemHandlers
   status: async () => ({ name: NAME, pid: 4711, machines: [], memory: 0, forwards: [] }),
   forward: unused,
   sites: unused,
+  relay: unused,
   crashes: unused,
   power: unused,
   link: unused,

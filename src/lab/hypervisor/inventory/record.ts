@@ -57,6 +57,8 @@ export interface VolumeRecord {
   readonly guestAgent?: boolean;
   /** Only of a machine's own disk, once another Talos was installed on it. */
   readonly otherSystem?: OtherSystem;
+  /** Names the file with the content of a data disk. */
+  image?: string | undefined;
   /** The machine that the volume belongs to. */
   readonly vmid?: number;
   /** Seconds since 1970. */

@@ -1,7 +1,9 @@
-import { readFile } from "node:fs/promises";
+import { readFile, rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
+import { dataDisksFolder } from "../../machine/names.ts";
 import type { HypervisorState, TaskRecord, VmRecord, VolumeRecord } from "./record.ts";
 
 const FORMAT = 1;
@@ -34,6 +36,7 @@ const volumeSchema = z.object({
     }),
   ),
   vmid: z.exactOptional(z.number().int().positive()),
+  image: z.uuid().optional(),
   created: z.number(),
 }) satisfies z.ZodType<VolumeRecord>;
 
@@ -59,10 +62,12 @@ export class StateFile {
   readonly #path: string;
   #writing: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
+  #savedImages: readonly string[];
 
   private constructor(path: string, state: HypervisorState) {
     this.#path = path;
     this.state = state;
+    this.#savedImages = listImages(state);
   }
 
   /**
@@ -98,8 +103,13 @@ export class StateFile {
     await this.#next;
   }
 
+  locateImage(image: string): string {
+    return join(dataDisksFolder(dirname(this.#path)), `${image}.img`);
+  }
+
   async #write(): Promise<void> {
     const { vms, volumes, tasks, pools } = this.state;
+    const images = listImages(this.state);
     const content = {
       format: FORMAT,
       vms: [...vms.values()],
@@ -108,7 +118,15 @@ export class StateFile {
       pools: Object.fromEntries(pools),
     };
     await writeFileAtomic(this.#path, `${JSON.stringify(content, undefined, 1)}\n`);
+    // Only the images of volumes that were just deleted: a lost state file must not cost any data.
+    const deleted = this.#savedImages.filter((image) => !images.includes(image));
+    await Promise.all(deleted.map((image) => rm(this.locateImage(image), { force: true })));
+    this.#savedImages = images;
   }
+}
+
+function listImages({ volumes }: HypervisorState): readonly string[] {
+  return volumes.flatMap(({ image }) => image ?? []);
 }
 
 function parse(path: string, text: string): z.infer<typeof fileSchema> {

@@ -99,7 +99,10 @@ function copyConfiguration(
     const onHost = volumes.filter((candidate) => candidate.host === source.host);
     const { format } = volume;
     const volid = freeDiskName(onHost, storageFor(volume.volid), { vmid, format });
-    volumes = [...volumes, { ...volume, volid, vmid, created: Math.floor(Date.now() / 1000) }];
+    volumes = [
+      ...volumes,
+      { ...volume, volid, vmid, image: undefined, created: Math.floor(Date.now() / 1000) },
+    ];
     options[key] = formatDisk(volid, disk.options, volume.size);
   }
   return { options, volumes };

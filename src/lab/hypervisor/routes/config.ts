@@ -43,16 +43,19 @@ export function configRoutes(datacenter: Datacenter): readonly Route[] {
     return vm;
   };
   const apply = async (vm: VmRecord, call: Call) => {
+    const isOn = await power.isOn(vm.vmid);
     const { options, volumes } = wanted(vm, call);
+    // Before anything is awaited: other machines change the volumes at the same time.
+    file.state.volumes = volumes;
+    if (isOn) await power.changeDataDisk(vm, options);
     const wasUp = linkUp(vm);
     delete vm.pending;
-    if (await power.isOn(vm.vmid)) {
+    if (isOn) {
       const split = splitOptions(vm.options, options);
       vm.options = split.options;
       if (Object.keys(split.pending).length > 0) vm.pending = split.pending;
     } else vm.options = options;
     vm.template = options["template"] === "1";
-    file.state.volumes = volumes;
     await file.save();
     if (linkUp(vm) !== wasUp) await power.setLink(vm, !wasUp);
   };

@@ -17,7 +17,7 @@ interface SlotDisk {
   readonly options: ReadonlyMap<string, string>;
 }
 
-/** Changes of one disk. A lab's disks grow with what is written to them; the size is what the API shows. */
+/** Changes of one disk. Only a data disk is limited to its size; it grows at the machine's next start. */
 export function diskRoutes({ fleet, tasks, power, file, settings }: Datacenter): readonly Route[] {
   const machineOf = ({ path }: Call): VmRecord => fleet.unlocked(path("host"), parseVmId(path("vmid")));
   const diskOf = (vm: VmRecord, input: Input): SlotDisk => {
