@@ -1,8 +1,9 @@
 // Makes dist of src: few files where tsc makes a thousand, which each command would open one after the other. What a
 // command needs only at times lies in files of its own, as src imports it. docs/decisions/bundle.md has the reasons.
-import { cp, readdir, rm, stat } from "node:fs/promises";
+import { cp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
 /** Milliseconds. A castle that runs while another is built still finds what it has yet to load. */
@@ -14,19 +15,13 @@ const READ = ["src/talos/proto", "src/lab/lan/discovery/cluster.proto", "src/doc
 const root = fileURLToPath(new URL("..", import.meta.url));
 const dist = join(root, "dist");
 
-await build({
-  entryPoints: [join(root, "src/cli/main.ts")],
-  outdir: dist,
-  chunkNames: "[name]-[hash]",
+const FOR_NODE = {
   bundle: true,
-  splitting: true,
   format: "esm",
   platform: "node",
   target: "node20.19",
   minifyWhitespace: true,
   minifySyntax: true,
-  sourcemap: true,
-  sourcesContent: false,
   // Large, and loaded by those alone who keep their secrets there.
   external: ["@infisical/sdk"],
   // How packages in CommonJS ask for Node's own modules.
@@ -34,7 +29,29 @@ await build({
     js: 'import { createRequire as requireFrom } from "node:module"; const require = requireFrom(import.meta.url);',
   },
   logLevel: "warning",
+};
+
+await build({
+  ...FOR_NODE,
+  entryPoints: [join(root, "src/cli/main.ts")],
+  outdir: dist,
+  chunkNames: "[name]-[hash]",
+  splitting: true,
+  sourcemap: true,
+  sourcesContent: false,
 });
+// The programs that run in the cluster, in the format that src/volumes/agent-bundle.ts unpacks.
+for (const entry of await readdir(join(root, "src/agent"))) {
+  if (!entry.endsWith(".main.ts")) continue;
+  const entryPoints = [join(root, "src/agent", entry)];
+  const { outputFiles } = await build({ ...FOR_NODE, entryPoints, write: false });
+  const files = { "main.mjs": outputFiles[0].text };
+  for (const name of (await readdir(join(root, "src/talos"), { recursive: true })).toSorted()) {
+    if (name.endsWith(".proto")) files[name] = await readFile(join(root, "src/talos", name), "utf8");
+  }
+  const file = join(dist, `agent-${entry.replace(".main.ts", "")}.gz`);
+  await writeFile(file, gzipSync(JSON.stringify(files)));
+}
 // The dashboard's page, for browsers: `castle dashboard` serves the folder.
 await build({
   entryPoints: ["app.tsx", "style.css", "index.html", "icon.svg"].map((name) =>

@@ -1,5 +1,6 @@
 import type { TerraformProgram } from "../infra/terraform-program.ts";
 import type { Report } from "../journal/step.ts";
+import type { KubernetesApi } from "../kubernetes/api.ts";
 import type { SecretStore } from "../secrets/store.ts";
 import type { Castle } from "../spec/castle.ts";
 import type { RegistryClient } from "../image/registry-client.ts";
@@ -28,6 +29,8 @@ export interface CastleRun {
   readonly imageSources?: ImageSources | undefined;
   /** An etcd snapshot to start from instead of an empty etcd; only for a restore. */
   readonly snapshot?: Uint8Array | undefined;
+  /** Puts volumes on the data disks. `up` calls it once the movers run, and binds claims to their data afterwards. */
+  readonly restoreVolumes?: ((api: KubernetesApi) => Promise<void>) | undefined;
   /** NAMESPACE/NAME of the PodDisruptionBudgets that a drain may override. */
   readonly ignoredBudgets?: readonly string[] | undefined;
   /** The budgets that had a healthy pod before any of this run's drains. Each drain adds to them. */

@@ -49,3 +49,9 @@ export function volumePath(claim: Claim, area: Area = "volumes"): string {
   if (parseClaim(name) === undefined) throw new TypeError(`"${name}" is not the name of a claim.`);
   return `${areaPath(area)}/${name}`;
 }
+
+/** A folder on the node's system disk, which a wipe empties. Its mover has it at the same path. */
+export const NODE_STATE_PATH = "/var/lib/kubelet/castle-storage";
+
+/** Exists once `castle up` has created a PersistentVolume for all data. It is not in etcd, so no backup brings it back. */
+export const ADOPTED_MARKER = `${NODE_STATE_PATH}/adopted`;

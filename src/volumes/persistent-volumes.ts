@@ -1,0 +1,249 @@
+import { randomUUID } from "node:crypto";
+import { z } from "zod";
+import { CastleError } from "../errors/castle-error.ts";
+import type { ApiCall, KubernetesApi } from "../kubernetes/api.ts";
+import { readIfExists, readResource, unexpectedResponseError } from "../kubernetes/read-resource.ts";
+import {
+  areaPath,
+  type Claim,
+  formatClaim,
+  parseClaim,
+  STORAGE_CLASS,
+  type VolumeLocation,
+  volumePath,
+} from "./layout.ts";
+
+type Api = Pick<KubernetesApi, "call">;
+
+/** On a claim, with its UID: it has no data, so the provisioner may create an empty volume. */
+export const NEW_VOLUME = "castle.dev/new-volume";
+/** On a PersistentVolume: it may be deleted. */
+export const DELETABLE = "castle.dev/deletable";
+export const HOSTNAME = "kubernetes.io/hostname";
+
+const VOLUMES = "/api/v1/persistentvolumes";
+/** Flux would take over, and then remove, the fields of a manager whose name starts with "castle". */
+const FIELD_MANAGER = "volume-binder";
+
+const metadataShape = z.object({
+  name: z.string(),
+  uid: z.string(),
+  deletionTimestamp: z.string().optional(),
+  annotations: z.record(z.string(), z.string()).default({}),
+});
+const termShape = z.object({ matchExpressions: z.array(z.object({ values: z.array(z.string()) })) });
+const volumeShape = z.object({
+  metadata: metadataShape,
+  spec: z.object({
+    storageClassName: z.literal(STORAGE_CLASS),
+    local: z.object({ path: z.string() }),
+    claimRef: z.object({ uid: z.string().optional() }).optional(),
+    nodeAffinity: z.object({ required: z.object({ nodeSelectorTerms: z.array(termShape) }) }),
+  }),
+});
+const claimShape = z.object({
+  metadata: metadataShape.extend({ namespace: z.string() }),
+  spec: z.object({
+    storageClassName: z.string().optional(),
+    volumeName: z.string().optional(),
+    volumeMode: z.string().optional(),
+    accessModes: z.array(z.string()),
+    resources: z.object({ requests: z.object({ storage: z.string() }) }),
+  }),
+});
+type ClaimObject = z.infer<typeof claimShape>;
+
+export interface PersistentVolume extends VolumeLocation {
+  readonly name: string;
+  readonly uid: string;
+  /** Of the claim that it is or was bound to. */
+  readonly claimUid: string | undefined;
+  readonly isTerminating: boolean;
+}
+
+/** The PersistentVolumes that point at a claim's folder on a data disk. */
+export async function listPersistentVolumes(
+  api: Api,
+  signal: AbortSignal,
+): Promise<readonly PersistentVolume[]> {
+  const shape = z.object({ items: z.array(z.unknown()) });
+  const { items } = await readResource(api, { path: VOLUMES, shape, signal });
+  return items
+    .flatMap((item) => volumeShape.safeParse(item).data ?? [])
+    .flatMap(({ metadata: { name, uid, deletionTimestamp }, spec }) => {
+      const claim = parseClaim(spec.local.path.replace(`${areaPath("volumes")}/`, ""));
+      const node = spec.nodeAffinity.required.nodeSelectorTerms[0]?.matchExpressions[0]?.values[0];
+      if (claim === undefined || node === undefined) return [];
+      const isTerminating = deletionTimestamp !== undefined;
+      return [{ name, uid, claim, node, claimUid: spec.claimRef?.uid, isTerminating }];
+    });
+}
+
+export function selectByClaim<T extends VolumeLocation>(all: readonly T[], claim: Claim): readonly T[] {
+  return all.filter((one) => formatClaim(one.claim) === formatClaim(claim));
+}
+
+/**
+ * Makes a claim use its folder on this node, now or when the claim is created. A claim cannot change its volume, nor a
+ * volume its node, so a volume on another node is created again under its name.
+ */
+export async function bindVolume(api: Api, location: VolumeLocation, signal: AbortSignal): Promise<void> {
+  const { claim, node } = location;
+  const found = await readIfExists(api, { path: claimPath(claim), shape: claimShape, signal });
+  const object = found !== undefined && isOurs(found) ? found : undefined;
+  const volumes = selectByClaim(await listPersistentVolumes(api, signal), claim);
+  const usable = volumes.filter((volume) => volume.node === node && !volume.isTerminating);
+  const name = object?.spec.volumeName ?? usable[0]?.name ?? `pvc-${randomUUID()}`;
+  const existing = volumes.find((volume) => volume.name === name);
+  if (existing === undefined || !usable.includes(existing)) {
+    if (existing !== undefined) await deleteVolume(api, existing, signal);
+    await write(api, { method: "POST", path: VOLUMES, body: buildVolume(name, location, object), signal });
+  }
+  // Only now: while a claim's name has no volume, a new claim of that name would get an empty one.
+  for (const other of volumes) if (other !== existing) await deleteVolume(api, other, signal);
+  if (object === undefined) return;
+  await bindClaim(api, object, name, signal);
+  await deleteMisplacedPods(api, location, signal);
+}
+
+/** Deletes a claim's PersistentVolume, but no data. The next claim of that name gets a new volume. */
+export async function unbindVolume(api: Api, claim: Claim, signal: AbortSignal): Promise<void> {
+  for (const volume of selectByClaim(await listPersistentVolumes(api, signal), claim))
+    await deleteVolume(api, volume, signal);
+}
+
+/**
+ * Binds each waiting claim to the volume of its name, or lets the provisioner create one.
+ * @returns a log line for each claim that was changed, or could not be
+ */
+export async function bindWaitingClaims(api: Api, signal: AbortSignal): Promise<readonly string[]> {
+  const shape = z.object({ items: z.array(claimShape) });
+  const { items } = await readResource(api, { path: "/api/v1/persistentvolumeclaims", shape, signal });
+  const waiting = items.filter((object) => isOurs(object) && object.spec.volumeName === undefined);
+  if (waiting.length === 0) return [];
+  const volumes = await listPersistentVolumes(api, signal);
+  const bind = async (object: ClaimObject) => {
+    const { uid, annotations } = object.metadata;
+    const [volume, ...others] = selectByClaim(volumes, object.metadata);
+    if (volume === undefined) {
+      if (annotations[NEW_VOLUME] === uid) return undefined;
+      const body = { metadata: { uid, annotations: { [NEW_VOLUME]: uid } } };
+      await write(api, { path: claimPath(object.metadata), body, signal });
+      return "has no data, and gets a new volume";
+    }
+    if (others.length > 0 || volume.isTerminating) return "waits for castle up, or for a move to finish";
+    if (volume.claimUid === uid) return undefined;
+    await bindClaim(api, object, volume.name, signal);
+    return `bound to its data on ${volume.node}`;
+  };
+  const lines: string[] = [];
+  for (const object of waiting) {
+    // A claim that the API refuses to change must not hold up the others.
+    const result = await bind(object).catch(String);
+    if (result !== undefined) lines.push(`${formatClaim(object.metadata)}: ${result}`);
+  }
+  return lines;
+}
+
+/** Not a claim that got the default class but names a volume of the user's own. */
+function isOurs({ spec: { storageClassName, volumeMode, volumeName = "pvc-" } }: ClaimObject): boolean {
+  return storageClassName === STORAGE_CLASS && volumeMode !== "Block" && volumeName.startsWith("pvc-");
+}
+
+function claimPath({ namespace, name }: Claim): string {
+  return `/api/v1/namespaces/${namespace}/persistentvolumeclaims/${name}`;
+}
+
+function buildVolume(name: string, { claim, node }: VolumeLocation, object: ClaimObject | undefined) {
+  const matchExpressions = [{ key: HOSTNAME, operator: "In", values: [node] }];
+  return {
+    apiVersion: "v1",
+    kind: "PersistentVolume",
+    metadata: { name },
+    spec: {
+      storageClassName: STORAGE_CLASS,
+      persistentVolumeReclaimPolicy: "Retain",
+      local: { path: volumePath(claim) },
+      nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
+      ...buildBinding(claim, object),
+    },
+  };
+}
+
+/** Without a claim the size is one byte: Kubernetes would bind a larger volume to a claim of any class. */
+function buildBinding({ namespace, name }: Claim, object: ClaimObject | undefined) {
+  return {
+    claimRef: { apiVersion: "v1", kind: "PersistentVolumeClaim", namespace, name, uid: object?.metadata.uid },
+    accessModes: object?.spec.accessModes ?? ["ReadWriteOnce"],
+    capacity: { storage: object?.spec.resources.requests.storage ?? "1" },
+  };
+}
+
+async function bindClaim(
+  api: Api,
+  object: ClaimObject,
+  volumeName: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const { metadata } = object;
+  await write(api, {
+    path: `${VOLUMES}/${volumeName}`,
+    body: { spec: buildBinding(metadata, object) },
+    signal,
+  });
+  // The provisioner ignores a claim that names its volume.
+  const body = { metadata: { uid: metadata.uid }, spec: { volumeName } };
+  await write(api, { path: claimPath(metadata), body, signal });
+}
+
+async function deleteVolume(api: Api, { name, uid }: PersistentVolume, signal: AbortSignal): Promise<void> {
+  const call = { path: `${VOLUMES}/${name}`, signal };
+  await write(api, { ...call, body: { metadata: { uid, annotations: { [DELETABLE]: "true" } } } });
+  await write(api, { ...call, method: "DELETE", body: { preconditions: { uid } } });
+  // A finalizer keeps a bound volume, and comes back if it is removed before the deletion.
+  await write(api, { ...call, body: { metadata: { uid, finalizers: null } } });
+}
+
+const podShape = z.object({
+  metadata: metadataShape,
+  spec: z.object({
+    nodeName: z.string().optional(),
+    volumes: z
+      .array(z.object({ persistentVolumeClaim: z.object({ claimName: z.string() }).optional() }))
+      .default([]),
+  }),
+  status: z.object({ phase: z.string() }),
+});
+
+/** A pod that was scheduled to the volume's previous node would wait there forever. */
+async function deleteMisplacedPods(
+  api: Api,
+  { claim, node }: VolumeLocation,
+  signal: AbortSignal,
+): Promise<void> {
+  const path = `/api/v1/namespaces/${claim.namespace}/pods`;
+  const { items } = await readResource(api, { path, shape: z.object({ items: z.array(podShape) }), signal });
+  for (const { metadata, spec, status } of items) {
+    if ((spec.nodeName ?? node) === node || ["Succeeded", "Failed"].includes(status.phase)) continue;
+    if (spec.volumes.some((volume) => volume.persistentVolumeClaim?.claimName === claim.name))
+      await write(api, { method: "DELETE", path: `${path}/${metadata.name}`, signal });
+  }
+}
+
+/** A merge patch by default. An object that is gone needs no change. */
+async function write(api: Api, { method = "PATCH", path, ...call }: ApiCall): Promise<void> {
+  const contentType = method === "PATCH" ? "application/merge-patch+json" : "application/json";
+  const response = await api.call({
+    ...call,
+    method,
+    contentType,
+    path: `${path}?fieldManager=${FIELD_MANAGER}`,
+  });
+  const { status, body } = response;
+  if (status < 300 || (status === 404 && method !== "POST")) return;
+  if (status !== 400 && status !== 422) throw unexpectedResponseError(path, response);
+  const reason = z.object({ message: z.string() }).safeParse(body).data?.message ?? `status ${status}`;
+  throw new CastleError("kubernetes/rejected", {
+    message: `The Kubernetes API refuses to change ${path}: ${reason}`,
+  });
+}
