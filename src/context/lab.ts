@@ -12,6 +12,7 @@ import { findInit } from "../lab/machine/container.ts";
 import { confinesCilium } from "../lab/machine/init-change.ts";
 import { findLabLeftovers } from "../lab/machine/lab-leftovers.ts";
 import { machineNames, machinesFolder } from "../lab/machine/names.ts";
+import { partSets } from "../parts/part-sets.ts";
 import { findReleases, talosReleases } from "../parts/releases.ts";
 import type { PartsStore } from "../parts/store.ts";
 import type { Castle, LabHypervisor } from "../spec/castle.ts";
@@ -44,9 +45,10 @@ export async function openLab(
   const folders = labFoldersFor(context, hypervisor.lab);
   const lab = await startLab(context, folders, settings);
   // Commands that raise a cluster have provided these parts. The others work without them.
-  const images =
-    castle.network.cni === "cilium" ? await parts.images(["cilium"]).catch(ignoreFailure) : undefined;
-  if (images !== undefined) await lab.control.call("images", { images });
+  for (const set of partSets(castle).filter((name) => name === "cilium" || name === "storage")) {
+    const images = await parts.images([set]).catch(ignoreFailure);
+    if (images !== undefined) await lab.control.call("images", { images });
+  }
   const sysctls = listPatchedSysctls(
     [castle.talos, ...castle.nodes].flatMap(({ patches }) => patches.map(({ content }) => content)),
   );
