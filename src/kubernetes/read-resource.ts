@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
-import type { ApiResponse, KubernetesApi } from "./api.ts";
+import type { ApiCall, ApiResponse, KubernetesApi } from "./api.ts";
 
 /** What the API server says in its own name. */
 const refusalShape = z.object({ kind: z.literal("Status"), message: z.string().optional() });
@@ -39,6 +39,12 @@ export async function readIfExists<T>(
   if (answer.status === 404) return undefined;
   if (answer.status === 200) return shape.parse(answer.body);
   throw unexpectedResponseError(path, answer);
+}
+
+/** Patches or deletes an object that may be gone already. */
+export async function changeIfExists(api: Pick<KubernetesApi, "call">, call: ApiCall): Promise<void> {
+  const response = await api.call(call);
+  if (response.status >= 300 && response.status !== 404) throw unexpectedResponseError(call.path, response);
 }
 
 /**

@@ -4,7 +4,7 @@ import { ignoreFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import type { ApiCall } from "../../kubernetes/api.ts";
 import { assessCondition, conditionShape } from "../../kubernetes/conditions.ts";
-import { readIfExists, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+import { changeIfExists, readIfExists } from "../../kubernetes/read-resource.ts";
 import { type Deployer, readClusterObjects } from "../../apps/cluster-objects.ts";
 import { forgetWorkloadCertificates } from "../platform/certificates/workload-certificates.ts";
 import { type AppRun, waitInStep } from "./app-run.ts";
@@ -65,8 +65,7 @@ async function changeNamespaces(
   for (const name of names) {
     // Flux removes the fields of every manager whose name starts with "castle".
     const path = `/api/v1/namespaces/${name}?fieldManager=app-removal`;
-    const response = await api.call({ ...call, path, signal });
-    if (response.status >= 300 && response.status !== 404) throw unexpectedResponseError(path, response);
+    await changeIfExists(api, { ...call, path, signal });
   }
 }
 
