@@ -70,7 +70,7 @@ const STATE_VOLUME = { name: "state", hostPath: { path: NODE_STATE_PATH, type: "
 const STATE_MOUNT = { name: "state", mountPath: NODE_STATE_PATH };
 
 /** Without the data disk, its mount point is a folder of the system disk. The next container mounts the path again. */
-const MOVER_SCRIPT = `if [ "$(stat -c %d ${DISK_PATH})" = "$(stat -c %d ${NODE_STATE_PATH})" ]; then
+const MOVER_SCRIPT = `if ! grep -qF " / ${DISK_PATH} " /proc/self/mountinfo; then
   echo "the data disk is not mounted at ${DISK_PATH}"
   exit 1
 fi

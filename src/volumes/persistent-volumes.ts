@@ -93,7 +93,8 @@ export async function bindVolume(api: Api, location: VolumeLocation, signal: Abo
   const object = found !== undefined && isOurs(found) ? found : undefined;
   const volumes = selectByClaim(await listPersistentVolumes(api, signal), claim);
   const usable = volumes.filter((volume) => volume.node === node && !volume.isTerminating);
-  const name = object?.spec.volumeName ?? usable[0]?.name ?? `pvc-${randomUUID()}`;
+  // The provisioner would choose the same name, so the two cannot create a volume each.
+  const name = object?.spec.volumeName ?? usable[0]?.name ?? `pvc-${object?.metadata.uid ?? randomUUID()}`;
   const existing = volumes.find((volume) => volume.name === name);
   if (existing === undefined || !usable.includes(existing)) {
     if (existing !== undefined) await deleteVolume(api, existing, signal);

@@ -4,6 +4,7 @@ export const volumeErrors = {
   "volume/ambiguous": { exit: 2, meaning: "Several volumes match the name." },
   "volume/busy": { exit: 1, meaning: "Another operation on the volume is running or unfinished." },
   "volume/disk-full": { exit: 1, meaning: "A data disk is full." },
+  "volume/duplicate": { exit: 1, meaning: "Several data disks hold a volume of the same claim." },
   "volume/failed": { exit: 1, meaning: "A command on a data disk failed." },
   "volume/in-use": { exit: 1, meaning: "Pods still use the volume." },
   "volume/no-storage": { exit: 2, meaning: "The castle or the node has no data disk." },

@@ -36,6 +36,7 @@ import { waitForVoters } from "./etcd-voters.ts";
 import { rollChanges } from "./rolling-update.ts";
 import { installManifests } from "./install-manifests.ts";
 import { spreadNameServers } from "./spread-name-servers.ts";
+import { reconcileStorage } from "./storage.ts";
 import { watchConsoles } from "./watch-consoles.ts";
 import { pushImages } from "./own-images.ts";
 import { describeApiAddress } from "../../spec/control-planes.ts";
@@ -132,10 +133,13 @@ async function raise(original: CastleRun): Promise<UpResult> {
     });
     // Until then, more work for a new API server delays its controllers, which give up after ten seconds.
     const whenAdmitting = () => arrival.then(({ admission }) => admission).then(() => access);
+    const storage = nodes.then(async () => reconcileStorage(run, await access));
+    // Restoring volumes may take hours, and workloads wait for them.
+    const runnable = run.restoreVolumes === undefined ? nodes : storage;
     const platformInstall =
       preparation === undefined
         ? undefined
-        : installPlatform(run, preparation, { access: whenAdmitting(), nodes }, elapsed);
+        : installPlatform(run, preparation, { access: whenAdmitting(), nodes: runnable }, elapsed);
     await all(
       runStep(report, { id: "etcd", title: "etcd: every control plane a voter" }, () =>
         waitForVoters(run, nodeClients),
@@ -148,6 +152,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
         return undefined;
       }),
       nodes,
+      storage,
       ...(platformInstall === undefined ? [] : [platformInstall]),
     );
     // A machine that was waiting for its first configuration may differ from the spec too.

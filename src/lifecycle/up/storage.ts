@@ -1,0 +1,176 @@
+import { z } from "zod";
+import { CastleError } from "../../errors/castle-error.ts";
+import { isFailure } from "../../errors/failure.ts";
+import { runStep } from "../../journal/step.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
+import { applyObjects } from "../../kubernetes/apply.ts";
+import { readResource, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+import { Resources } from "../../kubernetes/resources.ts";
+import { listUnreadyPods, retryFailedPulls } from "../../kubernetes/unready-pods.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { poll } from "../../support/poll.ts";
+import type { Secret } from "../../support/secret.ts";
+import { planAdoption } from "../../volumes/adoption.ts";
+import { loadAgent } from "../../volumes/agent-bundle.ts";
+import { readDisks } from "../../volumes/inventory.ts";
+import {
+  ADOPTED_MARKER,
+  MOVER,
+  NODE_STATE_PATH,
+  STORAGE_CLASS,
+  STORAGE_NAMESPACE,
+} from "../../volumes/layout.ts";
+import {
+  buildStorageObjects,
+  DEFAULT_CLASS,
+  NAMESPACE_OBJECT,
+  PROVISIONER,
+  PROVISIONER_NAME,
+} from "../../volumes/manifests.ts";
+import { runInMover } from "../../volumes/mover.ts";
+import { bindVolume, listPersistentVolumes } from "../../volumes/persistent-volumes.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { withApiRetry } from "../infrastructure/cluster-access.ts";
+
+const STEP = { id: "storage", title: "Storage class and volumes" };
+
+/** Installs the storage class and binds claims to the data on the disks, or removes a class that the spec no longer has. */
+export async function reconcileStorage(run: CastleRun, kubeconfig: Secret): Promise<void> {
+  const api = new KubernetesApi(kubeconfig);
+  try {
+    if (listStorageNodes(run.castle).length > 0)
+      await runStep(run.report, STEP, () => installStorage(run, api));
+    else if (run.snapshot === undefined) await withApiRetry(run, () => removeStorage(run, api));
+  } finally {
+    api.close();
+  }
+}
+
+async function installStorage(run: CastleRun, api: KubernetesApi): Promise<{ detail: string }> {
+  const { castle, report, signal } = run;
+  const nodes = listStorageNodes(castle).map(({ name }) => name);
+  const objects = buildStorageObjects(listStorageNodes(castle), await loadAgent("binder"));
+  await withApiRetry(run, async () => {
+    await applyObjects(api, [NAMESPACE_OBJECT, ...objects], { force: true, signal });
+    await retryFailedPulls(api, await listUnreadyPods(api, signal, STORAGE_NAMESPACE), signal);
+    await warnOfOtherDefaults(run, api);
+  });
+  // A restored etcd reports pods as ready that do not run yet: only a command in each mover shows that it works.
+  const waitForDisks = () =>
+    waitForWorkload(run, api, MOVER, async () =>
+      (await isRolledOut(api, `daemonsets/${MOVER}`, signal)) ? readDisks(api, { nodes, signal }) : undefined,
+    );
+  if (run.restoreVolumes !== undefined) {
+    await waitForDisks();
+    await run.restoreVolumes(api);
+  }
+  const disks = await waitForDisks();
+  await withApiRetry(run, async () => {
+    const { unbound, warnings } = planAdoption(disks, await listPersistentVolumes(api, signal));
+    for (const location of unbound) await bindVolume(api, location, signal);
+    for (const warning of warnings) report({ type: "warning", ...warning });
+  });
+  const script = `[ -e ${ADOPTED_MARKER} ] || { : >${ADOPTED_MARKER}; sync ${ADOPTED_MARKER} ${NODE_STATE_PATH}; }`;
+  await waitForWorkload(run, api, MOVER, () =>
+    Promise.all(nodes.map((node) => runInMover(api, { node, script, signal }))),
+  );
+  await waitForWorkload(
+    run,
+    api,
+    PROVISIONER,
+    async () => (await isRolledOut(api, `deployments/${PROVISIONER}`, signal)) || undefined,
+  );
+  const found = disks.flatMap(({ volumes }) => volumes).length;
+  return { detail: `${found} ${found === 1 ? "volume" : "volumes"}` };
+}
+
+const count = z.number().default(0);
+const rolloutShape = z.object({
+  kind: z.string(),
+  metadata: z.object({ generation: count }),
+  status: z.object({
+    observedGeneration: count,
+    desiredNumberScheduled: count,
+    updatedNumberScheduled: count,
+    readyReplicas: count,
+    unavailableReplicas: count,
+  }),
+});
+
+async function isRolledOut(api: KubernetesApi, workload: string, signal: AbortSignal): Promise<boolean> {
+  const path = `/apis/apps/v1/namespaces/${STORAGE_NAMESPACE}/${workload}`;
+  const { kind, metadata, status } = await readResource(api, { path, shape: rolloutShape, signal });
+  if (status.observedGeneration < metadata.generation) return false;
+  return kind === "DaemonSet"
+    ? status.updatedNumberScheduled >= status.desiredNumberScheduled
+    : status.readyReplicas > 0 && status.unavailableReplicas === 0;
+}
+
+function waitForWorkload<T>(
+  run: CastleRun,
+  api: KubernetesApi,
+  name: string,
+  check: () => Promise<T | undefined>,
+): Promise<T> {
+  const { report, signal } = run;
+  // The nodes pull the images first.
+  const timeout = 2 * run.timeout;
+  let state = "";
+  const attempt = async () => {
+    let problem = `waiting for the ${name}`;
+    const noteFailure = (error: unknown) => {
+      if (!isFailure(error) || !error.code.endsWith("/unreachable")) throw error;
+      problem = error.message;
+      return undefined;
+    };
+    const result = await check().catch(noteFailure);
+    if (result !== undefined) return result;
+    const pods = await listUnreadyPods(api, signal, STORAGE_NAMESPACE).catch(noteFailure);
+    const pod = pods?.find(({ owner }) => owner?.name === name);
+    const message = pod === undefined ? problem : `${pod.name}: ${pod.reason}`;
+    if (message !== state) report({ type: "progress", id: STEP.id, message });
+    state = message;
+    return undefined;
+  };
+  const onTimeout = () =>
+    new CastleError("lifecycle/timed-out", {
+      message: `Storage was not ready within ${timeout / 1000} s, so new claims may stay Pending: ${state}`,
+      hint: `castle kubectl -- -n ${STORAGE_NAMESPACE} describe pods -l app.kubernetes.io/name=${name}; fix the cause, then run the same command again`,
+    });
+  return poll(attempt, { interval: 500, maxInterval: 2_000, timeout, signal, onTimeout });
+}
+
+const classShape = z.object({
+  metadata: z.object({ name: z.string(), annotations: z.record(z.string(), z.string()).default({}) }),
+  provisioner: z.string(),
+});
+
+async function listClasses(api: KubernetesApi, signal: AbortSignal) {
+  const shape = z.object({ items: z.array(classShape) });
+  return (await readResource(api, { path: "/apis/storage.k8s.io/v1/storageclasses", shape, signal })).items;
+}
+
+async function warnOfOtherDefaults({ report, signal }: CastleRun, api: KubernetesApi): Promise<void> {
+  for (const { metadata } of await listClasses(api, signal)) {
+    if (metadata.name === STORAGE_CLASS || metadata.annotations[DEFAULT_CLASS] !== "true") continue;
+    report({
+      type: "warning",
+      message: `Both ${STORAGE_CLASS} and ${metadata.name} are default storage classes. A new claim gets the newer one, so after a rebuild it may not find its data`,
+      hint: `set storageClassName in each claim, or remove the annotation ${DEFAULT_CLASS} from ${metadata.name}`,
+    });
+  }
+}
+
+/** The class is deleted last, so that the next run finishes an interrupted removal. */
+async function removeStorage({ report, signal }: CastleRun, api: KubernetesApi): Promise<void> {
+  if (!(await listClasses(api, signal)).some(({ provisioner }) => provisioner === PROVISIONER_NAME)) return;
+  await runStep(report, STEP, async () => {
+    const resources = new Resources(api);
+    for (const object of buildStorageObjects([], await loadAgent("binder"))) {
+      const path = await resources.path(object, signal);
+      const response = await api.call({ method: "DELETE", path, signal });
+      if (response.status >= 300 && response.status !== 404) throw unexpectedResponseError(path, response);
+    }
+    return { detail: "removed" };
+  });
+}
