@@ -1,0 +1,139 @@
+import { z } from "zod";
+import type { KubernetesApi } from "../kubernetes/api.ts";
+import { readIfExists, readResource } from "../kubernetes/read-resource.ts";
+import { STORAGE_CLASS } from "./layout.ts";
+
+type Api = Pick<KubernetesApi, "call">;
+
+export const PROXMOX_DRIVER = "csi.proxmox.sinextra.dev";
+const LONGHORN_DRIVER = "driver.longhorn.io";
+
+/** On a PersistentVolume, "true" or "false": whether its data is outside the nodes. */
+const EXTERNAL = "castle.dev/external";
+
+/** Rook puts its namespace before the names of Ceph's drivers, so its volumes do not match. */
+const EXTERNAL_DRIVERS: ReadonlySet<string> = new Set([
+  PROXMOX_DRIVER,
+  "nfs.csi.k8s.io",
+  "smb.csi.k8s.io",
+  "iscsi.csi.k8s.io",
+  "rbd.csi.ceph.com",
+  "cephfs.csi.ceph.com",
+  "csi.san.synology.com",
+]);
+
+const stringsShape = z.record(z.string(), z.string()).optional();
+const termShape = z.looseObject({
+  matchExpressions: z.array(z.looseObject({ values: z.array(z.string()).optional() })).optional(),
+});
+
+/** Keeps the whole spec, and the metadata that is valid in another cluster. */
+export const volumeShape = z.object({
+  metadata: z.object({ name: z.string(), labels: stringsShape, annotations: stringsShape }),
+  spec: z
+    .looseObject({
+      storageClassName: z.string(),
+      persistentVolumeReclaimPolicy: z.string(),
+      claimRef: z.object({ namespace: z.string(), name: z.string(), uid: z.string() }).partial(),
+      nodeAffinity: z.object({ required: z.object({ nodeSelectorTerms: z.array(termShape) }) }),
+      csi: z.looseObject({ driver: z.string(), volumeHandle: z.string(), volumeAttributes: stringsShape }),
+      nfs: z.looseObject({ server: z.string() }),
+      iscsi: z.looseObject({ targetPortal: z.string() }),
+    })
+    .partial(),
+  status: z.object({ phase: z.string().optional() }).optional(),
+});
+export type VolumeObject = z.infer<typeof volumeShape>;
+
+/** A PersistentVolume that is not on castle's data disks. */
+export interface ForeignVolume {
+  readonly name: string;
+  /** NAMESPACE/NAME, or "unclaimed". */
+  readonly claim: string;
+  /** Empty if it has none. */
+  readonly storageClass: string;
+  readonly object: VolumeObject;
+}
+
+/** @throws CastleError kubernetes/… */
+export async function listForeignVolumes(api: Api, signal: AbortSignal): Promise<readonly ForeignVolume[]> {
+  const shape = z.object({ items: z.array(volumeShape) });
+  const { items } = await readResource(api, { path: "/api/v1/persistentvolumes", shape, signal });
+  return items
+    .filter(({ spec }) => spec.storageClassName !== STORAGE_CLASS || !("local" in spec))
+    .map((object) => ({
+      name: object.metadata.name,
+      claim: formatClaimRef(object) ?? "unclaimed",
+      storageClass: object.spec.storageClassName ?? "",
+      object,
+    }));
+}
+
+export function formatClaimRef({ spec: { claimRef } }: VolumeObject): string | undefined {
+  return claimRef?.name === undefined ? undefined : `${claimRef.namespace}/${claimRef.name}`;
+}
+
+/** The volumes whose data is known to be outside the nodes. */
+export async function selectExternal(
+  api: Api,
+  volumes: readonly ForeignVolume[],
+  signal: AbortSignal,
+): Promise<readonly ForeignVolume[]> {
+  const hasServer = volumes.some(({ object }) => findServer(object) !== "");
+  const services = hasServer ? await listServiceAddresses(api, signal) : [];
+  return volumes.filter(({ object }) => {
+    const { metadata, spec } = object;
+    const declared = metadata.annotations?.[EXTERNAL];
+    if (declared !== undefined) return declared === "true";
+    const server = findServer(object);
+    if (services.includes(server) || /\.svc(\.|$)/.test(server)) return false;
+    return spec.csi === undefined ? server !== "" : EXTERNAL_DRIVERS.has(spec.csi.driver);
+  });
+}
+
+/** The host in HOST, HOST:PORT or //HOST/SHARE; empty if the volume names none. */
+function findServer({ spec: { nfs, iscsi, csi } }: VolumeObject): string {
+  const { server, source } = csi?.volumeAttributes ?? {};
+  return /[^/:]+/.exec(nfs?.server ?? iscsi?.targetPortal ?? server ?? source ?? "")?.[0] ?? "";
+}
+
+async function listServiceAddresses(api: Api, signal: AbortSignal): Promise<readonly string[]> {
+  const shape = z.object({ items: z.array(z.object({ spec: z.object({ clusterIP: z.string().optional() }) })) });
+  const { items } = await readResource(api, { path: "/api/v1/services", shape, signal });
+  return items.flatMap(({ spec }) => spec.clusterIP ?? []);
+}
+
+/**
+ * The volumes that are lost when nodes are wiped: "pvc-1 (blog/data)".
+ * @param nodes undefined: all nodes, and etcd with them
+ * @throws CastleError kubernetes/…
+ */
+export async function listLostVolumes(
+  api: Api,
+  signal: AbortSignal,
+  nodes?: readonly string[],
+): Promise<readonly string[]> {
+  const volumes = await listForeignVolumes(api, signal);
+  const external = await selectExternal(api, volumes, signal);
+  const hasLonghorn = volumes.some(({ object }) => object.spec.csi?.driver === LONGHORN_DRIVER);
+  const replicas = nodes !== undefined && hasLonghorn ? await listHealthyReplicas(api, signal) : [];
+  const isLost = ({ csi, nodeAffinity }: VolumeObject["spec"]) => {
+    if (nodes === undefined) return true;
+    const holders = replicas.filter(({ volumeName }) => volumeName === csi?.volumeHandle).map(({ nodeID }) => nodeID);
+    const pins = nodeAffinity?.required.nodeSelectorTerms.flatMap((term) => term.matchExpressions ?? []) ?? [];
+    return [holders, ...pins.map(({ values = [] }) => values)].some(
+      (names) => names.length > 0 && names.every((name) => nodes.includes(name)),
+    );
+  };
+  return volumes
+    .filter((volume) => !external.includes(volume) && isLost(volume.object.spec))
+    .map(({ name, claim }) => `${name} (${claim})`);
+}
+
+async function listHealthyReplicas(api: Api, signal: AbortSignal) {
+  const text = z.string().default("");
+  const spec = z.object({ volumeName: text, nodeID: text, healthyAt: text, failedAt: text });
+  const shape = z.object({ items: z.array(z.object({ spec })) });
+  const list = await readIfExists(api, { path: "/apis/longhorn.io/v1beta2/replicas", shape, signal });
+  return (list?.items ?? []).map((item) => item.spec).filter(({ healthyAt, failedAt }) => healthyAt !== "" && failedAt === "");
+}
