@@ -1,3 +1,4 @@
+import type { BackupVolumes } from "../../backup/contents.ts";
 import { backupFileName } from "../../backup/file-name.ts";
 import type { Retention } from "../../backup/retention.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
@@ -8,7 +9,9 @@ import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts
 import { loadCastle } from "../../context/spec-file.ts";
 import { type BackupRun, createBackup, previewRetention } from "../../lifecycle/backup/create-backup.ts";
 import type { Castle } from "../../spec/castle.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { formatBytes } from "../../support/format.ts";
+import { describeMissing, summarizeVolumes } from "../../volumes/write-backup.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { formatTable } from "../table.ts";
@@ -44,8 +47,12 @@ export const backupCastle = createCommand(async (context, flags: BackupFlags) =>
     now,
     signal,
   };
-  const { name, taken, bytes, objects, removed } = await createBackup(run);
-  const summary = `Backup ${name} of castle ${castle.name}: ${objects} objects, ${formatBytes(bytes)}, in ${storage.description}`;
+  const { name, taken, bytes, objects, removed, volumes } = await createBackup(run);
+  const held = volumes === undefined ? "" : `, and ${summarizeVolumes(volumes)}`;
+  const summary = [
+    `Backup ${name} of castle ${castle.name}: ${objects} objects, ${formatBytes(bytes)}${held}, in ${storage.description}`,
+    ...listOmitted(volumes),
+  ].join("\n");
   const data = {
     castle: castle.name,
     place: storage.description,
@@ -55,7 +62,12 @@ export const backupCastle = createCommand(async (context, flags: BackupFlags) =>
     bytes,
     objects,
     removed,
+    ...(volumes === undefined ? {} : { volumes }),
   };
+  if (volumes !== undefined && volumes.missing.length > 0) {
+    const next = `The backup is incomplete${flags.prove ? " and was not proved" : ""}. Fix the cause, then run the command again`;
+    return { kind: "CastleBackup", data, text: `${summary}\n${next}`, exit: 3 };
+  }
   if (!flags.prove) return { kind: "CastleBackup", data, text: `${summary}\nNext: castle backup --prove` };
   const proof = await proveInThrowawayLab(castleContext, flags, { storage, name });
   const proved = isProved(proof);
@@ -66,6 +78,16 @@ export const backupCastle = createCommand(async (context, flags: BackupFlags) =>
     exit: proved ? 0 : 3,
   };
 });
+
+function listOmitted(volumes: BackupVolumes | undefined): readonly string[] {
+  if (volumes === undefined) return [];
+  return [
+    ...volumes.foreign.map(
+      ({ claim, storageClass }) => `  - does not hold ${claim} (storage class ${storageClass || "none"})`,
+    ),
+    ...volumes.missing.map((missing) => `  ✗ lacks ${describeMissing(missing)}`),
+  ];
+}
 
 function resolveRetention({ backup }: Castle, { keep, keepDays }: BackupFlags): Retention {
   const count = keep ?? backup?.keep;
@@ -84,6 +106,9 @@ async function previewBackup(
     data: { castle: castle.name, place: storage.description, name, dryRun: true, removed },
     text: [
       `castle backup would write ${name} to ${storage.description}`,
+      ...listStorageNodes(castle).map(
+        (node) => `  + the volumes on ${node.name} would go into ${castle.name}.volumes`,
+      ),
       ...removed.map((old) => `  - ${old} would be deleted`),
     ].join("\n"),
   };
@@ -99,27 +124,31 @@ export const listBackups = createCommand(async (context, { file, from }: Backups
   const { name: castle } = castleContext.castle;
   const storage = openBackupStorage(castleContext, from);
   const backups = await readBackups(storage, castle);
-  const rows = backups.map(({ name, taken, bytes, proof }) => [
+  const hasVolumes = backups.some(({ volumes }) => volumes !== undefined);
+  const header = ["BACKUP", "TAKEN", "SIZE", "PROVED", ...(hasVolumes ? ["VOLUMES"] : [])];
+  const rows = backups.map(({ name, taken, bytes, proof, volumes }) => [
     name,
     taken.toISOString(),
     formatBytes(bytes),
     proof?.at ?? "not proved",
+    ...(hasVolumes ? [volumes === undefined ? "none" : summarizeVolumes(volumes)] : []),
   ]);
   return {
     kind: "CastleBackups",
     data: {
       castle,
       place: storage.description,
-      backups: backups.map(({ name, taken, bytes, proof }) => ({
+      backups: backups.map(({ name, taken, bytes, proof, volumes }) => ({
         name,
         taken: taken.toISOString(),
         bytes,
         ...(proof === undefined ? {} : { proved: proof.at }),
+        ...(volumes === undefined ? {} : { volumes }),
       })),
     },
     text:
       rows.length === 0
         ? `${storage.description} holds no backup of castle ${castle}`
-        : [storage.description, formatTable([["BACKUP", "TAKEN", "SIZE", "PROVED"], ...rows])].join("\n"),
+        : [storage.description, formatTable([header, ...rows])].join("\n"),
   };
 });

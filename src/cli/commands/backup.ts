@@ -27,9 +27,9 @@ function parsePositive(text: string): number {
 
 export const backupCommand = buildCommand({
   docs: {
-    brief: "Back up etcd, secrets, spec and versions into one encrypted file",
+    brief: "Back up etcd, volumes, secrets and the spec, encrypted",
     fullDescription:
-      "Reads etcd from its most advanced member, checks its hash, and writes it with the secrets, castle.yaml and all versions into one file, encrypted for this user's age identity. PLACE is a folder or s3://BUCKET/PREFIX; by default backup.to of the spec, else NAME.backups beside the spec. --keep and --keep-days delete older backups, but never the newest one or the newest proved one. --prove restores the backup into a throwaway castle in a lab on this machine and compares every object: exit code 3 if one differs.",
+      "Reads etcd from its most advanced member, checks its hash, and writes it with the secrets, castle.yaml and all versions into one file, encrypted for this user's age identity. Volumes go into a restic repository beside it: exit code 3 if one could not be read. PLACE is a folder or s3://BUCKET/PREFIX; by default backup.to of the spec, else NAME.backups beside the spec. --keep and --keep-days delete older backups, but never the newest one or the newest proved one. --prove restores the backup into a throwaway castle in a lab on this machine and compares every object: exit code 3 if one differs.",
   },
   parameters: {
     flags: {

@@ -12,6 +12,7 @@ import { createBackup } from "../../lifecycle/backup/create-backup.ts";
 import { createThrowawaySpec } from "../../lifecycle/backup/prove-backup.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import type { BackupTools } from "../../lifecycle/upgrade/upgrade.ts";
+import { describeMissing } from "../../volumes/write-backup.ts";
 import type { Context } from "../context.ts";
 import { isProved, proveInThrowawayLab } from "./backup-proof.ts";
 
@@ -39,7 +40,7 @@ export function createBackupTools(
 export async function takeBackup(context: CastleContext, run: CastleRun): Promise<BackupLocation> {
   const storage = openBackupStorage(context);
   const { keep, keepDays } = context.castle.backup ?? {};
-  const { name } = await createBackup({
+  const { name, volumes } = await createBackup({
     ...run,
     spec: context.text,
     identity: await loadUserIdentity(context),
@@ -49,7 +50,11 @@ export async function takeBackup(context: CastleContext, run: CastleRun): Promis
       ...(keepDays === undefined ? {} : { days: keepDays }),
     },
   });
-  return { storage, name };
+  if (volumes === undefined || volumes.missing.length === 0) return { storage, name };
+  throw new CastleError("lifecycle/upgrade-blocked", {
+    message: `Nothing was changed, because the backup ${name} lacks ${volumes.missing.map(describeMissing).join("; ")}`,
+    hint: "fix the cause until castle backup succeeds, then run the command again",
+  });
 }
 
 /** @throws CastleError lifecycle/upgrade-blocked */

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { volumesShape } from "../../backup/contents.ts";
 
 /** JSON documents for backups. */
 
@@ -27,6 +28,7 @@ export const backupDocuments = {
       taken: taken.optional(),
       bytes: z.int().optional(),
       objects: z.int().optional().meta({ description: "Kubernetes objects in it" }),
+      volumes: volumesShape.optional(),
       removed: keys.meta({ description: "Older backups that the retention rules deleted" }),
       proof: z
         .object({
@@ -41,7 +43,7 @@ export const backupDocuments = {
         })
         .optional(),
     })
-    .meta({ description: "castle backup; exit code 3 if --prove found a difference" }),
+    .meta({ description: "castle backup; exit code 3 if a volume is missing or --prove found a difference" }),
   CastleBackups: z
     .object({
       castle: z.string(),
@@ -52,6 +54,7 @@ export const backupDocuments = {
             name,
             taken,
             bytes: z.int(),
+            volumes: volumesShape.optional(),
             proved: z.string().optional().meta({ description: "When it was proved; absent: never" }),
           }),
         )

@@ -1,10 +1,10 @@
 import type { BackupStorage } from "../../backup/storage/storage.ts";
-import { type Retention, findExpired } from "../../backup/retention.ts";
+import { type Retention, findExpired, findLastCopies } from "../../backup/retention.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { deriveRecipient, sealBackup } from "../../backup/archive.ts";
+import { type BackupDraft, deriveRecipient } from "../../backup/archive.ts";
 import { backupFileName } from "../../backup/file-name.ts";
-import { readBackups, removeBackup } from "../../backup/stored-backups.ts";
+import { readBackups } from "../../backup/stored-backups.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
 import { type SecretStore, readAllSecrets } from "../../secrets/store.ts";
@@ -12,12 +12,17 @@ import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { getVersion } from "../../talos/machine.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
-import { sha256 } from "../../support/sha256.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { ensureVolumesKey } from "../../volumes/repository.ts";
+import { type WrittenBackup, writeBackup } from "../../volumes/write-backup.ts";
+import { localKubeconfig } from "../infrastructure/client-config.ts";
+import { openVolumeRepository } from "../volumes/open-repository.ts";
 import { type EtcdReading, readEtcd } from "./read-etcd.ts";
 import { listLocked } from "../../spec/locked-files.ts";
 import { decodeText } from "../../support/decode-text.ts";
 
-/** What a backup needs: it reads the castle and changes nothing in it. */
+/** What a backup needs. */
 export interface BackupRun
   extends Pick<CastleRun, "castle" | "infrastructure" | "store" | "report" | "now" | "signal"> {
   /** castle.yaml, as its author wrote it. */
@@ -28,22 +33,18 @@ export interface BackupRun
   readonly retention: Retention;
 }
 
-export interface CreatedBackup {
-  readonly name: string;
+export interface CreatedBackup extends WrittenBackup {
   readonly taken: Date;
-  readonly bytes: number;
   readonly objects: number;
-  /** Names of the older backups that were deleted by the retention rules. */
-  readonly removed: readonly string[];
 }
 
 /**
- * Writes etcd, secrets, spec and versions into one encrypted file and reads it back before it counts. Then the
+ * Writes etcd, secrets, spec and versions into one encrypted file, and the volumes into the repository beside it. Then the
  * retention rules delete older backups.
  * @throws CastleError lifecycle/not-raised, talos/…, backup/…
  */
 export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
-  const { castle, report, storage } = run;
+  const { castle, report } = run;
   const secrets = await readSecrets(run.store);
   const [bundle, talosconfig] = [secrets.get("talos-secrets"), secrets.get("talosconfig")];
   if (bundle === undefined || talosconfig === undefined) {
@@ -60,6 +61,7 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
       hint,
     });
   }
+  if (listStorageNodes(castle).length > 0) secrets.set("volumes-key", await ensureVolumesKey(run.store));
   const clients = new NodeClients(run, readCredentials(talosconfig));
   try {
     const { reading, talos } = await runStep(report, { id: "snapshot", title: "etcd read" }, async () => {
@@ -68,21 +70,36 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
       return { reading, talos, detail: `${reading.history.objects} objects from ${reading.node.name}` };
     });
     const taken = run.now();
-    const name = backupFileName({ castle: castle.name, taken });
-    const bytes = await runStep(
-      report,
-      { id: "keep", title: `Backup kept in ${storage.description}` },
-      async () => {
-        const sealed = await buildArchive(run, { reading, talos, taken, secrets, bundle });
-        await storeVerified(run, name, sealed);
-        return { bytes: sealed.byteLength, detail: name };
-      },
+    const written = await writeWithVolumes(
+      run,
+      secrets,
+      buildDraft(run, { reading, talos, taken, secrets, bundle }),
     );
-    const removed = await applyRetention(run);
-    return { name, taken, bytes: bytes.bytes, objects: reading.history.objects, removed };
+    return { ...written, taken, objects: reading.history.objects };
   } finally {
     clients.close();
   }
+}
+
+async function writeWithVolumes(
+  run: BackupRun,
+  secrets: ReadonlyMap<string, Secret>,
+  draft: BackupDraft,
+): Promise<WrittenBackup> {
+  const target = { ...run, recipient: await deriveRecipient(run.identity) };
+  const [kubeconfig, key] = [secrets.get("kubeconfig"), secrets.get("volumes-key")];
+  const nodes = listStorageNodes(run.castle).map(({ name }) => name);
+  if (kubeconfig === undefined) {
+    if (nodes.length === 0) return writeBackup(target, draft);
+    throw new CastleError("lifecycle/not-raised", {
+      message: `The volumes of castle ${run.castle.name} cannot be read: ${run.store.description} has no kubeconfig`,
+      hint: "castle up",
+    });
+  }
+  const repository =
+    nodes.length === 0 || key === undefined ? undefined : await openVolumeRepository(run, run.storage, key);
+  const api = new KubernetesApi(await localKubeconfig(run, kubeconfig));
+  return writeBackup({ ...target, cluster: { api, nodes, repository } }, draft).finally(() => api.close());
 }
 
 /** Names of the backups that the retention rules would delete if a backup were taken now. */
@@ -92,11 +109,14 @@ export async function previewRetention(
   const taken = run.now();
   const name = backupFileName({ castle: run.castle.name, taken });
   const kept = await readBackups(run.storage, run.castle.name);
-  const then = [{ name, taken, bytes: 0, proof: undefined }, ...kept];
-  return findExpired(then, run.retention, taken).map((backup) => backup.name);
+  // Assumes that it reads the same disks as the newest one.
+  const then = [{ name, taken, bytes: 0, proof: undefined, volumes: kept[0]?.volumes }, ...kept];
+  return findExpired(then, run.retention, taken)
+    .filter((backup) => findLastCopies(backup, then).length === 0)
+    .map((backup) => backup.name);
 }
 
-async function readSecrets(store: SecretStore): Promise<ReadonlyMap<string, Secret>> {
+async function readSecrets(store: SecretStore): Promise<Map<string, Secret>> {
   const values = Object.entries(await readAllSecrets(store));
   return new Map(values.flatMap(([name, value]) => (value === undefined ? [] : [[name, value] as const])));
 }
@@ -109,10 +129,10 @@ interface ArchiveParts {
   readonly bundle: Secret;
 }
 
-async function buildArchive(
-  { castle, spec, identity }: BackupRun,
+function buildDraft(
+  { castle, spec }: BackupRun,
   { reading, talos, taken, secrets, bundle }: ArchiveParts,
-): Promise<Uint8Array> {
+): BackupDraft {
   const { id, authority } = clusterIdentity(bundle);
   const { snapshot, history } = reading;
   const manifest = {
@@ -126,37 +146,5 @@ async function buildArchive(
     etcd: { revision: String(history.revision), objects: history.objects },
   } as const;
   const files = new Map([...(castle.files ?? [])].map(([name, { bytes }]) => [name, bytes]));
-  return sealBackup(
-    { manifest, snapshot, configuration: { spec, files, secrets } },
-    await deriveRecipient(identity),
-  );
-}
-
-/** Reads the backup back, so that broken storage is found now and not on the day of the restore. */
-async function storeVerified({ storage }: BackupRun, name: string, sealed: Uint8Array): Promise<void> {
-  await storage.write(name, sealed);
-  const stored = await storage.read(name);
-  if (stored !== undefined && sha256(stored) === sha256(sealed)) return;
-  throw new CastleError("backup/place", {
-    message: `${storage.description} did not store the backup correctly: ${name} ${stored === undefined ? "is not there" : "reads back differently"}`,
-    hint: "give another place: castle backup --to FOLDER",
-  });
-}
-
-async function applyRetention({
-  castle,
-  report,
-  storage,
-  retention,
-  now,
-}: BackupRun): Promise<readonly string[]> {
-  const names = findExpired(await readBackups(storage, castle.name), retention, now()).map(
-    ({ name }) => name,
-  );
-  if (names.length === 0) return names;
-  await runStep(report, { id: "retention", title: "Older backups deleted" }, async () => {
-    for (const name of names) await removeBackup(storage, name);
-    return { detail: `${names.length}` };
-  });
-  return names;
+  return { manifest, snapshot, configuration: { spec, files, secrets } };
 }

@@ -1,0 +1,58 @@
+import { randomUUID } from "node:crypto";
+import { createInterface } from "node:readline";
+import { CastleError } from "../errors/castle-error.ts";
+import { isFailure } from "../errors/failure.ts";
+import type { KubernetesApi } from "../kubernetes/api.ts";
+import type { Exec } from "../kubernetes/pod-exec.ts";
+import { STORAGE_NAMESPACE } from "./layout.ts";
+import { assertSucceeded, openInMover } from "./mover.ts";
+
+export interface LockedDisks {
+  readonly disks: readonly { readonly node: string; readonly disk: string }[];
+  readonly unreachable: readonly { readonly node: string; readonly reason: string }[];
+  release(): void;
+}
+
+const LOCK = { namespace: STORAGE_NAMESPACE, name: "backup" };
+
+/** Prints the disk's ID and waits. The ID is the target of a link, which takes no block and so fits on a full disk. */
+const HOLD = `[ -L disk-id ] || ln -s "$1" disk-id || true; readlink disk-id || echo "$1"; cat`;
+
+/**
+ * Excludes other backups, whose hooks and pruning would interfere. A lock ends with its connection.
+ * @throws CastleError backup/locked
+ */
+export async function lockDisks(
+  api: KubernetesApi,
+  nodes: readonly string[],
+  signal: AbortSignal,
+): Promise<LockedDisks> {
+  const held: Exec[] = [];
+  const release = () => held.forEach((exec) => exec.close());
+  const disks = [];
+  const unreachable = [];
+  // Always in the same order, so that one of two backups gets all locks.
+  for (const node of nodes.toSorted()) {
+    try {
+      const exec = await openInMover(api, { node, script: HOLD, args: [randomUUID()], lock: LOCK, signal });
+      held.push(exec);
+      const line = await createInterface({ input: exec.stdout })[Symbol.asyncIterator]().next();
+      if (line.done === true) assertSucceeded(node, await exec.finished);
+      else disks.push({ node, disk: line.value });
+    } catch (error) {
+      if (!isFailure(error) || error.code === "volume/busy") {
+        release();
+        throw isFailure(error) ? lockedError() : error;
+      }
+      unreachable.push({ node, reason: error.message });
+    }
+  }
+  return { disks, unreachable, release };
+}
+
+function lockedError(): CastleError {
+  return new CastleError("backup/locked", {
+    message: "Another backup of this castle is running",
+    hint: `run the command again when it has ended; kubectl -n ${STORAGE_NAMESPACE} get jobs shows a scheduled one`,
+  });
+}

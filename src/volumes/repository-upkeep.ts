@@ -1,0 +1,90 @@
+import { z } from "zod";
+import { readBackups } from "../backup/stored-backups.ts";
+import { ignoreFailure, isFailure } from "../errors/failure.ts";
+import type { KubernetesApi } from "../kubernetes/api.ts";
+import type { LockedDisks } from "./backup-lock.ts";
+import {
+  damagedRepositoryError,
+  describeRepository,
+  isInitialized,
+  listIds,
+  type VolumeRepository,
+} from "./repository.ts";
+import { removePartialUploads } from "./restic-folder.ts";
+import { type ResticCommand, runRestic } from "./restic.ts";
+
+/** A repository that no other backup is using. */
+export interface RepositorySession {
+  readonly api: KubernetesApi;
+  readonly repository: VolumeRepository;
+  readonly disks: LockedDisks["disks"];
+  readonly signal: AbortSignal;
+}
+
+/** Followed by the name of the backup's file. */
+export const BACKUP_TAG = "backup=";
+
+/** Runs a restic command that takes a lock. If it finds one, stale locks are removed and it runs again. */
+export async function runLocking(
+  { api, repository, disks, signal }: RepositorySession,
+  command: Omit<ResticCommand, "repository" | "signal">,
+): Promise<readonly unknown[]> {
+  const run = () => runRestic(api, { ...command, repository, signal });
+  return run().catch(async (error: unknown) => {
+    if (!isFailure(error) || error.code !== "backup/locked") throw error;
+    // Only the mover that took a recent lock can see that its process is gone.
+    for (const { node } of disks)
+      await runRestic(api, { repository, node, args: ["unlock"], signal }).catch(ignoreFailure);
+    return run();
+  });
+}
+
+/** Creates the repository on first use, and removes what a killed backup left in it. */
+export async function prepareRepository(
+  { api, repository, signal }: RepositorySession,
+  node: string,
+): Promise<void> {
+  const { storage, castle } = repository;
+  if ("folder" in storage.location) await removePartialUploads(describeRepository(repository));
+  if (await isInitialized(repository)) return;
+  const contents = await Promise.all([listIds(repository, "snapshots"), listIds(repository, "index")]);
+  if (contents.flat().length > 0) throw damagedRepositoryError(repository, "its file config is missing");
+  // An interrupted `init` leaves a key that encrypts nothing, and refuses to run beside it.
+  for (const id of await listIds(repository, "keys")) await storage.remove(`${castle}.volumes/keys/${id}`);
+  await runRestic(api, { repository, node, args: ["init"], signal });
+}
+
+const snapshotsShape = z.array(z.object({ id: z.string(), tags: z.array(z.string()).default([]) }));
+/** The IDs are part of a URL. */
+const FORGET_BATCH = 200;
+
+/** The snapshots of backups that were deleted or never finished. Snapshots that castle did not take are left out. */
+export async function findUnusedSnapshots(
+  { api, repository, signal }: RepositorySession,
+  node: string,
+): Promise<readonly string[]> {
+  const backups = await readBackups(repository.storage, repository.castle);
+  const used = new Set(backups.flatMap(({ volumes }) => volumes?.held ?? []).map(({ snapshot }) => snapshot));
+  if ((await listIds(repository, "snapshots")).every((id) => used.has(id))) return [];
+  const [listed] = await runRestic(api, { repository, node, args: ["snapshots", "--no-lock"], signal });
+  // The tag decides, because the list beside a backup may be missing.
+  const existing = new Set(backups.map(({ name }) => `${BACKUP_TAG}${name}`));
+  const isGone = (tag: string) => tag.startsWith(`${BACKUP_TAG}${repository.castle}-`) && !existing.has(tag);
+  return snapshotsShape
+    .parse(listed)
+    .flatMap(({ id, tags }) => (!used.has(id) && tags.some(isGone) ? id : []));
+}
+
+/** Deletes the snapshots, and the data that no other snapshot needs. */
+export async function pruneSnapshots(
+  session: RepositorySession,
+  node: string,
+  ids: readonly string[],
+): Promise<void> {
+  for (let start = 0; start < ids.length; start += FORGET_BATCH) {
+    await runLocking(session, {
+      node,
+      args: ["forget", "--prune", "--quiet", ...ids.slice(start, start + FORGET_BATCH)],
+    });
+  }
+}

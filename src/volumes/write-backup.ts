@@ -1,0 +1,215 @@
+import { type BackupDraft, sealBackup } from "../backup/archive.ts";
+import type { BackupVolumes } from "../backup/contents.ts";
+import { backupFileName, volumesFileName } from "../backup/file-name.ts";
+import { findExpired, findLastCopies, type Retention } from "../backup/retention.ts";
+import type { BackupStorage } from "../backup/storage/storage.ts";
+import { readBackups, removeBackup } from "../backup/stored-backups.ts";
+import { CastleError } from "../errors/castle-error.ts";
+import { isFailure } from "../errors/failure.ts";
+import { type Report, runStep } from "../journal/step.ts";
+import type { KubernetesApi } from "../kubernetes/api.ts";
+import { formatBytes } from "../support/format.ts";
+import { lockDisks } from "./backup-lock.ts";
+import { listForeignVolumes } from "./foreign.ts";
+import { findUnusedSnapshots, pruneSnapshots, type RepositorySession } from "./repository-upkeep.ts";
+import { damagedRepositoryError, listIds, type VolumeRepository } from "./repository.ts";
+import { snapshotVolumes } from "./snapshot-volumes.ts";
+
+interface BackupTarget {
+  readonly storage: BackupStorage;
+  readonly retention: Retention;
+  /** The age recipient that the file is encrypted for. */
+  readonly recipient: string;
+  readonly cluster?: Cluster | undefined;
+  readonly report: Report;
+  readonly now: () => Date;
+  readonly signal: AbortSignal;
+}
+
+interface Cluster {
+  readonly api: KubernetesApi;
+  /** The nodes with a data disk. */
+  readonly nodes: readonly string[];
+  /** Undefined if there are none. */
+  readonly repository?: VolumeRepository | undefined;
+}
+
+export interface WrittenBackup {
+  readonly name: string;
+  readonly bytes: number;
+  readonly volumes: BackupVolumes | undefined;
+  /** Names of the older backups that were deleted by the retention rules. */
+  readonly removed: readonly string[];
+}
+
+/**
+ * Backs up the volumes, then writes the backup's file: only with that does the backup exist. Then the retention rules
+ * delete older backups. The caller reports `volumes.missing`.
+ * @throws CastleError backup/…
+ */
+export async function writeBackup(target: BackupTarget, draft: BackupDraft): Promise<WrittenBackup> {
+  const { cluster, signal } = target;
+  const name = backupFileName({ castle: draft.manifest.castle, taken: new Date(draft.manifest.taken) });
+  const foreign = await findForeign(target);
+  if (cluster?.repository === undefined) {
+    return commit(
+      target,
+      draft,
+      name,
+      foreign.length === 0 ? undefined : { held: [], missing: [], disks: [], foreign },
+    );
+  }
+  const { api, nodes, repository } = cluster;
+  const locked = await lockDisks(api, nodes, signal);
+  try {
+    const session = { api, repository, disks: locked.disks, signal };
+    const { volumes } = await backUpVolumes(target.report, session, name, locked.unreachable);
+    const written = await commit(target, draft, name, { ...volumes, foreign });
+    await pruneRepository(target, session);
+    return written;
+  } finally {
+    locked.release();
+  }
+}
+
+/** A castle without quorum can be backed up, although its API does not answer. */
+const FOREIGN_TIMEOUT_MS = 5_000;
+
+async function findForeign({ cluster, report, signal }: BackupTarget): Promise<BackupVolumes["foreign"]> {
+  if (cluster === undefined) return [];
+  try {
+    const found = await listForeignVolumes(
+      cluster.api,
+      AbortSignal.any([signal, AbortSignal.timeout(FOREIGN_TIMEOUT_MS)]),
+    );
+    return found.map(({ claim, storageClass }) => ({ claim, storageClass }));
+  } catch (error) {
+    if (!(error instanceof CastleError) || signal.aborted) throw error;
+    report({
+      type: "warning",
+      message:
+        "The Kubernetes API does not list the volumes of other storage classes; the backup holds none of them",
+    });
+    return [];
+  }
+}
+
+function backUpVolumes(
+  report: Report,
+  session: RepositorySession,
+  backup: string,
+  unreachable: Readonly<BackupVolumes["missing"]>,
+) {
+  const id = "backup-volumes";
+  return runStep(report, { id, title: "Volumes backed up" }, async () => {
+    const onProgress = (message: string) => report({ type: "progress", id, message });
+    const { held, missing: failed } = await snapshotVolumes({ ...session, backup, onProgress });
+    const stored = await listIds(session.repository, "snapshots");
+    const lost = held.find(({ snapshot }) => !stored.includes(snapshot));
+    if (lost !== undefined)
+      throw damagedRepositoryError(session.repository, `it lacks the new snapshot of ${lost.claim}`);
+    const missing = [...unreachable, ...failed];
+    const disks = session.disks.flatMap(({ node, disk }) =>
+      missing.some((one) => one.node === node) ? [] : disk,
+    );
+    return {
+      volumes: { held, missing, disks },
+      detail: summarizeVolumes({ held, missing }),
+      incomplete: missing.length > 0,
+    };
+  });
+}
+
+/** "2 volumes (1.5 GiB)" */
+export function summarizeVolumes({ held, missing }: Pick<BackupVolumes, "held" | "missing">): string {
+  const size = formatBytes(held.reduce((sum, { bytes }) => sum + bytes, 0));
+  return `${held.length} volume${held.length === 1 ? "" : "s"} (${size}${missing.length === 0 ? "" : ", incomplete"})`;
+}
+
+export function describeMissing({ node, claim, reason }: BackupVolumes["missing"][number]): string {
+  return `${claim ?? "the volumes"} on ${node}: ${reason}`;
+}
+
+async function commit(
+  target: BackupTarget,
+  draft: BackupDraft,
+  name: string,
+  volumes: BackupVolumes | undefined,
+): Promise<WrittenBackup> {
+  const { storage, report, recipient } = target;
+  const { bytes } = await runStep(
+    report,
+    { id: "keep", title: `Backup kept in ${storage.description}` },
+    async () => {
+      const sealed = await sealBackup({ ...draft, manifest: { ...draft.manifest, volumes } }, recipient);
+      if (volumes !== undefined)
+        await storeVerified(
+          storage,
+          volumesFileName(name),
+          Buffer.from(`${JSON.stringify(volumes, undefined, 2)}\n`),
+        );
+      await storeVerified(storage, name, sealed);
+      return { bytes: sealed.byteLength, detail: name };
+    },
+  );
+  return { name, bytes, volumes, removed: await applyRetention(target, draft.manifest.castle, name) };
+}
+
+/** Reads the file back, so that broken storage is found now and not on the day of the restore. */
+async function storeVerified(storage: BackupStorage, name: string, content: Uint8Array): Promise<void> {
+  await storage.write(name, content);
+  const stored = await storage.read(name);
+  if (stored?.equals(content) === true) return;
+  throw new CastleError("backup/place", {
+    message: `${storage.description} did not store the backup correctly: ${name} ${stored === undefined ? "is not there" : "reads back differently"}`,
+    hint: "give another place: castle backup --to FOLDER",
+  });
+}
+
+/** @param written stays, even if another clock has dated a backup later */
+async function applyRetention(
+  { report, storage, retention, now }: BackupTarget,
+  castle: string,
+  written: string,
+): Promise<readonly string[]> {
+  const backups = await readBackups(storage, castle);
+  const names: string[] = [];
+  for (const backup of findExpired(backups, retention, now()).filter(({ name }) => name !== written)) {
+    const claims = findLastCopies(backup, backups);
+    if (claims.length === 0) names.push(backup.name);
+    else {
+      report({
+        type: "warning",
+        message: `${backup.name} has expired but stays: no newer backup has read ${claims.join(", ")} from the same disk`,
+        hint: `delete that file in ${storage.description} when you no longer need its data`,
+      });
+    }
+  }
+  if (names.length === 0) return names;
+  await runStep(report, { id: "retention", title: "Older backups deleted" }, async () => {
+    for (const name of names) await removeBackup(storage, name);
+    return { detail: `${names.length}` };
+  });
+  return names;
+}
+
+/** The backup exists by now, so a failure is only a warning. */
+async function pruneRepository(
+  { report, retention }: BackupTarget,
+  session: RepositorySession,
+): Promise<void> {
+  const node = session.disks[0]?.node;
+  if (node === undefined || (retention.count ?? retention.days) === undefined) return;
+  await runStep(report, { id: "prune-volumes", title: "Unused volume snapshots deleted" }, async () => {
+    try {
+      const unused = await findUnusedSnapshots(session, node);
+      await pruneSnapshots(session, node, unused);
+      return { detail: `${unused.length}` };
+    } catch (error) {
+      if (!isFailure(error)) throw error;
+      const { message, hint } = error;
+      report({ type: "warning", message, ...(hint === undefined ? {} : { hint }) });
+      return { detail: "left for the next backup", incomplete: true };
+    }
+  });
+}
