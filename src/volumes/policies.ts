@@ -66,7 +66,7 @@ const KEPT_VOLUMES: Policy = {
     {
       expression: `object == null || ${[
         "?claimRef.name",
-        "?claimRef.__namespace__",
+        "?claimRef.namespace",
         "?storageClassName",
         "persistentVolumeReclaimPolicy",
       ]

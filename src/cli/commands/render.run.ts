@@ -1,5 +1,6 @@
 import { chmod, mkdir } from "node:fs/promises";
 import { join, resolve } from "node:path";
+import { stringify } from "yaml";
 import type { CastleContext } from "../../context/context.ts";
 import { findInfrastructure } from "../../context/infrastructure.ts";
 import { openCastleParts, provideManifests } from "../../context/parts.ts";
@@ -19,8 +20,11 @@ import { renderManifests } from "../../lifecycle/platform/gitops/manifests.ts";
 import { ensureIdentity } from "../../lifecycle/up/identity.ts";
 import { renderBootstrap } from "../../lifecycle/up/pod-network/render.ts";
 import type { Castle } from "../../spec/castle.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
+import { loadAgent } from "../../volumes/agent-bundle.ts";
+import { buildStorageObjects, NAMESPACE_OBJECT } from "../../volumes/manifests.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 
@@ -55,6 +59,7 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
     ["talosconfig", lanTalosconfig(castle, configs.talosconfig).reveal()],
     ["README.md", renderReadme(castle, trust.kind === "certificate")],
     ...renderBootstrap(castle).files,
+    ...(await renderStorageFiles(castle)),
     ...(await renderPlatformFiles(castleContext, infrastructure)),
   ]);
   await Promise.all([...contents].map(([name, content]) => writeFileAtomic(join(folder, name), content)));
@@ -64,6 +69,17 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
     text: `Wrote ${contents.size} files to ${to}, readable only by you because they contain the castle's secrets. ${join(to, "README.md")} explains how to use them`,
   };
 });
+
+async function renderStorageFiles(castle: Castle): Promise<readonly (readonly [string, string])[]> {
+  const nodes = listStorageNodes(castle);
+  if (nodes.length === 0) return [];
+  const objects = [NAMESPACE_OBJECT, ...buildStorageObjects(nodes, await loadAgent("binder"))];
+  const documents = objects.map((object) =>
+    stringify(object, { compat: "yaml-1.1", aliasDuplicateObjects: false }),
+  );
+  const note = "# For reference. The provisioner starts only after castle up has looked for existing data.\n";
+  return [["storage/manifests.yaml", note + documents.join("---\n")]];
+}
 
 /** The files that `castle up` commits. None for a lab that never had a platform, because its addresses are unknown. */
 async function renderPlatformFiles(

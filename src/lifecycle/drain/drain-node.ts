@@ -7,6 +7,8 @@ import { drainIngressFirst } from "./ingress-first.ts";
 import { cordonNode, uncordonNode } from "./cordon.ts";
 import { listHealthyBudgets, listNodeBudgets, type NodeBudget } from "./disruption-budgets.ts";
 import { isSingleNode } from "../../spec/workload-nodes.ts";
+import { formatClaim } from "../../volumes/layout.ts";
+import { listPersistentVolumes } from "../../volumes/persistent-volumes.ts";
 
 type DrainRun = Pick<CastleRun, "signal" | "timeout" | "report" | "ignoredBudgets" | "healthyBudgets"> & {
   readonly castle: Pick<CastleRun["castle"], "nodes">;
@@ -50,6 +52,7 @@ async function drainNode(run: DrainRun, api: KubernetesApi, name: string): Promi
     report({ type: "warning", message: `${name} is not Ready, so it is not drained` });
     return;
   }
+  await warnOfPinnedPods(run, api, name);
   const selectOverridden = async (refused: readonly string[]) => {
     const budgets = await listNodeBudgets(api, name, signal);
     const kept = isSingleNode(run.castle)
@@ -73,6 +76,22 @@ async function drainNode(run: DrainRun, api: KubernetesApi, name: string): Promi
   };
   const left = await drainIngressFirst(api, name, { timeout, signal, selectOverridden });
   if (left.length > 0) throw blockedError(run, name, left, await listNodeBudgets(api, name, signal));
+}
+
+async function warnOfPinnedPods(
+  { castle, report, signal }: DrainRun,
+  api: KubernetesApi,
+  name: string,
+): Promise<void> {
+  if (castle.nodes.find((node) => node.name === name)?.storage === undefined) return;
+  const claims = (await listPersistentVolumes(api, signal))
+    .filter(({ node, claimUid }) => node === name && claimUid !== undefined)
+    .map(({ claim }) => formatClaim(claim));
+  if (claims.length === 0) return;
+  report({
+    type: "warning",
+    message: `Pods that use ${claims.join(", ")} are stopped until ${name} is back, because their data is on its disk`,
+  });
 }
 
 function blockedError(

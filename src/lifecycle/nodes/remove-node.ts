@@ -14,6 +14,7 @@ import { assertQuorumSafe } from "../infrastructure/etcd/quorum-guard.ts";
 import { createTerraform } from "../infrastructure/machines.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { forgetInDiscovery } from "../infrastructure/discovery.ts";
+import { shutDownStorageNodes } from "../infrastructure/shut-down.ts";
 import { drainIngressFirst } from "../drain/ingress-first.ts";
 import { isFailure } from "../../errors/failure.ts";
 
@@ -51,6 +52,7 @@ export async function removeNode(run: CastleRun, access: ClusterAccess, node: Ca
       removeFromEtcd(run, access, node, isAlive),
     );
   }
+  if (isAlive) await shutDownStorageNodes(run, [node]);
   await runStep(run.report, { id: `node-${name}`, title: `${name}: Node deleted` }, () =>
     deleteKubernetesNode(run, access, name),
   );

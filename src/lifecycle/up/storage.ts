@@ -32,10 +32,12 @@ import { bindVolume, listPersistentVolumes } from "../../volumes/persistent-volu
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 
+type StorageRun = Pick<CastleRun, "castle" | "report" | "restoreVolumes" | "signal" | "snapshot" | "timeout">;
+
 const STEP = { id: "storage", title: "Storage class and volumes" };
 
 /** Installs the storage class and binds claims to the data on the disks, or removes a class that the spec no longer has. */
-export async function reconcileStorage(run: CastleRun, kubeconfig: Secret): Promise<void> {
+export async function reconcileStorage(run: StorageRun, kubeconfig: Secret): Promise<void> {
   const api = new KubernetesApi(kubeconfig);
   try {
     if (listStorageNodes(run.castle).length > 0)
@@ -46,7 +48,7 @@ export async function reconcileStorage(run: CastleRun, kubeconfig: Secret): Prom
   }
 }
 
-async function installStorage(run: CastleRun, api: KubernetesApi): Promise<{ detail: string }> {
+async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ detail: string }> {
   const { castle, report, signal } = run;
   const nodes = listStorageNodes(castle).map(({ name }) => name);
   const objects = buildStorageObjects(listStorageNodes(castle), await loadAgent("binder"));
@@ -107,7 +109,7 @@ async function isRolledOut(api: KubernetesApi, workload: string, signal: AbortSi
 }
 
 function waitForWorkload<T>(
-  run: CastleRun,
+  run: StorageRun,
   api: KubernetesApi,
   name: string,
   check: () => Promise<T | undefined>,
@@ -150,7 +152,7 @@ async function listClasses(api: KubernetesApi, signal: AbortSignal) {
   return (await readResource(api, { path: "/apis/storage.k8s.io/v1/storageclasses", shape, signal })).items;
 }
 
-async function warnOfOtherDefaults({ report, signal }: CastleRun, api: KubernetesApi): Promise<void> {
+async function warnOfOtherDefaults({ report, signal }: StorageRun, api: KubernetesApi): Promise<void> {
   for (const { metadata } of await listClasses(api, signal)) {
     if (metadata.name === STORAGE_CLASS || metadata.annotations[DEFAULT_CLASS] !== "true") continue;
     report({
@@ -162,7 +164,7 @@ async function warnOfOtherDefaults({ report, signal }: CastleRun, api: Kubernete
 }
 
 /** The class is deleted last, so that the next run finishes an interrupted removal. */
-async function removeStorage({ report, signal }: CastleRun, api: KubernetesApi): Promise<void> {
+async function removeStorage({ report, signal }: StorageRun, api: KubernetesApi): Promise<void> {
   if (!(await listClasses(api, signal)).some(({ provisioner }) => provisioner === PROVISIONER_NAME)) return;
   await runStep(report, STEP, async () => {
     const resources = new Resources(api);

@@ -1,0 +1,40 @@
+import { ignoreFailure } from "../../errors/failure.ts";
+import { runStep } from "../../journal/step.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { tryPoll } from "../../support/poll.ts";
+import { shutdown } from "../../talos/machine.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { type ClusterAccess, withClusterAccess } from "./cluster-access.ts";
+
+const REQUEST_TIMEOUT_MS = 10_000;
+
+/**
+ * Stops the pods and flushes the data disks of machines that are about to be deleted, because deleting cuts the power.
+ * A node that does not answer is only reported.
+ */
+export async function shutDownStorageNodes(run: CastleRun, nodes: readonly CastleNode[]): Promise<void> {
+  const withDisk = nodes.filter(({ storage }) => storage !== undefined);
+  if (withDisk.length === 0 || (await run.store.get("talosconfig")) === undefined) return;
+  await withClusterAccess(run, (access) =>
+    Promise.all(withDisk.map((node) => shutDownNode(run, access, node))),
+  );
+}
+
+async function shutDownNode(
+  run: CastleRun,
+  { clients, power }: ClusterAccess,
+  node: CastleNode,
+): Promise<void> {
+  const { report, signal, timeout } = run;
+  const isOff = async () => ((await power.state(node)) === "running" ? undefined : true);
+  if (await isOff()) return;
+  const stop = async () => {
+    await shutdown(await clients.trusted(node), { signal, deadline: REQUEST_TIMEOUT_MS });
+    return tryPoll(isOff, { interval: 500, timeout, signal });
+  };
+  await runStep(report, { id: `shutdown-${node.name}`, title: `${node.name}: shut down` }, async () =>
+    (await stop().catch(ignoreFailure))
+      ? undefined
+      : { detail: "it did not respond, so its power is cut", incomplete: true },
+  );
+}
