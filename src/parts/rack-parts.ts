@@ -22,8 +22,12 @@ export function rackParts(
 }
 
 /** The programs that castle calls for a castle on a rack, each where this machine's PATH has none that fits. */
-export function rackPrograms({ sites = [] }: Pick<Castle, "sites">): readonly string[] {
-  return ["talosctl", "kubectl", ...(sites.length === 0 ? [] : ["hugo"])];
+export function rackPrograms({
+  sites = [],
+  nodes = [],
+}: Partial<Pick<Castle, "sites" | "nodes">>): readonly string[] {
+  const hasDisks = nodes.some(({ storage }) => storage !== undefined);
+  return ["talosctl", "kubectl", ...(sites.length === 0 ? [] : ["hugo"]), ...(hasDisks ? ["restic"] : [])];
 }
 
 /** Whether castle installs the pod network from a chart. */

@@ -26,6 +26,7 @@ const SINGLE_NAMES = [
   "sops-own-keys",
   "monitoring-webhook",
   "begun-restore",
+  "external-volumes",
 ] as const;
 
 /** Others may lie beside them: a newer castle's, or a person's. */

@@ -98,7 +98,9 @@ function findServer({ spec: { nfs, iscsi, csi } }: VolumeObject): string {
 }
 
 async function listServiceAddresses(api: Api, signal: AbortSignal): Promise<readonly string[]> {
-  const shape = z.object({ items: z.array(z.object({ spec: z.object({ clusterIP: z.string().optional() }) })) });
+  const shape = z.object({
+    items: z.array(z.object({ spec: z.object({ clusterIP: z.string().optional() }) })),
+  });
   const { items } = await readResource(api, { path: "/api/v1/services", shape, signal });
   return items.flatMap(({ spec }) => spec.clusterIP ?? []);
 }
@@ -119,8 +121,11 @@ export async function listLostVolumes(
   const replicas = nodes !== undefined && hasLonghorn ? await listHealthyReplicas(api, signal) : [];
   const isLost = ({ csi, nodeAffinity }: VolumeObject["spec"]) => {
     if (nodes === undefined) return true;
-    const holders = replicas.filter(({ volumeName }) => volumeName === csi?.volumeHandle).map(({ nodeID }) => nodeID);
-    const pins = nodeAffinity?.required.nodeSelectorTerms.flatMap((term) => term.matchExpressions ?? []) ?? [];
+    const holders = replicas
+      .filter(({ volumeName }) => volumeName === csi?.volumeHandle)
+      .map(({ nodeID }) => nodeID);
+    const pins =
+      nodeAffinity?.required.nodeSelectorTerms.flatMap((term) => term.matchExpressions ?? []) ?? [];
     return [holders, ...pins.map(({ values = [] }) => values)].some(
       (names) => names.length > 0 && names.every((name) => nodes.includes(name)),
     );
@@ -135,5 +140,7 @@ async function listHealthyReplicas(api: Api, signal: AbortSignal) {
   const spec = z.object({ volumeName: text, nodeID: text, healthyAt: text, failedAt: text });
   const shape = z.object({ items: z.array(z.object({ spec })) });
   const list = await readIfExists(api, { path: "/apis/longhorn.io/v1beta2/replicas", shape, signal });
-  return (list?.items ?? []).map((item) => item.spec).filter(({ healthyAt, failedAt }) => healthyAt !== "" && failedAt === "");
+  return (list?.items ?? [])
+    .map((item) => item.spec)
+    .filter(({ healthyAt, failedAt }) => healthyAt !== "" && failedAt === "");
 }

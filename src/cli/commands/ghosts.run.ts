@@ -21,6 +21,7 @@ import { formatElapsed } from "../../support/format.ts";
 import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
+import { addLostVolumes, findLostVolumes } from "../lost-volumes.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 
 interface GhostsFlags extends FileFlags, OutputFlags, YesFlags {
@@ -82,7 +83,11 @@ async function cureCastleGhosts(
   if (needed) {
     // A cure may wipe a node and configure it again.
     await assertConfigsValid(context);
-    await confirm(context, yes, describeCures(scan));
+    const wiped = scan.ghosts
+      .flatMap(({ curable, cures }) => (curable ? cures : []))
+      .flatMap((cure) => (cure.kind === "wipe-etcd" || cure.kind === "reprovision" ? cure.node : []));
+    const lost = await findLostVolumes(context, wiped);
+    await confirm(context, yes, addLostVolumes(context, yes, describeCures(scan), lost));
   }
   const { cured, left, waiting } = needed
     ? await changeCastle(context, { verb: "ghosts", timeout }, (run) => cureGhosts(run, sources))

@@ -40,6 +40,7 @@ import { confirm } from "../confirm.ts";
 import { confirmDeletion } from "../confirm-deletion.ts";
 import type { Context } from "../context.ts";
 import type { YesFlags } from "../flags.ts";
+import { addLostVolumes, findLostVolumes } from "../lost-volumes.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import { readScaleRequest, type ScaleRequestFlags } from "./scale-request.ts";
 import { formatUpResult, type RaiseFlags, runUp } from "./up.run.ts";
@@ -99,10 +100,9 @@ export const shift = createCommand((context, flags: ShiftFlags) => {
     verb: "shift",
     resolve: (run, source) => planShiftEdit(run, source, { to, pool }),
     plan: planShift,
-    describeLoss: ({ machines, lost }, { name, nodes }) => {
+    describeLoss: ({ machines }, { name, nodes }) => {
       if (machines.length === 0) return undefined;
-      const volumes = lost.length === 0 ? "" : `lose the persistent volumes ${lost.join(", ")}, `;
-      return `${volumes}wipe all ${nodes.length} nodes of castle ${name} and raise it again at ${to}`;
+      return `wipe all ${nodes.length} nodes of castle ${name} and raise it again at ${to}`;
     },
     operation: shiftCastle,
   });
@@ -112,7 +112,8 @@ export const resetNodes = createCommand(async (context, { file, yes, dryRun, tim
   const castleContext = await loadCastle(context, file);
   if (dryRun) return previewChange(castleContext, "reset", planReset);
   const { castle } = castleContext;
-  await confirm(context, yes, `wipe all ${castle.nodes.length} nodes of castle ${castle.name}`);
+  const what = `wipe all ${castle.nodes.length} nodes of castle ${castle.name}`;
+  await confirm(context, yes, addLostVolumes(context, yes, what, await findLostVolumes(castleContext)));
   const outcomes = await changeCastle(castleContext, { verb: "reset", timeout }, (run) => reset(run));
   const nodes = Object.entries(outcomes).map(([name, outcome]) => ({ name, outcome }));
   return {
@@ -127,10 +128,11 @@ export const rebuildCastle = createCommand(async (context, flags: RebuildFlags) 
   if (flags.dryRun) return previewChange(castleContext, "rebuild", planRebuild);
   const { name, nodes } = castleContext.castle;
   const secrets = flags.newIdentity ? " with new secrets" : "";
+  const what = `wipe all ${nodes.length} nodes of castle ${name} and raise it again${secrets}`;
   await confirm(
     context,
     flags.yes,
-    `wipe all ${nodes.length} nodes of castle ${name} and raise it again${secrets}`,
+    addLostVolumes(context, flags.yes, what, await findLostVolumes(castleContext)),
   );
   const raised = await runUp(castleContext, "rebuild", flags, async (run) => {
     await assertNoHandEdits(run);
@@ -171,7 +173,13 @@ async function changeNodes<Target extends CastleNode | SpecEdit>(
   if (flags.dryRun) return formatNodeChange(castle, verb, plan);
   assertAllowed(plan);
   const loss = change.describeLoss(plan, castle);
-  if (loss !== undefined) await confirmDeletion(context, flags.yes, loss, plan.extraDisks);
+  if (loss !== undefined)
+    await confirmDeletion(
+      context,
+      flags.yes,
+      addLostVolumes(context, flags.yes, loss, plan.lost),
+      plan.extraDisks,
+    );
   const start = performance.now();
   const { result, warnings } = await runUp(castleContext, verb, flags, async (run) => {
     await assertNoHandEdits(run);

@@ -1,12 +1,14 @@
 import { withKubernetesApi } from "../../context/access.ts";
 import type { CastleContext } from "../../context/context.ts";
-import { requireInfrastructure } from "../../context/infrastructure.ts";
+import { findInfrastructure, requireInfrastructure } from "../../context/infrastructure.ts";
 import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { type ClusterSecret, listCastleSecrets } from "../../kubernetes/castle-secrets.ts";
 import { castleHome } from "../../lifecycle/home.ts";
 import { withLocalLock } from "../../lifecycle/lock/local-lock.ts";
+import { queryRunningCluster } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { saveExternalVolumes } from "../../lifecycle/volumes/external-volumes.ts";
 import { saveNewCertificates } from "../../lifecycle/platform/certificates/saved-certificates.ts";
 import { siteIssuer } from "../../platform/issuers.ts";
 import { listOwnRecipients, OWN_KEYS } from "../../secrets/own-keys.ts";
@@ -93,6 +95,7 @@ export const syncSecrets = createCommand(async (context, { file }: FileFlags & O
     const written = await store.sync();
     const certificates = await saveClusterCertificates(castleContext, store);
     const names = [...written, ...certificates.map((host) => `certificate-${host}`)];
+    if (await saveClusterVolumes(castleContext, store)) names.push("external-volumes");
     return {
       kind: "SecretsSynced",
       data: { castle: castle.name, store: store.description, written: names },
@@ -103,6 +106,15 @@ export const syncSecrets = createCommand(async (context, { file }: FileFlags & O
     };
   });
 });
+
+async function saveClusterVolumes(context: CastleContext, store: SecretStore): Promise<boolean> {
+  const infrastructure = await findInfrastructure(context);
+  if (infrastructure === undefined) return false;
+  const run = { infrastructure, store, signal: context.signal };
+  return (
+    (await queryRunningCluster(run, (api, signal) => saveExternalVolumes({ store, signal }, api))) === true
+  );
+}
 
 /** If the castle does not answer, the next run saves its certificates. */
 async function saveClusterCertificates(

@@ -16,7 +16,7 @@ const syncCommand = buildCommand({
   docs: {
     brief: "Write missing secrets to the secret store",
     fullDescription:
-      "Writes secrets that were kept on this machine while the store did not answer, and certificates that the cluster has renewed. If the store has lost everything of the castle, writes all that this machine has. Never overwrites secrets of another castle.",
+      "Writes secrets that were kept on this machine while the store did not answer, certificates that the cluster has renewed, and its external PersistentVolumes. If the store has lost everything of the castle, writes all that this machine has. Never overwrites secrets of another castle.",
   },
   parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
   loader: async () => (await import("./secrets.run.ts")).syncSecrets,

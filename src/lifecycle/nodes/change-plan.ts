@@ -7,14 +7,18 @@ import { controlPlanes } from "../../spec/control-planes.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { queryOwnership } from "../../talos/node-ownership.ts";
 import { type EtcdMembership, readEtcdMembership, findMember } from "../infrastructure/etcd/membership.ts";
-import { type ClusterAccess, withClusterAccess } from "../infrastructure/cluster-access.ts";
+import {
+  type ClusterAccess,
+  queryRunningCluster,
+  withClusterAccess,
+} from "../infrastructure/cluster-access.ts";
 import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
 import { findAddedNodes, findRemovedNodes, includePruned } from "./scale.ts";
 import { type OccupiedAddress, findOccupiedAddresses } from "./occupied-addresses.ts";
 import { type ChangedRecord, findChangedRecords } from "../platform/dns-records.ts";
-import { changesNodeAddresses, listPersistentVolumes } from "./shift.ts";
+import { changesNodeAddresses } from "./shift.ts";
 import type { SpecEdit } from "./spec-edit.ts";
-import { isFailure } from "../../errors/failure.ts";
+import { listLostVolumes } from "../../volumes/foreign.ts";
 
 export interface PlannedMachine {
   readonly name: string;
@@ -55,7 +59,7 @@ export async function planReplace(run: CastleRun, node: CastleNode): Promise<Nod
     { node, kind: "add" },
   ]);
   const machines = [{ name: node.name, address: node.address, change: "made anew" as const }];
-  return { ...NOTHING, machines, votes, allowed: allowed(votes) };
+  return { ...NOTHING, ...(await planVolumesLost(run, [node])), machines, votes, allowed: allowed(votes) };
 }
 
 export async function planScale(listed: CastleRun, edit: SpecEdit): Promise<NodeChangePlan> {
@@ -68,6 +72,7 @@ export async function planScale(listed: CastleRun, edit: SpecEdit): Promise<Node
   ]);
   return {
     ...NOTHING,
+    ...(await planVolumesLost(run, removed)),
     edit: lineDifference(edit.before, edit.text),
     machines: [...removed.map(planMachine("deleted")), ...added.map(planMachine("made"))],
     votes,
@@ -143,12 +148,9 @@ async function hasCredentials({ store }: CastleRun): Promise<boolean> {
 
 /** What is lost when all disks are wiped. */
 async function planWipeLosses(run: CastleRun, access: ClusterAccess) {
-  const [votes, { lost, notes }] = await Promise.all([
-    planVotesLost(run, access),
-    listLostVolumes(run, access),
-  ]);
+  const [votes, { lost, notes }] = await Promise.all([planVotesLost(run, access), planVolumesLost(run)]);
   const summary =
-    "All that etcd and the nodes' disks hold is lost; secrets and certificates stay in the store.";
+    "All that etcd and the nodes' system disks hold is lost; secrets and certificates stay in the store.";
   return { votes, lost, notes: [summary, ...notes] };
 }
 
@@ -159,14 +161,14 @@ async function planVotesLost(run: CastleRun, { clients }: ClusterAccess): Promis
   return judged === undefined ? [] : [{ what: "every node is wiped", judged }];
 }
 
-async function listLostVolumes(run: CastleRun, { api }: ClusterAccess) {
-  if (api === undefined) return { lost: [], notes: [] };
-  try {
-    return { lost: await listPersistentVolumes(api, run.signal), notes: [] };
-  } catch (error) {
-    if (!isFailure(error)) throw error;
-    return { lost: [], notes: [`Persistent volumes could not be listed: ${error.message}`] };
-  }
+/** @param nodes undefined: all */
+async function planVolumesLost(run: CastleRun, nodes?: readonly CastleNode[]) {
+  if (nodes?.length === 0 || (await run.store.get("kubeconfig")) === undefined)
+    return { lost: [], notes: [] };
+  const names = nodes?.map(({ name }) => name);
+  const lost = await queryRunningCluster(run, (api, signal) => listLostVolumes(api, signal, names));
+  if (lost !== undefined) return { lost, notes: [] };
+  return { lost: [], notes: ["Persistent volumes could not be listed: the Kubernetes API does not answer."] };
 }
 
 interface MembershipChange {

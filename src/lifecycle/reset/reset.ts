@@ -10,6 +10,8 @@ import { forgetCastle } from "../infrastructure/discovery.ts";
 import { readEtcdMembership } from "../infrastructure/etcd/membership.ts";
 import { waitUntilWiped, type NodeContent, waitForNode, wipeNode } from "./wipe-node.ts";
 import { PowerControl } from "../infrastructure/power-control.ts";
+import { saveVolumesBeforeWipe } from "../volumes/external-volumes.ts";
+import { detachCsiDisks } from "../volumes/proxmox-csi.ts";
 
 /** The outcome for each node, by its name. */
 export type ResetOutcome = Readonly<Record<string, (typeof OUTCOMES)[NodeContent]>>;
@@ -53,6 +55,7 @@ export async function reset(original: CastleRun): Promise<ResetOutcome> {
       };
     });
     const ours = castle.nodes.filter(({ name }) => found.get(name) === "ours");
+    await saveVolumesBeforeWipe(run, ours.length > 0);
     await runStep(report, { id: "wipe", title: "Every node wiped, all at once" }, async () => {
       await all(...ours.map((node) => wipeNode({ run, clients, power }, node)));
       return { detail: ours.length === 0 ? "all were empty already" : `${ours.length} wiped` };
@@ -62,6 +65,7 @@ export async function reset(original: CastleRun): Promise<ResetOutcome> {
       await all(...machines.map((node) => waitUntilWiped({ run, clients, power }, node)));
       return { detail: "maintenance mode, no configuration" };
     });
+    await detachCsiDisks(run);
     await runStep(report, { id: "forget", title: "Forgotten by discovery" }, () => forgetCastle(run));
   } finally {
     clients.close();

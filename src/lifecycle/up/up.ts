@@ -40,6 +40,7 @@ import { reconcileStorage } from "./storage.ts";
 import { watchConsoles } from "./watch-consoles.ts";
 import { pushImages } from "./own-images.ts";
 import { describeApiAddress } from "../../spec/control-planes.ts";
+import { restoreExternalVolumes, saveExternalVolumes } from "../volumes/external-volumes.ts";
 
 /** Milliseconds from the start of `up` to each milestone. */
 export interface UpResult {
@@ -132,14 +133,17 @@ async function raise(original: CastleRun): Promise<UpResult> {
       return ready;
     });
     // Until then, more work for a new API server delays its controllers, which give up after ten seconds.
-    const whenAdmitting = () => arrival.then(({ admission }) => admission).then(() => access);
+    const admitting = arrival.then(({ admission }) => admission).then(() => access);
+    const external = admitting
+      .then((kubeconfig) => restoreExternalVolumes(run, kubeconfig))
+      .then(() => access);
     const storage = nodes.then(async () => reconcileStorage(run, await access));
     // Restoring volumes may take hours, and workloads wait for them.
     const runnable = run.restoreVolumes === undefined ? nodes : storage;
     const platformInstall =
       preparation === undefined
         ? undefined
-        : installPlatform(run, preparation, { access: whenAdmitting(), nodes: runnable }, elapsed);
+        : installPlatform(run, preparation, { access: external, nodes: runnable }, elapsed);
     await all(
       runStep(report, { id: "etcd", title: "etcd: every control plane a voter" }, () =>
         waitForVoters(run, nodeClients),
@@ -152,6 +156,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
         return undefined;
       }),
       nodes,
+      external,
       storage,
       ...(platformInstall === undefined ? [] : [platformInstall]),
     );
@@ -167,7 +172,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
         return waitUntilHealthy(run, { ...sources, kubeconfig: await access });
       });
     await markCompleted(run);
-    await reportApplications(run, await access);
+    await reviewWorkloads(run, await access);
     return {
       machines: machinesAt,
       configured: await configured,
@@ -225,10 +230,12 @@ async function resumeCluster(run: CastleRun, access: Secret): Promise<void> {
   await withApiRetry(run, () => new FluxWatcher(api, run.signal).retryPulls()).finally(() => api.close());
 }
 
-async function reportApplications(run: CastleRun, access: Secret): Promise<void> {
-  if (run.castle.gitops === undefined || run.isRestore === true) return;
+async function reviewWorkloads(run: CastleRun, access: Secret): Promise<void> {
   const api = new KubernetesApi(access);
-  await warnOfUnreadyApps(run, api).finally(() => api.close());
+  await Promise.all([
+    withApiRetry(run, () => saveExternalVolumes(run, api)),
+    run.castle.gitops === undefined || run.isRestore === true ? undefined : warnOfUnreadyApps(run, api),
+  ]).finally(() => api.close());
 }
 
 /** A lab creates its certificate authority with the platform, after this run has read the lab's state. */

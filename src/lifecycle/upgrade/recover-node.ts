@@ -3,7 +3,7 @@ import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { readBootId } from "../../talos/upgrade.ts";
-import { listLocalVolumes } from "./local-volumes.ts";
+import { listLostVolumes } from "../../volumes/foreign.ts";
 import { type RestartContext, waitForSystem } from "./restart-node.ts";
 import type { TalosInstaller } from "./talos-installer.ts";
 
@@ -40,7 +40,7 @@ export async function recoverNode(
   const failure = await rollBack(context, node, from);
   if (failure === undefined)
     throw endError(node, `${name} did not work with Talos ${to}, and runs ${from} again`);
-  const volumes = await listLocalVolumes(api, name, run.signal);
+  const volumes = await listLostVolumes(api, run.signal, [name]);
   if (volumes.length > 0) {
     throw new CastleError("lifecycle/upgrade-failed", {
       message: `${name} stays away, and is not replaced because its disk has the data of ${volumes.join(", ")}: ${failure}`,

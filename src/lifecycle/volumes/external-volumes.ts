@@ -1,0 +1,151 @@
+import { z } from "zod";
+import { CastleError } from "../../errors/castle-error.ts";
+import { runStep } from "../../journal/step.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
+import { readResource, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+import { parseJson } from "../../support/json.ts";
+import { Secret } from "../../support/secret.ts";
+import {
+  formatClaimRef,
+  listForeignVolumes,
+  selectExternal,
+  type VolumeObject,
+  volumeShape,
+} from "../../volumes/foreign.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { queryRunningCluster, withApiRetry } from "../infrastructure/cluster-access.ts";
+import { deleteCsiAttachments } from "./proxmox-csi.ts";
+
+const savedShape = z.object({
+  /** The UID of the cluster that has these volumes. Only there does a missing volume mean that it was deleted. */
+  cluster: z.string().optional(),
+  volumes: z.array(volumeShape),
+});
+type Saved = z.infer<typeof savedShape>;
+
+type StoreRun = Pick<CastleRun, "store" | "signal">;
+
+/**
+ * Saves the PersistentVolumes whose data is outside the nodes in the secret store.
+ * @returns whether the store has changed
+ */
+export async function saveExternalVolumes(run: StoreRun, api: KubernetesApi): Promise<boolean> {
+  const { signal } = run;
+  const [saved, present] = await Promise.all([readSaved(run), listForeignVolumes(api, signal)]);
+  const volumes = (await selectExternal(api, present, signal)).flatMap(
+    ({ object }) => toPortable(object) ?? [],
+  );
+  if (volumes.length + saved.volumes.length === 0) return false;
+  const cluster = await readClusterUid(api, signal);
+  const waiting =
+    saved.cluster === cluster
+      ? []
+      : saved.volumes.filter(({ metadata }) => !present.some(({ name }) => name === metadata.name));
+  return writeSaved(run, waiting.length === 0 ? { cluster, volumes } : { volumes: [...volumes, ...waiting] });
+}
+
+/** Saves them for the next cluster, which has this one's UID if it is restored from a backup. */
+export async function saveVolumesBeforeWipe(
+  run: StoreRun & Pick<CastleRun, "infrastructure" | "report">,
+  mayAnswer = true,
+): Promise<void> {
+  const answer = mayAnswer
+    ? await queryRunningCluster(run, (api, signal) => saveExternalVolumes({ ...run, signal }, api))
+    : undefined;
+  const { cluster, volumes } = await readSaved(run);
+  if (cluster === undefined || volumes.length === 0) return;
+  await runStep(run.report, { id: "save-external-volumes", title: "External volumes saved" }, async () => {
+    await writeSaved(run, { volumes });
+    const detail = describeVolumes(volumes);
+    if (answer !== undefined) return { detail };
+    return { detail: `the cluster does not answer; saved earlier: ${detail}`, incomplete: true };
+  });
+}
+
+/** Creates the saved volumes in a new cluster, each reserved for its claim. Has to run before anything creates claims. */
+export async function restoreExternalVolumes(
+  run: StoreRun & Pick<CastleRun, "report" | "timeout" | "snapshot">,
+  kubeconfig: Secret,
+): Promise<void> {
+  const { report, signal } = run;
+  const { cluster, volumes } = await readSaved(run);
+  const api = new KubernetesApi(kubeconfig);
+  try {
+    if (run.snapshot !== undefined) await withApiRetry(run, () => deleteCsiAttachments(api, signal));
+    if (volumes.length === 0 || cluster === (await withApiRetry(run, () => readClusterUid(api, signal))))
+      return;
+    await runStep(report, { id: "external-volumes", title: "External volumes restored" }, () =>
+      withApiRetry(run, async () => {
+        await createMissing(api, volumes, signal);
+        await saveExternalVolumes(run, api);
+        return { detail: describeVolumes(volumes) };
+      }),
+    );
+  } finally {
+    api.close();
+  }
+}
+
+async function createMissing(
+  api: KubernetesApi,
+  volumes: readonly VolumeObject[],
+  signal: AbortSignal,
+): Promise<void> {
+  const present = await listForeignVolumes(api, signal);
+  const taken = new Set(
+    present.filter(({ object }) => object.status?.phase === "Bound").map(({ claim }) => claim),
+  );
+  const path = "/api/v1/persistentvolumes?fieldManager=volume-binder";
+  for (const volume of volumes) {
+    const { metadata, spec } = volume;
+    if (present.some(({ name }) => name === metadata.name)) continue;
+    // If a restored etcd binds the claim to another volume, this one becomes Released and keeps its data.
+    const release = taken.has(formatClaimRef(volume) ?? "")
+      ? { claimRef: { ...spec.claimRef, uid: "replaced" }, persistentVolumeReclaimPolicy: "Retain" }
+      : {};
+    const body = { apiVersion: "v1", kind: "PersistentVolume", metadata, spec: { ...spec, ...release } };
+    const response = await api.call({ method: "POST", path, body, signal });
+    if (response.status !== 201 && response.status !== 409) throw unexpectedResponseError(path, response);
+  }
+}
+
+/** The volume for another cluster, where its claim has another UID. Undefined: its driver is deleting it. */
+function toPortable({ metadata, spec, status }: VolumeObject): VolumeObject | undefined {
+  if (spec.claimRef === undefined) return { metadata, spec };
+  const { uid, ...claimRef } = spec.claimRef;
+  if (uid !== undefined && status?.phase !== "Bound") {
+    // With the UID it stays Released, and does not compete with the claim's present volume.
+    if (spec.persistentVolumeReclaimPolicy === "Retain") return { metadata, spec };
+    if (status?.phase === "Released" || status?.phase === "Failed") return undefined;
+  }
+  // Kubernetes may undo a binding that has this annotation.
+  const { "pv.kubernetes.io/bound-by-controller": _, ...annotations } = metadata.annotations ?? {};
+  return { metadata: { ...metadata, annotations }, spec: { ...spec, claimRef } };
+}
+
+function describeVolumes(volumes: readonly VolumeObject[]): string {
+  return volumes.map((volume) => formatClaimRef(volume) ?? volume.metadata.name).join(", ");
+}
+
+async function readClusterUid(api: KubernetesApi, signal: AbortSignal): Promise<string> {
+  const shape = z.object({ metadata: z.object({ uid: z.string() }) });
+  return (await readResource(api, { path: "/api/v1/namespaces/kube-system", shape, signal })).metadata.uid;
+}
+
+async function readSaved({ store }: StoreRun): Promise<Saved> {
+  const secret = await store.get("external-volumes");
+  if (secret === undefined) return { volumes: [] };
+  const { data } = savedShape.safeParse(parseJson(secret.reveal()));
+  if (data !== undefined) return data;
+  throw new CastleError("secrets/unreadable", {
+    message: `external-volumes in ${store.description} is not a list of PersistentVolumes`,
+    hint: "put its previous value back, or delete it there",
+  });
+}
+
+async function writeSaved({ store }: StoreRun, saved: Saved): Promise<boolean> {
+  const text = JSON.stringify(saved);
+  if ((await store.get("external-volumes"))?.reveal() === text) return false;
+  await store.put({ "external-volumes": new Secret(text) });
+  return true;
+}
