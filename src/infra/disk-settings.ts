@@ -10,6 +10,9 @@ import {
   listDisks,
   SYSTEM_DISK,
 } from "./virtual-machine.ts";
+import { findStorageSlot, specifyStorageDisk } from "./storage/disk.ts";
+import { STORAGE_WWN } from "../spec/identity.ts";
+import { known } from "../spec/known.ts";
 
 const DATA_SLOTS = Array.from({ length: 30 }, (_, index) => `scsi${index + 1}`);
 
@@ -32,14 +35,30 @@ export function defineDisks({ node, connection }: MachineSpec, options: MachineO
   return settings.map((setting) => ({ ...setting, needsHost }));
 }
 
+/** The disk of `storage` takes the last free slot. It is never moved, because the copy would belong to the machine. */
+export function defineStorageDisk(
+  { node, connection, storageVolume }: MachineSpec,
+  options: MachineOptions,
+): readonly Setting[] {
+  const disk = specifyStorageDisk(node, connection);
+  const key = findStorageSlot(options) ?? DATA_SLOTS.findLast((slot) => options[slot] === undefined);
+  if (disk === undefined || key === undefined) return [];
+  if (key in options) return [defineSize("data disk", key, disk, options)];
+  const write = () =>
+    setOption(key, `${known(storageVolume)},discard=on,serial=${disk.serial},ssd=1,wwn=0x${STORAGE_WWN}`);
+  return [{ ...defineOption("disk", key, `${disk.size}G`), name: "data disk", write }];
+}
+
 /** Why no change can give the machine the disks of its spec. */
 export function findDiskConflicts(
-  { name, disk, disks }: CastleNode,
+  { name, disk, disks, storage }: CastleNode,
   options: MachineOptions,
 ): readonly string[] {
   if (options[SYSTEM_DISK] === undefined) return [`${name} has no system disk at ${SYSTEM_DISK}`];
   const attached = findDataDisks(options);
   const isFull = DATA_SLOTS.every((slot) => slot in options);
+  if (isFull && storage !== undefined && findStorageSlot(options) === undefined)
+    return [`${name} has no free SCSI slot for the data disk of storage`];
   return [disk, ...disks.map(({ size }) => size)].flatMap((wanted, position) => {
     const [title, key] =
       position === 0 ? ["the system disk", SYSTEM_DISK] : [`data disk ${position}`, attached.get(position)];

@@ -6,6 +6,7 @@ import { parseParts } from "./option-parts.ts";
 import type { Machine, MachineOptions, ProxmoxClient } from "./proxmox-client.ts";
 import type { MachineSpec } from "./setting.ts";
 import { EFI_DISK, SYSTEM_DISK } from "./virtual-machine.ts";
+import { findStorageSlot } from "./storage/disk.ts";
 
 const DISK = /^(ide|sata|scsi|virtio|efidisk|tpmstate|unused)\d+$/;
 const OTHER_DEVICE = /^(net|hostpci|usb|serial|parallel|audio|rng|virtiofs)\d+$/;
@@ -35,6 +36,7 @@ export function listForeignDevices(spec: MachineSpec, options: MachineOptions): 
   const own = new Set([
     ...listSettings(spec, options).map(({ key }) => key),
     ...findDataDisks(options).values(),
+    findStorageSlot(options),
   ]);
   return Object.entries(options)
     .filter(([key]) => (DISK.test(key) || OTHER_DEVICE.test(key)) && !own.has(key))
@@ -82,12 +84,15 @@ async function listStoredDisks(
   const listings = storages
     .filter(({ content, enabled }) => enabled !== false && content.split(",").includes("images"))
     .map(({ storage }) =>
-      client.disks(machine, storage, signal).catch((error: unknown) => {
+      client.volumes(machine.host, storage, signal).catch((error: unknown) => {
         if (!isFailure(error)) throw error;
         const message = `Storage ${storage} may hold more disks of ${machine.name}: ${error.message}`;
         report({ type: "warning", message });
         return [];
       }),
     );
-  return (await Promise.all(listings)).flat();
+  return (await Promise.all(listings))
+    .flat()
+    .filter(({ vmid }) => vmid === machine.vmid)
+    .map(({ volid }) => volid);
 }

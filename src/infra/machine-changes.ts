@@ -6,6 +6,8 @@ import { assertOwned, parseTags } from "./ownership.ts";
 import type { ResourceChange, ValueChange } from "./plan-summary.ts";
 import type { Machine, MachineOptions, ProxmoxClient } from "./proxmox-client.ts";
 import type { MachineSpec, Setting } from "./setting.ts";
+import { findFreeVolume } from "./storage/changes.ts";
+import { findStorageSlot } from "./storage/disk.ts";
 
 /** A machine as Proxmox has it now. */
 export interface LiveMachine extends Machine {
@@ -103,10 +105,13 @@ async function writeSettings(
   signal?: AbortSignal,
 ): Promise<LiveMachine> {
   const written = new Set<string>();
+  let storageVolume: string | undefined;
   for (;;) {
     const machine = await readOwnMachine(client, spec, signal);
     const { next } = machine;
-    const setting = listApplicable(spec, machine).find(
+    if (spec.node.storage !== undefined && !machine.isRunning && findStorageSlot(next) === undefined)
+      storageVolume ??= await findFreeVolume({ ...spec, client, signal }, spec.node.name, machine.host);
+    const setting = listApplicable({ ...spec, storageVolume }, machine).find(
       (one) =>
         !written.has(one.name) && canWrite(one, machine) && one.read(next[one.key] ?? "") !== one.wanted,
     );

@@ -1,6 +1,6 @@
 import type { CastleNode } from "../spec/castle.ts";
 import { defineDevices, dropStaleTags } from "./device-settings.ts";
-import { defineDisks, findDiskConflicts } from "./disk-settings.ts";
+import { defineDisks, defineStorageDisk, findDiskConflicts } from "./disk-settings.ts";
 import { machineTags, parseTags } from "./ownership.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import { defineOption, definePart, type MachineSpec, setOption, type Setting } from "./setting.ts";
@@ -31,6 +31,7 @@ export function listSettings(spec: MachineSpec, options: MachineOptions): readon
     definePart("initialization", "ipconfig0", "gw", network.gateway),
     defineOption("initialization", "nameserver", network.dns.join(" ")),
     ...defineDisks(spec, options),
+    ...defineStorageDisk(spec, options),
     ...defineDevices(node, options),
   ];
 }

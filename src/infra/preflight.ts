@@ -17,6 +17,9 @@ import {
 import type { Permissions, StorageResponse } from "./proxmox-responses.ts";
 import type { Guest, ProxmoxClient } from "./proxmox-client.ts";
 import { type Disk, listCards, listDisks } from "./virtual-machine.ts";
+import { findStorageFaults } from "./storage/faults.ts";
+import { readDiskInventory } from "./storage/inventory.ts";
+import { specifyStorageDisk } from "./storage/disk.ts";
 
 /** What stands in the way of creating the castle's machines. */
 export interface PreflightFault {
@@ -36,6 +39,12 @@ interface HypervisorQuery {
   readonly signal?: AbortSignal;
 }
 
+interface PreflightQuery extends HypervisorQuery {
+  readonly onWait?: WaitListener;
+  /** Nodes whose machines are deleted first. */
+  readonly leaving?: readonly CastleNode[];
+}
+
 /**
  * Checks all that the castle needs of the hypervisor before anything is created, and finds every fault at once.
  * @throws CastleError infra/endpoint-unreachable, infra/token-rejected, infra/certificate-untrusted: without a response
@@ -44,7 +53,7 @@ interface HypervisorQuery {
 export async function preflight(
   castle: Castle,
   connection: ProxmoxConnection,
-  { client, signal, onWait }: HypervisorQuery & { readonly onWait?: WaitListener },
+  { client, signal, onWait, leaving }: PreflightQuery,
 ): Promise<readonly PreflightFault[]> {
   const version = await client.version(signal);
   await assertHostsOnline(client, castle, { signal });
@@ -56,6 +65,8 @@ export async function preflight(
   ]);
   const known = [...members.keys()];
   const tag = ownershipTag(castle.name);
+  const check = { castle, connection, permissions, client, signal };
+  const inventory = await readDiskInventory(check, { hosts: members, guests: machines });
   const nodes = castle.nodes.map((node): CheckedNode => {
     const isNew = !machines.some(({ vmid, tags }) => vmid === node.vmid && tags.includes(tag));
     // A lab has whatever datastore, bridge or mapping a node names.
@@ -63,9 +74,15 @@ export async function preflight(
       castle.hypervisor.kind === "lab"
         ? { datastore: connection.datastore, disks: [], nics: [], pci: [], usb: [] }
         : {};
-    return { ...node, ...unchecked, isNew };
+    const needsDisk =
+      castle.hypervisor.kind !== "lab" && inventory.disks.every((disk) => disk.node !== node.name);
+    return {
+      ...node,
+      ...unchecked,
+      isNew,
+      newDisk: needsDisk ? specifyStorageDisk(node, connection) : undefined,
+    };
   });
-  const check = { castle, connection, permissions, client, signal };
   const places = await Promise.all(
     hosts
       .filter((host) => members.get(host) === "online")
@@ -84,10 +101,11 @@ export async function preflight(
     ...privilegeFaults(castle, connection, permissions),
     ...mergeHostFaults(places),
     ...ownershipFaults(castle, machines),
+    ...(await findStorageFaults(check, inventory, leaving)),
   ];
 }
 
-type CheckedNode = CastleNode & { readonly isNew: boolean };
+type CheckedNode = CastleNode & { readonly isNew: boolean; readonly newDisk: Disk | undefined };
 
 interface HostCheck {
   readonly castle: Castle;
@@ -111,10 +129,11 @@ async function checkHost(
   ]);
   const isVisible = (name: string) =>
     holdsAny(permissions, `/storage/${name}`, ["Datastore.Audit", "Datastore.AllocateSpace"]);
-  const datastores = new Set(
-    nodes.flatMap((node) => listDisks(node, connection).map(({ datastore }) => datastore)),
+  const newDisks = nodes.flatMap((node) =>
+    [node.isNew ? listDisks(node, connection) : [], node.newDisk ?? []].flat(),
   );
-  const newDisks = nodes.flatMap((node) => (node.isNew ? listDisks(node, connection) : []));
+  const disks = [...nodes.flatMap((node) => listDisks(node, connection)), ...newDisks];
+  const datastores = new Set(disks.map(({ datastore }) => datastore));
   return [
     ...[...datastores]
       .filter(isVisible)

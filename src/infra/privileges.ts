@@ -2,6 +2,7 @@ import type { Castle } from "../spec/castle.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import type { Permissions } from "./proxmox-responses.ts";
 import { type Card, hasGuestAgent, listCards, listDisks } from "./virtual-machine.ts";
+import { specifyHolder, specifyStorageDisk } from "./storage/disk.ts";
 
 /** What a token must be allowed on one path of Proxmox' permission tree. */
 export interface Requirement {
@@ -25,6 +26,8 @@ const MACHINES = [
   "VM.PowerMgmt",
 ];
 const DISKS = ["Datastore.AllocateSpace", "Datastore.Audit"];
+/** Deleting a disk apart from a machine takes Allocate. */
+const DATA_DISKS = [...DISKS, "Datastore.Allocate"];
 /** Downloading an image takes AllocateTemplate, deleting it Allocate. */
 const IMAGES = ["Datastore.Allocate", "Datastore.AllocateTemplate", "Datastore.Audit"];
 const LOCK = ["Pool.Allocate", "Pool.Audit"];
@@ -44,8 +47,11 @@ const GUEST_AGENT = { current: "VM.GuestAgent.Audit", before9: "VM.Monitor" } as
 /** All that creating, reading, changing and deleting the castle's machines and images needs. */
 export function requirements(castle: Castle, connection: ProxmoxConnection): readonly Requirement[] {
   const machines = castle.nodes.map(({ vmid }) => `/vms/${vmid}`);
+  const dataDisks = castle.nodes.flatMap((node) => specifyStorageDisk(node, connection) ?? []);
+  if (dataDisks.length > 0) machines.push(`/vms/${specifyHolder(castle).vmid}`);
   return [
     ...machines.map((path) => ({ path, privileges: MACHINES })),
+    ...dataDisks.map(({ datastore }) => ({ path: `/storage/${datastore}`, privileges: DATA_DISKS })),
     ...castle.nodes
       .filter(hasGuestAgent)
       .map(({ vmid }) => `/vms/${vmid}`)

@@ -182,23 +182,30 @@ export class ProxmoxClient {
     return await this.#runTask(machine, `status/${action}`, { method: "POST", form, timeout, signal });
   }
 
+  /** Creates or deletes something below `nodes/HOST`, and waits until that is done. */
+  async changeHost(host: string, below: string, change: Omit<Change, "already">): Promise<void> {
+    const ended = await this.#runTask({ host }, below, { ...change, timeout: DISK_TIMEOUT_MS });
+    const message = `${host}: ${change.method} ${below} failed: ${ended}`;
+    if (!isSuccess(ended)) throw new CastleError("infra/api-failed", { message });
+  }
+
   async #runTask(
-    { host, vmid }: Pick<Machine, "host" | "vmid">,
+    { host, vmid }: { readonly host: string; readonly vmid?: number },
     action: string,
     { method, form, timeout, signal }: Omit<Change, "already"> & { readonly timeout: number },
   ): Promise<string> {
-    const path = `nodes/${host}/qemu/${vmid}/${action}`;
+    const path = `nodes/${host}/${vmid === undefined ? "" : `qemu/${vmid}/`}${action}`;
     const response = await this.#send(path, signal, method, form);
     if (!response.ok) throw await this.#failure(path, response);
     const task = this.#parse(path, z.string().nullable(), await response.json());
-    if (task === null) return "OK";
+    if (task?.startsWith("UPID:") !== true) return "OK";
     const look = async () => {
       const status = await this.get(`nodes/${host}/tasks/${task}/status`, TaskResponse, signal);
       return status.status === "stopped" ? (status.exitstatus ?? "no reason given") : undefined;
     };
     const late = () =>
       new CastleError("infra/api-failed", {
-        message: `VM ${vmid} on ${host}: ${action} did not end within ${timeout / 1000} s`,
+        message: `${vmid === undefined ? "" : `VM ${vmid} on `}${host}: ${action} did not end within ${timeout / 1000} s`,
       });
     // Proxmox' own timeout comes first.
     return await poll(look, { interval: 100, timeout: timeout + 10_000, signal, onTimeout: late });
@@ -214,11 +221,10 @@ export class ProxmoxClient {
     return (await this.get(path, VolumesResponse, signal)).map((volume) => volume.volid);
   }
 
-  /** The ids of the volumes in a storage that a machine owns, attached or not. */
-  async disks({ host, vmid }: Machine, storage: string, signal?: AbortSignal): Promise<readonly string[]> {
+  /** The disks in a storage, attached or not. */
+  volumes(host: string, storage: string, signal?: AbortSignal): Promise<z.infer<typeof VolumesResponse>> {
     const path = `nodes/${host}/storage/${encodeURIComponent(storage)}/content?content=images`;
-    const volumes = await this.get(path, VolumesResponse, signal);
-    return volumes.filter((volume) => volume.vmid === vmid).map(({ volid }) => volid);
+    return this.get(path, VolumesResponse, signal);
   }
 
   bridges(host: string, signal?: AbortSignal): Promise<readonly InterfaceResponse[]> {

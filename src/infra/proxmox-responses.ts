@@ -70,7 +70,9 @@ export const StoragesResponse = z.array(
 
 export const PoolsResponse = z.array(z.object({ poolid: z.string(), comment: z.string().default("") }));
 
-export const VolumesResponse = z.array(z.object({ volid: z.string(), vmid: count.optional() }));
+export const VolumesResponse = z.array(
+  z.object({ volid: z.string(), vmid: count.optional(), size: count.optional() }),
+);
 
 export const InterfacesResponse = z.array(
   z.object({

@@ -28,6 +28,8 @@ export interface MachineSpec {
   readonly connection: ProxmoxConnection;
   /** Whether the machine has the guest agent's device; undefined: it stays as it is. */
   readonly guestAgent?: boolean | undefined;
+  /** The data disk of `storage`, once it is known to be free. */
+  readonly storageVolume?: string | undefined;
 }
 
 /** The part of an option that Proxmox writes first and without its name. */

@@ -146,7 +146,17 @@ export class Terraform {
     });
     await rm(join(directory, PLAN_FILE), { force: true });
     await writeImports(directory, []);
+    await this.#startWithDataDisks(planned, signal);
     return planned;
+  }
+
+  async #startWithDataDisks({ creates }: PlanSummary, signal: AbortSignal | undefined): Promise<void> {
+    const created = new Set(creates.map(({ address }) => address));
+    const starting = this.#listSpecs()
+      .filter(({ node }) => node.storage !== undefined && created.has(machineAddress(node.name)))
+      .map((spec) => withProxmox(spec.connection, (client) => updateMachine(client, spec, signal)));
+    await Promise.allSettled(starting);
+    await Promise.all(starting);
   }
 
   /** A machine that cannot start does not keep the others off. */

@@ -45,7 +45,8 @@ export function virtualMachine(
     tags: [...machineTags(castle.name, node), ...listDeviceTags(node)].sort(),
     description: `${node.role} of the castle ${castle.name}, managed by castle`,
     on_boot: true,
-    started: true,
+    // castle attaches the data disk of `storage` itself, and then starts the machine.
+    started: node.storage === undefined,
     // A machine that is deleted needs no orderly shutdown; its etcd membership has been ended before.
     stop_on_destroy: true,
     operating_system: { type: "l26" },

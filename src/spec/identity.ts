@@ -2,6 +2,9 @@ import { createHash } from "node:crypto";
 import type { Role } from "./castle.ts";
 import { known } from "./known.ts";
 
+/** The World Wide Name by which Talos finds the data disk of `storage`. It ends with "castle" in ASCII. */
+export const STORAGE_WWN = "5000636173746c65";
+
 /** fortress-cp-1, fortress-worker-1: the index counts from 0, the name from 1. */
 export function nodeName(castle: string, role: Role, index: number): string {
   return `${castle}-${role === "controlplane" ? "cp" : "worker"}-${index + 1}`;

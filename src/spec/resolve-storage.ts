@@ -4,12 +4,14 @@ import { listPoolSections } from "./edit/pool-section.ts";
 import { known } from "./known.ts";
 import type { Spec } from "./schema.ts";
 import { parseSize } from "./size.ts";
+import { minorOf } from "./versions.ts";
 
 /** Gives the nodes their data disks. It runs after the patches are read, which can open control planes for workloads. */
 export function addStorage(castle: Castle, spec: Spec, draft: Draft): Castle {
   const nodes = castle.nodes.map((node) => addDisk(node, spec));
   if (nodes.some(({ storage }) => storage !== undefined)) {
     checkEncryption(castle, draft);
+    checkTalos(castle, draft);
   } else if (spec.storage !== undefined) {
     draft.fault(["storage"], {
       message: "storage is set, but no node gets a data disk",
@@ -35,5 +37,13 @@ function checkEncryption({ disks }: Castle, draft: Draft): void {
     message:
       "disks.encryption.key is tied to a machine, but the data disks of storage outlive their machines",
     hint: "set disks.encryption.state: true, so that this key protects a stored key for the data disks; or use key: static",
+  });
+}
+
+function checkTalos({ talos }: Castle, draft: Draft): void {
+  if (minorOf(talos.version) >= 10) return;
+  draft.fault(["talos", "version"], {
+    message: `talos.version is ${talos.version}, but storage needs the user volumes of Talos 1.10 or newer`,
+    hint: "upgrade Talos first, then add storage",
   });
 }

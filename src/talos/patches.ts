@@ -8,7 +8,7 @@ import type { Secret } from "../support/secret.ts";
 import { isForControlPlanes } from "./document-kinds.ts";
 import { labInstaller, type NodeEnvironment } from "./node-environment.ts";
 import { monitoringAccess, monitoringArgs } from "./monitoring.ts";
-import { buildVolumePatches } from "./volumes.ts";
+import { buildStoragePatches, buildVolumePatches } from "./volumes.ts";
 import { vipWarden } from "./vip-warden.ts";
 
 /**
@@ -42,6 +42,7 @@ export function buildPatches(
   return [
     replaced.reduce((patch, path) => setAt(patch, path, undefined), own),
     ...buildVolumePatches(castle, environment, diskKey),
+    ...buildStoragePatches(castle, node, environment, diskKey),
     ...ofUser,
     ...restoreLabels(node, ofUser),
     ...(node.role === "controlplane" && castle.network.cni === "cilium"

@@ -1,6 +1,8 @@
-import type { Castle, DiskEncryption, MachinePatch } from "../spec/castle.ts";
+import type { Castle, CastleNode, DiskEncryption, MachinePatch } from "../spec/castle.ts";
 import type { Secret } from "../support/secret.ts";
 import type { NodeEnvironment } from "./node-environment.ts";
+import { STORAGE_WWN } from "../spec/identity.ts";
+import { listStorageNodes } from "../spec/workload-nodes.ts";
 
 /**
  * Talos' documents for encrypted volumes; none in a lab, whose disks are folders.
@@ -21,12 +23,45 @@ export function buildVolumePatches(
   }));
 }
 
-/** Whether these nodes' disks are opened by a key that the secret store keeps. */
-export function needsDiskKey({ disks }: Pick<Castle, "disks">, { mode }: NodeEnvironment): boolean {
-  return mode === "metal" && disks?.encryption?.key === "static";
+/**
+ * Has Talos mount the data disk at /var/mnt/castle; a lab mounts it itself. The key is always the static one, because the
+ * others depend on the machine's UUID.
+ */
+export function buildStoragePatches(
+  { disks }: Pick<Castle, "disks">,
+  { storage }: CastleNode,
+  { mode }: NodeEnvironment,
+  diskKey: Secret | undefined,
+): readonly MachinePatch[] {
+  if (storage === undefined || mode === "container") return [];
+  return [
+    {
+      apiVersion: "v1alpha1",
+      kind: "UserVolumeConfig",
+      name: "castle",
+      provisioning: {
+        diskSelector: {
+          match: `"/dev/disk/by-id/wwn-0x${STORAGE_WWN}" in disk.symlinks || disk.wwid == "naa.${STORAGE_WWN}"`,
+        },
+        minSize: "512MiB",
+        grow: true,
+      },
+      filesystem: { type: "xfs" },
+      ...(disks?.encryption && {
+        encryption: { provider: "luks2", keys: [{ slot: 0, ...key({ key: "static" }, diskKey) }] },
+      }),
+    },
+  ];
 }
 
-function key({ key }: DiskEncryption, diskKey: Secret | undefined): MachinePatch {
+/** Whether these nodes' disks are opened by a key that the secret store keeps. */
+export function needsDiskKey(castle: Pick<Castle, "disks" | "nodes">, { mode }: NodeEnvironment): boolean {
+  const encryption = castle.disks?.encryption;
+  if (mode !== "metal" || encryption === undefined) return false;
+  return encryption.key === "static" || listStorageNodes(castle).length > 0;
+}
+
+function key({ key }: Pick<DiskEncryption, "key">, diskKey: Secret | undefined): MachinePatch {
   if (typeof key === "object") return { kms: { endpoint: key.kms } };
   switch (key) {
     case "static":

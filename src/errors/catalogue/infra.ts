@@ -42,6 +42,10 @@ export const infraErrors = {
     exit: 1,
     meaning: "A machine was not deleted, because it has data disks.",
   },
+  "infra/disk-in-use": {
+    exit: 1,
+    meaning: "A data disk was not attached or deleted, because a machine uses it.",
+  },
   "infra/api-failed": { exit: 1, meaning: "The Proxmox API answered with an error." },
   "infra/foreign-machine": {
     exit: 1,

@@ -17,6 +17,8 @@ import { asSubsteps, runStep, type StepResult } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { MachineStartup } from "./machine-startup.ts";
+import { ensureDataDisks } from "./data-disks.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
 
 /**
  * @param step the step whose substeps Terraform's resources become
@@ -50,7 +52,11 @@ export async function ensureMachines(
   startup?: MachineStartup,
 ): Promise<StepResult & { plan: PlanSummary }> {
   const { castle, signal } = run;
-  const terraform = createTerraform(run, "machines", (address) => startup?.onApplied(address));
+  // These machines start only after Terraform has ended.
+  const late = new Set(listStorageNodes(castle).map(({ name }) => machineAddress(name)));
+  const terraform = createTerraform(run, "machines", (address) => {
+    if (!late.has(address)) startup?.onApplied(address);
+  });
   const checks = checkHypervisor(run);
   // Both are slow and independent. What the hypervisor lacks explains why Terraform cannot plan.
   const planned = terraform.plan({ signal }).catch(async (error: unknown) => {
@@ -63,7 +69,10 @@ export async function ensureMachines(
     castle.nodes.map(({ name }) => name).filter((name) => !missing.has(machineAddress(name))),
   );
   await secrets;
-  if (plan.refusal === undefined) await prepareImage(run, plan);
+  if (plan.refusal === undefined) {
+    await ensureDataDisks(run, asSubsteps("machines", run.report));
+    await prepareImage(run, plan);
+  }
   await terraform.apply(signal);
   startup?.markRunning();
   const incomplete = plan.updates.some(({ restarts }) => restarts) || (plan.conflicts ?? []).length > 0;
@@ -96,6 +105,8 @@ export async function applyMachineChange(
   options: ChangeOptions = {},
 ): Promise<void> {
   const spec = specifyMachine(run, node, options);
+  // An upgrade restarts machines without `ensureMachines`.
+  await ensureDataDisks(run, run.report);
   await withProxmox(spec.connection, (client) => updateStoppedMachine(client, spec, run.signal));
 }
 

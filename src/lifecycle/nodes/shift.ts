@@ -28,7 +28,7 @@ export async function shiftCastle(run: CastleRun, edit: SpecEdit): Promise<UpRes
   // A changed pool is checked too. If the spec is already edited, an earlier shift did this.
   if (edit.text !== edit.before) await assertAddressesFree(run, edit.castle);
   if (changesNodeAddresses(run, edit)) {
-    await assertHypervisorReady(run, [], run.castle.nodes);
+    await assertHypervisorReady(run, run.castle.nodes, run.castle.nodes);
     if ((await run.store.get("talosconfig")) !== undefined) {
       await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
       await reset(run);

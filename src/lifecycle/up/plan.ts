@@ -31,6 +31,7 @@ import { createTerraform } from "../infrastructure/machines.ts";
 import { explainUnlisted, findUnlistedMachines } from "../infrastructure/ledger/unlisted-machines.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
+import { addNewDisks, planDataDisks } from "../infrastructure/data-disks.ts";
 
 /** Milliseconds for which a silent node is queried again before its state counts as unknown. */
 const SILENCE_TIMEOUT_MS = 6_000;
@@ -116,6 +117,7 @@ async function planMachines(run: CastleRun): Promise<CastlePlan> {
   // What the hypervisor lacks explains why Terraform cannot plan.
   const planned = createTerraform(run, "plan")
     .plan({ signal })
+    .then((plan) => planDataDisks(run, plan))
     .catch(async (error: unknown) => {
       assertNoFaults(await checked);
       throw error;
@@ -165,7 +167,7 @@ export function planNewCastle(castle: Castle): CastlePlan {
     ...castle.nodes.map(({ name }) => machineAddress(name)),
   ];
   return {
-    machines: summarizeCreation(addresses),
+    machines: addNewDisks(castle, summarizeCreation(addresses), []),
     faults: [],
     nodes: castle.nodes.map(planConfigure),
     podNetwork: describeNetworkPlan(castle),

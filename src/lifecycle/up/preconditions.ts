@@ -19,6 +19,7 @@ import { waitForImages } from "../infrastructure/machines.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { assertVotersKnown } from "./etcd-voters.ts";
 import { findCniChange } from "./pod-network/guard.ts";
+import { assertDiskKeyExists } from "../infrastructure/data-disks.ts";
 
 /**
  * Checks everything that `up` would refuse, while the nodes to be removed still exist.
@@ -53,7 +54,7 @@ export async function assertHypervisorReady(
   const wanted = { ...castle, nodes: raised };
   const images = await withProxmox(infrastructure.proxmox, async (client) => {
     await assertHostsOnline(client, wanted, { leaving, signal });
-    assertNoFaults(await preflight(wanted, infrastructure.proxmox, { client, signal }));
+    assertNoFaults(await preflight(wanted, infrastructure.proxmox, { client, signal, leaving }));
     return findMissingImages(client, listImages(wanted), infrastructure.proxmox.imageDatastore, signal);
   });
   await waitForImages({ ...run, castle: wanted }, images);
@@ -89,6 +90,7 @@ export async function assertSecretsExist(
   run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
 ): Promise<void> {
   const { castle, infrastructure, store, signal } = run;
+  await assertDiskKeyExists(run);
   if ((await store.get("talos-secrets")) !== undefined) return;
   const tag = ownershipTag(castle.name);
   const client = new ProxmoxClient(infrastructure.proxmox);

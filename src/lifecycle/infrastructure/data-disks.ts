@@ -1,0 +1,80 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import type { PlanSummary } from "../../infra/plan-summary.ts";
+import { withProxmox } from "../../infra/proxmox-client.ts";
+import { createDisks, deleteDisks, listDiskWarnings } from "../../infra/storage/changes.ts";
+import { encryptsDisks } from "../../infra/storage/disk.ts";
+import { listNodesWithoutDisk } from "../../infra/storage/faults.ts";
+import {
+  describeDisk,
+  type DiskQuery,
+  readDiskInventory,
+  type StoredDisk,
+} from "../../infra/storage/inventory.ts";
+import type { Report } from "../../journal/step.ts";
+import type { Castle } from "../../spec/castle.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import type { CastleRun } from "../castle-run.ts";
+
+type Sources = Pick<CastleRun, "castle" | "infrastructure" | "signal">;
+
+/** The data disks of `storage`, also without machines and for nodes that the spec no longer has. */
+export async function listDataDisks(run: Sources): Promise<readonly StoredDisk[]> {
+  return (await queryDisks(run, readDiskInventory)).disks;
+}
+
+/**
+ * Deletes data disks with all their volumes. Their machines must have been deleted.
+ * @param nodes undefined: all
+ * @throws CastleError infra/disk-in-use, infra/preflight
+ */
+export function deleteDataDisks(run: Sources, nodes?: readonly string[]): Promise<readonly StoredDisk[]> {
+  return queryDisks(run, (query) => deleteDisks(query, nodes));
+}
+
+export async function ensureDataDisks(run: Sources, report: Report): Promise<void> {
+  if (listStorageNodes(run.castle).length > 0) await queryDisks(run, (query) => createDisks(query, report));
+}
+
+/** Adds what `ensureDataDisks` would do to the plan for the machines. */
+export async function planDataDisks(run: Sources, plan: PlanSummary): Promise<PlanSummary> {
+  const { castle, infrastructure } = run;
+  if (listStorageNodes(castle).length === 0) return plan;
+  const inventory = await queryDisks(run, readDiskInventory);
+  const warnings = listDiskWarnings({ castle, connection: infrastructure.proxmox }, inventory);
+  return { ...addNewDisks(castle, plan, inventory.disks), notes: [...(plan.notes ?? []), ...warnings] };
+}
+
+/** @param disks those that exist */
+export function addNewDisks(castle: Castle, plan: PlanSummary, disks: readonly StoredDisk[]): PlanSummary {
+  const creates = listNodesWithoutDisk(castle, { disks }).map(({ name, storage }) => ({
+    address: `data_disk.${name}`,
+    title: `data disk of ${name} (${storage?.size}GiB)`,
+    attributes: [],
+    values: [],
+    restarts: false,
+  }));
+  return { ...plan, creates: [...plan.creates, ...creates], clean: plan.clean && creates.length === 0 };
+}
+
+/**
+ * A new key would not open the disks that exist.
+ * @throws CastleError lifecycle/secrets-lost
+ */
+export async function assertDiskKeyExists(run: Sources & Pick<CastleRun, "store">): Promise<void> {
+  const { castle, store } = run;
+  if (!encryptsDisks(castle) || listStorageNodes(castle).length === 0) return;
+  if ((await store.get("disk-key")) !== undefined) return;
+  const disk = (await listDataDisks(run)).find(({ isEncrypted }) => isEncrypted);
+  if (disk === undefined) return;
+  throw new CastleError("lifecycle/secrets-lost", {
+    message: `${describeDisk(disk)} is encrypted, but ${store.description} does not hold its key`,
+    hint: "restore the secrets from your repository, or run castle restore; if the data may be lost: castle down --delete-volumes",
+  });
+}
+
+function queryDisks<T>(
+  { castle, infrastructure: { proxmox }, signal }: Sources,
+  use: (query: DiskQuery) => Promise<T>,
+): Promise<T> {
+  return withProxmox(proxmox, (client) => use({ castle, connection: proxmox, client, signal }));
+}
