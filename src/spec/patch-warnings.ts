@@ -7,6 +7,7 @@ import { canTalosSetLabel } from "./node-labels.ts";
 import { listUserPatches, translatePatch } from "./patch-translation.ts";
 import { isJsonPatch } from "./user-patches.ts";
 import type { SpecWarning } from "./warnings.ts";
+import { STORAGE_WWN } from "./identity.ts";
 
 interface Rule {
   readonly id: string;
@@ -48,6 +49,20 @@ const RULES: readonly Rule[] = [
         (String(getAt(patch, "kind")).endsWith("VolumeConfig") &&
           OTHER_DISK.test(String(getAt(patch, "provisioning.diskSelector.match"))))) &&
       `the volume needs a disk besides the system disk, and ${name} has no second disk`,
+  },
+  {
+    id: "volume-takes-data-disk",
+    hint: `add to its diskSelector: && disk.wwid != "naa.${STORAGE_WWN}"`,
+    check: (patch, { name, storage }) => {
+      const match = getAt(patch, "provisioning.diskSelector.match");
+      return (
+        storage !== undefined &&
+        String(getAt(patch, "kind")).endsWith("VolumeConfig") &&
+        typeof match === "string" &&
+        !/^system_disk|wwid|serial|symlinks|nvme|usb/.test(match) &&
+        `the volume could take the data disk that ${name} has for storage`
+      );
+    },
   },
   {
     id: "patch-adds-address",

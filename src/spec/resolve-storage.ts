@@ -11,7 +11,7 @@ export function addStorage(castle: Castle, spec: Spec, draft: Draft): Castle {
   const nodes = castle.nodes.map((node) => addDisk(node, spec));
   if (nodes.some(({ storage }) => storage !== undefined)) {
     checkEncryption(castle, draft);
-    checkTalos(castle, draft);
+    checkVersions(castle, draft);
   } else if (spec.storage !== undefined) {
     draft.fault(["storage"], {
       message: "storage is set, but no node gets a data disk",
@@ -40,10 +40,16 @@ function checkEncryption({ disks }: Castle, draft: Draft): void {
   });
 }
 
-function checkTalos({ talos }: Castle, draft: Draft): void {
-  if (minorOf(talos.version) >= 10) return;
-  draft.fault(["talos", "version"], {
-    message: `talos.version is ${talos.version}, but storage needs the user volumes of Talos 1.10 or newer`,
-    hint: "upgrade Talos first, then add storage",
-  });
+function checkVersions(castle: Castle, draft: Draft): void {
+  for (const [product, minor, feature] of [
+    ["talos", 10, "user volumes of Talos"],
+    ["kubernetes", 30, "admission policies of Kubernetes"],
+  ] as const) {
+    const { version } = castle[product];
+    if (minorOf(version) >= minor) continue;
+    draft.fault([product, "version"], {
+      message: `${product}.version is ${version}, but storage needs the ${feature} 1.${minor} or newer`,
+      hint: "upgrade first, then add storage",
+    });
+  }
 }

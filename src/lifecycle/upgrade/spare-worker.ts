@@ -19,6 +19,7 @@ import { planScaleEdit, runForCastle, type SpecEdit, type SpecSource } from "../
 import type { UpgradeStep } from "./path.ts";
 import type { Versions } from "../../spec/versions.ts";
 import { runWithVersions, withVersions } from "./versions-edit.ts";
+import { turnStorageOff } from "../../spec/edit/spec-edit.ts";
 
 const noteShape = z.object({
   /** The worker's name. */
@@ -89,7 +90,9 @@ export async function planSpare(
   const edit = await planScaleEdit(run, source, { counts: { [pool]: countNodes(run.castle, pool) + 1 } });
   const [node] = findAddedNodes(run, edit);
   if (node === undefined) throw new Error("one worker more is a new worker");
-  return { edit, node };
+  if (node.storage === undefined) return { edit, node };
+  // A volume that is created on the spare would keep it from being removed.
+  return { edit: { ...edit, ...turnStorageOff(edit, source.file, node.name) }, node };
 }
 
 /**

@@ -65,6 +65,12 @@ export function smallestEdit(
   return smallest;
 }
 
+/** The same spec without a data disk for one node. */
+export function turnStorageOff({ text, castle }: EditedSpec, file: string, node: string): EditedSpec {
+  const edited = editYaml(text, [{ path: ["nodes", "overrides", node, "storage"], value: "off" }]);
+  return { text: edited, castle: parseOrThrow(edited, file, castle.files).castle };
+}
+
 function tryEdit(edit: () => EditedSpec): EditedSpec | undefined {
   try {
     return edit();
