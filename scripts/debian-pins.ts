@@ -2,7 +2,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { env } from "node:process";
-import { busyboxBase, ciliumBase, nginxBase, nodeBase } from "../src/parts/debian-base.ts";
+import { busyboxBase, ciliumBase, nginxBase, nodeBase, resticBase } from "../src/parts/debian-base.ts";
 import { downloadFile, downloadText } from "../src/support/download.ts";
 import { run } from "../src/support/run.ts";
 import { openScratch } from "../src/support/scratch-folder.ts";
@@ -11,7 +11,7 @@ const RELEASE = "bookworm";
 const KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg";
 const MIRROR = env["CASTLE_DEBIAN_MIRROR"]?.replace(/\/+$/, "") ?? "http://deb.debian.org/debian";
 const names = [
-  ...new Set([busyboxBase, ciliumBase, nginxBase, nodeBase].flatMap(({ packages }) => packages)),
+  ...new Set([busyboxBase, ciliumBase, nginxBase, nodeBase, resticBase].flatMap(({ packages }) => packages)),
 ].sort();
 
 const readField = (text: string, name: string) => new RegExp(`^${name}: (.*)`, "m").exec(text)?.[1] ?? "";

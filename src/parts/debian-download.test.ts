@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { beforeEach, expect, it } from "vitest";
 import { serveOnLoopback } from "../../test/fixtures/loopback-server.ts";
 import { sha256 } from "../support/sha256.ts";
-import { busyboxBase, ciliumBase, nginxBase, nodeBase } from "./debian-base.ts";
+import { busyboxBase, ciliumBase, nginxBase, nodeBase, resticBase } from "./debian-base.ts";
 import { downloadDebianPackages } from "./debian-download.ts";
 import pinned from "./debian-pins.json" with { type: "json" };
 
@@ -32,7 +32,7 @@ async function downloadFrom(files: Record<string, string>, debianMirror?: string
 }
 
 it.each(["amd64", "arm64"] as const)("pins exactly the packages in use for %s", (architecture) => {
-  const used = [busyboxBase, ciliumBase, nginxBase, nodeBase].flatMap(({ packages }) => packages);
+  const used = [busyboxBase, ciliumBase, nginxBase, nodeBase, resticBase].flatMap(({ packages }) => packages);
   expect(new Set(Object.keys(pinned[architecture]))).toEqual(new Set(used));
 });
 

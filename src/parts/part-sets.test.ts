@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { parseCastle } from "../../test/fixtures/rack-spec.ts";
 import { partSets } from "./part-sets.ts";
 
 const gitops = {
@@ -33,4 +34,12 @@ it("only a castle with metrics-server needs its parts", () => {
 it("asks for Cilium only where the spec names it, with or without a platform", () => {
   expect(partSets({ network: { cni: "cilium" } })).toEqual(["machines", "cilium"]);
   expect(partSets({ gitops, network: { cni: "none" } })).toEqual(["machines", "platform"]);
+});
+
+it.each([
+  ["", ["machines"]],
+  ["storage: { size: 10GiB }", ["machines", "storage"]],
+  ['backup: { to: "s3://backups/a", schedule: "0 3 * * *" }', ["machines", "storage"]],
+])("a castle with %j needs %j", (line, sets) => {
+  expect(partSets(parseCastle(`castle: fortress\nhypervisor: lab\n${line}`))).toEqual(sets);
 });

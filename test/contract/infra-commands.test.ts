@@ -4,10 +4,11 @@ import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { assertNoExtraDisks } from "../../src/lifecycle/infrastructure/extra-disks.ts";
 import { requireInfrastructure } from "../../src/context/infrastructure.ts";
 import { loadCastle } from "../../src/context/spec-file.ts";
+import { detachCsiDisks } from "../../src/lifecycle/volumes/proxmox-csi.ts";
 import { getNode } from "../../src/lifecycle/nodes/replace.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { part, partsStore } from "../fixtures/parts.ts";
-import { createVolume, editMachine, type Rack, startRack } from "./infra-hypervisor.ts";
+import { createVolume, editMachine, type Rack, readOptions, startRack } from "./infra-hypervisor.ts";
 
 const node = "keep-worker-1";
 let rack: Rack;
@@ -97,6 +98,15 @@ it("a deletion without a question is refused only for the machine that has them"
   await expect(assertNoExtraDisks(sources, spare, "", { isSpare: true })).rejects.toMatchObject({
     details: { extraDisks: extraDisks.slice(1) },
   });
+});
+
+it("only the disks of proxmox-csi are detached after a wipe", async () => {
+  const context = await load();
+  const machine = getNode(context, node);
+  const before = Object.keys(await readOptions(rack, machine)).sort();
+  await editMachine(rack, machine, { scsi9: "local-lvm:vm-9999-pvc,backup=0,wwn=0x5056432d49443039" });
+  await detachCsiDisks({ ...context, infrastructure: await requireInfrastructure(context) });
+  expect(Object.keys(await readOptions(rack, machine)).sort()).toEqual(before);
 });
 
 it("down --yes warns of them and destroys no other, without a state and without waiting for the guests", async () => {

@@ -15,9 +15,7 @@ const CSI_DISK = /,wwn=0x5056432d4944/i;
  * and the plugin would attach the same disk to a second machine.
  */
 export function detachCsiDisks(
-  run: Pick<CastleRun, "castle" | "report" | "signal"> & {
-    readonly infrastructure: Pick<CastleRun["infrastructure"], "proxmox">;
-  },
+  run: Pick<CastleRun, "castle" | "infrastructure" | "report" | "signal">,
 ): Promise<void> {
   const { castle, infrastructure, report, signal } = run;
   return withProxmox(infrastructure.proxmox, async (client) => {
