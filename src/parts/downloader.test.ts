@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { randomBytes } from "node:crypto";
 import { mkdtemp, readdir, readFile, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -58,6 +59,7 @@ test.each([
   "registry",
   "pebble",
   "coredns",
+  "restic",
 ])("%s is downloaded once, as an executable file", async (name) => {
   const { store, download, publish } = open();
   await publish(name);
@@ -82,6 +84,13 @@ test("Flux' release manifests are downloaded even where parts are built, and che
   mirror.files.set(`${release}/install.yaml`, Buffer.from("kind: List"));
   await download(name);
   expect(await readFile(await store.resolve(name), "utf8")).toBe("kind: List");
+});
+
+test.skipIf(!existsSync("/usr/bin/bzip2"))("a Mac gets restic from its compressed release", async () => {
+  const { store, download, publish } = open(MAC);
+  await publish("restic");
+  await download("restic");
+  expect(await readFile(await store.resolve("restic"), "utf8")).toBe("restic");
 });
 
 test("a Mac gets its own programs, and shares images and manifests with Linux", async () => {
