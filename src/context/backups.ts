@@ -136,7 +136,7 @@ type BackupListing =
   | { readonly place: string; readonly backups: readonly StoredBackup[] }
   | { readonly silent: string };
 
-async function listWithinTimeout(context: CastleContext): Promise<BackupListing> {
+export async function listWithinTimeout(context: CastleContext): Promise<BackupListing> {
   const timeout = AbortSignal.timeout(LIST_TIMEOUT_MS);
   const silent = { silent: `their storage did not answer within ${LIST_TIMEOUT_MS / 1000} s` };
   const list = async (): Promise<BackupListing> => {

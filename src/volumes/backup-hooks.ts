@@ -118,10 +118,6 @@ export async function withHooks<T>(
   if (hook === undefined) return work();
   const { before, after, timeout } = hook;
   if (!/^[1-9]\d{0,5}$/.test(timeout)) throw hookError(hook, "timeout", "is not a number of seconds");
-  const explain = (error: unknown): string => {
-    if (!isFailure(error)) throw error;
-    return error.message;
-  };
   const exec = await openExec(api, {
     ...hook,
     command: ["sh", "-c", SCRIPT, "sh", before, after, timeout],
@@ -164,6 +160,11 @@ export async function withHooks<T>(
   const result = await working;
   if (afterFailure !== undefined) throw await fail("after", afterFailure);
   return result;
+}
+
+function explain(error: unknown): string {
+  if (!isFailure(error)) throw error;
+  return error.message;
 }
 
 function hookError({ namespace, pod }: Hook, name: string, failure: string): CastleError {

@@ -117,13 +117,14 @@ async function makeFolder(folder: string): Promise<void> {
 
 async function sync(path: string): Promise<void> {
   const file = await open(path);
-  await file
-    .sync()
-    .catch((error: NodeJS.ErrnoException) => {
+  try {
+    await file.sync().catch((error: NodeJS.ErrnoException) => {
       // Some network file systems cannot sync a folder.
       if (error.code !== "EINVAL" && error.code !== "ENOTSUP") throw error;
-    })
-    .finally(() => file.close());
+    });
+  } finally {
+    await file.close();
+  }
 }
 
 function ignoreMissing(error: NodeJS.ErrnoException): undefined {

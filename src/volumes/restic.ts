@@ -89,7 +89,11 @@ async function buildEnvironment(repository: VolumeRepository) {
     : { ...env, AUTHORITY: await readFile(authorityFile, "utf8").catch(() => "") };
 }
 
-function watchOutput({ repository, onProgress }: ResticCommand, failure: AbortController) {
+/** Sorts restic's lines into progress, results and errors. Aborts `failure` if its retries lead nowhere. */
+export function watchOutput(
+  { repository, onProgress }: Pick<ResticCommand, "repository" | "onProgress">,
+  failure: AbortController,
+) {
   const input = new PassThrough();
   const messages: unknown[] = [];
   const errors: string[] = [];

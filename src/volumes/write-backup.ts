@@ -101,8 +101,8 @@ function backUpVolumes(
   unreachable: Readonly<BackupVolumes["missing"]>,
 ) {
   const id = "backup-volumes";
+  const onProgress = (message: string) => report({ type: "progress", id, message });
   return runStep(report, { id, title: "Volumes backed up" }, async () => {
-    const onProgress = (message: string) => report({ type: "progress", id, message });
     const { held, missing: failed } = await snapshotVolumes({ ...session, backup, onProgress });
     const stored = await listIds(session.repository, "snapshots");
     const lost = held.find(({ snapshot }) => !stored.includes(snapshot));

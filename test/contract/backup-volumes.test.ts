@@ -1,0 +1,199 @@
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { generateIdentity, identityToRecipient } from "age-encryption";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { createFolderStorage } from "../../src/backup/storage/folder.ts";
+import { readBackups } from "../../src/backup/stored-backups.ts";
+import { CastleError } from "../../src/errors/castle-error.ts";
+import type { KubernetesApi } from "../../src/kubernetes/api.ts";
+import * as podExec from "../../src/kubernetes/pod-exec.ts";
+import { run } from "../../src/support/run.ts";
+import { Secret } from "../../src/support/secret.ts";
+import { groupByHooks, type Hook, withHooks } from "../../src/volumes/backup-hooks.ts";
+import { DISK_PATH } from "../../src/volumes/layout.ts";
+import * as mover from "../../src/volumes/mover.ts";
+import {
+  assertRepositoryOpens,
+  listIds,
+  resticEnvironment,
+  type VolumeRepository,
+} from "../../src/volumes/repository.ts";
+import { runRestic } from "../../src/volumes/restic.ts";
+import { writeBackup } from "../../src/volumes/write-backup.ts";
+import { part } from "../fixtures/parts.ts";
+import { execLocally } from "./backup/local-exec.ts";
+
+// Real restic and sh. A node's data disk is a folder, and the cluster has no pods or PersistentVolumes.
+const restic = await part("restic");
+// oxlint-disable-next-line typescript/no-unsafe-type-assertion -- only lists are requested
+const api = { call: async () => ({ status: 200, body: { items: [] } }) } as unknown as KubernetesApi;
+const { signal } = new AbortController();
+const content = randomBytes(3_000_000);
+let root: string;
+let repository: VolumeRepository;
+
+async function openLocalMover(_: KubernetesApi, command: mover.MoverCommand) {
+  const cwd = join(root, command.node);
+  if (!existsSync(cwd)) throw new CastleError("volume/unreachable", { message: "off" });
+  const env: NodeJS.ProcessEnv = { PATH: `${dirname(restic)}:/usr/bin:/bin` };
+  for (const [name, value] of Object.entries(command.env ?? {}))
+    env[name] = value instanceof Secret ? value.reveal() : value;
+  const args = (command.args ?? []).map((word) => word.replace(DISK_PATH, cwd));
+  return execLocally(
+    { ...command, command: ["sh", "-euc", command.script.replaceAll("/tmp/", `${root}/`), "sh", ...args] },
+    { cwd, env },
+  );
+}
+
+beforeEach(async () => {
+  root = await mkdtemp(join(tmpdir(), "castle-volumes-"));
+  repository = {
+    storage: createFolderStorage(join(root, "place")),
+    castle: "fort",
+    key: new Secret("the key"),
+  };
+  await mkdir(join(root, "w1/volumes/shop/db"), { recursive: true });
+  await writeFile(join(root, "w1/volumes/shop/db/größe"), content);
+  vi.spyOn(podExec, "openExec").mockImplementation(async (_, command) => execLocally(command, { cwd: root }));
+  vi.spyOn(mover, "openInMover").mockImplementation(openLocalMover);
+  vi.spyOn(mover, "runInMover").mockImplementation(
+    async (...call) => (await podExec.collectOutput(await openLocalMover(...call))).stdout,
+  );
+});
+afterEach(() => rm(root, { recursive: true }));
+
+async function backUp() {
+  const recipient = await identityToRecipient(await generateIdentity());
+  const about = {
+    cluster: "",
+    authority: "",
+    talos: "",
+    kubernetes: "",
+    etcd: { revision: "1", objects: 0 },
+  };
+  return writeBackup(
+    {
+      storage: repository.storage,
+      retention: { count: 1 },
+      recipient,
+      cluster: { api, nodes: ["w1"], repository },
+      report: () => undefined,
+      now: () => new Date(),
+      signal,
+    },
+    {
+      manifest: { format: 1, castle: "fort", taken: new Date().toISOString(), ...about },
+      snapshot: Buffer.of(),
+      configuration: Buffer.of(),
+    },
+  );
+}
+
+describe("volumes in a folder", { timeout: 120_000 }, () => {
+  it("come back, pass plain restic's check, and expire with their backup", async () => {
+    const [first, second] = [await backUp(), await backUp()];
+    expect(second.removed).toEqual([first.name]);
+    const ids = await listIds(repository, "snapshots");
+    expect(second.volumes?.held).toMatchObject(
+      ids.map((snapshot) => ({ snapshot, claim: "shop/db", files: 1 })),
+    );
+    await assertRepositoryOpens(repository, ids);
+    await run(restic, ["check", "--read-data", "--no-cache"], { env: resticEnvironment(repository) });
+    const restore = (target: string) =>
+      runRestic(api, {
+        repository,
+        node: "w1",
+        signal,
+        args: ["restore", `latest:${DISK_PATH}/volumes/shop`, "--no-lock", "--target", target],
+      });
+    await restore("out");
+    expect(content.equals(await readFile(join(root, "w1/out/db/größe")))).toBe(true);
+
+    const { stdout: pack } = await run("find", [
+      join(root, "place"),
+      "-type",
+      "f",
+      "-size",
+      "+100k",
+      "-print",
+      "-quit",
+    ]);
+    await writeFile(pack, (await readFile(pack)).fill(0, 100, 200));
+    await expect(restore("again")).rejects.toMatchObject({ code: "backup/damaged" });
+  });
+
+  it("keep their last copy while their node is off, and when they start empty on a new disk", async () => {
+    await backUp();
+    await rename(join(root, "w1"), join(root, "lost"));
+    const incomplete = await backUp();
+    expect(incomplete).toMatchObject({ removed: [], volumes: { held: [], missing: [{ node: "w1" }] } });
+    await mkdir(join(root, "w1/volumes/shop/db"), { recursive: true });
+    await mkdir(join(root, "w1/incoming/shop/files"), { recursive: true });
+    expect(await backUp()).toMatchObject({
+      removed: [incomplete.name],
+      volumes: { missing: [{ claim: "shop/files" }] },
+    });
+    expect(await listIds(repository, "snapshots")).toHaveLength(2);
+  });
+
+  it("survive an interrupted init, and refuse a wrong key or a lost config", async () => {
+    await repository.storage.write(`fort.volumes/keys/${"a".repeat(64)}`, Buffer.from("{}"));
+    await backUp();
+    repository = { ...repository, key: new Secret("another") };
+    await expect(assertRepositoryOpens(repository, [])).rejects.toMatchObject({ code: "backup/key" });
+    await expect(backUp()).rejects.toMatchObject({ code: "backup/key" });
+    await repository.storage.remove("fort.volumes/config");
+    await expect(backUp()).rejects.toMatchObject({ code: "backup/damaged" });
+    expect(await listIds(repository, "keys")).toHaveLength(1);
+    expect(await readBackups(repository.storage, "fort")).toHaveLength(1);
+  });
+});
+
+const readLog = () => readFile(join(root, "log"), "utf8");
+
+describe("a hook", () => {
+  const hook: Hook = {
+    namespace: "shop",
+    pod: "db-0",
+    container: "db",
+    before: "echo freeze >log",
+    after: "echo noise; echo noise >&2; echo thaw >>log",
+    timeout: "60",
+    claims: [],
+  };
+
+  it("runs around the work", async () => {
+    expect(await withHooks(api, { hooks: [hook], signal }, readLog)).toBe("freeze\n");
+    expect(await readLog()).toBe("freeze\nthaw\n");
+  });
+
+  it.each([
+    [{ before: "echo denied >&2; exit 7" }, "backup-before of pod shop/db-0 ended with exit code 7: denied"],
+    [{ before: "sleep 60", timeout: "2" }, "did not finish in 2 s"],
+    [{ after: "echo thaw >>log; false" }, "backup-after of pod shop/db-0 ended with exit code 1"],
+  ])("reports %o and still thaws", async (change, message) => {
+    await expect(withHooks(api, { hooks: [{ ...hook, ...change }], signal }, readLog)).rejects.toThrow(
+      message,
+    );
+    expect(await readLog()).toContain("thaw");
+  });
+
+  it("thaws when the connection is lost, and the work does not count", async () => {
+    const lost = new AbortController();
+    await expect(
+      withHooks(api, { hooks: [hook], signal: lost.signal }, async () => lost.abort()),
+    ).rejects.toThrow("did not finish");
+    expect(await readLog()).toBe("freeze\nthaw\n");
+  });
+
+  it("covers all volumes of pods that share one", () => {
+    const hooks = [["a", "b"], ["b", "c"], ["other"]].map((claims) => ({ ...hook, claims }));
+    expect(groupByHooks(["a", "b", "c", "d"], hooks)).toEqual([
+      { claims: ["d"], hooks: [] },
+      { claims: ["c", "a", "b"], hooks: hooks.slice(0, 2) },
+    ]);
+  });
+});
