@@ -95,6 +95,22 @@ describe.skipIf(found === undefined)("talosctl", () => {
     expect(JSON.stringify(volumes).includes("only in the store")).toBe(encryption.key === "static");
   });
 
+  it("takes a data disk, which has the stored key even if the system disk has another", async () => {
+    const folder = await mkdtemp(join(tool.folder, "storage-"));
+    const nodes = [{ ...fortressNode("controlplane", 1), storage: { size: 1 } }];
+    const disks = { encryption: { key: "nodeID", state: true } } as const;
+    const keys = { bundle: secrets, diskKey: new Secret("only in the store") };
+    await writeConfigs(folder, await renderConfigs(tool, { ...fortress, disks, nodes }, rack, keys));
+    const file = join(folder, "fortress-cp-1.yaml");
+    await run(path, ["validate", "--strict", "--mode", "metal", "--config", file]);
+    const documents = parseAllDocuments(await readFile(file, "utf8"));
+    expect(documents.find((document) => document.get("kind") === "UserVolumeConfig")?.toJS()).toMatchObject({
+      name: "castle",
+      provisioning: { grow: true },
+      encryption: { keys: [{ static: { passphrase: "only in the store" } }] },
+    });
+  });
+
   it("gives the same bytes for the same castle, environment and secrets", async () => {
     const [once, again] = await Promise.all([
       renderConfigs(tool, fortress, lab, { bundle: secrets }),

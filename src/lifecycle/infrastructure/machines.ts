@@ -6,7 +6,12 @@ import type { MachineSpec } from "../../infra/setting.ts";
 import { ownershipTag } from "../../infra/ownership.ts";
 import { assertNoFaults, preflight } from "../../infra/preflight.ts";
 import { type Machine, withProxmox } from "../../infra/proxmox-client.ts";
-import { describePlan, type PlanSummary, type ResourceChange } from "../../infra/plan-summary.ts";
+import {
+  describeChange,
+  describePlan,
+  type PlanSummary,
+  type ResourceChange,
+} from "../../infra/plan-summary.ts";
 import { registerSchematics, waitForImage } from "../../infra/image-factory.ts";
 import { listImages, type TalosImage } from "../../infra/image.ts";
 import { TALOS_FACTORY } from "../../infra/schematic.ts";
@@ -19,6 +24,7 @@ import type { CastleRun } from "../castle-run.ts";
 import type { MachineStartup } from "./machine-startup.ts";
 import { ensureDataDisks } from "./data-disks.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { powerOn } from "../../infra/machine-power.ts";
 
 /**
  * @param step the step whose substeps Terraform's resources become
@@ -108,6 +114,33 @@ export async function applyMachineChange(
   // An upgrade restarts machines without `ensureMachines`.
   await ensureDataDisks(run, run.report);
   await withProxmox(spec.connection, (client) => updateStoppedMachine(client, spec, run.signal));
+}
+
+/**
+ * Attaches or grows the data disk of a node that has no configuration yet, because the volumes are needed before
+ * `rollChanges` reaches such a node. Nothing runs on it, so its power is cut.
+ * @param machines resolves once `ensureMachines` has ended
+ */
+export async function updateEmptyMachine(
+  run: CastleRun,
+  node: CastleNode,
+  machines: Promise<unknown>,
+): Promise<void> {
+  if (node.storage === undefined) return;
+  const change = await planMachineChange(run, node);
+  if (change?.machine === undefined || !change.attributes.includes("disk")) return;
+  await machines;
+  const { castle, infrastructure, report, signal, timeout } = run;
+  const { machine, title, address } = change;
+  const spec = { castle, node, connection: infrastructure.proxmox };
+  await runStep(report, { id: `restart-${address}`, title: `${title}: ${describeChange(change)}` }, () =>
+    withProxmox(spec.connection, async (client) => {
+      await client.changePower(machine, "stop", { timeout, signal });
+      await updateStoppedMachine(client, spec, signal);
+      await powerOn(client, machine, signal);
+      return undefined;
+    }),
+  );
 }
 
 function specifyMachine(

@@ -1,8 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { z } from "zod";
-import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
@@ -60,32 +57,4 @@ export function changesNodeAddresses(
 
 function addressesOf({ network, nodes }: Castle): readonly (string | undefined)[] {
   return [network.vip, ...nodes.map(({ address }) => address)];
-}
-
-const volumesShape = z.object({
-  items: z.array(
-    z.object({
-      metadata: z.object({ name: z.string() }),
-      spec: z.object({
-        claimRef: z.object({ namespace: z.string().optional(), name: z.string().optional() }).optional(),
-      }),
-    }),
-  ),
-});
-
-/** The persistent volumes, whose data a wipe deletes: "pvc-… (blog/data)". @throws CastleError kubernetes/… */
-export async function listPersistentVolumes(
-  api: KubernetesApi,
-  signal: AbortSignal,
-): Promise<readonly string[]> {
-  const { status, body } = await api.call({ path: "/api/v1/persistentvolumes", signal, timeout: 5_000 });
-  if (status !== 200) {
-    throw new CastleError("kubernetes/unreachable", {
-      message: `The Kubernetes API answered ${status} when asked for its persistent volumes`,
-    });
-  }
-  return volumesShape.parse(body).items.map(({ metadata, spec: { claimRef } }) => {
-    const claim = claimRef?.name === undefined ? "unclaimed" : `${claimRef.namespace ?? ""}/${claimRef.name}`;
-    return `${metadata.name} (${claim})`;
-  });
 }

@@ -8,7 +8,7 @@ import { type CastleIdentity, getNodeConfig } from "./identity.ts";
 import { JoinQueue } from "./join-queue.ts";
 import type { RollResult } from "./rolling-update.ts";
 
-interface Hooks extends Pick<ConfigureContext, "powerOn" | "onFound"> {
+interface Hooks extends Pick<ConfigureContext, "powerOn" | "onFound" | "prepareEmpty"> {
   readonly startup: MachineStartup;
   /** Updates nodes that have a configuration already. */
   readonly roll: (nodes: readonly CastleNode[]) => Promise<RollResult>;

@@ -18,6 +18,8 @@ export interface ConfigureContext {
   readonly joinQueue: JoinQueue;
   /** Called once for each answering node, before it is configured. */
   readonly onFound?: (node: CastleNode, found: "ours" | "new") => void;
+  /** Runs before an empty node gets its configuration, and may restart its machine. */
+  readonly prepareEmpty?: (node: CastleNode) => Promise<void>;
   /** Powers on the machine of a silent node if it is off. */
   readonly powerOn?: (node: CastleNode) => Promise<void>;
   /** Resolves once the node's machine runs, which may take long. The timeout counts from then. */
@@ -30,7 +32,7 @@ export interface ConfigureContext {
  * @throws CastleError lifecycle/foreign-node, talos/unreachable, talos/config-rejected
  */
 export async function configureNode(
-  { run, clients, joinQueue, onFound, powerOn, whenRunning }: ConfigureContext,
+  { run, clients, joinQueue, onFound, prepareEmpty, powerOn, whenRunning }: ConfigureContext,
   node: CastleNode,
   config: Secret,
 ): Promise<ConfigureOutcome> {
@@ -70,6 +72,7 @@ export async function configureNode(
     if (node.role === "controlplane") joinQueue.markEstablished();
     return "already-ours";
   }
+  await prepareEmpty?.(node);
   return joinQueue.join(node, () =>
     whenAnswering(async (now) => {
       if (now === "ours") return "already-ours" as const;

@@ -19,7 +19,7 @@ import { localKubeconfig, localTalosconfig, lanTalosconfig } from "../infrastruc
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { PowerControl } from "../infrastructure/power-control.ts";
 import { MachineStartup } from "../infrastructure/machine-startup.ts";
-import { ensureMachines } from "../infrastructure/machines.ts";
+import { ensureMachines, updateEmptyMachine } from "../infrastructure/machines.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { restartLateKubelets, startStoppedKubelets, waitForAdmission } from "./kubelets.ts";
 import { FoundControlPlanes, bootstrapOnce } from "./bootstrap.ts";
@@ -114,6 +114,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
     powerOn,
     startup,
     onFound: found.add,
+    prepareEmpty: (node) => updateEmptyMachine(run, node, machines),
     roll,
   });
   const configured = added.then(elapsed);

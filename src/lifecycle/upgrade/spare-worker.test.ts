@@ -106,3 +106,11 @@ test.each([[[3]], [[1, 2]]])(
     expect([await spec(), await readSpare(run.home)]).toEqual([before, undefined]);
   },
 );
+
+test("a spare worker gets no data disk", async () => {
+  const { run, source } = await (await open()).start();
+  const text = `${source.text}storage: { size: 1GiB }\n`;
+  const { castle } = parseOrThrow(text, source.file);
+  const { edit } = await planSpare({ ...run, castle }, { ...source, text });
+  expect(edit.castle.nodes.map(({ storage }) => storage?.size)).toEqual([undefined, 1, undefined]);
+});
