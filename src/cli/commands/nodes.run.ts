@@ -69,7 +69,7 @@ export const replaceOneNode = createCommand((context, flags: NodeChangeFlags, na
     verb: "replace",
     resolve: (run) => Promise.resolve(getNode(run, name)),
     plan: planReplace,
-    describeLoss: () => `delete ${name} with its disk and create it again`,
+    describeLoss: () => `delete ${name} with its system disk and create it again`,
     operation: replaceNode,
   }),
 );

@@ -58,7 +58,8 @@ export async function removeNode(run: CastleRun, access: ClusterAccess, node: Ca
   );
   await runStep(run.report, { id: `machine-${name}`, title: `${name}: machine deleted` }, async () => {
     const gone = await createTerraform(run, `machine-${name}`).remove([name], run.signal);
-    return { detail: gone.length === 0 ? "there was none" : "with its disk" };
+    const detail = node.storage === undefined ? "with its disk" : "with its system disk";
+    return { detail: gone.length === 0 ? "there was none" : detail };
   });
   await runStep(run.report, { id: `forget-${name}`, title: `${name}: forgotten` }, async () => {
     // The kubelet may have registered again before its machine was deleted.

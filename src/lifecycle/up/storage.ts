@@ -4,7 +4,7 @@ import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { applyObjects } from "../../kubernetes/apply.ts";
-import { readResource, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+import { changeIfExists, readResource } from "../../kubernetes/read-resource.ts";
 import { Resources } from "../../kubernetes/resources.ts";
 import { listUnreadyPods, retryFailedPulls } from "../../kubernetes/unready-pods.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
@@ -12,6 +12,7 @@ import { poll } from "../../support/poll.ts";
 import type { Secret } from "../../support/secret.ts";
 import { planAdoption } from "../../volumes/adoption.ts";
 import { loadAgent } from "../../volumes/agent-bundle.ts";
+import { listHolds, releaseHolds } from "../../volumes/holds.ts";
 import { readDisks } from "../../volumes/inventory.ts";
 import {
   ADOPTED_MARKER,
@@ -70,6 +71,8 @@ async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ de
   await withApiRetry(run, async () => {
     const { unbound, warnings } = planAdoption(disks, await listPersistentVolumes(api, signal));
     for (const location of unbound) await bindVolume(api, location, signal);
+    // Left by an interrupted move or restore, or by a backup that was taken during one.
+    await releaseHolds(api, await listHolds(api, signal), signal);
     for (const warning of warnings) report({ type: "warning", ...warning });
   });
   const script = `[ -e ${ADOPTED_MARKER} ] || { : >${ADOPTED_MARKER}; sync ${ADOPTED_MARKER} ${NODE_STATE_PATH}; }`;
@@ -170,8 +173,7 @@ async function removeStorage({ report, signal }: StorageRun, api: KubernetesApi)
     const resources = new Resources(api);
     for (const object of buildStorageObjects([], await loadAgent("binder"))) {
       const path = await resources.path(object, signal);
-      const response = await api.call({ method: "DELETE", path, signal });
-      if (response.status >= 300 && response.status !== 404) throw unexpectedResponseError(path, response);
+      await changeIfExists(api, { method: "DELETE", path, signal });
     }
     return { detail: "removed" };
   });
