@@ -34,6 +34,7 @@ import { kubectlCommand, talosctlCommand } from "./commands/tools.ts";
 import { upCommand } from "./commands/up.ts";
 import { upgradeCommand } from "./commands/upgrade.ts";
 import { validateCommand } from "./commands/validate.ts";
+import { volumesRoutes } from "./commands/volumes.ts";
 import type { CommandLine } from "./context.ts";
 
 const root = buildRouteMap<string, CommandLine>({
@@ -56,6 +57,7 @@ const root = buildRouteMap<string, CommandLine>({
     scale: scaleCommand,
     shift: shiftCommand,
     upgrade: upgradeCommand,
+    volumes: volumesRoutes,
     backup: backupCommand,
     backups: backupsCommand,
     restore: restoreCommand,

@@ -10,6 +10,7 @@ import { extraDisks, nodeChangeDocuments } from "./documents/moves.ts";
 import { platformDocuments, platformPlan, platformRaised, platformStatus } from "./documents/platform.ts";
 import { publishDocuments } from "./documents/publish.ts";
 import { upgradeDocuments } from "./documents/upgrade.ts";
+import { volumeDocuments } from "./documents/volumes.ts";
 
 /**
  * All documents that `-o json` prints, each with the shape of its fields besides apiVersion and kind. Commands are
@@ -270,6 +271,7 @@ export const documents = {
     .meta({ description: "castle events" }),
   ...publishDocuments,
   ...upgradeDocuments,
+  ...volumeDocuments,
   Parts: z
     .object({
       store: path,

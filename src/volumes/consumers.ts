@@ -11,10 +11,15 @@ export interface Consumer {
   readonly isManaged: boolean;
   readonly isTerminating: boolean;
   readonly graceSeconds: number;
+  readonly nodeSelector: Readonly<Record<string, string>>;
+  /** An empty key tolerates every taint. */
+  readonly toleratedKeys: readonly string[];
 }
 
 const podSpecShape = z.object({
   terminationGracePeriodSeconds: z.number().default(30),
+  nodeSelector: z.record(z.string(), z.string()).default({}),
+  tolerations: z.array(z.object({ key: z.string().default("") })).default([]),
   volumes: z
     .array(
       z.object({
@@ -63,6 +68,8 @@ export async function listConsumers(api: KubernetesApi, signal: AbortSignal): Pr
           ephemeral === undefined && metadata.ownerReferences.some(({ controller }) => controller === true),
         isTerminating: metadata.deletionTimestamp !== undefined,
         graceSeconds: spec.terminationGracePeriodSeconds,
+nodeSelector: spec.nodeSelector,
+toleratedKeys: spec.tolerations.map(({ key }) => key),
       };
     }),
   );

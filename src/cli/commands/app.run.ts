@@ -8,11 +8,13 @@ import { assertValidName } from "../../lifecycle/apps/ownership.ts";
 import { describeRemoval } from "../../lifecycle/apps/plan-removal.ts";
 import { removeApp } from "../../lifecycle/apps/remove-app.ts";
 import { maskSecrets, readValues } from "../../lifecycle/apps/values.ts";
+import { parseVolumes } from "../../lifecycle/apps/volumes.ts";
 import { changeApp, readImagePort } from "../../context/change-app.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { RESERVED_FOLDERS } from "../../platform/app-names.ts";
 import { ingressAddress } from "../../platform/pool.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
@@ -31,6 +33,7 @@ interface AddFlags extends ChangeFlags, RegistryFlags {
   readonly host?: string;
   readonly port?: number;
   readonly values?: string;
+  readonly volume?: readonly string[];
   readonly allowPlainSecrets: boolean;
 }
 
@@ -42,6 +45,7 @@ export const add = createCommand(async (context, flags: AddFlags, name: string) 
   const start = performance.now();
   assertValidName(name);
   const source = await readSource(context, flags);
+  const volumes = parseVolumes(flags.volume ?? []);
   const castleContext = await loadCastle(context, flags.file);
   return changeApp(castleContext, toOptions(context, flags, "app add", name), async (run) => {
     const { castle, folder, dryRun } = run;
@@ -50,7 +54,7 @@ export const add = createCommand(async (context, flags: AddFlags, name: string) 
       port: flags.port,
       ...("chart" in source
         ? source
-        : { image: source.text, findPort: () => readImagePort(castleContext, run, source) }),
+        : { image: source.text, volumes, findPort: () => readImagePort(castleContext, run, source) }),
     });
     const files = Object.fromEntries(
       Object.entries(added.files).map(([file, text]) => [file, maskSecrets(text)]),
@@ -66,7 +70,7 @@ export const add = createCommand(async (context, flags: AddFlags, name: string) 
 
 async function readSource(
   context: Context,
-  { image, chart, values, allowPlainSecrets }: AddFlags,
+  { image, chart, values, volume = [], allowPlainSecrets }: AddFlags,
 ): Promise<Image | ChartSettings> {
   if (image !== undefined && chart === undefined && values === undefined) return parseImage(image);
   if (image !== undefined || chart === undefined) {
@@ -76,6 +80,12 @@ async function readSource(
           ? "--values needs --chart"
           : "Give either --image or --chart",
       hint: "castle app add --help",
+    });
+  }
+  if (volume.length > 0) {
+    throw new CastleError("command/usage", {
+      message: "--volume needs --image",
+      hint: "a chart creates its own claims: enable its persistence with --values FILE",
     });
   }
   const reference = parseChartReference(chart);
@@ -131,6 +141,8 @@ export const remove = createCommand(async (context, flags: ChangeFlags, name: st
     const volumes = removed.volumes.map(
       (one) => `\n  Volume ${one.namespace}/${one.name} (${one.size}): ${one.kept ? "retained" : "deleted"}`,
     );
+    if (listStorageNodes(castle).length > 0 && removed.volumes.some(({ kept }) => kept))
+      volumes.push("\n  Data on the data disks comes back with the application. To delete it: castle volumes delete NAME");
     return {
       kind: "AppRemoved",
       data: { castle: castle.name, name, folder, dryRun, ...removed, milliseconds },

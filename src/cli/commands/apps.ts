@@ -70,6 +70,7 @@ const addCommand = buildCommand({
         ),
         parse: parsePort,
       },
+      volume: { ...textFlag("PATH:SIZE", "Keep this folder of the container on a volume, such as /data:10GiB"), variadic: true },
       values: textFlag("FILE", "The chart's values"),
       allowPlainSecrets: switchFlag("Commit values that look like passwords"),
       ...insecureRegistryFlag,
@@ -83,9 +84,9 @@ const addCommand = buildCommand({
 
 const removeCommand = buildCommand({
   docs: {
-    brief: "Remove an application with its namespace and volumes",
+    brief: "Remove an application with its namespace and claims",
     fullDescription:
-      "Names the volumes and asks first. Then removes PATH/apps/NAME from the GitOps repository, and waits until Helm has uninstalled its releases and its namespace is gone.",
+      "Names the volumes and asks first. Then removes PATH/apps/NAME from the GitOps repository, and waits until Helm has uninstalled its releases and its namespace is gone. Data on the data disks stays.",
   },
   parameters: {
     flags: changeFlags,

@@ -23,7 +23,7 @@ export const runTalosctl = createCommand(async (context, { file }: FileFlags, ..
 });
 
 /** Gives the program this terminal, and castle the program's exit code. */
-async function runTool(
+export async function runTool(
   { process }: Context,
   program: string,
   args: readonly string[],

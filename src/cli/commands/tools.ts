@@ -29,3 +29,19 @@ export const talosctlCommand = buildCommand({
   parameters,
   loader: async () => (await import("./tools.run.ts")).runTalosctl,
 });
+
+export const resticCommand = buildCommand({
+  docs: {
+    brief: "Run restic on the backups of the volumes: castle volumes restic -- snapshots",
+    fullDescription:
+      "Runs restic with the repository and its key in the environment and the arguments after --, and ends with its exit code. Needs no cluster.",
+  },
+  parameters: {
+    ...parameters,
+    flags: {
+      from: { kind: "parsed", parse: String, brief: "A folder or s3://BUCKET/PREFIX, instead of the spec's", placeholder: "PLACE", optional: true },
+      ...fileFlag,
+    },
+  },
+  loader: async () => (await import("./volumes-restic.run.ts")).runRestic,
+});

@@ -23,9 +23,11 @@ import {
   renderChartApp,
   renderImageApp,
   renderIngress,
+  VOLUMES_FILE,
 } from "./manifests.ts";
 import { assertHostFree, assertNameFree, findOwned } from "./ownership.ts";
 import { isInternalPort, isSecurePort, selectBackend } from "./ports.ts";
+import { type AppVolume, assertClaimsKept, assertDefaultClass } from "./volumes.ts";
 import { waitForAnswer } from "./wait-for-answer.ts";
 import { diagnoseApp, waitUntilReady } from "./wait-for-workloads.ts";
 
@@ -34,7 +36,7 @@ interface Exposure {
   readonly port: number | undefined;
 }
 type ChartRequest = Exposure & ChartSettings;
-type ImageRequest = Exposure & { readonly image: string; readonly findPort: () => Promise<number> };
+type ImageRequest = Exposure & { readonly image: string; readonly volumes: readonly AppVolume[]; readonly findPort: () => Promise<number> };
 
 export interface AddedApp {
   /** What this run wrote, or would write. */
@@ -60,6 +62,10 @@ export async function addApp(run: AppRun, request: ChartRequest | ImageRequest):
   const [before, objects] = await Promise.all([readFolder(run), readClusterObjects(api, signal)]);
   await assertNameFree(run, objects);
   if (host !== undefined) assertHostFree(run, objects, host);
+  if ("image" in request) {
+    assertClaimsKept(folder, before.files[VOLUMES_FILE], request.volumes);
+    if (request.volumes.length > 0) await assertDefaultClass(run);
+  }
   const wanted =
     "chart" in request ? planChart(name, request, before.files) : await planImage(run, request, objects);
   const files = planFiles(folder, before.files, wanted);
@@ -100,7 +106,7 @@ async function planImage(run: AppRun, request: ImageRequest, objects: ClusterObj
   const { image, host, port = await request.findPort() } = request;
   const isInternal = host === undefined && (isInternalPort(port) || run.castle.ingress === undefined);
   return {
-    ...renderImageApp(run.name, image, port),
+    ...renderImageApp(run.name, image, port, request.volumes),
     ...(isInternal
       ? {}
       : planIngress(run, objects, host, { service: run.name, port, secure: isSecurePort(port) })),

@@ -2,11 +2,13 @@ import { stringify } from "yaml";
 import { APPS } from "../../platform/app-names.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import type { ChartReference } from "./chart-reference.ts";
+import type { AppVolume } from "./volumes.ts";
 
 /** Texts by their path in an application's folder. */
 export type Files = Readonly<Record<string, string>>;
 
 export const INGRESS_FILE = "ingress.yaml";
+export const VOLUMES_FILE = "volumes.yaml";
 
 /** Quotes what Kubernetes would not read as a string, such as `no` or 1.10. */
 function quote(text: string): string {
@@ -34,13 +36,36 @@ metadata:
 `;
 }
 
-export function renderImageApp(name: string, image: string, port: number): Files {
+function renderClaim(app: string, { name, size }: AppVolume): string {
+  return `# The data belongs to this namespace and name: a claim with another name starts empty.
+${renderHead("v1", "PersistentVolumeClaim", name, app)}
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests:
+      storage: ${size}
+`;
+}
+
+function renderMounts(volumes: readonly AppVolume[]): string {
+  const mounts = volumes.map(({ name, path }) => `            - name: ${quote(name)}\n              mountPath: ${quote(path)}\n`);
+  const claims = volumes.map(({ name }) => `        - name: ${quote(name)}\n          persistentVolumeClaim: { claimName: ${quote(name)} }\n`);
+  return `          volumeMounts:\n${mounts.join("")}      volumes:\n${claims.join("")}`;
+}
+
+const RECREATE = `
+  # The old pod stops before the new one starts, so that only one writes to the data.
+  strategy: { type: Recreate }`;
+
+export function renderImageApp(name: string, image: string, port: number, volumes: readonly AppVolume[] = []): Files {
+  const hasVolumes = volumes.length > 0;
   const label = `app.kubernetes.io/name: ${quote(name)}`;
   return {
     "namespace.yaml": renderNamespace(name),
+    ...(hasVolumes ? { [VOLUMES_FILE]: volumes.map((volume) => renderClaim(name, volume)).join("---\n") } : {}),
     "deployment.yaml": `${renderHead("apps/v1", "Deployment", name)}
 spec:
-  replicas: 1
+  replicas: 1${hasVolumes ? RECREATE : ""}
   selector:
     matchLabels:
       ${label}
@@ -70,7 +95,7 @@ spec:
             requests:
               cpu: 10m
               memory: 32Mi
-`,
+${hasVolumes ? renderMounts(volumes) : ""}`,
     "service.yaml": `# Other pods reach the application at ${name}.${name}.svc:${port}.
 ${renderHead("v1", "Service", name)}
 spec:

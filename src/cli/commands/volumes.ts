@@ -1,0 +1,51 @@
+import { buildCommand, buildRouteMap } from "@stricli/core";
+import type { CommandLine } from "../context.ts";
+import { aliases, aliasesWithYes, dryRunFlag, fileFlag, outputFlag, yesFlag } from "../flags.ts";
+import { resticCommand } from "./tools.ts";
+
+const changeFlags = { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag } as const;
+const name = { parse: String, brief: "NAMESPACE/CLAIM, or CLAIM if that is unique", placeholder: "NAME" } as const;
+const node = { kind: "parsed", parse: String, placeholder: "NODE" } as const;
+
+const listCommand = buildCommand({
+  docs: {
+    brief: "List the volumes with their node, size and newest backup",
+    fullDescription:
+      "Lists what is on the data disks, including data without a claim. Exit code 3 if a disk cannot be read, data is missing or on two nodes, or a move or restore is unfinished.",
+  },
+  parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
+  loader: async () => (await import("./volumes-list.run.ts")).showVolumes,
+});
+
+const deleteCommand = buildCommand({
+  docs: {
+    brief: "Delete a volume's data and its claim",
+    fullDescription: "Asks first, and refuses while a pod uses the data. Backups keep their copies.",
+  },
+  parameters: {
+    flags: { node: { ...node, brief: "Delete only the copy on this node", optional: true }, ...changeFlags },
+    aliases: aliasesWithYes,
+    positional: { kind: "tuple", parameters: [name] },
+  },
+  loader: async () => (await import("./volumes.run.ts")).remove,
+});
+
+const moveCommand = buildCommand({
+  docs: {
+    brief: "Move a volume to another node",
+    fullDescription:
+      "Stops the volume's pods, copies the data through this machine, verifies it, and lets the pods start on the other node. Run the command again to continue after an interruption.",
+  },
+  parameters: {
+    flags: { to: { ...node, brief: "A node with a data disk" }, ...changeFlags },
+    aliases: aliasesWithYes,
+    positional: { kind: "tuple", parameters: [name] },
+  },
+  loader: async () => (await import("./volumes.run.ts")).move,
+});
+
+export const volumesRoutes = buildRouteMap<string, CommandLine>({
+  docs: { brief: "List, move, restore and delete the data of your applications" },
+  routes: { list: listCommand, move: moveCommand, delete: deleteCommand, restic: resticCommand },
+  defaultCommand: "list",
+});

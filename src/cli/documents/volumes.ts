@@ -1,0 +1,34 @@
+import { z } from "zod";
+
+const claim = z.string().describe("NAMESPACE/NAME");
+const change = z.object({ castle: z.string(), claim, dryRun: z.boolean(), bytes: z.int() });
+
+export const volumeDocuments = {
+  CastleVolumes: z
+    .object({
+      castle: z.string(),
+      volumes: z.array(
+        z.object({
+          claim,
+          node: z.string().optional(),
+          state: z
+            .enum(["in-use", "unused", "no-claim", "pending", "unfinished", "missing", "unknown"])
+            .describe("See docs/storage.md"),
+          bytes: z.int().optional().describe("Space taken on the disk"),
+          requested: z.string().optional().describe("The claim's size; absent without a claim"),
+          pods: z.array(z.string()),
+          backup: z
+            .object({ name: z.string(), taken: z.string().describe("ISO 8601, UTC") })
+            .optional()
+            .describe("The newest backup that holds it"),
+        }),
+      ),
+      disks: z.array(z.object({ node: z.string(), sizeBytes: z.int(), freeBytes: z.int() })),
+      warnings: z.array(z.object({ message: z.string(), hint: z.string().optional() })),
+    })
+    .describe("castle volumes"),
+  VolumeDeleted: change.extend({ nodes: z.array(z.string()) }).describe("castle volumes delete"),
+  VolumeMoved: change
+    .extend({ from: z.string(), to: z.string(), pods: z.array(z.string()).describe("Stopped for the move") })
+    .describe("castle volumes move"),
+};

@@ -1,0 +1,65 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { runStep } from "../../journal/step.ts";
+import { changeIfExists } from "../../kubernetes/read-resource.ts";
+import { releaseHolds } from "../../volumes/holds.ts";
+import type { VolumeFolder } from "../../volumes/inventory.ts";
+import { formatClaim } from "../../volumes/layout.ts";
+import { type Overview, type Volume, findVolume, listFolders } from "../../volumes/overview.ts";
+import { unbindVolume } from "../../volumes/persistent-volumes.ts";
+import { deleteData } from "../../volumes/swap.ts";
+import { type VolumeAccess, withWorkloadsStopped } from "./stop-workloads.ts";
+
+export interface Deletion {
+  readonly volume: Volume;
+  readonly folders: readonly VolumeFolder[];
+  readonly nodes: readonly string[];
+  /** Another node keeps a copy, so the claim and its PersistentVolume stay. */
+  readonly keepsCopy: boolean;
+}
+
+/**
+ * @param only the node whose copy is deleted; by default all of them
+ * @throws CastleError volume/in-use, and as `findVolume`
+ */
+export function planDeletion(overview: Overview, name: string, only: string | undefined): Deletion {
+  const volume = findVolume(overview, name);
+  const { claim, pods, boundNode } = volume;
+  const folders = listFolders(volume).filter(({ node }) => node === (only ?? node));
+  if (only !== undefined && folders.length === 0) {
+    throw new CastleError("volume/not-found", {
+      message: `No data of ${formatClaim(claim)} was found on ${JSON.stringify(only)}`,
+      hint: "castle volumes shows where it is",
+    });
+  }
+  if (pods.length > 0 && volume.volumes.some((folder) => folder.node === boundNode && folders.includes(folder))) {
+    throw new CastleError("volume/in-use", {
+      message: `${formatClaim(claim)} is in use by ${pods.join(", ")}`,
+      hint: "remove its application (castle app remove NAME) or scale it to zero, then run the same command again",
+      details: { pods },
+    });
+  }
+  // A killed deletion leaves trash and no folder on the bound node.
+  const bound = overview.disks.filter(({ node }) => node === (only ?? boundNode));
+  const nodes = [...new Set([...folders, ...bound].map(({ node }) => node))];
+  return { volume, folders, nodes, keepsCopy: folders.length < listFolders(volume).length };
+}
+
+/** Deletes the data, the PersistentVolume and the claim. A claim that is created again gets an empty volume. */
+export async function deleteVolume(access: VolumeAccess, { volume: { claim, requested, hold }, nodes, keepsCopy }: Deletion): Promise<void> {
+  const { api, report, signal } = access;
+  const request = { claims: keepsCopy || requested === undefined ? [] : [claim], command: `castle volumes delete ${formatClaim(claim)}` };
+  await withWorkloadsStopped(access, request, () =>
+    runStep(report, { id: "volume-delete", title: "Data deleted" }, async () => {
+      for (const node of nodes) await deleteData(api, { claim, node }, signal);
+      if (!keepsCopy) {
+        // In this order: Flux may create the claim again at once, and must not find the old volume.
+        await unbindVolume(api, claim, signal);
+        const path = `/api/v1/namespaces/${claim.namespace}/persistentvolumeclaims/${claim.name}`;
+        if (requested !== undefined) await changeIfExists(api, { method: "DELETE", path, signal });
+      }
+      // Of a run that was killed after it had deleted the claim.
+      if (hold !== undefined && requested === undefined) await releaseHolds(api, [hold], signal);
+      return { detail: nodes.join(", ") || "there was none" };
+    }),
+  );
+}
