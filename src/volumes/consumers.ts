@@ -68,8 +68,8 @@ export async function listConsumers(api: KubernetesApi, signal: AbortSignal): Pr
           ephemeral === undefined && metadata.ownerReferences.some(({ controller }) => controller === true),
         isTerminating: metadata.deletionTimestamp !== undefined,
         graceSeconds: spec.terminationGracePeriodSeconds,
-nodeSelector: spec.nodeSelector,
-toleratedKeys: spec.tolerations.map(({ key }) => key),
+        nodeSelector: spec.nodeSelector,
+        toleratedKeys: spec.tolerations.map(({ key }) => key),
       };
     }),
   );

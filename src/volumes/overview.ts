@@ -11,7 +11,11 @@ import { listPersistentVolumes } from "./persistent-volumes.ts";
 
 /** What the disks and the cluster have for each claim's name. */
 export interface Overview extends Inventory {
-  readonly claims: readonly { readonly claim: Claim; readonly requested: string; readonly isBound: boolean }[];
+  readonly claims: readonly {
+    readonly claim: Claim;
+    readonly requested: string;
+    readonly isBound: boolean;
+  }[];
   readonly bindings: readonly VolumeLocation[];
   readonly consumers: readonly Consumer[];
   readonly holds: readonly Hold[];
@@ -56,8 +60,14 @@ export async function readOverview(api: KubernetesApi, options: InventoryOptions
   ]);
   const claims = items
     // A claim may get the default class although it names a volume of the user's own.
-    .filter(({ spec }) => spec.storageClassName === STORAGE_CLASS && (spec.volumeName ?? "pvc-").startsWith("pvc-"))
-    .map(({ metadata, spec }) => ({ claim: metadata, requested: spec.resources.requests.storage, isBound: spec.volumeName !== undefined }));
+    .filter(
+      ({ spec }) => spec.storageClassName === STORAGE_CLASS && (spec.volumeName ?? "pvc-").startsWith("pvc-"),
+    )
+    .map(({ metadata, spec }) => ({
+      claim: metadata,
+      requested: spec.resources.requests.storage,
+      isBound: spec.volumeName !== undefined,
+    }));
   return { ...inventory, claims, bindings, consumers, holds };
 }
 
@@ -78,7 +88,9 @@ export function listFolders({ incoming, replaced, volumes }: Pick<Volume, Area>)
 }
 
 function listClaims({ disks, claims, bindings, holds }: Overview): readonly Claim[] {
-  return uniqueClaims([...disks.flatMap(listFolders), ...claims, ...bindings, ...holds].map(({ claim }) => claim));
+  return uniqueClaims(
+    [...disks.flatMap(listFolders), ...claims, ...bindings, ...holds].map(({ claim }) => claim),
+  );
 }
 
 function describeVolume(overview: Overview, claim: Claim): Volume {
@@ -89,13 +101,25 @@ function describeVolume(overview: Overview, claim: Claim): Volume {
   const boundNode = overview.bindings.find(matches)?.node;
   const hold = overview.holds.find(matches);
   // A claim of another class may have taken the name. Its pods do not use this data.
-  const pods = object === undefined ? [] : [...new Set(overview.consumers.filter(matches).map(({ pod }) => pod))];
+  const pods =
+    object === undefined ? [] : [...new Set(overview.consumers.filter(matches).map(({ pod }) => pod))];
   const findState = (): Volume["state"] => {
     if (overview.unreadable.some(({ node }) => node === boundNode)) return "unknown";
     if (hold !== undefined || incoming.length + replaced.length > 0) return "unfinished";
-    if (volumes.length === 0) return boundNode === undefined && object?.isBound === false ? "pending" : "missing";
+    if (volumes.length === 0)
+      return boundNode === undefined && object?.isBound === false ? "pending" : "missing";
     if (object === undefined) return "no-claim";
     return pods.length > 0 ? "in-use" : "unused";
   };
-  return { claim, state: findState(), volumes, incoming, replaced, requested: object?.requested, boundNode, pods, hold };
+  return {
+    claim,
+    state: findState(),
+    volumes,
+    incoming,
+    replaced,
+    requested: object?.requested,
+    boundNode,
+    pods,
+    hold,
+  };
 }

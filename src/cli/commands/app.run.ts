@@ -142,7 +142,9 @@ export const remove = createCommand(async (context, flags: ChangeFlags, name: st
       (one) => `\n  Volume ${one.namespace}/${one.name} (${one.size}): ${one.kept ? "retained" : "deleted"}`,
     );
     if (listStorageNodes(castle).length > 0 && removed.volumes.some(({ kept }) => kept))
-      volumes.push("\n  Data on the data disks comes back with the application. To delete it: castle volumes delete NAME");
+      volumes.push(
+        "\n  Data on the data disks comes back with the application. To delete it: castle volumes delete NAME",
+      );
     return {
       kind: "AppRemoved",
       data: { castle: castle.name, name, folder, dryRun, ...removed, milliseconds },

@@ -70,7 +70,10 @@ const addCommand = buildCommand({
         ),
         parse: parsePort,
       },
-      volume: { ...textFlag("PATH:SIZE", "Keep this folder of the container on a volume, such as /data:10GiB"), variadic: true },
+      volume: {
+        ...textFlag("PATH:SIZE", "Keep this folder of the container on a volume, such as /data:10GiB"),
+        variadic: true,
+      },
       values: textFlag("FILE", "The chart's values"),
       allowPlainSecrets: switchFlag("Commit values that look like passwords"),
       ...insecureRegistryFlag,

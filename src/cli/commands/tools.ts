@@ -39,7 +39,13 @@ export const resticCommand = buildCommand({
   parameters: {
     ...parameters,
     flags: {
-      from: { kind: "parsed", parse: String, brief: "A folder or s3://BUCKET/PREFIX, instead of the spec's", placeholder: "PLACE", optional: true },
+      from: {
+        kind: "parsed",
+        parse: String,
+        brief: "A folder or s3://BUCKET/PREFIX, instead of the spec's",
+        placeholder: "PLACE",
+        optional: true,
+      },
       ...fileFlag,
     },
   },

@@ -23,14 +23,18 @@ export const showVolumes = createCommand(async (context, { file }: FileFlags & O
     ...overview.unreadable.map(({ error: { message, hint = "castle health" } }) => ({ message, hint })),
     ...volumes.flatMap((volume) => findProblem(volume) ?? []),
   ];
-  const warnings = "silent" in stored ? [...problems, { message: `The backups are unknown: ${stored.silent}` }] : problems;
+  const warnings =
+    "silent" in stored ? [...problems, { message: `The backups are unknown: ${stored.silent}` }] : problems;
   const data = {
     castle: castleContext.castle.name,
     volumes: volumes.flatMap((volume) => buildRows(volume, "silent" in stored ? [] : stored.backups)),
     disks: overview.disks.map(({ node, sizeBytes, freeBytes }) => ({ node, sizeBytes, freeBytes })),
     warnings,
   };
-  const text = [formatListing(data, "silent" in stored ? "unknown" : "none"), ...formatWarnings(warnings)].join("\n");
+  const text = [
+    formatListing(data, "silent" in stored ? "unknown" : "none"),
+    ...formatWarnings(warnings),
+  ].join("\n");
   return { kind: "CastleVolumes", data, text, exit: problems.length > 0 ? 3 : 0 };
 });
 
@@ -39,7 +43,8 @@ function buildRows(volume: Volume, backups: readonly StoredBackup[]): Listing["v
   const claim = formatClaim(volume.claim);
   const newest = backups.find((one) => one.volumes?.held.some((held) => held.claim === claim));
   const backup = newest && { name: newest.name, taken: newest.taken.toISOString() };
-  const folders = volumes.length > 0 ? volumes : [listFolders(volume).at(-1) ?? { node: boundNode, bytes: undefined }];
+  const folders =
+    volumes.length > 0 ? volumes : [listFolders(volume).at(-1) ?? { node: boundNode, bytes: undefined }];
   return folders.map(({ node, bytes }) => ({ claim, node, state, bytes, requested, pods, backup }));
 }
 
@@ -47,19 +52,31 @@ function findProblem({ claim, state, volumes, replaced, hold }: Volume): Warning
   const name = formatClaim(claim);
   const restore = `castle volumes restore ${name}`;
   if (volumes.length > 1) {
-    return { message: `${name} has data on several nodes`, hint: `castle volumes delete ${name} --node NODE` };
+    return {
+      message: `${name} has data on several nodes`,
+      hint: `castle volumes delete ${name} --node NODE`,
+    };
   }
   if (state === "missing") {
-    return { message: `No disk has the data of ${name}`, hint: `${restore}; or, to start empty: castle volumes delete ${name}` };
+    return {
+      message: `No disk has the data of ${name}`,
+      hint: `${restore}; or, to start empty: castle volumes delete ${name}`,
+    };
   }
   if (state !== "unfinished") return undefined;
   if (hold !== undefined) {
-    return { message: `The pods of ${name} are stopped for a command that has not finished`, hint: hold.command };
+    return {
+      message: `The pods of ${name} are stopped for a command that has not finished`,
+      hint: hold.command,
+    };
   }
   const [data] = [...volumes, ...replaced];
   return {
     message: `A move or restore of ${name} has not finished`,
-    hint: data === undefined ? restore : `run it again; or, to keep the data as it is: castle volumes move ${name} --to ${data.node}`,
+    hint:
+      data === undefined
+        ? restore
+        : `run it again; or, to keep the data as it is: castle volumes move ${name} --to ${data.node}`,
   };
 }
 
@@ -77,7 +94,10 @@ function formatListing({ castle, volumes, disks }: Listing, noBackup: string): s
       ? `Castle ${castle} has no volumes. Add one: castle app add NAME --image REF --volume PATH:SIZE`
       : formatTable([["CLAIM", "NODE", "STATE", "USED", "REQUESTED", "NEWEST BACKUP"], ...rows]),
     "",
-    ...disks.map(({ node, sizeBytes, freeBytes }) => `${node}: ${formatBytes(freeBytes)} of ${formatBytes(sizeBytes)} free`),
+    ...disks.map(
+      ({ node, sizeBytes, freeBytes }) =>
+        `${node}: ${formatBytes(freeBytes)} of ${formatBytes(sizeBytes)} free`,
+    ),
     ...(volumes.some(({ state }) => state === "no-claim")
       ? ["Data without a claim waits for a claim of its name. To delete it: castle volumes delete NAME"]
       : []),

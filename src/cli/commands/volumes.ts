@@ -4,7 +4,11 @@ import { aliases, aliasesWithYes, dryRunFlag, fileFlag, outputFlag, yesFlag } fr
 import { resticCommand } from "./tools.ts";
 
 const changeFlags = { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag } as const;
-const name = { parse: String, brief: "NAMESPACE/CLAIM, or CLAIM if that is unique", placeholder: "NAME" } as const;
+const name = {
+  parse: String,
+  brief: "NAMESPACE/CLAIM, or CLAIM if that is unique",
+  placeholder: "NAME",
+} as const;
 const node = { kind: "parsed", parse: String, placeholder: "NODE" } as const;
 
 const listCommand = buildCommand({

@@ -36,7 +36,11 @@ interface Exposure {
   readonly port: number | undefined;
 }
 type ChartRequest = Exposure & ChartSettings;
-type ImageRequest = Exposure & { readonly image: string; readonly volumes: readonly AppVolume[]; readonly findPort: () => Promise<number> };
+type ImageRequest = Exposure & {
+  readonly image: string;
+  readonly volumes: readonly AppVolume[];
+  readonly findPort: () => Promise<number>;
+};
 
 export interface AddedApp {
   /** What this run wrote, or would write. */

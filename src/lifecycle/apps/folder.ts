@@ -32,7 +32,8 @@ export function planFiles(folder: string, existing: Files, wanted: Files): Files
   const changed = Object.entries(wanted).filter(([file, body]) => !wasCreatedAs(existing[file], body));
   for (const [file] of changed) {
     const text = existing[file];
-    if (text === undefined ? isNew || file === INGRESS_FILE || file === VOLUMES_FILE : !isEdited(text)) continue;
+    if (text === undefined ? isNew || file === INGRESS_FILE || file === VOLUMES_FILE : !isEdited(text))
+      continue;
     throw new CastleError("app/edited", {
       message: `${text === undefined ? `${folder} already exists with other files` : `${folder}/${file} has your own changes`}, and is not overwritten`,
       hint: "edit the folder in Git and push, or choose another name",

@@ -48,8 +48,13 @@ spec:
 }
 
 function renderMounts(volumes: readonly AppVolume[]): string {
-  const mounts = volumes.map(({ name, path }) => `            - name: ${quote(name)}\n              mountPath: ${quote(path)}\n`);
-  const claims = volumes.map(({ name }) => `        - name: ${quote(name)}\n          persistentVolumeClaim: { claimName: ${quote(name)} }\n`);
+  const mounts = volumes.map(
+    ({ name, path }) => `            - name: ${quote(name)}\n              mountPath: ${quote(path)}\n`,
+  );
+  const claims = volumes.map(
+    ({ name }) =>
+      `        - name: ${quote(name)}\n          persistentVolumeClaim: { claimName: ${quote(name)} }\n`,
+  );
   return `          volumeMounts:\n${mounts.join("")}      volumes:\n${claims.join("")}`;
 }
 
@@ -57,12 +62,19 @@ const RECREATE = `
   # The old pod stops before the new one starts, so that only one writes to the data.
   strategy: { type: Recreate }`;
 
-export function renderImageApp(name: string, image: string, port: number, volumes: readonly AppVolume[] = []): Files {
+export function renderImageApp(
+  name: string,
+  image: string,
+  port: number,
+  volumes: readonly AppVolume[] = [],
+): Files {
   const hasVolumes = volumes.length > 0;
   const label = `app.kubernetes.io/name: ${quote(name)}`;
   return {
     "namespace.yaml": renderNamespace(name),
-    ...(hasVolumes ? { [VOLUMES_FILE]: volumes.map((volume) => renderClaim(name, volume)).join("---\n") } : {}),
+    ...(hasVolumes
+      ? { [VOLUMES_FILE]: volumes.map((volume) => renderClaim(name, volume)).join("---\n") }
+      : {}),
     "deployment.yaml": `${renderHead("apps/v1", "Deployment", name)}
 spec:
   replicas: 1${hasVolumes ? RECREATE : ""}

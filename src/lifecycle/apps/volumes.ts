@@ -21,20 +21,28 @@ export function parseVolumes(texts: readonly string[]): readonly AppVolume[] {
   const volumes = texts.map(parseVolume).toSorted((one, other) => (one.path < other.path ? -1 : 1));
   for (const volume of volumes) {
     const other = volumes.find((one) => one !== volume && one.name === volume.name);
-    if (other !== undefined) throw usageError(`${volume.path} and ${other.path} would share the claim ${volume.name}`);
+    if (other !== undefined)
+      throw usageError(`${volume.path} and ${other.path} would share the claim ${volume.name}`);
   }
   return volumes;
 }
 
 function parseVolume(text: string): AppVolume {
-  const [, given = "/", amount, unit] = /^(\/[^:\p{Cc}]*):(\d{1,6}(?:\.\d{1,3})?) ?([MGT]i?)B?$/u.exec(text) ?? [];
+  const [, given = "/", amount, unit] =
+    /^(\/[^:\p{Cc}]*):(\d{1,6}(?:\.\d{1,3})?) ?([MGT]i?)B?$/u.exec(text) ?? [];
   const path = posix.resolve(given);
   if (path === "/" || Number(amount) === 0) {
-    throw usageError(`--volume is ${JSON.stringify(text)}, expected the absolute path of a folder and a size`);
+    throw usageError(
+      `--volume is ${JSON.stringify(text)}, expected the absolute path of a folder and a size`,
+    );
   }
   const words = (path.toLowerCase().match(/[a-z\d]+/g) ?? []).join("-");
   const isUsable = words !== "" && words.length <= MAX_NAME_LENGTH && /^[ -~]+$/.test(path);
-  return { name: isUsable ? words : `data-${sha256(path).slice(0, 8)}`, path, size: `${Number(amount)}${unit}` };
+  return {
+    name: isUsable ? words : `data-${sha256(path).slice(0, 8)}`,
+    path,
+    size: `${Number(amount)}${unit}`,
+  };
 }
 
 /**
@@ -43,7 +51,11 @@ function parseVolume(text: string): AppVolume {
  * @param existing the claims that the application's folder has
  * @throws CastleError command/usage
  */
-export function assertClaimsKept(folder: string, existing: string | undefined, volumes: readonly AppVolume[]): void {
+export function assertClaimsKept(
+  folder: string,
+  existing: string | undefined,
+  volumes: readonly AppVolume[],
+): void {
   if (existing?.startsWith("# Created by castle") !== true) return;
   for (const document of parseAllDocuments(existing)) {
     const name = document.getIn(["metadata", "name"]);
@@ -58,8 +70,18 @@ export function assertClaimsKept(folder: string, existing: string | undefined, v
 
 /** @throws CastleError volume/no-storage */
 export async function assertDefaultClass({ api, signal }: AppRun): Promise<void> {
-  const classes = await listItems(api, "/apis/storage.k8s.io/v1/storageclasses", z.object({ metadata: metadataShape }), signal);
-  if (classes.some(({ metadata }) => metadata.annotations["storageclass.kubernetes.io/is-default-class"] === "true")) return;
+  const classes = await listItems(
+    api,
+    "/apis/storage.k8s.io/v1/storageclasses",
+    z.object({ metadata: metadataShape }),
+    signal,
+  );
+  if (
+    classes.some(
+      ({ metadata }) => metadata.annotations["storageclass.kubernetes.io/is-default-class"] === "true",
+    )
+  )
+    return;
   throw new CastleError("volume/no-storage", {
     message: "--volume needs a default storage class, and the cluster has none",
     hint: 'add "storage: { size: 100GiB }" to castle.yaml, then: castle up',

@@ -13,6 +13,7 @@ import {
   withClusterAccess,
 } from "../infrastructure/cluster-access.ts";
 import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
+import { checkLeavingDisks } from "./data-guard.ts";
 import { findAddedNodes, findRemovedNodes, includePruned } from "./scale.ts";
 import { type OccupiedAddress, findOccupiedAddresses } from "./occupied-addresses.ts";
 import { type ChangedRecord, findChangedRecords } from "../platform/dns-records.ts";
@@ -66,6 +67,7 @@ export async function planScale(listed: CastleRun, edit: SpecEdit): Promise<Node
   const run = includePruned(listed, edit);
   const [removed, added] = [findRemovedNodes(run, edit), findAddedNodes(run, edit)];
   await assertAddressesAvailable(run, added);
+  await checkLeavingDisks(run, removed, edit.castle);
   const votes = await planVotes(run, [
     ...removed.map((node) => ({ node, kind: "remove" as const })),
     ...added.map((node) => ({ node, kind: "add" as const })),

@@ -19,6 +19,7 @@ import {
   assertNothingUnfinished,
 } from "../infrastructure/ledger/unfinished.ts";
 import { assertHypervisorReady, assertUpWillSucceed } from "../up/preconditions.ts";
+import { checkLeavingDisks, deleteEmptyDisk } from "./data-guard.ts";
 import { removeNode } from "./remove-node.ts";
 import { type SpecEdit, runForCastle, writeSpec } from "./spec-edit.ts";
 
@@ -73,7 +74,7 @@ export function describeScale(run: CastleRun, edit: SpecEdit): UnfinishedOperati
  * same command resumes after an interruption. Then the file is edited, and `up` does the rest: new control planes join
  * one at a time.
  * @throws CastleError lifecycle/quorum, lifecycle/unfinished, lifecycle/upgrade-order, lifecycle/foreign-node,
- *   lifecycle/quarantined, infra/host-offline, infra/preflight
+ *   lifecycle/quarantined, infra/host-offline, infra/preflight, volume/node-has-data, volume/unreachable
  */
 export async function scaleCastle(listed: CastleRun, edit: SpecEdit): Promise<UpResult> {
   const run = includePruned(listed, edit);
@@ -84,8 +85,12 @@ export async function scaleCastle(listed: CastleRun, edit: SpecEdit): Promise<Up
   if (leaving.length > 0) {
     await withClusterAccess(run, async (access) => {
       await assertUpWillSucceed(run, access, { leaving, raised: edit.castle.nodes });
+      const disks = await checkLeavingDisks(run, leaving, edit.castle);
       await trackOperation(home, operation, async () => {
-        for (const node of leaving) await removeNode(run, access, node);
+        for (const node of leaving) {
+          await removeNode(run, access, node);
+          if (disks.includes(node.name)) await deleteEmptyDisk(run, access, node.name);
+        }
       });
     });
     // As in a replacement, a renamed node gets its address back at once.

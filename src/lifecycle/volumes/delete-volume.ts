@@ -31,7 +31,10 @@ export function planDeletion(overview: Overview, name: string, only: string | un
       hint: "castle volumes shows where it is",
     });
   }
-  if (pods.length > 0 && volume.volumes.some((folder) => folder.node === boundNode && folders.includes(folder))) {
+  if (
+    pods.length > 0 &&
+    volume.volumes.some((folder) => folder.node === boundNode && folders.includes(folder))
+  ) {
     throw new CastleError("volume/in-use", {
       message: `${formatClaim(claim)} is in use by ${pods.join(", ")}`,
       hint: "remove its application (castle app remove NAME) or scale it to zero, then run the same command again",
@@ -45,9 +48,15 @@ export function planDeletion(overview: Overview, name: string, only: string | un
 }
 
 /** Deletes the data, the PersistentVolume and the claim. A claim that is created again gets an empty volume. */
-export async function deleteVolume(access: VolumeAccess, { volume: { claim, requested, hold }, nodes, keepsCopy }: Deletion): Promise<void> {
+export async function deleteVolume(
+  access: VolumeAccess,
+  { volume: { claim, requested, hold }, nodes, keepsCopy }: Deletion,
+): Promise<void> {
   const { api, report, signal } = access;
-  const request = { claims: keepsCopy || requested === undefined ? [] : [claim], command: `castle volumes delete ${formatClaim(claim)}` };
+  const request = {
+    claims: keepsCopy || requested === undefined ? [] : [claim],
+    command: `castle volumes delete ${formatClaim(claim)}`,
+  };
   await withWorkloadsStopped(access, request, () =>
     runStep(report, { id: "volume-delete", title: "Data deleted" }, async () => {
       for (const node of nodes) await deleteData(api, { claim, node }, signal);

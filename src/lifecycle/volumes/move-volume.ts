@@ -13,7 +13,14 @@ import { diskFullError } from "../../volumes/mover.ts";
 import { type Overview, type Volume, findVolume } from "../../volumes/overview.ts";
 import { bindVolume } from "../../volumes/persistent-volumes.ts";
 import { runRestic } from "../../volumes/restic.ts";
-import { discardIncoming, dropReplaced, prepareIncoming, reinstateReplaced, retireData, swapIncoming } from "../../volumes/swap.ts";
+import {
+  discardIncoming,
+  dropReplaced,
+  prepareIncoming,
+  reinstateReplaced,
+  retireData,
+  swapIncoming,
+} from "../../volumes/swap.ts";
 import { type VolumeAccess, withWorkloadsStopped } from "./stop-workloads.ts";
 
 export interface Move {
@@ -45,7 +52,10 @@ export function planMove(overview: Overview, name: string, to: string): Move {
   const claim = formatClaim(volume.claim);
   const [source, other] = hasData ? volume.volumes : volume.replaced;
   if (source === undefined) {
-    throw new CastleError("volume/not-found", { message: `No disk has data of ${claim}`, hint: "castle volumes shows its state" });
+    throw new CastleError("volume/not-found", {
+      message: `No disk has data of ${claim}`,
+      hint: "castle volumes shows its state",
+    });
   }
   if (other !== undefined) {
     throw new CastleError("volume/ambiguous", {
@@ -55,7 +65,8 @@ export function planMove(overview: Overview, name: string, to: string): Move {
   }
   const free = target.freeBytes + (volume.incoming.find(({ node }) => node === to)?.bytes ?? 0);
   const { bytes = 0 } = source;
-  if (source.node !== to && bytes > free) throw diskFullError(to, `has ${formatBytes(free)} free, and ${claim} needs ${formatBytes(bytes)}`);
+  if (source.node !== to && bytes > free)
+    throw diskFullError(to, `has ${formatBytes(free)} free, and ${claim} needs ${formatBytes(bytes)}`);
   const isInPlace = hasData && source.node === to && volume.boundNode === to;
   return { volume, source, to, nodes, stopsPods: !isInPlace || volume.hold !== undefined };
 }
@@ -89,7 +100,11 @@ export async function moveVolume(access: VolumeAccess, move: Move, scratchParent
 }
 
 /** Through a temporary restic repository: BusyBox's tar would drop extended attributes, ACLs and holes, and verify nothing. */
-async function copyData({ api, report, signal }: VolumeAccess, { source, to }: Move, scratchParent: string): Promise<void> {
+async function copyData(
+  { api, report, signal }: VolumeAccess,
+  { source, to }: Move,
+  scratchParent: string,
+): Promise<void> {
   const { claim } = source;
   const target = { claim, node: to };
   const scratch = await openScratch("move", scratchParent);
@@ -98,7 +113,14 @@ async function copyData({ api, report, signal }: VolumeAccess, { source, to }: M
   const restic = async (id: string, node: string, args: readonly string[]) => {
     const onProgress = (done: number, total: number) =>
       report({ type: "progress", id, message: `${formatBytes(done)} of ${formatBytes(total)}` });
-    await runRestic(api, { repository, node, args: [...args, "--no-cache"], lock: claim, onProgress, signal });
+    await runRestic(api, {
+      repository,
+      node,
+      args: [...args, "--no-cache"],
+      lock: claim,
+      onProgress,
+      signal,
+    });
   };
   try {
     await runStep(report, { id: "volume-read", title: `Read from ${source.node}` }, async () => {
@@ -110,7 +132,15 @@ async function copyData({ api, report, signal }: VolumeAccess, { source, to }: M
       await prepareIncoming(api, target, signal);
       const snapshot = `latest:${posix.dirname(volumePath(claim))}`;
       const parent = posix.dirname(volumePath(claim, "incoming"));
-      await restic("volume-write", to, ["restore", snapshot, "--target", parent, "--sparse", "--verify", "--no-lock"]);
+      await restic("volume-write", to, [
+        "restore",
+        snapshot,
+        "--target",
+        parent,
+        "--sparse",
+        "--verify",
+        "--no-lock",
+      ]);
       return { detail: "verified" };
     });
   } catch (error) {

@@ -13,10 +13,20 @@ const nodeShape = z.object({
  * Warns of the usual reasons why a pod cannot follow its volume to a node.
  * @throws as `listStoppablePods`
  */
-export async function checkPlacement(access: VolumeAccess, overview: Overview, { claim, node }: VolumeLocation): Promise<void> {
+export async function checkPlacement(
+  access: VolumeAccess,
+  overview: Overview,
+  { claim, node }: VolumeLocation,
+): Promise<void> {
   const { api, report, signal } = access;
-  const { metadata, spec } = await readResource(api, { path: `/api/v1/nodes/${node}`, shape: nodeShape, signal });
-  const neighbors = listVolumes(overview).filter((one) => one.claim.namespace === claim.namespace && one.claim.name !== claim.name);
+  const { metadata, spec } = await readResource(api, {
+    path: `/api/v1/nodes/${node}`,
+    shape: nodeShape,
+    signal,
+  });
+  const neighbors = listVolumes(overview).filter(
+    (one) => one.claim.namespace === claim.namespace && one.claim.name !== claim.name,
+  );
   for (const { pod, nodeSelector, toleratedKeys } of await listStoppablePods(access, [claim])) {
     const warn = (reason: string, hint = "change the workload, or choose another node") =>
       report({ type: "warning", message: `${pod} cannot start on ${node} while ${reason}`, hint });
@@ -24,11 +34,15 @@ export async function checkPlacement(access: VolumeAccess, overview: Overview, {
       if (metadata.labels[key] !== value) warn(`it selects nodes with ${key}=${value}`);
     }
     for (const { key, effect } of spec.taints) {
-      if (effect !== "PreferNoSchedule" && !toleratedKeys.some((one) => one === key || one === "")) warn(`the node has the taint ${key}`);
+      if (effect !== "PreferNoSchedule" && !toleratedKeys.some((one) => one === key || one === ""))
+        warn(`the node has the taint ${key}`);
     }
     for (const { claim: other, pods, boundNode = node } of neighbors) {
       if (pods.includes(pod) && boundNode !== node)
-        warn(`its volume ${other.name} is on ${boundNode}`, `castle volumes move ${formatClaim(other)} --to ${node}`);
+        warn(
+          `its volume ${other.name} is on ${boundNode}`,
+          `castle volumes move ${formatClaim(other)} --to ${node}`,
+        );
     }
   }
 }
