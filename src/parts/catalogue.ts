@@ -311,12 +311,8 @@ const ofTalos: ReadonlySet<string> = new Set(["image-etcd", "image-kubelet"]);
 
 /** Every part of a lab with these releases, in an order in which each comes after its needs. */
 export function buildCatalogue(releases: LabReleases): readonly Part[] {
-  return [...machineCatalogue(releases), ...ciliumCatalogue, ...storageCatalogue, ...platformCatalogue].map(
-    (recipe) => ({
-      ...recipe,
-      seconds: recipe.seconds ?? buildCosts[recipe.name] ?? 1,
-    }),
-  );
+  const recipes = [machineCatalogue(releases), ciliumCatalogue, storageCatalogue, platformCatalogue].flat();
+  return recipes.map((recipe) => ({ ...recipe, seconds: recipe.seconds ?? buildCosts[recipe.name] ?? 1 }));
 }
 
 /** The parts of new castles. */
