@@ -79,7 +79,7 @@ export async function removeCastle(place: CastlePlace): Promise<number> {
   if (!existsSync(place.folder)) return 0;
   const begin = performance.now();
   // Not with the bench's signal: an interrupted bench cleans up, too.
-  await castle({ ...place, signal: AbortSignal.timeout(120_000) }, ["down", "--yes"]);
+  await castle({ ...place, signal: AbortSignal.timeout(120_000) }, ["down", "--yes", "--delete-volumes"]);
   const seconds = (performance.now() - begin) / 1000;
   await rm(place.folder, { recursive: true, force: true });
   return seconds;

@@ -6,7 +6,8 @@ import { dashboardDocuments } from "./documents/dashboard.ts";
 import { doctorDocuments } from "./documents/doctor.ts";
 import { ghostDocuments } from "./documents/ghosts.ts";
 import { labDocuments } from "./documents/lab.ts";
-import { extraDisks, nodeChangeDocuments } from "./documents/moves.ts";
+import { downDocuments } from "./documents/down.ts";
+import { nodeChangeDocuments } from "./documents/moves.ts";
 import { platformDocuments, platformPlan, platformRaised, platformStatus } from "./documents/platform.ts";
 import { publishDocuments } from "./documents/publish.ts";
 import { upgradeDocuments } from "./documents/upgrade.ts";
@@ -186,9 +187,7 @@ export const documents = {
       nodes: z.array(z.object({ name: z.string(), outcome: z.enum(["wiped", "was empty", "no machine"]) })),
     })
     .meta({ description: "castle reset: every node is empty" }),
-  CastleGone: z
-    .object({ castle: z.string(), machines: z.array(z.string()), extraDisks })
-    .meta({ description: "castle down: the machines that were deleted" }),
+  ...downDocuments,
   CastleStatus: z
     .object({
       castle: z.string(),

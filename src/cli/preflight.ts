@@ -26,7 +26,7 @@ export async function findHostProblems(context: CastleContext): Promise<readonly
   const { castle } = context;
   if (castle.hypervisor.kind !== "lab") return collectProblems(() => readProxmoxToken(context));
   const folders = labFoldersFor(context, castle.hypervisor.lab);
-  const isNew = context.uid === 0 && !(await exists(folders.state));
+  const isNew = context.uid === 0 && !(await exists(folders.settings));
   return [
     ...(await collectProblems(
       () => assertRoot(context),

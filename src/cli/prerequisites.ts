@@ -19,6 +19,7 @@ import { needsHelm } from "../parts/rack-parts.ts";
 import type { PartsStore } from "../parts/store.ts";
 import {
   buildTools,
+  dataDiskTools,
   describeMissingTools,
   ensureTools,
   findMissingTools,
@@ -27,6 +28,7 @@ import {
   type ToolRequirement,
   unpackTools,
 } from "../parts/tool-requirements.ts";
+import { listStorageNodes } from "../spec/workload-nodes.ts";
 import { askYesNo } from "./confirm.ts";
 import type { Context } from "./context.ts";
 import { assertNoProblems, checkKernel, collectProblems, findHostProblems } from "./preflight.ts";
@@ -44,11 +46,12 @@ export async function ensurePrerequisites(
   const isLab = castle.hypervisor.kind === "lab";
   const programs = isLab || (await hasTalosctl(context, castle)) ? [] : ["talosctl"];
   if (needsHelm(castle) && !(await hasHelm(context))) programs.push("helm");
+  const diskTools = listStorageNodes(castle).length === 0 ? [] : dataDiskTools;
   const rackTools = castle.gitops === undefined ? [] : [gitTool];
   return prepareMachine(context, {
     store: openCastleParts(context, castle),
     names: listRequiredParts(context, castle, programs),
-    tools: isLab ? labTools : rackTools,
+    tools: isLab ? [...labTools, ...diskTools] : rackTools,
     problems: await findHostProblems(context),
     needsTerraform: true,
     installTools,

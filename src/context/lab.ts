@@ -7,6 +7,7 @@ import { ensureLab, findLab, type RunningLab } from "../lab/daemon/launch.ts";
 import { readOwner } from "../lab/daemon/owner.ts";
 import { type LabSettings, newToken } from "../lab/daemon/settings.ts";
 import type { LabFolders } from "../lab/folders.ts";
+import { hasContent, hasDataDisks, isDiskHolder, pruneLab } from "../lab/kept-data.ts";
 import { listPatchedSysctls, raiseSysctls } from "../lab/lan/sysctls.ts";
 import { findInit } from "../lab/machine/container.ts";
 import { confinesCilium } from "../lab/machine/init-change.ts";
@@ -181,16 +182,40 @@ export async function assertConfinedMachines(folders: LabFolders): Promise<void>
   }
 }
 
-/** Removes a lab without machines; one with machines stays. */
-export async function closeEmptyLab(context: HostContext, lab: string): Promise<void> {
+/** Whether nothing is left of the lab but what `closeEmptyLab` keeps. */
+export async function hasOnlyKeptData(context: HostContext, lab: string): Promise<boolean> {
+  const { settings, state, run } = labFoldersFor(context, lab);
+  const traces = await Promise.all([settings, machinesFolder(state), run].map((path) => exists(path)));
+  return !traces.includes(true) && (await exists(state));
+}
+
+/**
+ * Removes a lab without machines; one with machines stays. Data disks are always kept, and with them the content.
+ * @param keepContent keep its images and Git repositories
+ * @returns the folder with what was kept of the removed lab, if anything
+ */
+export async function closeEmptyLab(
+  context: HostContext,
+  lab: string,
+  keepContent: boolean,
+): Promise<string | undefined> {
   const folders = labFoldersFor(context, lab);
-  const running = await findLab(folders);
-  const machines = (await running?.control.call("status", {}))?.machines ?? [];
-  if (machines.length > 0) return;
-  await runStep(context.report, { id: "lab", title: `Lab ${lab} removed` }, async () => {
-    await closeLab({ folders, keepDisks: false });
-    return undefined;
-  });
+  const status = await (await findLab(folders))?.control.call("status", {});
+  if (status === undefined || status.machines.some(({ name }) => !isDiskHolder(name))) return undefined;
+  const keeps =
+    (keepContent && (await hasContent(folders))) ||
+    status.machines.length > 0 ||
+    (await hasDataDisks(folders));
+  await runStep(
+    context.report,
+    { id: "lab", title: `Lab ${lab} ${keeps ? "stopped" : "removed"}` },
+    async () => {
+      await closeLab({ folders, keepDisks: keeps });
+      if (keeps) await pruneLab(folders, true);
+      return undefined;
+    },
+  );
+  return keeps ? folders.state : undefined;
 }
 
 /**

@@ -78,6 +78,12 @@ export const labTools: readonly ToolRequirement[] = [
   gitTool,
 ];
 
+/** What a lab calls for data disks. */
+export const dataDiskTools: readonly ToolRequirement[] = [
+  tool("losetup", "mount"),
+  ...["mkfs.ext4", "e2fsck", "resize2fs"].map((name) => tool(name, "e2fsprogs")),
+];
+
 /** What making these parts needs, without doubles. `modules` is the folder `parts/` with the pinned modules. */
 export async function buildTools(
   parts: readonly Part[],

@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { access, readFile, rm, statfs, writeFile } from "node:fs/promises";
+import { access, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as delay } from "node:timers/promises";
@@ -315,44 +315,3 @@ test.skipIf(!canRunLab)(
     expect(exits).toEqual([]);
   },
 );
-
-describe.skipIf(!canRunLab)("a data disk", () => {
-  const MIB = 1024 ** 2;
-  const locate = async (vmid: number, name: string) =>
-    `/proc/${await machines.initPid(vmid)}/root/var/mnt/castle/${name}`;
-
-  test("fills up, outlives its machine, grows at a start, and leaves no loop device", async () => {
-    const dataDisk = { file: join(lab.state, "data disks", "a.img"), size: 32 * MIB };
-    await machines.create(211);
-    await machines.start({ ...machineConfig(211), dataDisk });
-    await writeFile(await locate(211, "row"), "kept");
-    await expect(writeFile(await locate(211, "big"), Buffer.alloc(32 * MIB))).rejects.toThrow("ENOSPC");
-    expect(await readFile("/proc/self/mountinfo", "utf8")).not.toContain(lab.state);
-    await machines.powerOff(211);
-    await machines.wipe(211);
-    await machines.destroy(211);
-
-    await machines.create(212);
-    await machines.start({ ...machineConfig(212), dataDisk: { ...dataDisk, size: 128 * MIB } });
-    expect(await readFile(await locate(212, "row"), "utf8")).toBe("kept");
-    const { bavail, bsize } = await statfs(await locate(212, ""));
-    expect(bavail * bsize).toBeGreaterThan(64 * MIB);
-    await machines.powerOff(212);
-    await expect
-      .poll(async () => (await run("losetup", ["-j", dataDisk.file])).stdout, { timeout: 20_000 })
-      .toBe("");
-  });
-
-  test("moves between running machines", async () => {
-    const dataDisk = { file: join(lab.state, "data disks", "b.img"), size: 32 * MIB };
-    for (const vmid of [211, 212]) await machines.create(vmid);
-    await machines.start({ ...machineConfig(211), dataDisk });
-    await machines.start(machineConfig(212));
-    await writeFile(await locate(211, "row"), "kept");
-    await machines.setDataDisk(211, undefined);
-    await expect(access(await locate(211, "row"))).rejects.toThrow("ENOENT");
-    await machines.setDataDisk(212, dataDisk);
-    await machines.setDataDisk(212, dataDisk);
-    expect(await readFile(await locate(212, "row"), "utf8")).toBe("kept");
-  });
-});

@@ -166,8 +166,8 @@ export class CastleCommand {
 
   /** @throws Error if anything of the lab is left; the folder stays then, because machines may still stand on it */
   async remove(): Promise<void> {
-    await this.try("down", "--yes");
-    await this.try("lab", "down", "--yes");
+    await this.try("down", "--yes", "--delete-volumes");
+    await this.try("lab", "down", "--yes", "--delete-volumes");
     const left = await this.findLeftovers({ name: this.name });
     if (left.length > 0) throw new Error(`left behind in ${this.folder}: ${JSON.stringify(left)}`);
     await rm(this.folder, { recursive: true, force: true });

@@ -151,10 +151,10 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
     const after = await visit(castle, SHIFTED.ingress);
     expect(after).toEqual(before);
     expect(await countOrders(castle)).toBe(0);
-    // What its owner pushed came back with it, though the repository went with the lab.
+    // What its owner pushed came back with it.
     expect(await castle.kubectl("-n", "site-blog", "get", "secret", "own", "-o", "name")).toBe("secret/own");
     expect((await castle.ask(certsShape, "certs")).certificates).toMatchObject([{ host: HOST }]);
-    await castle.run("down", "--yes");
+    await castle.run("down", "--yes", "--delete-volumes");
     expect(await findLabLeftovers({ labs: { name: NAME }, states: castle.labs.states })).toEqual([]);
   });
 });

@@ -33,7 +33,7 @@ describe.skipIf(!canRunLab)("a castle with faults", () => {
   });
 
   it("goes and leaves nothing", async () => {
-    await castle.run("down", "--yes");
+    await castle.run("down", "--yes", "--delete-volumes");
     expect(await castle.findLeftovers()).toEqual([]);
   });
 });

@@ -76,7 +76,7 @@ describe.skipIf(!canRunLab)("recovery of a castle with a published site", () => 
     await blog.publish();
     published = await readPage();
     const backup = await takeBackup();
-    await castle.run("down", "--yes");
+    await castle.run("down", "--yes", "--delete-volumes");
     castle = await first.elsewhere();
     await cp(join(first.folder, "config/castle/identity"), join(castle.folder, "config/castle/identity"));
     const { exitCode, stdout, stderr } = await castle.try("restore", backup, "--yes", "-o", "json");

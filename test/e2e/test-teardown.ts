@@ -34,6 +34,8 @@ export function testTeardown(getCastle: () => CastleCommand): void {
 
   it("goes and leaves nothing", async () => {
     await getCastle().run("down", "--yes");
+    expect((await getCastle().findLeftovers()).filter(({ kind }) => kind !== "state")).toEqual([]);
+    await getCastle().run("down", "--yes", "--delete-volumes");
     expect(await getCastle().findLeftovers()).toEqual([]);
   });
 

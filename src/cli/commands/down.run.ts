@@ -1,40 +1,120 @@
 import { changeCastle } from "../../context/change-castle.ts";
+import { type CastleContext, labFoldersFor } from "../../context/context.ts";
 import { findInfrastructure } from "../../context/infrastructure.ts";
-import { closeEmptyLab, labExists } from "../../context/lab.ts";
+import { closeEmptyLab, hasOnlyKeptData, labExists } from "../../context/lab.ts";
 import { loadCastle } from "../../context/spec-file.ts";
+import { readKeptDisks } from "../../lab/kept-data.ts";
+import { listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
 import { findExtraDisks } from "../../lifecycle/infrastructure/extra-disks.ts";
-import { down } from "../../lifecycle/reset/down.ts";
+import { deleteVolumes, down } from "../../lifecycle/reset/down.ts";
 import { confirmDeletion } from "../confirm-deletion.ts";
+import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
-import { createCommand } from "../output.ts";
+import { addLostVolumes, findLostVolumes } from "../lost-volumes.ts";
+import { createCommand, type ResultOf } from "../output.ts";
 
-export const deleteCastle = createCommand(
-  async (context, { file, yes }: FileFlags & OutputFlags & YesFlags) => {
-    const castleContext = await loadCastle(context, file);
-    const { castle, env } = castleContext;
-    const { name, hypervisor, gitops } = castle;
-    const lab = hypervisor.kind === "lab" ? hypervisor.lab : undefined;
-    if (lab !== undefined && !(await labExists(context, lab))) {
-      return {
-        kind: "CastleGone",
-        data: { castle: name, machines: [], extraDisks: [] },
-        text: `Castle ${name} is down already`,
-      };
-    }
-    const releases = lab !== undefined && gitops !== undefined ? ", and the sites' releases in its lab" : "";
-    const listing = findInfrastructure(castleContext).then((infrastructure) =>
-      infrastructure === undefined ? [] : findExtraDisks({ ...castleContext, infrastructure }),
-    );
-    const what = `delete the machines of castle ${name} with all data on their disks${releases}`;
-    // A missing --yes is reported before a hypervisor that does not answer. Either one ends the command.
-    await confirmDeletion(context, yes, what, await listing.catch(() => []));
-    const extraDisks = await listing;
-    const machines = await changeCastle(castleContext, { verb: "down" }, (run) => down(run, env));
-    if (lab !== undefined) await closeEmptyLab(context, lab);
-    return {
-      kind: "CastleGone",
-      data: { castle: name, machines, extraDisks },
-      text: `Castle ${name} is down: ${machines.length === 0 ? "it had no machines" : `${machines.join(", ")} deleted`}`,
-    };
-  },
-);
+type Disk = ResultOf<"CastleGone">["data"]["keptDisks"][number];
+
+interface DownFlags extends FileFlags, OutputFlags, YesFlags {
+  readonly deleteVolumes: boolean;
+}
+
+export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
+  const castleContext = await loadCastle(context, flags.file);
+  const { castle, env } = castleContext;
+  const lab = castle.hypervisor.kind === "lab" ? castle.hypervisor.lab : undefined;
+  const nothing = { castle: castle.name, machines: [], extraDisks: [], keptDisks: [], deletedDisks: [] };
+  if (lab !== undefined && !(await labExists(context, lab))) return formatResult(nothing, " already");
+  const isDown = lab !== undefined && (await hasOnlyKeptData(context, lab));
+  if (isDown && !flags.deleteVolumes) {
+    const { dataDisks } = await listDisks(castleContext);
+    return formatResult({ ...nothing, keptDisks: dataDisks }, " already", labFoldersFor(context, lab).state);
+  }
+  const { extraDisks, dataDisks } = await confirmDown({ ...context, ...castleContext }, flags, isDown);
+  const deleted = await changeCastle(castleContext, { verb: "down" }, async (run) => ({
+    machines: isDown ? [] : await down(run, env, { keepsVolumes: !flags.deleteVolumes }),
+    deletedDisks: flags.deleteVolumes ? await deleteVolumes(run) : [],
+  }));
+  const folder = lab === undefined ? undefined : await closeEmptyLab(context, lab, !flags.deleteVolumes);
+  const { machines } = deleted;
+  return formatResult(
+    { ...nothing, ...deleted, extraDisks, keptDisks: flags.deleteVolumes ? [] : dataDisks },
+    machines.length === 0 ? ": it had no machines" : `: ${machines.join(", ")} deleted`,
+    flags.deleteVolumes ? undefined : folder,
+  );
+});
+
+/** Starts no lab. */
+async function listDisks(context: CastleContext) {
+  const { name, hypervisor } = context.castle;
+  const infrastructure = await findInfrastructure(context);
+  if (infrastructure === undefined) {
+    const lab = hypervisor.kind === "lab" ? hypervisor.lab : name;
+    return { extraDisks: [], dataDisks: await readKeptDisks(labFoldersFor(context, lab), name) };
+  }
+  const sources = { ...context, infrastructure };
+  const [extraDisks, dataDisks] = await Promise.all([findExtraDisks(sources), listDataDisks(sources)]);
+  return { extraDisks, dataDisks };
+}
+
+async function confirmDown(context: Context & CastleContext, flags: DownFlags, isDown: boolean) {
+  const { name, hypervisor } = context.castle;
+  const listing = listDisks(context);
+  // A missing --yes is reported before a hypervisor that does not answer. Either one ends the command.
+  const { extraDisks, dataDisks } = await listing.catch(() => ({ extraDisks: [], dataDisks: [] }));
+  const hasVolumes = dataDisks.length > 0;
+  const what = [
+    `delete the machines of castle ${name} with all data on their ${hasVolumes ? "system " : ""}disks`,
+  ];
+  if (hasVolumes) {
+    const volumes = `${flags.deleteVolumes ? "delete" : "keep"} all volumes on ${describeDisks(dataDisks)}`;
+    if (flags.deleteVolumes && flags.yes)
+      context.report({ type: "warning", message: `This will ${volumes}` });
+    what.push(volumes);
+  }
+  if (flags.deleteVolumes && hypervisor.kind === "lab")
+    what.push("delete its lab's images and Git repositories");
+  const question = addLostVolumes(
+    context,
+    flags.yes,
+    what.join(", and "),
+    isDown ? [] : await findLostVolumes(context),
+  );
+  await confirmDeletion(context, flags.yes, question, extraDisks);
+  return listing;
+}
+
+/** @param folder where a lab keeps its data */
+function formatResult(
+  data: ResultOf<"CastleGone">["data"],
+  outcome: string,
+  folder?: string,
+): ResultOf<"CastleGone"> {
+  const { castle, keptDisks, deletedDisks } = data;
+  const kept = [
+    ...(keptDisks.length === 0 ? [] : [`Kept: the volumes on ${describeDisks(keptDisks)}`]),
+    ...(folder === undefined ? [] : [`Kept: the lab's images and Git repositories, in ${folder}`]),
+  ];
+  const lines = [
+    `Castle ${castle} is down${outcome}`,
+    ...(deletedDisks.length === 0 ? [] : [`Deleted: ${describeDisks(deletedDisks)}`]),
+    ...kept,
+    ...(kept.length === 0
+      ? []
+      : ["Next: castle up uses them again; castle down --delete-volumes deletes them"]),
+  ];
+  return {
+    kind: "CastleGone",
+    data: { ...data, keptDisks: keptDisks.map(toDiskData), deletedDisks: deletedDisks.map(toDiskData) },
+    text: lines.join("\n"),
+  };
+}
+
+function toDiskData({ node, host, volume, size }: Disk): Disk {
+  return { node, host, volume, size };
+}
+
+function describeDisks(disks: readonly Disk[]): string {
+  const names = disks.map(({ node, size }) => `${node} (${size} GiB)`);
+  return `the data disk${disks.length === 1 ? "" : "s"} of ${names.join(", ")}`;
+}

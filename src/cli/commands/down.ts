@@ -1,12 +1,22 @@
 import { buildCommand } from "@stricli/core";
-import { aliasesWithYes, fileFlag, outputFlag, yesFlag } from "../flags.ts";
+import { aliasesWithYes, fileFlag, outputFlag, switchFlag, yesFlag } from "../flags.ts";
 
 export const downCommand = buildCommand({
   docs: {
     brief: "Delete the castle's machines",
     fullDescription:
-      "Deletes the castle's machines with their disks, and nothing without the castle's tag. Data disks that would be destroyed are named first. The secrets stay in the store, so the next castle up raises the same castle. A lab without machines is removed as well, with the releases of its sites: castle publish restores them. Your commits in the lab's GitOps repository are saved beside the spec, in .castle, and restored by the next castle up.",
+      "Deletes the castle's machines with their own disks, and nothing without the castle's tag. Extra disks that would be destroyed are named first. The secrets and the data disks with their volumes stay, so the next castle up raises the same castle. A lab without machines stops, and keeps its published and loaded images and its Git repositories. --delete-volumes also works on a castle that is down; it never deletes backups.",
   },
-  parameters: { flags: { ...fileFlag, ...outputFlag, ...yesFlag }, aliases: aliasesWithYes },
+  parameters: {
+    flags: {
+      ...fileFlag,
+      ...outputFlag,
+      ...yesFlag,
+      deleteVolumes: switchFlag(
+        "Also delete the data disks with all volumes, and a lab's images and Git repositories",
+      ),
+    },
+    aliases: aliasesWithYes,
+  },
   loader: async () => (await import("./down.run.ts")).deleteCastle,
 });

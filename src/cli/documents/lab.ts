@@ -22,7 +22,11 @@ export const labDocuments = {
     })
     .meta({ description: "castle lab up" }),
   LabDown: z
-    .object({ lab: z.string(), kept: z.boolean().meta({ description: "Disks and settings were kept" }) })
+    .object({
+      lab: z.string(),
+      kept: z.boolean().meta({ description: "Disks and settings were kept" }),
+      keptVolumes: z.boolean().meta({ description: "Data disks were kept" }),
+    })
     .meta({ description: "castle lab down" }),
   LabStatus: z
     .object({

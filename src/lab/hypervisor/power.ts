@@ -4,7 +4,7 @@ import { BootSlots } from "./boot-slots.ts";
 import { assertVolumesExist } from "./config/disk-change.ts";
 import { linkUp, machineConfig } from "./config/machine-config.ts";
 import { nextOptions } from "./config/pending.ts";
-import { assignDiskImage, findDataVolume } from "./inventory/data-disk.ts";
+import { assignDiskImage } from "./inventory/data-disk.ts";
 import { KeyedQueue } from "./inventory/keyed-queue.ts";
 import type { VmRecord } from "./inventory/record.ts";
 import type { StateFile } from "./inventory/state-file.ts";
@@ -151,15 +151,6 @@ export class Power {
     } finally {
       this.#restarting.delete(vm.vmid);
     }
-  }
-
-  /** Gives a running machine the data disk of its new configuration. */
-  async changeDataDisk(
-    { vmid, host, options: before }: VmRecord,
-    options: VmRecord["options"],
-  ): Promise<void> {
-    if (findDataVolume(before) === findDataVolume(options)) return;
-    await this.#driver.setDataDisk(vmid, await assignDiskImage(this.#file, { host, options }));
   }
 
   /** Takes a running machine's cables out, or puts them back. */

@@ -16,11 +16,11 @@ import {
   type MachineSystem,
 } from "./container.ts";
 import { ShutdownTracker } from "./shutdown-tracker.ts";
-import { plugDataDisk, prepareDataDisk } from "./data-disk.ts";
+import { prepareDataDisk } from "./data-disk.ts";
 import { emptyDisk, fillDisk } from "./disk.ts";
 import { findExitCause } from "./exit-cause.ts";
 import { type MachineHost, readHostLimits } from "./host.ts";
-import type { DiskImage, Exit, MachineConfig, MachineDriver, PowerState } from "./machine.ts";
+import type { Exit, MachineConfig, MachineDriver, PowerState } from "./machine.ts";
 import { type LabLocation, type MachineNames, machineNames, machinesFolder } from "./names.ts";
 import { connect, disconnect, setCables, unplug } from "./network.ts";
 import { bootFiles, ociSpec } from "./oci-spec.ts";
@@ -147,13 +147,6 @@ export class ContainerMachines implements MachineDriver {
         });
       }
       await setCables(this.#location.lab, vmid, up);
-    });
-  }
-
-  async setDataDisk(vmid: number, disk: DiskImage | undefined): Promise<void> {
-    await this.#enqueue(vmid, async () => {
-      const init = await this.initPid(vmid);
-      if (init !== undefined) await plugDataDisk(init, disk);
     });
   }
 

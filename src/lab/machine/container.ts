@@ -54,11 +54,7 @@ echo $$ >"$boot/supervisor.pid"
 echo ${TIMER_SLACK_NS} >/proc/self/timerslack_ns
 cd "$boot" || exit
 mount -t overlay castle-machine -o "lowerdir=$rootfs,upperdir=$boot/upper,workdir=$boot/work" "$boot/root" || exit
-if test -n "$image"; then
-  # Shared, so that unplugging the disk in the machine unmounts it here too.
-  mkdir -p "$data" && mount --bind --make-shared "\${data%/*}" "\${data%/*}" || exit
-  mount -t ext4 -o ${DATA_MOUNT_OPTIONS} "$image" "$data" || exit
-fi
+test -z "$image" || mount -t ext4 -o ${DATA_MOUNT_OPTIONS},X-mount.mkdir "$image" "$data" || exit
 "$runc" --root "$records" run --bundle "$boot" "$container" 3>&-
 code=$?
 for cable in $(ip -n "$lan" -o link show type veth 2>/dev/null | sed -nE "s/^[0-9]+: (vm\${vmid}n[0-9]+)@.*/\\1/p"); do

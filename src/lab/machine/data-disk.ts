@@ -1,5 +1,5 @@
 import { createReadStream } from "node:fs";
-import { mkdir, readFile, rename, stat, truncate, writeFile } from "node:fs/promises";
+import { mkdir, rename, stat, truncate, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { CastleError } from "../../errors/castle-error.ts";
@@ -7,11 +7,11 @@ import { exists } from "../../support/exists.ts";
 import { poll } from "../../support/poll.ts";
 import { run } from "../../support/run.ts";
 import type { DiskImage } from "./machine.ts";
-import { parseMountPoints } from "./mount-points.ts";
 
 /*
- * Talos manages no disks in a container, so the lab formats and mounts the data disk. It is mounted only in the machine's
- * mount namespaces, and the kernel frees its loop device with the last of them, whatever ends the machine.
+ * Talos manages no disks in a container, so the lab formats and mounts the data disk when the machine starts. It is mounted
+ * only in the machine's mount namespaces, and the kernel frees its loop device with the last of them, whatever ends
+ * the machine.
  */
 
 export const DATA_MOUNT_POINT = "/var/mnt/castle";
@@ -24,22 +24,13 @@ const BLOCK_COUNT_RANGE = { start: 1028, end: 1031 };
 const RELEASE_TIMEOUT_MS = 20_000;
 const RESIZE_TIMEOUT_MS = 3_600_000;
 
-/** The first mount only holds the loop device until the machine has it. Arguments: image, pid of the machine's init. */
-const HOT_PLUG = `
-holder=$(dirname "$1") device=/dev/castle-data
-mount -t ext4 -o ${DATA_MOUNT_OPTIONS} "$1" "$holder"
-rm -f "/proc/$2/root$device"
-mknod -m 600 "/proc/$2/root$device" b $(mountpoint -d "$holder" | tr : ' ')
-nsenter -t "$2" -m -p /usr/bin/mount -n -t ext4 -o X-mount.mkdir $device ${DATA_MOUNT_POINT}
-`;
-
 /**
  * Creates the image, or grows it to its size. Growing a mounted ext4 needs a capability that not every host has.
  * @throws CastleError machine/disk-in-use, command/…
  */
 export async function prepareDataDisk({ file, size }: DiskImage): Promise<void> {
   if (!(await exists(file))) return createImage({ file, size });
-  await poll(async () => ((await findLoopDevice(file)) === undefined ? true : undefined), {
+  await poll(async () => ((await isInUse(file)) ? undefined : true), {
     interval: 50,
     timeout: RELEASE_TIMEOUT_MS,
     onTimeout: () =>
@@ -55,23 +46,6 @@ export async function prepareDataDisk({ file, size }: DiskImage): Promise<void> 
   await run("resize2fs", [file], { timeout: RESIZE_TIMEOUT_MS });
 }
 
-/** Makes `disk` the data disk of a running machine; undefined unplugs it. */
-export async function plugDataDisk(init: number, disk: DiskImage | undefined): Promise<void> {
-  const mounted = (await readFile(`/proc/${init}/mountinfo`, "utf8"))
-    .split("\n")
-    .find((line) => parseMountPoints(line).includes(DATA_MOUNT_POINT))
-    ?.split(" ")[2];
-  if (mounted !== undefined) {
-    if (disk !== undefined && mounted === (await findLoopDevice(disk.file))) return;
-    await run("nsenter", ["-t", String(init), "-m", "-p", "/usr/bin/umount", "-n", "-l", DATA_MOUNT_POINT]);
-  }
-  if (disk === undefined) return;
-  await prepareDataDisk(disk);
-  await run("unshare", ["--mount", "/bin/sh", "-ec", HOT_PLUG, "castle-disk", disk.file, String(init)], {
-    title: `mount ${disk.file}`,
-  });
-}
-
 /** The image gets its name only once it is formatted, so an existing one is never formatted again. */
 async function createImage({ file, size }: DiskImage): Promise<void> {
   const partial = `${file}.partial`;
@@ -82,8 +56,6 @@ async function createImage({ file, size }: DiskImage): Promise<void> {
   await rename(partial, file);
 }
 
-/** @returns MAJOR:MINOR */
-async function findLoopDevice(file: string): Promise<string | undefined> {
-  const { stdout } = await run("losetup", ["--noheadings", "--output", "MAJ:MIN", "--associated", file]);
-  return /\d+:\d+/.exec(stdout)?.[0];
+async function isInUse(file: string): Promise<boolean> {
+  return (await run("losetup", ["--associated", file])).stdout !== "";
 }

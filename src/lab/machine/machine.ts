@@ -64,8 +64,6 @@ export interface MachineDriver {
   shutdown(vmid: number, timeout: number, force: boolean): Promise<void>;
   /** Takes the network cable out, or puts it back; processes go on. */
   setLink(vmid: number, up: boolean): Promise<void>;
-  /** Plugs a data disk into a running machine, or unplugs it. */
-  setDataDisk(vmid: number, disk: DiskImage | undefined): Promise<void>;
   /** Removes disks and everything else. */
   destroy(vmid: number): Promise<void>;
   /** Empties the disks, as a reset of a real machine does. */

@@ -4,11 +4,14 @@ import type { CastleRun } from "../castle-run.ts";
 import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
 import { saveClusterKeys } from "../platform/sops-secret.ts";
 import { saveManifests } from "../platform/gitops/saved-manifests.ts";
+import { deleteDataDisks } from "../infrastructure/data-disks.ts";
 import { forgetCastle } from "../infrastructure/discovery.ts";
 import { createTerraform } from "../infrastructure/machines.ts";
+import { shutDownStorageNodes } from "../infrastructure/shut-down.ts";
+import { saveVolumesBeforeWipe } from "../volumes/external-volumes.ts";
 
 /**
- * Deletes the castle's machines, which are those with its tag. The secrets stay in the store, so that the next `up`
+ * Deletes the castle's machines, which are those with its tag. Secrets and data disks stay, so that the next `up`
  * raises the same castle. A second run changes nothing.
  * @param environment for Git: PATH, HOME, proxies
  * @returns the names of the deleted machines
@@ -16,9 +19,16 @@ import { createTerraform } from "../infrastructure/machines.ts";
 export async function down(
   run: CastleRun,
   environment: Readonly<Record<string, string | undefined>>,
+  { keepsVolumes }: { readonly keepsVolumes: boolean },
 ): Promise<readonly string[]> {
   const { home, report, signal } = run;
-  await Promise.all([saveCertificates(run), saveClusterKeys(run), saveManifests(run, environment)]);
+  await Promise.all([
+    saveCertificates(run),
+    saveClusterKeys(run),
+    saveManifests(run, environment),
+    saveVolumesBeforeWipe(run),
+  ]);
+  if (keepsVolumes) await shutDownStorageNodes(run, run.castle.nodes);
   const { deleted } = await runStep(report, { id: "machines", title: "Machines deleted" }, async () => {
     const deleted = await createTerraform(run).destroy(signal);
     return { deleted, detail: deleted.length === 0 ? "there were none" : deleted.join(", ") };
@@ -30,4 +40,16 @@ export async function down(
     [home.kubeconfig, home.talosconfig, home.ledger].map((file) => rm(file, { force: true })),
   );
   return deleted;
+}
+
+/** Deletes the data disks of a castle that has no machines. @returns the deleted disks */
+export async function deleteVolumes(run: CastleRun): ReturnType<typeof deleteDataDisks> {
+  const { disks } = await runStep(run.report, { id: "data-disks", title: "Data disks deleted" }, async () => {
+    const disks = await deleteDataDisks(run);
+    return {
+      disks,
+      detail: disks.length === 0 ? "there were none" : disks.map(({ volume }) => volume).join(", "),
+    };
+  });
+  return disks;
 }

@@ -1,10 +1,4 @@
-import type {
-  DiskImage,
-  Exit,
-  MachineConfig,
-  MachineDriver,
-  PowerState,
-} from "../../../src/lab/machine/machine.ts";
+import type { Exit, MachineConfig, MachineDriver, PowerState } from "../../../src/lab/machine/machine.ts";
 import type { MachineUsage } from "../../../src/lab/machine/usage.ts";
 
 interface MemoryMachine {
@@ -66,12 +60,6 @@ export class MemoryMachines implements MachineDriver {
 
   async setLink(vmid: number, up: boolean): Promise<void> {
     this.#machine(vmid).linkUp = up;
-  }
-
-  async setDataDisk(vmid: number, dataDisk: DiskImage | undefined): Promise<void> {
-    await this.#enter("setDataDisk");
-    const machine = this.#machine(vmid);
-    if (machine.config !== undefined) machine.config = { ...machine.config, dataDisk };
   }
 
   async destroy(vmid: number): Promise<void> {

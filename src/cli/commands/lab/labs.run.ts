@@ -1,10 +1,10 @@
-import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { labFoldersFor } from "../../../context/context.ts";
 import {
   assertLabVersions,
   assertRoot,
   buildLabSettings,
+  hasOnlyKeptData,
   labExists,
   listMachinesOnDisk,
   resolveLabParts,
@@ -15,8 +15,6 @@ import { openCastleParts, openParts } from "../../../context/parts.ts";
 import { readSpecFile } from "../../../context/spec-file.ts";
 import { CastleError } from "../../../errors/castle-error.ts";
 import { ImageStore } from "../../../image/image-store.ts";
-import { runStep } from "../../../journal/step.ts";
-import { closeLab } from "../../../lab/daemon/close.ts";
 import type { LabMachine } from "../../../lab/daemon/control-protocol.ts";
 import { findLab, type RunningLab } from "../../../lab/daemon/launch.ts";
 import { type LabSettings, readLabVersions, readSettings } from "../../../lab/daemon/settings.ts";
@@ -24,19 +22,14 @@ import type { LabFolders } from "../../../lab/folders.ts";
 import type { Castle, LabHypervisor } from "../../../spec/castle.ts";
 import { formatBytes } from "../../../support/format.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
-import { confirm } from "../../confirm.ts";
 import type { Context } from "../../context.ts";
-import type { FileFlags, OutputFlags, YesFlags } from "../../flags.ts";
+import type { FileFlags, OutputFlags } from "../../flags.ts";
 import { createCommand, type ResultOf } from "../../output.ts";
 import { ensureLabParts } from "../../prerequisites.ts";
 import { formatTable } from "../../table.ts";
 
 interface UpFlags extends FileFlags, OutputFlags {
   readonly installTools: boolean;
-}
-
-interface DownFlags extends FileFlags, OutputFlags, YesFlags {
-  readonly keepDisks: boolean;
 }
 
 /** Starts an empty hypervisor, or the lab from before a restart of the host, with the machines that were on. */
@@ -116,29 +109,6 @@ async function writeClientFiles(
   return { environment, certificate };
 }
 
-/** Removes a lab with all processes, networks and files; asks first if it has machines. */
-export const removeLab = createCommand(async (context, flags: DownFlags, name?: string) => {
-  const { file, keepDisks, yes } = flags;
-  const folders = await resolveLabFolders(context, file, name);
-  const { lab } = folders;
-  if (!(await labExists(context, lab))) {
-    return { kind: "LabDown", data: { lab, kept: false }, text: `Lab ${lab} is down already` };
-  }
-  assertRoot(context);
-  const machines = await listMachinesOnDisk(folders);
-  if (!keepDisks && machines.length > 0) {
-    const what = machines.length === 1 ? "its machine" : `its ${machines.length} machines`;
-    await confirm(context, yes, `remove lab ${lab} with ${what} and all data on their disks`);
-  }
-  await runStep(context.report, { id: "lab", title: `Lab ${lab} removed` }, async () => {
-    await closeLab({ folders, keepDisks });
-    return { detail: keepDisks ? "disks kept" : "nothing left" };
-  });
-  if (!keepDisks) await rm(folders.state, { recursive: true, force: true });
-  const next = keepDisks ? `; castle lab up ${lab} starts the machines that were on` : "";
-  return { kind: "LabDown", data: { lab, kept: keepDisks }, text: `Lab ${lab} is down${next}` };
-});
-
 /** Exit code 3 if the lab is not up. */
 export const showLab = createCommand(async (context, { file }: FileFlags & OutputFlags, name?: string) => {
   const folders = await resolveLabFolders(context, file, name);
@@ -202,11 +172,14 @@ async function describeUplink(folders: LabFolders) {
 async function formatStoppedLab(context: Context, folders: LabFolders): Promise<ResultOf<"LabStatus">> {
   const { lab } = folders;
   const [machines, exists] = await Promise.all([listMachinesOnDisk(folders), labExists(context, lab)]);
+  const left = (await hasOnlyKeptData(context, lab))
+    ? `; its data is kept in ${folders.state}. Next: castle up`
+    : `; some of its files or processes are left on this host. Next: castle lab down ${lab}`;
   const state =
     machines.length > 0
       ? `; the disks of ${machines.length} machines are kept. Next: castle lab up ${lab}`
       : exists
-        ? `; some of its files or processes are left on this host. Next: castle lab down ${lab}`
+        ? left
         : ". Next: castle lab up";
   return {
     kind: "LabStatus",

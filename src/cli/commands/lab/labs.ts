@@ -39,7 +39,7 @@ export const labDownCommand = buildCommand({
   docs: {
     brief: "Remove a lab with its daemon, machines and network",
     fullDescription:
-      "Ends the daemon and leaves nothing on this host: no process, namespace, mount, cgroup or file. Also works for a crashed lab. If the lab has machines, castle asks first or needs --yes; --keep-disks keeps them for the next lab up.",
+      "Ends the daemon and leaves nothing on this host: no process, namespace, mount, cgroup or file. Only data disks stay, unless you pass --delete-volumes. Also works for a crashed lab. If the lab has machines or data, castle asks first or needs --yes; --keep-disks keeps them for the next lab up.",
   },
   parameters: {
     flags: {
@@ -47,11 +47,12 @@ export const labDownCommand = buildCommand({
       ...outputFlag,
       ...yesFlag,
       keepDisks: switchFlag("Keep disks and settings for the next lab up"),
+      deleteVolumes: switchFlag("Also delete the data disks with all volumes"),
     },
     aliases: aliasesWithYes,
     positional: labParameter,
   },
-  loader: async () => (await import("./labs.run.ts")).removeLab,
+  loader: async () => (await import("./down.run.ts")).removeLab,
 });
 
 export const labStatusCommand = buildCommand({

@@ -9,7 +9,7 @@ import { findVolume } from "./volumes.ts";
 const DATA_DISK_WWN = /,wwn=0x[\da-f]*636173746c65/i;
 
 /** The id of the volume that a machine with this configuration mounts. */
-export function findDataVolume(options: VmRecord["options"]): string | undefined {
+function findDataVolume(options: VmRecord["options"]): string | undefined {
   return [...mapVolumes(options)].find(([slot]) => DATA_DISK_WWN.test(options[slot] ?? ""))?.[1];
 }
 

@@ -135,7 +135,7 @@ function parse(path: string, text: string): z.infer<typeof fileSchema> {
   } catch (cause) {
     throw new CastleError("hypervisor/state-damaged", {
       message: `${path} is not a state file of this version of castle's lab`,
-      hint: "castle lab down LAB --yes takes the lab away, with its machines; then castle up",
+      hint: "copy what you need from the folder data-disks beside it; castle lab down LAB --yes --delete-volumes removes the lab with all data; then castle up",
       cause,
     });
   }

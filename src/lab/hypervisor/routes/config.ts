@@ -47,7 +47,6 @@ export function configRoutes(datacenter: Datacenter): readonly Route[] {
     const { options, volumes } = wanted(vm, call);
     // Before anything is awaited: other machines change the volumes at the same time.
     file.state.volumes = volumes;
-    if (isOn) await power.changeDataDisk(vm, options);
     const wasUp = linkUp(vm);
     delete vm.pending;
     if (isOn) {

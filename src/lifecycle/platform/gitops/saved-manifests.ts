@@ -8,8 +8,8 @@ import type { CastleRun } from "../../castle-run.ts";
 import { openRepository, readGitAccess } from "./git-access.ts";
 
 /**
- * Fetches the lab's GitOps repository before the lab deletes it, so that the next `up` can restore the user's part of
- * it. A failure is only a warning.
+ * Fetches the lab's GitOps repository so that the next `up` can restore the user's part of it even if the lab is
+ * deleted. A failure is only a warning.
  */
 export async function saveManifests(
   run: Pick<CastleRun, "castle" | "infrastructure" | "home" | "store" | "report" | "signal">,

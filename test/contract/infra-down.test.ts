@@ -1,0 +1,66 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { requireInfrastructure } from "../../src/context/infrastructure.ts";
+import { loadCastle } from "../../src/context/spec-file.ts";
+import { ensureDataDisks } from "../../src/lifecycle/infrastructure/data-disks.ts";
+import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
+import { part, partsStore } from "../fixtures/parts.ts";
+import { type Rack, startRack } from "./infra-hypervisor.ts";
+
+const node = "keep-cp-1";
+const disks = [{ node, host: "pve1", volume: `local-lvm:vm-191099-data-${node}`, size: 10 }];
+let rack: Rack;
+
+function describeTerminal() {
+  const { folder, token } = rack.lab;
+  const { env } = fakeTerminal({ cwd: folder }).context;
+  return { cwd: folder, env: { ...env, CASTLE_PARTS: partsStore.objects.root, PROXMOX_VE_API_TOKEN: token } };
+}
+
+const down = async (...flags: string[]): Promise<unknown> =>
+  JSON.parse((await castle(describeTerminal(), "down", "-o", "json", ...flags)).stdout);
+const list = async (path: string) => (await rack.lab.call("GET", `nodes/pve1/${path}`)).data;
+
+// castle has no secrets of these machines, so it talks only to the hypervisor.
+beforeAll(async () => {
+  const talosVersions: string[] = [];
+  rack = await startRack(await part("terraform-provider-proxmox"), { talosVersions });
+  vi.stubEnv("TF_CLI_CONFIG_FILE", rack.cliConfig);
+  await writeFile(
+    join(rack.lab.folder, "castle.yaml"),
+    `castle: keep
+hypervisor: { proxmox: { endpoint: "${rack.connection.endpoint}", node: pve1, insecure: true } }
+network: { cidr: 192.168.1.0/24, gateway: 192.168.1.1, vip: 192.168.1.210 }
+nodes: { controlPlanes: { count: 1, from: 192.168.1.211, workloads: true }, workers: { count: 0 } }
+storage: { size: 10GiB }
+`,
+  );
+  const context = await loadCastle(fakeTerminal(describeTerminal()).context, "castle.yaml");
+  talosVersions.push(context.castle.talos.version);
+  await ensureDataDisks({ ...context, infrastructure: await requireInfrastructure(context) }, context.report);
+  await rack.terraform(context.castle).apply();
+});
+afterAll(async () => {
+  vi.unstubAllEnvs();
+  await rack.lab.remove();
+});
+
+it("down --yes keeps the data disks", async () => {
+  expect(await down("--yes")).toMatchObject({
+    machines: [node],
+    extraDisks: [],
+    keptDisks: disks,
+    deletedDisks: [],
+  });
+  expect(await list("storage/local-lvm/content")).toHaveLength(1);
+});
+
+it("down --delete-volumes names them, asks, and deletes them with their holder", async () => {
+  expect(await down("--delete-volumes")).toMatchObject({
+    code: "lifecycle/needs-yes",
+    message: expect.stringContaining(`delete all volumes on the data disk of ${node} (10 GiB)`),
+  });
+  expect(await down("--delete-volumes", "--yes")).toMatchObject({ keptDisks: [], deletedDisks: disks });
+  expect([await list("storage/local-lvm/content"), await list("qemu")]).toEqual([[], []]);
+});
