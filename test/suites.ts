@@ -28,7 +28,7 @@ export const coreSuite: Suite = {
     "test/e2e/castle",
   ],
   covers: ["**"],
-  sets: PLATFORM,
+  sets: [...PLATFORM, "storage"],
   parts: [...API_SERVER, "etcdctl"],
 };
 
@@ -185,7 +185,7 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "volumes",
-    tests: ["test/contract/{released-backups,volume*}", "test/e2e/volumes*"],
+    tests: ["test/contract/{released-backups,storage-class,*volume*}", "test/e2e/volumes*"],
     covers: ["src/{volumes,agent,backup,lifecycle/volumes}/**", "src/cli/commands/volumes*"],
     sets: [...PLATFORM, "storage"],
     parts: API_SERVER,

@@ -19,6 +19,7 @@ import { componentOverride } from "./person-git.ts";
 import { testPublications } from "./publications.ts";
 import { testFailover } from "./test-failover.ts";
 import { testTeardown } from "./test-teardown.ts";
+import { testSmallVolume } from "./volumes/small-volume.ts";
 
 const NAME = "t-e2e";
 const HOST = `blog.${NAME}.lan`;
@@ -45,8 +46,7 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare(NAME);
-    // The shortest file that has a platform.
-    await castle.spec("gitops: {}\n");
+    await castle.spec("gitops: {}\nstorage: { size: 1GiB }\n");
     nodes = await nodesOf(castle);
   });
   afterAll(() => castle.remove());
@@ -215,6 +215,7 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
   });
 
   testChartFromGit(() => castle, INGRESS);
+  testSmallVolume(() => castle);
 
   describe("in the dashboard", () => {
     testDashboard(() => castle, INGRESS);
