@@ -13,6 +13,7 @@ import { publishSection } from "./publish.ts";
 import type { Section } from "./section.ts";
 import { siteSection } from "./site.ts";
 import { upgradeSection } from "./upgrade.ts";
+import { volumesSection } from "./volumes.ts";
 import { workerLossSection } from "./worker-loss.ts";
 
 /** All sections, in the order in which they are run. */
@@ -32,4 +33,5 @@ export const sections: readonly Section[] = [
   ghostsSection,
   dashboardSection,
   upgradeSection,
+  volumesSection,
 ];

@@ -25,6 +25,8 @@ interface WorkloadWait {
   readonly interval?: number;
   /** Undefined: all. */
   readonly namespaces?: readonly string[];
+  /** NAMESPACE/NAME of pods whose volumes came late: they are waited for until their containers are created. */
+  readonly mounting?: readonly string[];
 }
 
 /**
@@ -34,7 +36,7 @@ interface WorkloadWait {
  */
 export async function waitForWorkloads(
   api: Pick<KubernetesApi, "call">,
-  { signal, timeout, interval = POLL_INTERVAL_MS, namespaces }: WorkloadWait,
+  { signal, timeout, interval = POLL_INTERVAL_MS, namespaces, mounting = [] }: WorkloadWait,
 ): Promise<readonly UnreadyWorkload[]> {
   let unready: readonly UnreadyWorkload[] = [];
   // A pod that crashes again and again only repeats earlier states.
@@ -48,7 +50,13 @@ export async function waitForWorkloads(
       if (unready.length === 0) return true;
       const pods = unready.flatMap((workload) => workload.pods);
       const state = pods.map(({ name }) => name).join();
-      if (!seen.has(state) || (await isAnyPulling(api, pods, signal))) progressAt = performance.now();
+      const isMounting = pods.some(
+        ({ namespace, name, reason }) =>
+          [CONTAINER_CREATING, "PodInitializing"].includes(reason) &&
+          mounting.includes(`${namespace}/${name}`),
+      );
+      if (!seen.has(state) || isMounting || (await isAnyPulling(api, pods, signal)))
+        progressAt = performance.now();
       seen.add(state);
       const cause = pods.every(({ missingImage }) => missingImage !== undefined) ? "failedPulls" : "other";
       return performance.now() - progressAt >= QUIET_PERIOD_MS[cause] ? true : undefined;

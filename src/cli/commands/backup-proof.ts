@@ -1,18 +1,26 @@
 import { openBackup } from "../../backup/archive.ts";
+import type { BackupContents } from "../../backup/contents.ts";
+import type { BackupStorage } from "../../backup/storage/storage.ts";
 import { writeProof } from "../../backup/stored-backups.ts";
 import { type BackupLocation, readBackup } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
+import { findRestic } from "../../context/programs.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
 import { assertRoot } from "../../context/lab.ts";
 import { createThrowawaySpec, type Proof, proveBackup } from "../../lifecycle/backup/prove-backup.ts";
+import { proveVolumes, type VolumesProof } from "../../lifecycle/backup/prove-volumes.ts";
+import { castleHome } from "../../lifecycle/home.ts";
 import { sha256 } from "../../support/sha256.ts";
+import { openRestoreSource } from "../../volumes/restore-source.ts";
 import type { Context } from "../context.ts";
 import { withThrowawayCastle } from "../throwaway-castle.ts";
 
-/** Whether every object came back and the API serves all of them. */
-export function isProved({ difference, served }: Proof): boolean {
+/** Whether every object and volume came back, and the API serves all objects. */
+export function isProved({ difference, served, volumes }: Proof): boolean {
   const { missing, changed, added } = difference;
-  return [missing, changed, added, served.refused, served.unseen].every(({ length }) => length === 0);
+  return [missing, changed, added, served.refused, served.unseen, volumes?.failed ?? []].every(
+    ({ length }) => length === 0,
+  );
 }
 
 /**
@@ -36,7 +44,11 @@ export async function proveInThrowawayLab(
     installTools,
     timeout,
   };
-  const proof = await withThrowawayCastle(context, options, (run) => proveBackup(run, backup));
+  const volumes = await proveHeldVolumes(context, storage, backup);
+  const proof = {
+    ...(await withThrowawayCastle(context, options, (run) => proveBackup(run, backup))),
+    volumes,
+  };
   if (isProved(proof)) {
     const at = context.now().toISOString();
     await writeProof(storage, name, { sha256: sha256(encrypted), at, objects: proof.difference.same });
@@ -44,22 +56,46 @@ export async function proveInThrowawayLab(
   return proof;
 }
 
-export function toProofData({ difference, served }: Proof, proved: boolean) {
+/** A volume that could not be backed up fails the proof too. */
+async function proveHeldVolumes(
+  context: CastleContext,
+  storage: BackupStorage,
+  backup: BackupContents,
+): Promise<VolumesProof | undefined> {
+  if (backup.manifest.volumes === undefined) return undefined;
+  const { held, missing } = backup.manifest.volumes;
+  const gaps = missing.map(({ claim = "*", node }) => ({
+    claim,
+    reason: `it was not backed up from ${node}`,
+  }));
+  if (held.length === 0) return { same: [], failed: gaps };
+  const repository = await openRestoreSource(storage, backup, held);
+  const { folder } = await castleHome(context.folder, context.castle.name);
+  const { same, failed } = await proveVolumes(
+    { ...context, repository, folder, restic: await findRestic(context) },
+    held,
+  );
+  return { same, failed: [...failed, ...gaps] };
+}
+
+export function toProofData({ difference, served, volumes }: Proof, proved: boolean) {
   const { same, missing, changed, added } = difference;
   const { kinds, refused, unseen } = served;
-  return { proved, same, missing, changed, added, kinds, refused, unseen };
+  return { proved, same, missing, changed, added, kinds, refused, unseen, volumes };
 }
 
 /** Differences in the text; -o json has all. */
 const MAX_SHOWN_DIFFERENCES = 20;
 
-export function formatProof({ difference, served }: Proof, proved: boolean): readonly string[] {
+export function formatProof({ difference, served, volumes }: Proof, proved: boolean): readonly string[] {
   if (proved) {
     return [
       `Proved: restored into a castle of its own, ${difference.same} of ${difference.same} objects came back byte for byte, and its API serves all ${served.kinds} kinds`,
+      ...(volumes?.same ?? []).map((claim) => `Proved: the files of volume ${claim} came back byte for byte`),
     ];
   }
   const lines = [
+    ...(volumes?.failed ?? []).map(({ claim, reason }) => `  ✗ volume ${claim}: ${reason}`),
     ...difference.missing.map((key) => `  - ${key} did not come back`),
     ...difference.changed.map((key) => `  ~ ${key} came back with different content`),
     ...difference.added.map((key) => `  + ${key} is not in the backup`),

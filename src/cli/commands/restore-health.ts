@@ -10,9 +10,14 @@ import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { warnOfUnreadyApps } from "../../lifecycle/platform/flux/unready-apps.ts";
 import { SELF_HEALING_CHECKS } from "../../lifecycle/up/health.ts";
 import { tryPoll } from "../../support/poll.ts";
+import { listConsumers } from "../../volumes/consumers.ts";
+import type { VolumeLocation } from "../../volumes/layout.ts";
+import { selectByClaim } from "../../volumes/persistent-volumes.ts";
 
 /** Milliseconds for each wait. Remaining problems are reported, but the restore has succeeded. */
 const SETTLE_TIMEOUT_MS = 120_000;
+/** The longest time after which a kubelet tries a failed mount again. */
+const MOUNT_BACKOFF_MS = 122_000;
 
 /** The checks that may fail for as long as a workload cannot start. */
 const WORKLOAD_CHECKS: ReadonlySet<string> = new Set(["workloads", "flux", "releases", "load-balancers"]);
@@ -20,6 +25,7 @@ const WORKLOAD_CHECKS: ReadonlySet<string> = new Set(["workloads", "flux", "rele
 /** Waits for what recovers by itself after a restore, and reports the rest. */
 export function checkRestoredCastle(
   context: CastleContext,
+  volumes: readonly VolumeLocation[],
 ): Promise<{ readonly healthy: boolean; readonly workloads: readonly MissingWorkload[] }> {
   const { report, signal } = context;
   const wait = { signal, timeout: SETTLE_TIMEOUT_MS };
@@ -28,7 +34,13 @@ export function checkRestoredCastle(
       // First the system, because pods keep the status of the backup until their kubelet runs.
       await waitForChecks(context, (id) => SELF_HEALING_CHECKS.has(id) && !WORKLOAD_CHECKS.has(id));
       report({ type: "progress", id: "health", message: "waiting for the workloads" });
-      const unready = await withApiRetry(wait, () => waitForWorkloads(api, wait));
+      const unready = await withApiRetry(wait, async () => {
+        if (volumes.length === 0) return waitForWorkloads(api, wait);
+        const mounting = (await listConsumers(api, signal))
+          .filter(({ claim }) => selectByClaim(volumes, claim).length > 0)
+          .map(({ claim, pod }) => `${claim.namespace}/${pod}`);
+        return waitForWorkloads(api, { signal, mounting, timeout: SETTLE_TIMEOUT_MS + MOUNT_BACKOFF_MS });
+      });
       const healthy = await waitForChecks(context, () => unready.length === 0);
       const workloads = await withApiRetry(wait, () => findMissingWorkloads(context, api, unready));
       await warnOfUnreadyApps(context, api, []);

@@ -19,11 +19,13 @@ import { formatElapsed } from "../../support/format.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { confirm } from "../confirm.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
+import { addLostVolumes, findLostVolumes } from "../lost-volumes.ts";
 import { collectWarnings, createCommand, formatWarnings } from "../output.ts";
 import { ensurePrerequisites } from "../prerequisites.ts";
 import { checkRestoredCastle } from "./restore-health.ts";
+import { checkVolumes, formatVolumePlan, formatVolumeResults, type VolumeFlags } from "./restore-volumes.ts";
 
-interface RestoreFlags extends FileFlags, OutputFlags, YesFlags {
+interface RestoreFlags extends FileFlags, OutputFlags, YesFlags, VolumeFlags {
   readonly from?: string;
   readonly overwrite: boolean;
   readonly allowOld: boolean;
@@ -36,15 +38,21 @@ interface RestoreFlags extends FileFlags, OutputFlags, YesFlags {
 /** @throws CastleError backup/… before anything is touched; lifecycle/…, talos/… */
 export const restoreCastle = createCommand(async (context, flags: RestoreFlags, name: string) => {
   const start = performance.now();
+  if (flags.overwriteVolumes && flags.skipVolumes)
+    throw new CastleError("command/usage", { message: "Give either --overwrite-volumes or --skip-volumes" });
   const { spec, location, contents, missing } = await openRestore(context, name, flags);
   const castleContext = { ...context, ...spec };
   const { castle } = castleContext;
   const { loss } = await checkBackup(castleContext, location, contents, flags);
+  const { report, warnings } = collectWarnings(castleContext.report);
+  const volumes = await checkVolumes({ ...castleContext, report }, location, contents, flags);
+  const lost = (await findLostVolumes(castleContext)) ?? [];
   const files = [...missing.keys()];
   const fileLines =
     files.length === 0 ? [] : [`Missing files come back from the backup: ${files.join(", ")}.`];
   const { taken } = contents.manifest;
   const effects = [...fileLines, ...formatLoss(loss, taken)];
+  const preview = [...effects, ...formatVolumePlan(volumes)];
   const common = {
     castle: castle.name,
     place: location.storage.description,
@@ -54,37 +62,63 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
     ...(files.length === 0 ? {} : { files }),
   };
   if (flags.dryRun) {
+    if (lost.length > 0)
+      report({ type: "warning", message: `This would lose the persistent volumes ${lost.join(", ")}` });
     return {
       kind: "CastleRestored",
-      data: { ...common, dryRun: true, warnings: [] },
+      data: {
+        ...common,
+        dryRun: true,
+        warnings,
+        volumes: volumes?.held.map(({ claim, bytes }) => ({ claim, bytes })),
+      },
       text: [
         `${location.name} is intact and belongs to castle ${castle.name}: a restore would wipe all ${castle.nodes.length} nodes and restore ${contents.manifest.etcd.objects} objects of ${taken}.`,
-        ...effects,
+        ...preview,
       ].join("\n"),
     };
   }
   await confirm(
     context,
     flags.yes,
-    `wipe all ${castle.nodes.length} nodes of castle ${castle.name} and restore its state of ${taken}. ${effects.join(" ")}`,
+    addLostVolumes(
+      context,
+      flags.yes,
+      `wipe all ${castle.nodes.length} nodes of castle ${castle.name} and restore its state of ${taken}. ${preview.join(" ")}`,
+      lost,
+    ),
   );
   await writeMissingFiles(missing);
   const { installTools, overwrite, timeout } = flags;
   await (await ensurePrerequisites(castleContext, installTools)).platform;
-  const { report, warnings } = collectWarnings(castleContext.report);
   await isolateRestoredRack({ ...castleContext, report }, castle.hypervisor, contents.spec);
-  await changeCastle({ ...castleContext, report }, { verb: "restore", overwrite, timeout }, async (run) => {
-    await assertNoHandEdits(run);
-    await restore(run, contents, location.argument);
-  });
-  const { healthy, workloads } = await checkRestoredCastle({ ...castleContext, report });
+  const results = await changeCastle(
+    { ...castleContext, report },
+    { verb: "restore", overwrite, timeout },
+    async (run) => {
+      await assertNoHandEdits(run);
+      return restore(run, contents, formatArguments(location.argument, flags), volumes);
+    },
+  );
+  const { healthy, workloads } = await checkRestoredCastle({ ...castleContext, report }, results);
   const milliseconds = Math.round(performance.now() - start);
   return {
     kind: "CastleRestored",
-    data: { ...common, dryRun: false, healthy, workloads: [...workloads], warnings, milliseconds },
+    data: {
+      ...common,
+      dryRun: false,
+      healthy,
+      workloads: [...workloads],
+      warnings,
+      milliseconds,
+      volumes:
+        volumes &&
+        results.map(({ source: { claim, bytes }, node, action }) => ({ claim, bytes, node, action })),
+    },
     text: [
       `Castle ${castle.name} is restored to its state of ${taken}: ${contents.manifest.etcd.objects} objects after ${formatElapsed(milliseconds)}.`,
       ...effects,
+      ...formatVolumeResults(results, `${common.place}/${location.name}`),
       healthy
         ? "The nodes, the platform and all workloads are healthy"
         : "Not everything is healthy yet: castle health",
@@ -99,6 +133,17 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
     exit: healthy ? 0 : 3,
   };
 });
+
+function formatArguments(backup: string, { allowOld, overwriteVolumes, skipVolumes }: RestoreFlags): string {
+  return [
+    backup,
+    allowOld && "--allow-old",
+    overwriteVolumes && "--overwrite-volumes",
+    skipVolumes && "--skip-volumes",
+  ]
+    .filter(Boolean)
+    .join(" ");
+}
 
 /** Verifies the whole backup, and compares it with the running castle to find out what a restore would lose. */
 async function checkBackup(

@@ -66,8 +66,9 @@ async function proveWhole(
   const proof = await proveInThrowawayLab(context, { installTools: false, timeout }, location);
   const { same, missing, changed } = proof.difference;
   if (isProved(proof)) return { detail: `${same} of ${same} objects came back` };
+  const volumes = (proof.volumes?.failed ?? []).map(({ claim, reason }) => `; volume ${claim}: ${reason}`);
   throw new CastleError("lifecycle/upgrade-blocked", {
-    message: `Nothing was changed, because the backup ${location.name} does not come back whole: ${missing.length} objects are missing and ${changed.length} differ`,
+    message: `Nothing was changed, because the backup ${location.name} does not come back whole: ${missing.length} objects are missing and ${changed.length} differ${volumes.join("")}`,
     hint: "castle backup --prove takes another one and names the objects; --no-prove upgrades without a proof",
   });
 }

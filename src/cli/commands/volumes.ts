@@ -2,6 +2,7 @@ import { buildCommand, buildRouteMap } from "@stricli/core";
 import type { CommandLine } from "../context.ts";
 import { aliases, aliasesWithYes, dryRunFlag, fileFlag, outputFlag, yesFlag } from "../flags.ts";
 import { resticCommand } from "./tools.ts";
+import { volumesRestoreCommand } from "./volumes-restore.ts";
 
 const changeFlags = { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag } as const;
 const name = {
@@ -50,6 +51,12 @@ const moveCommand = buildCommand({
 
 export const volumesRoutes = buildRouteMap<string, CommandLine>({
   docs: { brief: "List, move, restore and delete the data of your applications" },
-  routes: { list: listCommand, move: moveCommand, delete: deleteCommand, restic: resticCommand },
+  routes: {
+    list: listCommand,
+    move: moveCommand,
+    restore: volumesRestoreCommand,
+    delete: deleteCommand,
+    restic: resticCommand,
+  },
   defaultCommand: "list",
 });

@@ -40,6 +40,12 @@ export const backupDocuments = {
           kinds: z.int().meta({ description: "Kinds that the restored API lists" }),
           refused: keys.meta({ description: "Kinds that the API does not list" }),
           unseen: keys.meta({ description: "Keys in its etcd that the API does not return" }),
+          volumes: z
+            .object({
+              same: keys.meta({ description: "Claims whose files came back byte for byte" }),
+              failed: z.array(z.object({ claim: z.string(), reason: z.string() })),
+            })
+            .optional(),
         })
         .optional(),
     })
@@ -73,6 +79,20 @@ export const backupDocuments = {
         .array(z.string())
         .optional()
         .meta({ description: "Missing files of the spec that come back from the backup" }),
+      volumes: z
+        .array(
+          z.object({
+            claim: z.string(),
+            bytes: z.int(),
+            node: z.string().optional(),
+            action: z
+              .enum(["restored", "kept", "replaced"])
+              .optional()
+              .meta({ description: "kept, replaced: a disk still had data of the claim" }),
+          }),
+        )
+        .optional()
+        .meta({ description: "The backup's volumes; a dry run has neither node nor action" }),
       healthy: z.boolean().optional().meta({ description: "The result of castle health afterwards" }),
       workloads: z
         .array(z.object({ object: z.string(), message: z.string(), command: z.string() }))
@@ -84,4 +104,18 @@ export const backupDocuments = {
       milliseconds: z.int().min(0).optional(),
     })
     .meta({ description: "castle restore; exit code 3 if the restored castle is not healthy" }),
+  VolumeRestored: z
+    .object({
+      castle: z.string(),
+      claim: z.string(),
+      node: z.string(),
+      bytes: z.int(),
+      backup: name,
+      taken,
+      dryRun: z.boolean().meta({ description: "Nothing was done" }),
+      replaced: z.boolean().meta({ description: "The disk had data of the claim" }),
+      pods: keys.meta({ description: "Stopped for the restore" }),
+      warnings: z.array(z.object({ message: z.string(), hint: z.string().optional() })),
+    })
+    .meta({ description: "castle volumes restore" }),
 };

@@ -17,6 +17,7 @@ import { waitForVoters } from "../up/etcd-voters.ts";
 import { LAB_HOSTS } from "../../spec/defaults.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { macAddresses, nodeName, vmId } from "../../spec/identity.ts";
+import type { VolumesProof } from "./prove-volumes.ts";
 import { parseHistory, readEtcd } from "./read-etcd.ts";
 import { throwawayHypervisor } from "../throwaway-hypervisor.ts";
 import { type ServedObjects, listServedObjects } from "./served-objects.ts";
@@ -26,6 +27,7 @@ export interface Proof {
   readonly difference: Difference;
   /** The objects that the API serves from them. */
   readonly served: ServedObjects;
+  readonly volumes?: VolumesProof | undefined;
 }
 
 /**

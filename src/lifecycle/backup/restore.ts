@@ -3,8 +3,10 @@ import { type Difference, compareKeys } from "../../backup/snapshot/difference.t
 import { type EtcdHistory, REGISTRY } from "../../backup/snapshot/history.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { isSecretName, type SecretValues } from "../../secrets/store.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
+import type { VolumeRestore } from "../../volumes/restore-plan.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { markRestoreStarted } from "../infrastructure/ledger/unfinished.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
@@ -12,23 +14,30 @@ import { saveCertificates } from "../platform/certificates/saved-certificates.ts
 import { saveClusterKeys } from "../platform/sops-secret.ts";
 import { reset } from "../reset/reset.ts";
 import { assertMachinesReusable } from "../up/preconditions.ts";
-import { type UpResult, up } from "../up/up.ts";
+import { up } from "../up/up.ts";
+import { openVolumeRepository } from "../volumes/open-repository.ts";
 import { readEtcd } from "./read-etcd.ts";
+import { restoreDisks, type VolumesToRestore } from "./restore-disks.ts";
 
 /**
  * Brings the castle back to the state of a backup: restores the secrets, wipes every node, and raises them with etcd
  * from the snapshot. An interrupted restore starts over with the wipe, so that no half-restored node is used. Until
- * etcd has the backup's data, a note in the secret store keeps `castle up` from bootstrapping an empty one. The caller
+ * etcd and the disks have their data, a note in the secret store keeps `castle up` from starting empty. The caller
  * has checked that the backup is complete and fits the castle.
- * @param backup the argument of `castle restore` that finds the backup again
+ * @param backup the arguments of `castle restore` that repeat this restore
  */
 export async function restore(
   run: CastleRun,
   { secrets, snapshot }: BackupContents,
   backup: string,
-): Promise<UpResult> {
+  volumes?: VolumesToRestore,
+): Promise<readonly VolumeRestore[]> {
   const { report, store } = run;
   await assertMachinesReusable(run);
+  const reachable = volumes && {
+    ...volumes,
+    repository: await openVolumeRepository(run, volumes.repository.storage, volumes.repository.key),
+  };
   await runStep(report, { id: "secrets", title: "Secrets of the backup" }, async () => {
     const lost = await findLostSecrets(run, secrets);
     const names = Object.keys(lost);
@@ -37,9 +46,20 @@ export async function restore(
     return { detail: names.length === 0 ? `${store.description} has them all` : `${names.length} put back` };
   });
   await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
-  await markRestoreStarted(run, backup);
+  await markRestoreStarted(run, backup, volumes && { volumes: true });
   await reset(run);
-  return up({ ...run, snapshot, isRestore: true });
+  let results: readonly VolumeRestore[] = [];
+  // If another step of `up` fails, the transfers must not outlive the castle's lock.
+  const ended = new AbortController();
+  const signal = AbortSignal.any([run.signal, ended.signal]);
+  const restoreVolumes =
+    reachable &&
+    (async (api: KubernetesApi) => {
+      results = await restoreDisks({ ...run, signal }, api, reachable, `castle restore ${backup}`);
+      await markRestoreStarted(run, backup);
+    });
+  await up({ ...run, snapshot, isRestore: true, restoreVolumes }).finally(() => ended.abort());
+  return results;
 }
 
 /**

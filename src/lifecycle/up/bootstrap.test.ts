@@ -1,7 +1,11 @@
 import { expect, test } from "vitest";
 import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import { respondWith, fakeCastles, streamMessages } from "../../../test/fixtures/talos/fake-castle.ts";
-import { markRestoreStarted, markRestoreFinished } from "../infrastructure/ledger/unfinished.ts";
+import {
+  assertUpMayResume,
+  markRestoreStarted,
+  markRestoreFinished,
+} from "../infrastructure/ledger/unfinished.ts";
 import { FoundControlPlanes, bootstrapOnce } from "./bootstrap.ts";
 
 const raised = fakeCastles();
@@ -61,6 +65,18 @@ test("etcd is not bootstrapped empty after an interrupted restore, even without 
   expect(bootstrapped).toEqual([]);
   await markRestoreFinished(run);
   expect(await bootstrapOnce(run, clients, true)).toBe("bootstrapped");
+});
+
+test("up does not finish a restore whose volumes are not on the disks yet", async () => {
+  const { run } = await planes(empty, empty, empty);
+  await markRestoreStarted(run, "backup --overwrite-volumes", { volumes: true });
+  await expect(assertUpMayResume(run)).rejects.toMatchObject({
+    code: "lifecycle/unfinished",
+    hint: expect.stringContaining("castle restore backup --overwrite-volumes"),
+  });
+  await expect(assertUpMayResume({ ...run, isRestore: true })).resolves.toBeUndefined();
+  await markRestoreStarted(run, "backup");
+  await expect(assertUpMayResume(run)).resolves.toBeUndefined();
 });
 
 test("control planes are all new once each was found new, whatever the workers are", async () => {

@@ -14,7 +14,7 @@ import { type PreparedPlatform, preparePlatform } from "../platform/prepare-plat
 import { warnOfUnreadyApps } from "../platform/flux/unready-apps.ts";
 import { saveCredential } from "../infrastructure/saved-credentials.ts";
 import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
-import { assertNothingUnfinished, markCompleted } from "../infrastructure/ledger/unfinished.ts";
+import { assertUpMayResume, markCompleted } from "../infrastructure/ledger/unfinished.ts";
 import { localKubeconfig, localTalosconfig, lanTalosconfig } from "../infrastructure/client-config.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { PowerControl } from "../infrastructure/power-control.ts";
@@ -67,8 +67,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
   const elapsed = () => Math.round(performance.now() - start);
   const { run, all, abort } = failFast(await omitMissingImages(original));
   const { castle, infrastructure, report } = run;
-  // An interrupted restore matters only when etcd would be bootstrapped empty.
-  await assertNothingUnfinished(run, ({ verb }) => verb === "restore");
+  await assertUpMayResume(run);
   await assertSecretsExist(run);
   await assertAddressesAvailable(run, castle.nodes);
   let machinesAt = 0;

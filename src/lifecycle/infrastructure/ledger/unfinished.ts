@@ -20,6 +20,8 @@ import {
 export interface InterruptedRestore {
   readonly verb: "restore";
   readonly backup: string;
+  /** The data disks do not have all of the backup's volumes yet. */
+  readonly volumes?: boolean | undefined;
 }
 
 /** The command that resumes the operation. */
@@ -42,7 +44,7 @@ export function resumeCommand(unfinished: UnfinishedOperation | InterruptedResto
   }
 }
 
-const noteShape = z.object({ backup: z.string().optional() });
+const noteShape = z.object({ backup: z.string(), volumes: z.boolean().optional() });
 
 /**
  * The interrupted restore; undefined: there is none. It is recorded in the secret store and not in the ledger, because
@@ -52,13 +54,20 @@ export async function readInterruptedRestore({
   store,
 }: Pick<CastleRun, "store">): Promise<InterruptedRestore | undefined> {
   const note = await store.get("begun-restore");
-  const backup = noteShape.safeParse(parseJson(note?.reveal() ?? "")).data?.backup;
-  return backup === undefined ? undefined : { verb: "restore", backup };
+  const { data } = noteShape.safeParse(parseJson(note?.reveal() ?? ""));
+  return data === undefined ? undefined : { verb: "restore", ...data };
 }
 
-/** Called before the first node is wiped. @param backup the argument of `castle restore` that selects the backup */
-export async function markRestoreStarted({ store }: Pick<CastleRun, "store">, backup: string): Promise<void> {
-  await store.put({ "begun-restore": new Secret(JSON.stringify({ backup })) });
+/**
+ * Called before the first node is wiped, and again when the volumes are in place.
+ * @param backup the arguments of `castle restore` that repeat it
+ */
+export async function markRestoreStarted(
+  { store }: Pick<CastleRun, "store">,
+  backup: string,
+  pending: Pick<InterruptedRestore, "volumes"> = {},
+): Promise<void> {
+  await store.put({ "begun-restore": new Secret(JSON.stringify({ backup, ...pending })) });
 }
 
 /**
@@ -94,6 +103,19 @@ export async function assertNothingUnfinished(
     hint: resumeCommand(unfinished),
     details: { unfinished },
   });
+}
+
+/**
+ * `up` can finish an interrupted restore once etcd has its data, which the bootstrap checks, and the disks have theirs.
+ * @throws CastleError lifecycle/unfinished
+ */
+export function assertUpMayResume(
+  run: Pick<CastleRun, "castle" | "home" | "store" | "isRestore">,
+): Promise<void> {
+  return assertNothingUnfinished(
+    run,
+    (one) => one.verb === "restore" && (run.isRestore === true || one.volumes !== true),
+  );
 }
 
 /** Records that the nodes are as the spec says, with an etcd that has its data. */

@@ -1,0 +1,72 @@
+import type { HeldVolume } from "../../backup/contents.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { isFailure } from "../../errors/failure.ts";
+import { asSubsteps } from "../../journal/step.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { changeIfExists } from "../../kubernetes/read-resource.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { type Consumer, listConsumers } from "../../volumes/consumers.ts";
+import { readDisks } from "../../volumes/inventory.ts";
+import { selectByClaim } from "../../volumes/persistent-volumes.ts";
+import type { VolumeRepository } from "../../volumes/repository.ts";
+import { planRestore, type VolumeRestore } from "../../volumes/restore-plan.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { withApiRetry } from "../infrastructure/cluster-access.ts";
+import { restoreAllVolumes } from "../volumes/restore-volumes.ts";
+
+export interface VolumesToRestore {
+  readonly held: readonly HeldVolume[];
+  readonly repository: VolumeRepository;
+  readonly overwrite: boolean;
+}
+
+/** Brings a backup's volumes to the data disks of the cluster that was restored from it. */
+export async function restoreDisks(
+  run: CastleRun,
+  api: KubernetesApi,
+  { held, repository, overwrite }: VolumesToRestore,
+  command: string,
+): Promise<readonly VolumeRestore[]> {
+  const { castle, signal } = run;
+  const disks = await readDisks(api, { nodes: listStorageNodes(castle).map(({ name }) => name), signal });
+  const consumers = await withApiRetry(run, () => listConsumers(api, signal));
+  const plan = planRestore(held, { disks, consumers, bindings: [] }, overwrite);
+  await withApiRetry(run, () => deleteObstacles(run, api, plan, consumers));
+  const report = asSubsteps("storage", run.report);
+  try {
+    await restoreAllVolumes({ api, report, signal, repository, disks, command }, plan);
+    return plan;
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    // The usual advice for a full disk includes castle up, which refuses now.
+    const fix = error.code === "volume/disk-full" ? "raise storage.size" : (error.hint ?? "fix the cause");
+    throw new CastleError(error.code, {
+      message: error.message,
+      hint: `${fix}. To finish the restore: ${command} (--skip-volumes finishes without the remaining volumes)`,
+      details: error.details,
+      cause: error,
+    });
+  }
+}
+
+/** The user cannot delete these objects beforehand, because each run brings them back from the backup. */
+async function deleteObstacles(
+  { castle, report, signal }: CastleRun,
+  api: KubernetesApi,
+  plan: readonly VolumeRestore[],
+  consumers: readonly Consumer[],
+): Promise<void> {
+  const remove = (path: string) => changeIfExists(api, { method: "DELETE", path: `/api/v1/${path}`, signal });
+  // A StatefulSet does not replace its pod while that pod's node exists.
+  for (const node of new Set(plan.map(({ source }) => source.node)))
+    if (!castle.nodes.some(({ name }) => name === node)) await remove(`nodes/${node}`);
+  for (const { claim, pod, isManaged } of consumers) {
+    if (isManaged || selectByClaim(plan, claim)[0]?.action !== "replaced") continue;
+    await remove(`namespaces/${claim.namespace}/pods/${pod}`);
+    report({
+      type: "warning",
+      message: `The pod ${claim.namespace}/${pod} was deleted to replace its volume ${claim.name}`,
+      hint: "create it again, unless a controller does",
+    });
+  }
+}

@@ -1,0 +1,69 @@
+import { posix } from "node:path";
+import type { BackupContents, HeldVolume } from "../backup/contents.ts";
+import { findLastCopies } from "../backup/retention.ts";
+import type { BackupStorage } from "../backup/storage/storage.ts";
+import type { StoredBackup } from "../backup/stored-backups.ts";
+import { CastleError } from "../errors/castle-error.ts";
+import { formatBytes } from "../support/format.ts";
+import { volumePath } from "./layout.ts";
+import { assertRepositoryOpens, type VolumeRepository } from "./repository.ts";
+import { parseHeldClaim } from "./restore-plan.ts";
+
+/**
+ * Opens the repository beside a backup with the key inside that backup, and checks that it has these snapshots.
+ * @throws CastleError as `assertRepositoryOpens`
+ */
+export async function openRestoreSource(
+  storage: BackupStorage,
+  { manifest, secrets }: BackupContents,
+  volumes: readonly HeldVolume[],
+): Promise<VolumeRepository> {
+  const key = secrets.get("volumes-key");
+  if (key === undefined) {
+    throw new CastleError("backup/damaged", {
+      message: `The backup of ${manifest.taken} lists volumes, but lacks their key`,
+      hint: "castle backups lists the others",
+    });
+  }
+  const repository = { storage, castle: manifest.castle, key };
+  await assertRepositoryOpens(
+    repository,
+    volumes.map(({ snapshot }) => snapshot),
+  );
+  return repository;
+}
+
+/**
+ * restic's arguments that create PARENT/CLAIM with its own owner and mode. Without a lock, neither a stale one nor a
+ * read-only place stops a restore.
+ */
+export function buildRestoreArguments(volume: HeldVolume, parent: string): readonly string[] {
+  const snapshot = `${volume.snapshot}:${posix.dirname(volumePath(parseHeldClaim(volume)))}`;
+  return ["restore", snapshot, "--target", parent, "--sparse", "--no-lock"];
+}
+
+/**
+ * A cluster that was raised on empty disks takes backups too. Names the volumes of which an older backup has more, from a
+ * disk that was not read since.
+ */
+export function findFullerCopies(backups: readonly StoredBackup[], name: string) {
+  const chosen = backups.find((backup) => backup.name === name);
+  if (chosen === undefined) return [];
+  const older = backups.filter(({ taken }) => taken < chosen.taken);
+  return older.flatMap((backup) => {
+    const claims = findLastCopies(backup, [chosen, ...older]);
+    return (backup.volumes?.held ?? []).flatMap(({ claim, bytes }) => {
+      const own = chosen.volumes?.held.find((volume) => volume.claim === claim)?.bytes;
+      if (!claims.includes(claim) || (own ?? 0) >= bytes) return [];
+      const content =
+        own === undefined
+          ? `lacks ${claim}`
+          : `has ${formatBytes(own)} of ${claim}, from a new disk on which it may have started empty`;
+      return {
+        claim,
+        message: `This backup ${content}; an older one has ${formatBytes(bytes)}`,
+        hint: `castle volumes restore ${claim} --from ${backup.name}`,
+      };
+    });
+  });
+}
