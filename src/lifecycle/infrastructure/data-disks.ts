@@ -3,7 +3,7 @@ import type { PlanSummary } from "../../infra/plan-summary.ts";
 import { withProxmox } from "../../infra/proxmox-client.ts";
 import { createDisks, deleteDisks, listDiskWarnings } from "../../infra/storage/changes.ts";
 import { encryptsDisks } from "../../infra/storage/disk.ts";
-import { listNodesWithoutDisk } from "../../infra/storage/faults.ts";
+import { findStorageFaults, listNodesWithoutDisk } from "../../infra/storage/faults.ts";
 import {
   describeDisk,
   type DiskQuery,
@@ -36,12 +36,14 @@ export async function ensureDataDisks(run: Sources, report: Report): Promise<voi
 }
 
 /** Adds what `ensureDataDisks` would do to the plan for the machines. */
-export async function planDataDisks(run: Sources, plan: PlanSummary): Promise<PlanSummary> {
-  const { castle, infrastructure } = run;
-  if (listStorageNodes(castle).length === 0) return plan;
-  const inventory = await queryDisks(run, readDiskInventory);
-  const warnings = listDiskWarnings({ castle, connection: infrastructure.proxmox }, inventory);
-  return { ...addNewDisks(castle, plan, inventory.disks), notes: [...(plan.notes ?? []), ...warnings] };
+export function planDataDisks(run: Sources, plan: PlanSummary): Promise<PlanSummary> {
+  return queryDisks(run, async (query) => {
+    const inventory = await readDiskInventory(query);
+    const notes = [...(plan.notes ?? []), ...listDiskWarnings(query, inventory)];
+    // The preflight reports the faults themselves.
+    const clean = plan.clean && (await findStorageFaults(query, inventory)).length === 0;
+    return addNewDisks(run.castle, { ...plan, notes, clean }, inventory.disks);
+  });
 }
 
 /** @param disks those that exist */
