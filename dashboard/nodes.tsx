@@ -27,7 +27,8 @@ interface MachineProps {
 }
 
 function Machine({ node, isPlanned, now }: MachineProps) {
-  const { name, pool, address, host, etcd, vip, talos, kubelet, load } = node;
+  const { name, pool, address, host, etcd, vip, talos, kubelet, load, dataDisk } = node;
+  const used = dataDisk && 1 - dataDisk.free / dataDisk.size;
   const mood = isPlanned ? "unknown" : moodOf(node);
   return (
     <li class={`machine ${mood}`}>
@@ -52,6 +53,7 @@ function Machine({ node, isPlanned, now }: MachineProps) {
           />
         </>
       )}
+      {used !== undefined && <Meter label="Data" share={used} words={`${Math.round(100 * used)} %`} />}
       {talos !== undefined && (
         <p class="quiet versions">
           <span>Talos {talos}</span> <span>Kubernetes {kubelet ?? "?"}</span>

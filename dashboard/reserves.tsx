@@ -10,9 +10,15 @@ interface ReservesProps {
 }
 
 export function Reserves({ backups, support, now }: ReservesProps) {
+  const { schedule } = backups;
   return (
     <Card title="Reserves">
       <Backups backups={backups} now={now} />
+      {schedule !== undefined && (
+        <p class="line">
+          <Mark mood={schedule.problem === undefined ? "good" : "warning"} /> Backup schedule {schedule.cron} (UTC){schedule.problem !== undefined && `: ${schedule.problem}`}
+        </p>
+      )}
       {support.map((one) => (
         <Support key={one.product} support={one} />
       ))}
@@ -22,7 +28,7 @@ export function Reserves({ backups, support, now }: ReservesProps) {
 
 function Backups({ backups, now }: Pick<ReservesProps, "backups" | "now">) {
   if ("silent" in backups) return <p>Backups: {backups.silent}</p>;
-  const { newest, proved, place } = backups;
+  const { newest, proved, place, late } = backups;
   if (newest === undefined) {
     return (
       <p class="line">
@@ -32,7 +38,7 @@ function Backups({ backups, now }: Pick<ReservesProps, "backups" | "now">) {
   }
   return (
     <p class="line">
-      <Mark mood={proved ? "good" : "warning"} /> Newest backup {formatSeconds(secondsSince(newest, now))}{" "}
+      <Mark mood={proved && late !== true ? "good" : "warning"} /> Newest backup {formatSeconds(secondsSince(newest, now))}{" "}
       old, {proved ? "and one was proved" : "none was ever proved"}
     </p>
   );

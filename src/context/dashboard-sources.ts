@@ -2,7 +2,8 @@ import { isDeepStrictEqual } from "node:util";
 import type { MachineReading } from "../dashboard/readings.ts";
 import type { DashboardBackups } from "../dashboard/document.ts";
 import type { DashboardSources } from "../dashboard/watcher.ts";
-import type { Examination } from "../doctor/examination.ts";
+import { backupSchedule } from "../doctor/checks/backup-schedule.ts";
+import { type Examination, reachableNodes } from "../doctor/examination.ts";
 import { judgeHealth } from "../doctor/health.ts";
 import { ignoreFailure } from "../errors/failure.ts";
 import { ProxmoxClient } from "../infra/proxmox-client.ts";
@@ -64,7 +65,8 @@ export function openDashboardSources(first: CastleContext): DashboardSources & {
       const examination = await examineCastle({ ...context, signal }, { thorough: false });
       return {
         checks: judgeHealth(examination).checks,
-        backups: describeBackups(examination),
+        backups: { ...describeBackups(examination), ...describeSchedule(examination) },
+        dataDisks: new Map(reachableNodes(examination).map(({ node, dataDisk }) => [node.name, dataDisk === "not mounted" ? undefined : dataDisk])),
         certificates: certificateDays(examination),
         releases: releasesOf(examination),
       };
@@ -110,11 +112,21 @@ async function readBoots(context: CastleContext, signal: AbortSignal): Promise<R
 
 const BOOT = /^sequence (initialize|boot) start/;
 
-function describeBackups({ backups }: Examination): DashboardBackups {
+function describeBackups({ castle, at, backups }: Examination): DashboardBackups {
   if (backups === undefined) return { silent: "castle.yaml has no section backup, so nobody looks for them" };
   if ("silent" in backups) return backups;
   const { place, newest, proved } = backups;
-  return { place, proved, ...(newest === undefined ? {} : { newest: newest.toISOString() }) };
+  if (newest === undefined) return { place, proved };
+  const hours = (24 * (at.getTime() - newest.getTime())) / DAY_MS;
+  return { place, proved, newest: newest.toISOString(), late: hours >= (castle.backup?.maxAgeHours ?? Infinity) };
+}
+
+function describeSchedule(examination: Examination): Pick<DashboardBackups, "schedule"> {
+  const cron = examination.castle.backup?.schedule;
+  if (cron === undefined) return {};
+  const verdict = backupSchedule.judge(examination);
+  const problem = "unknown" in verdict ? verdict.unknown : verdict[0]?.message;
+  return { schedule: problem === undefined ? { cron } : { cron, problem } };
 }
 
 function certificateDays({ at, certificates }: Examination): ReadonlyMap<string, number> {

@@ -80,6 +80,7 @@ function describeNode(
   }
   const { failed } = status;
   const load = machines.value?.get(name)?.load;
+  const dataDisk = readings.health.value?.dataDisks?.get(name);
   return {
     ...place,
     ...(failed === undefined ? {} : { silentSince: failed.since.toISOString() }),
@@ -88,6 +89,7 @@ function describeNode(
     vip: known?.vip === true,
     kubernetes: known?.kubernetes ?? "unknown",
     ...(load === undefined ? {} : { load }),
+    ...(dataDisk === undefined ? {} : { dataDisk }),
   };
 }
 

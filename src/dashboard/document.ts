@@ -76,6 +76,8 @@ export interface DashboardNode {
   readonly kubelet?: string;
   /** Share of the machine's processors, and bytes, as the hypervisor sees them. */
   readonly load?: { readonly processors: number; readonly memory: number; readonly totalMemory: number };
+  /** Bytes. */
+  readonly dataDisk?: { readonly size: number; readonly free: number };
 }
 
 export interface DashboardSite {
@@ -102,9 +104,10 @@ export interface SitePage {
   readonly picture?: string;
 }
 
-export type DashboardBackups =
-  | { readonly place: string; readonly newest?: string; readonly proved: boolean }
-  | { readonly silent: string };
+export type DashboardBackups = (
+  | { readonly place: string; readonly newest?: string; readonly proved: boolean; readonly late?: boolean }
+  | { readonly silent: string }
+) & { readonly schedule?: { readonly cron: string; readonly problem?: string } };
 
 export interface DashboardSupport {
   readonly product: "Talos" | "Kubernetes";

@@ -13,6 +13,8 @@ export interface MachineReading {
 export interface HealthReading {
   readonly checks: readonly CheckResult[];
   readonly backups: DashboardBackups;
+  /** By the node's name. */
+  readonly dataDisks?: ReadonlyMap<string, DashboardNode["dataDisk"]>;
   /** Whole days that each host's certificate is still good for. */
   readonly certificates: ReadonlyMap<string, number>;
   /** Each site's release, by the site's name. */

@@ -1,5 +1,7 @@
+import type { ScheduleStatus } from "../backup/schedule/status.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import type { EtcdMember, EtcdStatus } from "../talos/etcd.ts";
+import type { DiskSpace } from "../talos/free-space.ts";
 import type { NeighborEntry } from "../talos/neighbors.ts";
 import type { MachineService } from "../talos/services.ts";
 import type { ListeningSocket } from "../talos/sockets.ts";
@@ -27,6 +29,8 @@ export interface Examination {
   readonly hangingApiServers: readonly string[];
   /** Where the spec has backups. */
   readonly backups?: BackupsExamination | undefined;
+  /** Undefined: the spec has no schedule, or the cluster has no CronJob for it. */
+  readonly schedule?: ScheduleStatus | { readonly silent: string } | undefined;
 }
 
 export interface CertificateLifetime {
@@ -142,6 +146,8 @@ export interface NodeState {
   readonly memory: number | undefined;
   /** MiB of the volume that everything but the configuration lies on; undefined: it is no volume of its own. */
   readonly disk: number | undefined;
+  /** Only with `storage`. */
+  readonly dataDisk?: DiskSpace | "not mounted" | undefined;
   /** `off`: the configuration says not to synchronise. */
   readonly clock: "synchronised" | "not synchronised" | "off";
   /** Milliseconds that its clock is ahead of this machine's, to two seconds. */

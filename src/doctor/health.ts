@@ -2,9 +2,11 @@ import type { Check } from "./check.ts";
 import { apidReady } from "./checks/apid-ready.ts";
 import { applications } from "./checks/applications.ts";
 import { backupAge } from "./checks/backup-age.ts";
+import { backupSchedule } from "./checks/backup-schedule.ts";
 import { bootFinished } from "./checks/boot-finished.ts";
 import { certificates } from "./checks/certificates.ts";
 import { clock } from "./checks/clock.ts";
+import { dataDisks } from "./checks/data-disks.ts";
 import { diagnostics } from "./checks/diagnostics.ts";
 import { disk } from "./checks/disk.ts";
 import { dns } from "./checks/dns.ts";
@@ -32,6 +34,7 @@ const checks: readonly Check[] = [
   bootFinished,
   memory,
   disk,
+  dataDisks,
   clock,
   diagnostics,
   etcdHealthy,
@@ -50,6 +53,7 @@ const checks: readonly Check[] = [
   loadBalancers,
   versions,
   certificates,
+  backupSchedule,
   backupAge,
   applications,
 ];

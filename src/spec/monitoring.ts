@@ -7,3 +7,6 @@ export const MONITORING_NAMESPACE = "monitoring";
 export function isMonitored({ gitops, monitoring }: Pick<Castle, "gitops" | "monitoring">): boolean {
   return gitops !== undefined && monitoring?.prometheus === true;
 }
+
+/** The used share of a data disk from which health and alerts report it. */
+export const DATA_DISK_LIMITS = { warning: 0.85, critical: 0.95 } as const;

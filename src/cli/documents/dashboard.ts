@@ -3,6 +3,7 @@ import { appShape } from "../../apps/app.ts";
 import { finding } from "./doctor.ts";
 import { siteStatus } from "./platform.ts";
 
+const schedule = z.object({ cron: z.string(), problem: z.string().optional() }).optional();
 const time = z.string().meta({ description: "ISO 8601" });
 
 const step = z.object({
@@ -44,6 +45,7 @@ const castle = z.object({
       kubernetes: z.enum(["ready", "not-ready", "missing", "unknown"]),
       talos: z.string().optional(),
       kubelet: z.string().optional(),
+      dataDisk: z.object({ size: z.number(), free: z.number() }).optional().meta({ description: "Bytes" }),
       load: z
         .object({
           processors: z.number().meta({ description: "Busy share of the machine's processors" }),
@@ -78,8 +80,8 @@ const castle = z.object({
   components: z.array(z.object({ name: z.string(), ready: z.boolean(), message: z.string() })),
   findings: z.array(finding),
   backups: z.union([
-    z.object({ place: z.string(), newest: time.optional(), proved: z.boolean() }),
-    z.object({ silent: z.string() }),
+    z.object({ place: z.string(), newest: time.optional(), proved: z.boolean(), late: z.boolean().optional(), schedule }),
+    z.object({ silent: z.string(), schedule }),
   ]),
   support: z.array(
     z.object({

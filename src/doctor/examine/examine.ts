@@ -1,5 +1,6 @@
 import { findPatchedDomain } from "../../spec/patch-facts.ts";
 import { X509Certificate } from "node:crypto";
+import { readScheduleStatus } from "../../backup/schedule/status.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { readCredentials } from "../../kubernetes/credentials.ts";
 import type { CastleNode } from "../../spec/castle.ts";
@@ -28,7 +29,7 @@ export async function examine(probes: Probes): Promise<Examination> {
     kubeconfig === undefined
       ? Promise.resolve({ silent: "the secret store has no kubeconfig" })
       : examineCluster(kubeconfig, probes);
-  const [nodes, clusterObjects, nameServers, lan, servers, gitState, storeState] = await Promise.all([
+  const [nodes, clusterObjects, nameServers, lan, servers, gitState, storeState, schedule] = await Promise.all([
     Promise.all(castle.nodes.map((node) => queryNode(probes, node))),
     objects,
     kubeconfig === undefined
@@ -38,6 +39,7 @@ export async function examine(probes: Probes): Promise<Examination> {
     examineServers(probes, timeout),
     git === undefined ? undefined : answerInTime({ signal, timeout }, git),
     thorough ? answerInTime({ signal, timeout }, store) : { silent: "it was not asked" },
+    examineSchedule(probes),
   ]);
   const cluster = clusterObjects.silent === undefined ? clusterState(clusterObjects) : clusterObjects;
   const pods = cluster.silent === undefined ? cluster.pods : [];
@@ -53,6 +55,7 @@ export async function examine(probes: Probes): Promise<Examination> {
     lan,
     git: gitState,
     store: storeState,
+    schedule,
     certificates: [
       ...(talos === undefined
         ? []
@@ -84,6 +87,15 @@ async function queryNode(probes: Probes, node: CastleNode): Promise<NodeExaminat
   });
 }
 
+async function examineSchedule(probes: Probes): Promise<Examination["schedule"]> {
+  const { castle, kubeconfig, signal } = probes;
+  if (castle.backup?.schedule === undefined) return undefined;
+  if (kubeconfig === undefined) return { silent: "the secret store has no kubeconfig" };
+  const api = new KubernetesApi(kubeconfig);
+  const limit = { signal, timeout: questionTimeout(probes) };
+  return answerInTime(limit, (until) => readScheduleStatus(api, until)).finally(() => api.close());
+}
+
 /** The cluster of any kubeconfig. */
 export async function examineCluster(
   kubeconfig: Secret,
@@ -101,7 +113,7 @@ export async function examineCluster(
 }
 
 /** A query that is late or refused counts as silent; castle's own faults and an interruption are thrown. */
-async function answerInTime<T extends object>(
+async function answerInTime<T extends object | undefined>(
   { signal, timeout }: { readonly signal: AbortSignal; readonly timeout: number },
   ask: (signal: AbortSignal) => Promise<T>,
 ): Promise<T | { readonly silent: string }> {

@@ -3,6 +3,7 @@ import type { CallSettings, TalosClient } from "../../talos/client.ts";
 import { measureSkew } from "../../talos/clock.ts";
 import { etcdAlarms, etcdMembers, etcdStatus } from "../../talos/etcd.ts";
 import { alarmsRaisedBy } from "../../talos/etcd-alarm.ts";
+import { readDiskSpace } from "../../talos/free-space.ts";
 import {
   addressStatuses,
   diagnostics,
@@ -17,6 +18,7 @@ import { getResource, listResources } from "../../talos/resources.ts";
 import { listServices } from "../../talos/services.ts";
 import { listeningSockets } from "../../talos/sockets.ts";
 import { machineState } from "../../talos/stage.ts";
+import { DISK_PATH } from "../../volumes/layout.ts";
 import { readSlowDiskLines } from "./etcd-log.ts";
 import type { EtcdExamination, NodeExamination, NodeState } from "../examination.ts";
 import { isFailure, ignoreFailure } from "../../errors/failure.ts";
@@ -36,11 +38,12 @@ export async function examineNode(
   try {
     // One call first: a silent node costs one timeout, not a dozen.
     const running = await getVersion(client, settings);
-    const [state, etcd] = await Promise.all([
+    const [state, etcd, dataDisk] = await Promise.all([
       readNodeState(client, settings),
       node.role === "controlplane" ? examineEtcd(client, settings) : undefined,
+      node.storage && readDiskSpace(client, DISK_PATH, settings).then((space) => space ?? ("not mounted" as const), ignoreFailure),
     ]);
-    return { node, talos: running.talos, ...state, etcd };
+    return { node, talos: running.talos, ...state, etcd, dataDisk };
   } catch (error) {
     if (isFailure(error)) {
       return { node, silent: error.message };

@@ -7,7 +7,7 @@ import { minorOf } from "../../spec/versions.ts";
 import { formatBytes } from "../../support/format.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { ignoresKernelArgs } from "../../talos/config-text.ts";
-import { readFreeSpace } from "../../talos/free-space.ts";
+import { readDiskSpace } from "../../talos/free-space.ts";
 import { kubeletSpecs, staticPods } from "../../talos/kubernetes-components.ts";
 import { getResource } from "../../talos/resources.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -80,7 +80,7 @@ async function findFullDisks(run: CastleRun, { clients }: Access): Promise<reado
   const { castle, signal } = run;
   const found = await Promise.all(
     castle.nodes.map(async (node): Promise<readonly Finding[]> => {
-      const free = await readFreeSpace(await clients.trusted(node), VAR, { signal });
+      const free = (await readDiskSpace(await clients.trusted(node), VAR, { signal }))?.free;
       if (free === undefined || free >= MIN_FREE_BYTES) return [];
       return [
         {

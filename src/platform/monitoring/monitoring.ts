@@ -127,7 +127,7 @@ function render({ castle, images }: RenderInput<typeof IMAGES>): ComponentFiles 
       ...(castle.monitoring?.exporter === false
         ? {}
         : { "talos-access.yaml": talosAccess(), "exporter.yaml": exporter(castle, images.exporter) }),
-      "node-exporter.yaml": nodeExporter(images.nodeExporter),
+      "node-exporter.yaml": nodeExporter(castle, images.nodeExporter),
       ...(hasGrafana(castle) ? { "grafana.yaml": grafana(castle, images.grafana) } : {}),
     },
   };

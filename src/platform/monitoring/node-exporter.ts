@@ -1,3 +1,5 @@
+import type { Castle } from "../../spec/castle.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { labels, selector } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
 import { podSecurity, restrictedContainer, restrictedPod } from "../pod.ts";
@@ -22,7 +24,7 @@ const COLLECTORS = [
 const FOLDERS = { "/proc": "/host/proc", "/sys": "/host/sys", "/": "/host/root" } as const;
 
 /** On every node. It also shows which one holds the VIP: addresses of network cards are among what it measures. */
-export function nodeExporter(image: string): Manifest[] {
+export function nodeExporter(castle: Castle, image: string): Manifest[] {
   const metadata = { name: NAME, namespace, labels: labels(COMPONENT, NAME) };
   return [
     {
@@ -36,7 +38,7 @@ export function nodeExporter(image: string): Manifest[] {
       metadata,
       spec: {
         selector: { matchLabels: selector(COMPONENT, NAME) },
-        template: { metadata: { labels: labels(COMPONENT, NAME) }, spec: pod(image) },
+        template: { metadata: { labels: labels(COMPONENT, NAME) }, spec: pod(castle, image) },
         // All at once: no client depends on it.
         updateStrategy: { rollingUpdate: { maxUnavailable: "100%" }, type: "RollingUpdate" },
       },
@@ -44,7 +46,9 @@ export function nodeExporter(image: string): Manifest[] {
   ];
 }
 
-function pod(image: string) {
+function pod(castle: Castle, image: string) {
+  // A data disk may be mounted after the pod has started.
+  const propagation = listStorageNodes(castle).length === 0 ? {} : { mountPropagation: "HostToContainer" };
   const mounts = Object.entries(FOLDERS).map(([path, mountPath], index) => ({
     path,
     mountPath,
@@ -73,7 +77,7 @@ function pod(image: string) {
         readinessProbe: { httpGet: { path: "/", port: "http" }, periodSeconds: 2 },
         resources: { limits: { memory: "128Mi" }, requests: { cpu: "10m", memory: "16Mi" } },
         securityContext: restrictedContainer,
-        volumeMounts: mounts.map(({ name, mountPath }) => ({ name, mountPath, readOnly: true })),
+        volumeMounts: mounts.map(({ name, path, mountPath }) => ({ name, mountPath, readOnly: true, ...(path === "/" ? propagation : {}) })),
       },
     ],
     hostNetwork: true,

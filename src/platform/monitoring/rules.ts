@@ -1,5 +1,8 @@
 import { controlPlanes } from "../../spec/control-planes.ts";
 import type { Castle } from "../../spec/castle.ts";
+import { DATA_DISK_LIMITS } from "../../spec/monitoring.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { DISK_PATH } from "../../volumes/layout.ts";
 
 interface RecordingRule {
   readonly record: string;
@@ -116,6 +119,8 @@ function alerts(castle: Castle): readonly AlertRule[] {
       summary: "{{ $labels.host }} does not answer as it should",
       description: "castle kubectl -- -n site-{{ $labels.site }} get pods, then Traefik's log.",
     }),
+    ...buildDiskAlerts(castle),
+    ...buildBackupAlerts(castle),
     warning("TargetDown", "up == 0", "5m", {
       summary: "{{ $labels.job }} on {{ $labels.instance }} cannot be measured",
       description: "What is not measured raises no alert. castle status",
@@ -148,6 +153,36 @@ function critical(alert: string, expr: string, wait: string, annotations: Rest):
 
 function warning(alert: string, expr: string, wait: string, annotations: Rest): AlertRule {
   return { alert, expr, for: wait, labels: { severity: "warning" }, annotations };
+}
+
+function buildDiskAlerts(castle: Castle): readonly AlertRule[] {
+  if (listStorageNodes(castle).length === 0) return [];
+  const disk = `{job="node",mountpoint="${DISK_PATH}"}`;
+  const used = `1 - node_filesystem_avail_bytes${disk} / node_filesystem_size_bytes${disk}`;
+  const annotations = {
+    summary: "The data disk of {{ $labels.node }} is {{ $value | humanizePercentage }} full",
+    description: "castle volumes shows what uses it. To grow it, increase storage.size and run castle up.",
+  };
+  return [
+    warning("DataDiskFilling", `${used} >= ${DATA_DISK_LIMITS.warning}`, "5m", annotations),
+    critical("DataDiskFull", `${used} >= ${DATA_DISK_LIMITS.critical}`, "1m", annotations),
+  ];
+}
+
+function buildBackupAlerts({ backup }: Castle): readonly AlertRule[] {
+  if (backup?.schedule === undefined) return [];
+  const since = "max(castle_backup_last_success_timestamp_seconds > 0 or castle_backup_installed_timestamp_seconds)";
+  const description = "castle health shows the cause.";
+  return [
+    warning("BackupFailed", "max(castle_backup_failed) == 1", "1m", {
+      summary: "The last scheduled backup failed",
+      description,
+    }),
+    warning("BackupLate", `time() - ${since} >= ${backup.maxAgeHours} * 3600 or absent(castle_backup_failed)`, "15m", {
+      summary: `No scheduled backup is known to have succeeded in the last ${backup.maxAgeHours} hours`,
+      description,
+    }),
+  ];
 }
 
 function buildVipAlerts(vip: string) {

@@ -1,0 +1,97 @@
+import { z } from "zod";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { readIfExists, readResource } from "../../kubernetes/read-resource.ts";
+import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
+
+/** The name of the CronJob, its Secret and its account. */
+export const SCHEDULE_NAME = "backup";
+export const METRICS_PORT = 9808;
+
+const BATCH = `/apis/batch/v1/namespaces/${STORAGE_NAMESPACE}`;
+export const CRON_JOB_PATH = `${BATCH}/cronjobs/${SCHEDULE_NAME}`;
+const SELECTOR = `labelSelector=app.kubernetes.io%2Fname%3D${SCHEDULE_NAME}`;
+
+export interface ScheduleStatus {
+  readonly schedule: string;
+  readonly isSuspended: boolean;
+  readonly installed: Date;
+  readonly succeeded: Date | undefined;
+  /** Only if no Job has succeeded since. */
+  readonly failure: { readonly job: string; readonly reason: string } | undefined;
+}
+
+const time = z.coerce.date();
+const cronJobShape = z.object({
+  metadata: z.object({ uid: z.string(), creationTimestamp: time }),
+  spec: z.object({ schedule: z.string(), suspend: z.boolean().default(false) }),
+  status: z.object({ lastSuccessfulTime: time.optional() }).default({}),
+});
+const metadata = z.object({
+  name: z.string(),
+  ownerReferences: z.array(z.object({ name: z.string(), uid: z.string() })).default([]),
+});
+const condition = z.object({ type: z.string(), message: z.string().default(""), lastTransitionTime: time });
+const jobsShape = z.object({
+  items: z.array(z.object({ metadata, status: z.object({ conditions: z.array(condition).default([]) }) })),
+});
+const terminated = z.object({
+  reason: z.string().optional(),
+  message: z.string().optional(),
+  finishedAt: time,
+});
+const containerStatuses = z.array(z.object({ state: z.object({ terminated: terminated.optional() }) }));
+const podsShape = z.object({
+  items: z.array(z.object({ metadata, status: z.object({ containerStatuses: containerStatuses.default([]) }) })),
+});
+
+type Api = Pick<KubernetesApi, "call">;
+
+/**
+ * Reads the outcome of scheduled backups from their Jobs, so that a pod that was killed or never started counts too.
+ * @returns undefined if the CronJob does not exist
+ */
+export async function readScheduleStatus(api: Api, signal: AbortSignal): Promise<ScheduleStatus | undefined> {
+  const cronJob = await readIfExists(api, { path: CRON_JOB_PATH, shape: cronJobShape, signal });
+  if (cronJob === undefined) return undefined;
+  const jobs = await readResource(api, { path: `${BATCH}/jobs?${SELECTOR}`, shape: jobsShape, signal });
+  const conditions = jobs.items
+    .filter((job) => job.metadata.ownerReferences.some(({ uid }) => uid === cronJob.metadata.uid))
+    .flatMap((job) => job.status.conditions.map((one) => ({ job: job.metadata.name, ...one })))
+    .toSorted((one, other) => other.lastTransitionTime.getTime() - one.lastTransitionTime.getTime());
+  const succeeded =
+    conditions.find(({ type }) => type === "Complete")?.lastTransitionTime ?? cronJob.status.lastSuccessfulTime;
+  const failed = conditions.find(
+    ({ type, lastTransitionTime }) => type === "Failed" && (succeeded === undefined || lastTransitionTime > succeeded),
+  );
+  return {
+    schedule: cronJob.spec.schedule,
+    isSuspended: cronJob.spec.suspend,
+    installed: cronJob.metadata.creationTimestamp,
+    succeeded,
+    failure: failed && { job: failed.job, reason: (await readReason(api, failed.job, signal)) ?? failed.message },
+  };
+}
+
+/** The termination message of the Job's last pod. */
+async function readReason(api: Api, job: string, signal: AbortSignal): Promise<string | undefined> {
+  const path = `/api/v1/namespaces/${STORAGE_NAMESPACE}/pods?${SELECTOR}`;
+  const { items } = await readResource(api, { path, shape: podsShape, signal });
+  const [last] = items
+    .filter((pod) => pod.metadata.ownerReferences.some(({ name }) => name === job))
+    .flatMap((pod) => pod.status.containerStatuses.flatMap(({ state }) => state.terminated ?? []))
+    .toSorted((one, other) => other.finishedAt.getTime() - one.finishedAt.getTime());
+  return last?.message?.replaceAll(/\s+/g, " ").trim() ?? last?.reason;
+}
+
+/** In the text format of Prometheus. */
+export function formatMetrics(status: ScheduleStatus | undefined): string {
+  if (status === undefined) return "";
+  const { installed, succeeded, failure } = status;
+  return Object.entries({
+    castle_backup_installed_timestamp_seconds: installed.getTime() / 1000,
+    castle_backup_last_success_timestamp_seconds: (succeeded?.getTime() ?? 0) / 1000,
+    castle_backup_failed: failure === undefined ? 0 : 1,
+  })
+    .map(([name, value]) => `# TYPE ${name} gauge\n${name} ${value}\n`)
+    .join("");
+}

@@ -1,0 +1,33 @@
+import { SCHEDULE_NAME } from "../../backup/schedule/status.ts";
+import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
+import type { Check } from "../check.ts";
+import type { Finding } from "../finding.ts";
+
+const HOUR_MS = 60 * 60 * 1000;
+const KUBECTL = `castle kubectl -- -n ${STORAGE_NAMESPACE}`;
+
+export const backupSchedule: Check = {
+  id: "backup-schedule",
+  title: "Scheduled backups succeed",
+  appliesTo: ({ backup }) => backup?.schedule !== undefined,
+  judge: ({ castle: { backup }, at, schedule: status }) => {
+    if (status === undefined) return warn("is not installed", "castle up");
+    if ("silent" in status) return { unknown: status.silent };
+    const { schedule, isSuspended, installed, succeeded, failure } = status;
+    if (failure !== undefined) {
+      return warn(`the last backup failed: ${failure.reason}`, `${KUBECTL} logs job/${failure.job}`);
+    }
+    if (isSuspended) return warn("is suspended", "castle up");
+    if (schedule !== backup?.schedule) return warn(`still has the schedule "${schedule}"`, "castle up");
+    const hours = Math.floor((at.getTime() - (succeeded ?? installed).getTime()) / HOUR_MS);
+    if (hours < backup.maxAgeHours) return [];
+    return warn(
+      `no backup has succeeded for ${hours} hours, and backup.maxAgeHours is ${backup.maxAgeHours}`,
+      `${KUBECTL} get cronjobs,jobs,pods`,
+    );
+  },
+};
+
+function warn(message: string, fix: string): readonly Finding[] {
+  return [{ severity: "warning", object: `CronJob ${STORAGE_NAMESPACE}/${SCHEDULE_NAME}`, message, fix }];
+}
