@@ -10,6 +10,7 @@ import { withLocalLock } from "../lifecycle/lock/local-lock.ts";
 import { saveOwnKeys } from "../lifecycle/platform/sops-secret.ts";
 import { CILIUM_CHART_PART } from "../platform/cilium.ts";
 import { readGivenKeys } from "../secrets/own-keys.ts";
+import { addScheduleUpdate } from "./backup-schedule.ts";
 import type { CastleContext } from "./context.ts";
 import { findInfrastructure, readProxmoxToken } from "./infrastructure.ts";
 import { openLab } from "./lab.ts";
@@ -55,13 +56,14 @@ export async function changeCastle<T>(
   const home = await castleHome(folder, castle.name);
   return withLocalLock(home.lock, verb, () =>
     recordRun(context, context, verb, async (recorded) => {
+      const operate = await addScheduleUpdate(recorded, verb, operation);
       const platform = await loadPlatform(recorded, overwrite);
       const opened = await openRun(recorded, home, { isRaising });
       const run = { ...opened, platform, timeout };
       return withCastleLock({ run, verb, environment: env }, async (locked) => {
         if (NAME_DEPENDENT.has(verb)) await assertMachinesListed(locked, { allowsDeleted: !isRaising });
         await saveOwnKeys(locked, keys);
-        return operation(locked);
+        return operate(locked);
       });
     }),
   );

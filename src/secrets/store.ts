@@ -26,6 +26,7 @@ const SINGLE_NAMES = [
   "sops-own-keys",
   "monitoring-webhook",
   "begun-restore",
+  "backup-credentials",
   "external-volumes",
 ] as const;
 

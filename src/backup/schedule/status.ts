@@ -1,18 +1,22 @@
 import { z } from "zod";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { readIfExists, readResource } from "../../kubernetes/read-resource.ts";
+import type { Castle } from "../../spec/castle.ts";
 import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
 
 /** The name of the CronJob, its Secret and its account. */
 export const SCHEDULE_NAME = "backup";
+/** On the CronJob: the spec's `backup` section as JSON. */
+export const SECTION_ANNOTATION = "castle.dev/backup";
 export const METRICS_PORT = 9808;
 
 const BATCH = `/apis/batch/v1/namespaces/${STORAGE_NAMESPACE}`;
 export const CRON_JOB_PATH = `${BATCH}/cronjobs/${SCHEDULE_NAME}`;
-const SELECTOR = `labelSelector=app.kubernetes.io%2Fname%3D${SCHEDULE_NAME}`;
+export const PODS_PATH = `/api/v1/namespaces/${STORAGE_NAMESPACE}/pods`;
+export const SCHEDULE_SELECTOR = `labelSelector=app.kubernetes.io%2Fname%3D${SCHEDULE_NAME}`;
 
 export interface ScheduleStatus {
-  readonly schedule: string;
+  readonly section: string | undefined;
   readonly isSuspended: boolean;
   readonly installed: Date;
   readonly succeeded: Date | undefined;
@@ -22,8 +26,8 @@ export interface ScheduleStatus {
 
 const time = z.coerce.date();
 const cronJobShape = z.object({
-  metadata: z.object({ uid: z.string(), creationTimestamp: time }),
-  spec: z.object({ schedule: z.string(), suspend: z.boolean().default(false) }),
+  metadata: z.object({ uid: z.string(), creationTimestamp: time, annotations: z.record(z.string(), z.string()).default({}) }),
+  spec: z.object({ suspend: z.boolean().default(false) }),
   status: z.object({ lastSuccessfulTime: time.optional() }).default({}),
 });
 const metadata = z.object({
@@ -53,7 +57,7 @@ type Api = Pick<KubernetesApi, "call">;
 export async function readScheduleStatus(api: Api, signal: AbortSignal): Promise<ScheduleStatus | undefined> {
   const cronJob = await readIfExists(api, { path: CRON_JOB_PATH, shape: cronJobShape, signal });
   if (cronJob === undefined) return undefined;
-  const jobs = await readResource(api, { path: `${BATCH}/jobs?${SELECTOR}`, shape: jobsShape, signal });
+  const jobs = await readResource(api, { path: `${BATCH}/jobs?${SCHEDULE_SELECTOR}`, shape: jobsShape, signal });
   const conditions = jobs.items
     .filter((job) => job.metadata.ownerReferences.some(({ uid }) => uid === cronJob.metadata.uid))
     .flatMap((job) => job.status.conditions.map((one) => ({ job: job.metadata.name, ...one })))
@@ -64,7 +68,7 @@ export async function readScheduleStatus(api: Api, signal: AbortSignal): Promise
     ({ type, lastTransitionTime }) => type === "Failed" && (succeeded === undefined || lastTransitionTime > succeeded),
   );
   return {
-    schedule: cronJob.spec.schedule,
+    section: cronJob.metadata.annotations[SECTION_ANNOTATION],
     isSuspended: cronJob.spec.suspend,
     installed: cronJob.metadata.creationTimestamp,
     succeeded,
@@ -74,13 +78,23 @@ export async function readScheduleStatus(api: Api, signal: AbortSignal): Promise
 
 /** The termination message of the Job's last pod. */
 async function readReason(api: Api, job: string, signal: AbortSignal): Promise<string | undefined> {
-  const path = `/api/v1/namespaces/${STORAGE_NAMESPACE}/pods?${SELECTOR}`;
+  const path = `${PODS_PATH}?${SCHEDULE_SELECTOR}`;
   const { items } = await readResource(api, { path, shape: podsShape, signal });
   const [last] = items
     .filter((pod) => pod.metadata.ownerReferences.some(({ name }) => name === job))
     .flatMap((pod) => pod.status.containerStatuses.flatMap(({ state }) => state.terminated ?? []))
     .toSorted((one, other) => other.finishedAt.getTime() - one.finishedAt.getTime());
   return last?.message?.replaceAll(/\s+/g, " ").trim() ?? last?.reason;
+}
+
+export type ScheduleChange = "install" | "update" | "resume" | "remove";
+
+/** What `castle up` would do with the CronJob. */
+export function findScheduleChange({ backup }: Pick<Castle, "backup">, status?: ScheduleStatus): ScheduleChange | undefined {
+  if (backup?.schedule === undefined) return status && "remove";
+  if (status === undefined) return "install";
+  if (status.isSuspended) return "resume";
+  return status.section === JSON.stringify(backup) ? undefined : "update";
 }
 
 /** In the text format of Prometheus. */

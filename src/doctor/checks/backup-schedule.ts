@@ -1,4 +1,4 @@
-import { SCHEDULE_NAME } from "../../backup/schedule/status.ts";
+import { findScheduleChange, SCHEDULE_NAME } from "../../backup/schedule/status.ts";
 import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
 import type { Check } from "../check.ts";
 import type { Finding } from "../finding.ts";
@@ -11,14 +11,15 @@ export const backupSchedule: Check = {
   title: "Scheduled backups succeed",
   appliesTo: ({ backup }) => backup?.schedule !== undefined,
   judge: ({ castle: { backup }, at, schedule: status }) => {
+    if (backup === undefined) return [];
     if (status === undefined) return warn("is not installed", "castle up");
     if ("silent" in status) return { unknown: status.silent };
-    const { schedule, isSuspended, installed, succeeded, failure } = status;
+    const { isSuspended, installed, succeeded, failure } = status;
     if (failure !== undefined) {
       return warn(`the last backup failed: ${failure.reason}`, `${KUBECTL} logs job/${failure.job}`);
     }
     if (isSuspended) return warn("is suspended", "castle up");
-    if (schedule !== backup?.schedule) return warn(`still has the schedule "${schedule}"`, "castle up");
+    if (findScheduleChange({ backup }, status) === "update") return warn("differs from castle.yaml", "castle up");
     const hours = Math.floor((at.getTime() - (succeeded ?? installed).getTime()) / HOUR_MS);
     if (hours < backup.maxAgeHours) return [];
     return warn(

@@ -19,5 +19,6 @@ export const backupErrors = {
     meaning: "Another backup, or another restic, is using the volumes' repository.",
   },
   "backup/hook": { exit: 1, meaning: "A pod's backup command failed." },
+  "backup/schedule": { exit: 1, meaning: "Scheduled backups cannot be set up." },
   "backup/unproven": { exit: 1, meaning: "A backup could not be proved on this machine." },
 } as const satisfies Record<string, CatalogueEntry>;

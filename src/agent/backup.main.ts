@@ -1,0 +1,34 @@
+// Takes one scheduled backup. `castle health` shows the termination message of one that fails.
+import { writeFile } from "node:fs/promises";
+import { SETTINGS_FOLDER } from "../backup/schedule/settings.ts";
+import { createPlainProgress } from "../cli/progress/plain.ts";
+import { CastleError } from "../errors/castle-error.ts";
+import { takeScheduledBackup } from "../lifecycle/backup/scheduled-backup.ts";
+import { describeMissing } from "../volumes/write-backup.ts";
+import { openClusterApi } from "./cluster-api.ts";
+
+async function fail(message: string, hint?: string): Promise<void> {
+  process.exitCode = 1;
+  process.stdout.write(`${message}\n${hint === undefined ? "" : `  ${hint}\n`}`);
+  await writeFile("/dev/termination-log", message);
+}
+
+const stop = new AbortController();
+process.once("SIGTERM", () => stop.abort());
+const api = await openClusterApi();
+try {
+  const { name, volumes } = await takeScheduledBackup({
+    api,
+    folder: SETTINGS_FOLDER,
+    node: process.env["NODE_NAME"] ?? "",
+    report: createPlainProgress(process.stdout),
+    now: () => new Date(),
+    signal: stop.signal,
+  });
+  const missing = volumes?.missing.map(describeMissing) ?? [];
+  if (missing.length > 0) await fail(`${name} lacks ${missing.join("; ")}`);
+} catch (error) {
+  await (error instanceof CastleError ? fail(`${error.message} (${error.code})`, error.hint) : fail(String(error)));
+} finally {
+  api.close();
+}

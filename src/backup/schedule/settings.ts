@@ -1,0 +1,42 @@
+import { z } from "zod";
+import type { SecretStore } from "../../secrets/store.ts";
+import { parseJson } from "../../support/json.ts";
+
+/** Where the pod has its Secret, and the files in it. */
+export const SETTINGS_FOLDER = "/settings";
+export const FILES = { settings: "settings.json", talos: "talos.json", configuration: "configuration.age", authority: "ca.crt" };
+
+const accessShape = z.object({
+  endpoint: z.string(),
+  region: z.string(),
+  accessKey: z.string(),
+  secretKey: z.string(),
+  /** PEM of a private certificate authority. */
+  authority: z.string().optional(),
+});
+
+/** The S3 server and its key, as the secret `backup-credentials` has them. */
+export type S3Access = z.infer<typeof accessShape>;
+
+export async function readStoredAccess(store: Pick<SecretStore, "get">): Promise<S3Access | undefined> {
+  return accessShape.safeParse(parseJson((await store.get("backup-credentials"))?.reveal() ?? "")).data;
+}
+
+export const settingsShape = z.object({
+  manifest: z.object({ castle: z.string(), cluster: z.string(), authority: z.string(), talos: z.string() }),
+  place: z.string(),
+  s3: accessShape.omit({ authority: true }),
+  retention: z.object({ count: z.int().exactOptional(), days: z.int().exactOptional() }),
+  recipient: z.string(),
+  volumesKey: z.string().optional(),
+  controlPlanes: z.array(z.object({ name: z.string(), address: z.string() })),
+  storageNodes: z.array(z.string()),
+  /** A wipe gives a node a new machine ID, so a restored copy of these settings fits no node. */
+  machineIds: z.array(z.string()),
+});
+
+export type ScheduleSettings = z.infer<typeof settingsShape>;
+
+export const nodeShape = z.object({
+  status: z.object({ nodeInfo: z.object({ machineID: z.string(), osImage: z.string() }) }),
+});

@@ -1,0 +1,142 @@
+import { z } from "zod";
+import { sealConfiguration } from "../../backup/archive.ts";
+import { buildMetrics, buildSchedule } from "../../backup/schedule/manifests.ts";
+import { FILES, nodeShape, type S3Access, type ScheduleSettings } from "../../backup/schedule/settings.ts";
+import { CRON_JOB_PATH, SCHEDULE_NAME } from "../../backup/schedule/status.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { applyObjects } from "../../kubernetes/apply.ts";
+import { OWN_LABELS } from "../../kubernetes/castle-secrets.ts";
+import type { KubernetesObject } from "../../kubernetes/object.ts";
+import { readIfExists, readResource, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+import { Resources } from "../../kubernetes/resources.ts";
+import { readAllSecrets } from "../../secrets/store.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
+import { isMonitored } from "../../spec/monitoring.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { formatBytes } from "../../support/format.ts";
+import { Secret } from "../../support/secret.ts";
+import { sha256 } from "../../support/sha256.ts";
+import { clusterIdentity } from "../../talos/cluster-identity.ts";
+import { createSnapshotCredentials } from "../../talos/etcd-credentials.ts";
+import { loadAgent } from "../../volumes/agent-bundle.ts";
+import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
+import { NAMESPACE_OBJECT } from "../../volumes/manifests.ts";
+import { ensureVolumesKey } from "../../volumes/repository.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { reachFromPods } from "../infrastructure.ts";
+
+interface ScheduleInputs {
+  /** The text of castle.yaml. */
+  readonly spec: string;
+  readonly recipient: string;
+  readonly access: S3Access;
+}
+
+const SECRET = { apiVersion: "v1", kind: "Secret", metadata: { name: SCHEDULE_NAME, namespace: STORAGE_NAMESPACE } };
+const SECRET_PATH = `/api/v1/namespaces/${STORAGE_NAMESPACE}/secrets/${SCHEDULE_NAME}`;
+const MAX_SECRET_BYTES = 1024 ** 2;
+/** Annotations of the Secret. Its content differs each time that it is made, so it is compared by its inputs. */
+const [INPUTS, MACHINES] = ["castle.dev/inputs", "castle.dev/machine-ids"];
+
+/** Installs or updates the CronJob, and allows it to run on the cluster's current nodes. */
+export async function installSchedule(run: CastleRun, api: KubernetesApi, inputs: ScheduleInputs): Promise<void> {
+  const { castle, store, signal } = run;
+  const options = { force: true, signal };
+  const bundle = await store.get("talos-secrets");
+  if (bundle === undefined) throw new Error("a raised castle has Talos secrets");
+  await store.put({ "backup-credentials": new Secret(JSON.stringify(inputs.access)) });
+  const settings = await buildSettings(run, api, inputs, bundle);
+  const installed = await readAnnotations(api, signal);
+  // A restored etcd has the Jobs of another time, including the unfinished one that took the backup.
+  if (installed !== undefined && !settings.machineIds.some((id) => installed[MACHINES]?.includes(id))) {
+    await deletePath(api, CRON_JOB_PATH, signal);
+  }
+  const secret = await buildSecret(run, { ...inputs, settings, bundle }, installed?.[INPUTS]);
+  const schedule = buildSchedule(castle, await loadAgent("backup"));
+  await applyObjects(api, [NAMESPACE_OBJECT, ...secret, ...schedule], options);
+  const metrics = buildMetrics(await loadAgent("backup-metrics"));
+  await (isMonitored(castle) ? applyObjects(api, metrics, options) : deleteObjects(api, metrics, signal));
+}
+
+/** @returns whether there was one */
+export async function removeSchedule({ castle, store, signal }: CastleRun, api: KubernetesApi): Promise<boolean> {
+  // A store cannot delete.
+  await store.put({ "backup-credentials": new Secret("{}") });
+  await deletePath(api, CRON_JOB_PATH, signal);
+  if ((await readAnnotations(api, signal)) === undefined) return false;
+  const schedule = buildSchedule(castle, await loadAgent("backup"));
+  // The Secret goes last, so that the next run finishes an interrupted removal.
+  await deleteObjects(api, [...schedule, ...buildMetrics(await loadAgent("backup-metrics")), SECRET], signal);
+  return true;
+}
+
+async function readAnnotations(api: KubernetesApi, signal: AbortSignal) {
+  const shape = z.object({ metadata: z.object({ annotations: z.record(z.string(), z.string()).default({}) }) });
+  return (await readIfExists(api, { path: SECRET_PATH, shape, signal }))?.metadata.annotations;
+}
+
+async function buildSettings(
+  { castle, infrastructure, store, signal }: CastleRun,
+  api: KubernetesApi,
+  { recipient, access: { endpoint, region, accessKey, secretKey } }: ScheduleInputs,
+  bundle: Secret,
+): Promise<ScheduleSettings> {
+  const { id: cluster, authority } = clusterIdentity(bundle);
+  const { to: place = "", keep: count, keepDays: days } = castle.backup ?? {};
+  const storageNodes = listStorageNodes(castle).map(({ name }) => name);
+  const nodes = await readResource(api, { path: "/api/v1/nodes", shape: z.object({ items: z.array(nodeShape) }), signal });
+  return {
+    manifest: { castle: castle.name, cluster, authority, talos: castle.talos.version },
+    place,
+    s3: { endpoint: await reachFromPods(infrastructure, endpoint), region, accessKey, secretKey },
+    retention: { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) },
+    recipient,
+    volumesKey: storageNodes.length === 0 ? undefined : (await ensureVolumesKey(store)).reveal(),
+    controlPlanes: controlPlanes(castle).map(({ name, address }) => ({ name, address })),
+    storageNodes,
+    machineIds: nodes.items.map(({ status }) => status.nodeInfo.machineID),
+  };
+}
+
+/** @returns nothing if the installed Secret was made from the same inputs */
+async function buildSecret(
+  { castle, store, programs, home, signal }: CastleRun,
+  { spec, recipient, access, settings, bundle }: ScheduleInputs & { readonly settings: ScheduleSettings; readonly bundle: Secret },
+  installed: string | undefined,
+): Promise<readonly KubernetesObject[]> {
+  const secrets = Object.entries(await readAllSecrets(store)).flatMap(([name, value]) => (value === undefined ? [] : [[name, value] as const]));
+  const files = [...(castle.files ?? [])].map(([name, { bytes }]) => [name, bytes] as const);
+  const digest = sha256(
+    JSON.stringify([settings, spec, secrets.map(([, value]) => value.reveal()), files.map(([, bytes]) => sha256(bytes)).toSorted()]),
+  );
+  if (digest === installed) return [];
+  const talos = await createSnapshotCredentials({ path: programs.talosctl, folder: home.talos, signal }, bundle);
+  const contents = Object.entries({
+    [FILES.settings]: JSON.stringify(settings),
+    [FILES.talos]: JSON.stringify({ ...talos, key: talos.key.reveal() }),
+    [FILES.authority]: access.authority ?? "",
+    [FILES.configuration]: await sealConfiguration({ spec, files: new Map(files), secrets: new Map(secrets) }, recipient),
+  }).map(([name, content]) => [name, Buffer.from(content)] as const);
+  const bytes = contents.reduce((sum, [, content]) => sum + content.length, 0);
+  if (bytes > MAX_SECRET_BYTES) {
+    throw new CastleError("backup/schedule", {
+      message: `The spec, its files and the secrets take ${formatBytes(bytes)} compressed, but the Secret for scheduled backups holds only 1 MiB`,
+      hint: "move large manifests from the spec to the GitOps repository, then run castle up",
+    });
+  }
+  const annotations = { [INPUTS]: digest, [MACHINES]: settings.machineIds.join(",") };
+  const data = Object.fromEntries(contents.map(([name, content]) => [name, content.toString("base64")]));
+  const secret = { ...SECRET, metadata: { ...SECRET.metadata, labels: OWN_LABELS, annotations }, data };
+  return [secret];
+}
+
+async function deleteObjects(api: KubernetesApi, objects: readonly KubernetesObject[], signal: AbortSignal): Promise<void> {
+  const resources = new Resources(api);
+  for (const object of objects) await deletePath(api, await resources.path(object, signal), signal);
+}
+
+async function deletePath(api: KubernetesApi, path: string, signal: AbortSignal): Promise<void> {
+  const response = await api.call({ method: "DELETE", path, signal });
+  if (response.status >= 300 && response.status !== 404) throw unexpectedResponseError(path, response);
+}
