@@ -16,7 +16,8 @@ export function Reserves({ backups, support, now }: ReservesProps) {
       <Backups backups={backups} now={now} />
       {schedule !== undefined && (
         <p class="line">
-          <Mark mood={schedule.problem === undefined ? "good" : "warning"} /> Backup schedule {schedule.cron} (UTC){schedule.problem !== undefined && `: ${schedule.problem}`}
+          <Mark mood={schedule.problem === undefined ? "good" : "warning"} /> Backup schedule {schedule.cron}{" "}
+          (UTC){schedule.problem !== undefined && `: ${schedule.problem}`}
         </p>
       )}
       {support.map((one) => (
@@ -38,8 +39,8 @@ function Backups({ backups, now }: Pick<ReservesProps, "backups" | "now">) {
   }
   return (
     <p class="line">
-      <Mark mood={proved && late !== true ? "good" : "warning"} /> Newest backup {formatSeconds(secondsSince(newest, now))}{" "}
-      old, {proved ? "and one was proved" : "none was ever proved"}
+      <Mark mood={proved && late !== true ? "good" : "warning"} /> Newest backup{" "}
+      {formatSeconds(secondsSince(newest, now))} old, {proved ? "and one was proved" : "none was ever proved"}
     </p>
   );
 }

@@ -1,11 +1,16 @@
 // Takes one scheduled backup. `castle health` shows the termination message of one that fails.
 import { writeFile } from "node:fs/promises";
 import { SETTINGS_FOLDER } from "../backup/schedule/settings.ts";
-import { createPlainProgress } from "../cli/progress/plain.ts";
 import { CastleError } from "../errors/castle-error.ts";
+import type { StepEvent } from "../journal/step.ts";
 import { takeScheduledBackup } from "../lifecycle/backup/scheduled-backup.ts";
 import { describeMissing } from "../volumes/write-backup.ts";
 import { openClusterApi } from "./cluster-api.ts";
+
+function report(event: StepEvent): void {
+  if (event.type === "finished") process.stdout.write(`${event.id}: ${event.detail ?? "done"}\n`);
+  if (event.type === "warning") process.stdout.write(`warning: ${event.message}\n`);
+}
 
 async function fail(message: string, hint?: string): Promise<void> {
   process.exitCode = 1;
@@ -21,14 +26,16 @@ try {
     api,
     folder: SETTINGS_FOLDER,
     node: process.env["NODE_NAME"] ?? "",
-    report: createPlainProgress(process.stdout),
+    report,
     now: () => new Date(),
     signal: stop.signal,
   });
   const missing = volumes?.missing.map(describeMissing) ?? [];
   if (missing.length > 0) await fail(`${name} lacks ${missing.join("; ")}`);
 } catch (error) {
-  await (error instanceof CastleError ? fail(`${error.message} (${error.code})`, error.hint) : fail(String(error)));
+  await (error instanceof CastleError
+    ? fail(`${error.message} (${error.code})`, error.hint)
+    : fail(String(error)));
 } finally {
   api.close();
 }

@@ -149,6 +149,7 @@ export const documents = {
         .array(z.string())
         .optional()
         .meta({ description: "What castle up would apply of Cilium or network.bootstrap" }),
+      backupSchedule: z.enum(["install", "update", "resume", "remove"]).optional(),
       platform: platformPlan.optional().meta({ description: "With gitops: the repository" }),
       warnings: z.array(warning),
       notes: z

@@ -17,7 +17,14 @@ import { parseSpecFile, readSpecText } from "./spec-file.ts";
 
 const SPEC_EDITORS: ReadonlySet<string> = new Set(["scale", "shift", "upgrade"]);
 /** They leave a running castle whose nodes, spec or secrets may have changed. A throwaway castle has another verb. */
-const UPDATERS: ReadonlySet<string> = new Set([...SPEC_EDITORS, "up", "rebuild", "restore", "replace", "ghosts"]);
+const UPDATERS: ReadonlySet<string> = new Set([
+  ...SPEC_EDITORS,
+  "up",
+  "rebuild",
+  "restore",
+  "replace",
+  "ghosts",
+]);
 
 const STEP = { id: "backup-schedule", title: "Backup schedule" };
 const S3_TIMEOUT_MS = 10_000;
@@ -34,7 +41,9 @@ export async function addScheduleUpdate<T>(
 ): Promise<(run: CastleRun) => Promise<T>> {
   if (!UPDATERS.has(verb)) return operation;
   const isChecked = verb === "up" && context.castle.backup?.schedule !== undefined;
-  const access = isChecked ? await resolveAccess(context, openSecretStore(context, context.report)) : undefined;
+  const access = isChecked
+    ? await resolveAccess(context, openSecretStore(context, context.report))
+    : undefined;
   return async (run) => {
     const result = await operation(run);
     const update = updateSchedule({ ...context, signal: run.signal }, run, verb, access);
@@ -44,13 +53,23 @@ export async function addScheduleUpdate<T>(
   };
 }
 
-async function updateSchedule(context: CastleContext, run: CastleRun, verb: string, checked: S3Access | undefined): Promise<void> {
-  const { castle: { name, backup }, store, report } = run;
+async function updateSchedule(
+  context: CastleContext,
+  run: CastleRun,
+  verb: string,
+  checked: S3Access | undefined,
+): Promise<void> {
+  const {
+    castle: { name, backup },
+    store,
+    report,
+  } = run;
   if (backup?.schedule === undefined && (await store.get("backup-credentials")) === undefined) return;
   await withClusterAccess(run, async (cluster) => {
     const api = requireApi(name, cluster.api);
     if (backup?.schedule === undefined) {
-      if (await withApiRetry(run, () => removeSchedule(run, api))) report({ type: "skipped", ...STEP, reason: "removed; the backups stay" });
+      if (await withApiRetry(run, () => removeSchedule(run, api)))
+        report({ type: "skipped", ...STEP, reason: "removed; the backups stay" });
       return;
     }
     await runStep(report, STEP, async () => {
@@ -72,14 +91,18 @@ async function readAgain(context: CastleContext): Promise<SpecFile> {
  * The key in the environment if it lists the bucket, otherwise the stored one: a shell may have a key for something else.
  * @throws CastleError backup/schedule
  */
-export async function resolveAccess(context: CastleContext, store: Pick<SecretStore, "get">): Promise<S3Access> {
+export async function resolveAccess(
+  context: CastleContext,
+  store: Pick<SecretStore, "get">,
+): Promise<S3Access> {
   const stored = await readStoredAccess(store);
   if (stored !== undefined && (context.env["AWS_ACCESS_KEY_ID"] ?? "") === "") return stored;
   try {
     return await readGivenAccess(context);
   } catch (cause) {
     if (!isFailure(cause)) throw cause;
-    if (stored === undefined) throw scheduleError(`backup.schedule cannot be set up. ${cause.message}`, cause.hint);
+    if (stored === undefined)
+      throw scheduleError(`backup.schedule cannot be set up. ${cause.message}`, cause.hint);
     context.report({ type: "warning", message: `${cause.message}. Scheduled backups keep their stored key` });
     return stored;
   }
@@ -92,13 +115,21 @@ async function readGivenAccess(context: CastleContext): Promise<S3Access> {
   const { endpoint, credentials, authorityFile } = storage.location.s3;
   const { region, accessKey, secretKey, sessionToken } = credentials;
   if (sessionToken !== undefined) {
-    throw scheduleError("AWS_SESSION_TOKEN is set, so the key would expire", "export a permanent key for this bucket, and unset AWS_SESSION_TOKEN");
+    throw scheduleError(
+      "AWS_SESSION_TOKEN is set, so the key would expire",
+      "export a permanent key for this bucket, and unset AWS_SESSION_TOKEN",
+    );
   }
-  if (context.castle.hypervisor.kind !== "lab" && /^https?:\/\/(?:localhost|127\.[\d.]+|\[::1\])(?:[:/]|$)/.test(endpoint)) {
+  if (
+    context.castle.hypervisor.kind !== "lab" &&
+    /^https?:\/\/(?:localhost|127\.[\d.]+|\[::1\])(?:[:/]|$)/.test(endpoint)
+  ) {
     throw scheduleError(`The cluster cannot reach ${endpoint}`);
   }
   await storage.list().catch((error: unknown) => {
-    throw timeout.aborted ? scheduleError(`${endpoint} did not answer within ${S3_TIMEOUT_MS / 1000} s`) : error;
+    throw timeout.aborted
+      ? scheduleError(`${endpoint} did not answer within ${S3_TIMEOUT_MS / 1000} s`)
+      : error;
   });
   // Node.js has ignored an unreadable file too, and the server was trusted without it.
   const isPrivate = authorityFile !== undefined && endpoint.startsWith("https:");
@@ -106,6 +137,9 @@ async function readGivenAccess(context: CastleContext): Promise<S3Access> {
   return { endpoint, region, accessKey, secretKey: secretKey.reveal(), authority };
 }
 
-function scheduleError(message: string, hint = "set AWS_ENDPOINT_URL_S3 to an address that this machine and the nodes reach"): CastleError {
+function scheduleError(
+  message: string,
+  hint = "set AWS_ENDPOINT_URL_S3 to an address that this machine and the nodes reach",
+): CastleError {
   return new CastleError("backup/schedule", { message, hint });
 }

@@ -66,7 +66,12 @@ export function openDashboardSources(first: CastleContext): DashboardSources & {
       return {
         checks: judgeHealth(examination).checks,
         backups: { ...describeBackups(examination), ...describeSchedule(examination) },
-        dataDisks: new Map(reachableNodes(examination).map(({ node, dataDisk }) => [node.name, dataDisk === "not mounted" ? undefined : dataDisk])),
+        dataDisks: new Map(
+          reachableNodes(examination).map(({ node, dataDisk }) => [
+            node.name,
+            dataDisk === "not mounted" ? undefined : dataDisk,
+          ]),
+        ),
         certificates: certificateDays(examination),
         releases: releasesOf(examination),
       };
@@ -118,7 +123,12 @@ function describeBackups({ castle, at, backups }: Examination): DashboardBackups
   const { place, newest, proved } = backups;
   if (newest === undefined) return { place, proved };
   const hours = (24 * (at.getTime() - newest.getTime())) / DAY_MS;
-  return { place, proved, newest: newest.toISOString(), late: hours >= (castle.backup?.maxAgeHours ?? Infinity) };
+  return {
+    place,
+    proved,
+    newest: newest.toISOString(),
+    late: hours >= (castle.backup?.maxAgeHours ?? Infinity),
+  };
 }
 
 function describeSchedule(examination: Examination): Pick<DashboardBackups, "schedule"> {

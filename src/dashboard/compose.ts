@@ -65,7 +65,7 @@ function describeNode(
   { name, role, pool, address, host }: Castle["nodes"][number],
   readings: Readings,
 ): DashboardNode {
-  const { machines, status, powerSince } = readings;
+  const { status, powerSince } = readings;
   const power = describePower(name, readings);
   const known = status.value?.nodes.find((one) => one.name === name);
   const place = { name, role, pool, address, host, power, ...versionsOf(known) };
@@ -79,8 +79,6 @@ function describeNode(
     return { ...place, stage: "booting", vip: false, kubernetes: "not-ready" };
   }
   const { failed } = status;
-  const load = machines.value?.get(name)?.load;
-  const dataDisk = readings.health.value?.dataDisks?.get(name);
   return {
     ...place,
     ...(failed === undefined ? {} : { silentSince: failed.since.toISOString() }),
@@ -88,6 +86,14 @@ function describeNode(
     ...(known?.etcd === undefined ? {} : { etcd: known.etcd }),
     vip: known?.vip === true,
     kubernetes: known?.kubernetes ?? "unknown",
+    ...describeUsage(name, readings),
+  };
+}
+
+function describeUsage(name: string, { machines, health }: Readings): Pick<DashboardNode, "load" | "dataDisk"> {
+  const load = machines.value?.get(name)?.load;
+  const dataDisk = health.value?.dataDisks?.get(name);
+  return {
     ...(load === undefined ? {} : { load }),
     ...(dataDisk === undefined ? {} : { dataDisk }),
   };

@@ -29,6 +29,7 @@ export function warnings(castle: Castle): readonly SpecWarning[] {
     monitoringAlone,
     grafanaInLab,
     encryptionInLab,
+    findRareSchedule,
     findPrivateNames,
     findLeftPlaceholders,
     findDecimalPermissions,
@@ -36,6 +37,16 @@ export function warnings(castle: Castle): readonly SpecWarning[] {
     .map((look) => look(castle))
     .filter((warning) => warning !== undefined)
     .concat(findPatchWarnings(castle), findBootstrapWarnings(castle));
+}
+
+function findRareSchedule({ backup }: Castle): SpecWarning | undefined {
+  if (backup?.schedule === undefined || backup.maxAgeHours > 48) return undefined;
+  if (/^@(?:hourly|daily|midnight)$|(?:\s+[*?]){3}$/.test(backup.schedule.trim())) return undefined;
+  return {
+    id: "rare-backup-schedule",
+    message: `backup.schedule skips days, but a backup counts as late after ${backup.maxAgeHours} hours`,
+    hint: "set backup.maxAgeHours to more than the longest time between two backups",
+  };
 }
 
 function noRedundancy(castle: Castle): SpecWarning | undefined {

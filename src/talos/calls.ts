@@ -145,7 +145,11 @@ interface ImagePullRequest {
 
 export interface MountsResponse extends NodeResponse {
   /** Bytes. */
-  readonly stats: readonly { readonly size: string; readonly available: string; readonly mountedOn: string }[];
+  readonly stats: readonly {
+    readonly size: string;
+    readonly available: string;
+    readonly mountedOn: string;
+  }[];
 }
 
 /** In the containerd that also runs the pods, beside the images of etcd and the kubelet. */

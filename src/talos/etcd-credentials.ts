@@ -31,12 +31,17 @@ export function createSnapshotCredentials(tool: Talosctl, bundle: Secret): Promi
   return createCredentials(tool, bundle, { issuer: "os", role: "os:etcd:backup", hours: 10 * 365 * 24 });
 }
 
-async function createCredentials(tool: Talosctl, bundle: Secret, { issuer, role, hours }: Grant): Promise<Credentials> {
+async function createCredentials(
+  tool: Talosctl,
+  bundle: Secret,
+  { issuer, role, hours }: Grant,
+): Promise<Credentials> {
   const { certificate, key } = readAuthority(bundle, issuer);
   return await withScratchFolder(tool, async (folder) => {
     const [authority, client] = [join(folder, "authority"), join(folder, "client")];
     // talosctl signs only for keys of the authority's own kind.
-    const { privateKey: clientKey } = issuer === "os" ? generateKeyPairSync("ed25519") : generateKeyPairSync("ec", { namedCurve: "P-256" });
+    const { privateKey: clientKey } =
+      issuer === "os" ? generateKeyPairSync("ed25519") : generateKeyPairSync("ec", { namedCurve: "P-256" });
     const clientPem = clientKey.export({ type: "pkcs8", format: "pem" }).toString();
     await Promise.all([
       writeFile(`${authority}.crt`, certificate, { mode: 0o600 }),
@@ -61,7 +66,10 @@ async function createCredentials(tool: Talosctl, bundle: Secret, { issuer, role,
   });
 }
 
-function readAuthority(bundle: Secret, issuer: Grant["issuer"]): { readonly certificate: string; readonly key: Secret } {
+function readAuthority(
+  bundle: Secret,
+  issuer: Grant["issuer"],
+): { readonly certificate: string; readonly key: Secret } {
   try {
     const { crt, key } = Authority.parse(parse(bundle.reveal())).certs[issuer];
     const pem = Buffer.from(key, "base64").toString().replaceAll("ED25519 PRIVATE KEY", "PRIVATE KEY");

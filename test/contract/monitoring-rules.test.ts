@@ -7,7 +7,13 @@ import { rules } from "../../src/platform/monitoring/rules.ts";
 import { scrapeConfig } from "../../src/platform/monitoring/scrape-config.ts";
 import { run } from "../../src/support/run.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
-import { fortress } from "../fixtures/talos/castle.ts";
+import { fortress as plain } from "../fixtures/talos/castle.ts";
+
+const fortress = {
+  ...plain,
+  nodes: plain.nodes.map((node) => ({ storage: { size: 10 }, ...node })),
+  backup: { to: "s3://backups", schedule: "0 3 * * *", maxAgeHours: 26 },
+};
 
 const found = await partOrSkip("promtool");
 const promtool = found ?? "promtool";
@@ -37,6 +43,9 @@ const siteUp = 'castle_site_up{site="blog",host="blog.tazlab.net"}';
 const flux = 'castle_flux_ready{kind="Kustomization",namespace="flux-system",name="sites"}';
 const controller = (name: string) => `up{job="${name}",instance="x"}`;
 const source = 'castle_source_up{source="etcd"}';
+const disk = (metric: string) => `node_filesystem_${metric}_bytes{job="node",mountpoint="/var/mnt/castle"}`;
+const installed = "castle_backup_installed_timestamp_seconds";
+const succeeded = "castle_backup_last_success_timestamp_seconds";
 
 /** A castle of three control planes with nothing amiss. */
 const healthy: Series = {
@@ -54,6 +63,11 @@ const healthy: Series = {
   [controller("kustomize-controller")]: 1,
   [controller("helm-controller")]: 1,
   [source]: 1,
+  [disk("size")]: 100,
+  [disk("avail")]: 16,
+  [installed]: -9 * DAY_S,
+  [succeeded]: -DAY_S,
+  castle_backup_failed: 0,
 };
 
 function peer(local: number, remote: number): string {
@@ -120,6 +134,16 @@ const faults: Readonly<Record<string, { readonly series: Series; readonly fires:
   "the exporter cannot read etcd's members": {
     series: { [source]: 0, ...gone(...NUMBERS.map((number) => member(number))) },
     fires: ["MonitoringBlind"],
+  },
+  "a data disk fills": { series: { [disk("avail")]: 14 }, fires: ["DataDiskFilling"] },
+  "a data disk is full": { series: { [disk("avail")]: 0 }, fires: ["DataDiskFilling", "DataDiskFull"] },
+  "a backup has failed": { series: { castle_backup_failed: 1 }, fires: ["BackupFailed"] },
+  "the last backup is two days old": { series: { [succeeded]: -2 * DAY_S }, fires: ["BackupLate"] },
+  "no backup has ever succeeded": { series: { [succeeded]: 0 }, fires: ["BackupLate"] },
+  "the schedule is new": { series: { [succeeded]: 0, [installed]: -60 }, fires: [] },
+  "the schedule is gone": {
+    series: gone(installed, succeeded, "castle_backup_failed"),
+    fires: ["BackupLate"],
   },
   "the exporter is gone": { series: gone(source), fires: ["MonitoringBlind"] },
 };

@@ -8,7 +8,7 @@ import type { DiskEncryption } from "../../src/spec/castle.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { run } from "../../src/support/run.ts";
 import { renderConfigs, writeConfigs } from "../../src/talos/config.ts";
-import { createEtcdCredentials } from "../../src/talos/etcd-credentials.ts";
+import { createEtcdCredentials, createSnapshotCredentials } from "../../src/talos/etcd-credentials.ts";
 import type { NodeEnvironment } from "../../src/talos/node-environment.ts";
 import { labEnvironment, rackEnvironment } from "../../src/talos/node-environment.ts";
 import { generateSecrets } from "../../src/talos/secrets.ts";
@@ -49,6 +49,15 @@ describe.skipIf(found === undefined)("talosctl", () => {
     expect(client.checkPrivateKey(createPrivateKey(key.reveal()))).toBe(true);
     expect(new X509Certificate(authority).subject).toContain("etcd");
     expect(await readdir(tool.folder)).toEqual([]);
+  });
+
+  it("signs a certificate whose only role is to back up etcd", async () => {
+    const { authority, certificate, key } = await createSnapshotCredentials(tool, secrets);
+    const client = new X509Certificate(certificate);
+    expect(client.subject).toBe("O=os:etcd:backup");
+    expect(client.issuer).toBe("O=talos");
+    expect(client.verify(new X509Certificate(authority).publicKey)).toBe(true);
+    expect(client.checkPrivateKey(createPrivateKey(key.reveal()))).toBe(true);
   });
 
   it.each<[string, NodeEnvironment]>([

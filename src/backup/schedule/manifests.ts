@@ -39,7 +39,10 @@ export function buildSchedule(castle: Castle, agent: Agent): readonly Kubernetes
     // etcd is backed up even if every worker is down.
     tolerations: [{ key: "node-role.kubernetes.io/control-plane", operator: "Exists" }],
     containers: [container],
-    volumes: [...agent.volumes, { name: "settings", secret: { secretName: SCHEDULE_NAME, defaultMode: 0o440 } }],
+    volumes: [
+      ...agent.volumes,
+      { name: "settings", secret: { secretName: SCHEDULE_NAME, defaultMode: 0o440 } },
+    ],
   };
   const annotations = { [SECTION_ANNOTATION]: JSON.stringify(castle.backup) };
   const cronJob = {
@@ -55,7 +58,11 @@ export function buildSchedule(castle: Castle, agent: Agent): readonly Kubernetes
       failedJobsHistoryLimit: 1,
       jobTemplate: {
         metadata: { labels },
-        spec: { backoffLimit: 1, activeDeadlineSeconds: DEADLINE_SECONDS, template: { metadata: { labels }, spec: pod } },
+        spec: {
+          backoffLimit: 1,
+          activeDeadlineSeconds: DEADLINE_SECONDS,
+          template: { metadata: { labels }, spec: pod },
+        },
       },
     },
   };
@@ -70,7 +77,11 @@ export function buildSchedule(castle: Castle, agent: Agent): readonly Kubernetes
 export function buildMetrics(agent: Agent): readonly KubernetesObject[] {
   const { name } = agent.container;
   const labels = { "app.kubernetes.io/name": name };
-  const annotations = { ...agent.annotations, "prometheus.io/scrape": "true", "prometheus.io/port": String(METRICS_PORT) };
+  const annotations = {
+    ...agent.annotations,
+    "prometheus.io/scrape": "true",
+    "prometheus.io/port": String(METRICS_PORT),
+  };
   const container = {
     ...agent.container,
     ports: [{ name: "http", containerPort: METRICS_PORT }],
@@ -87,6 +98,8 @@ export function buildMetrics(agent: Agent): readonly KubernetesObject[] {
     { apiGroups: ["batch"], resources: ["cronjobs", "jobs"], verbs: ["get", "list"] },
     { apiGroups: [""], resources: ["pods"], verbs: ["list"] },
   ];
-  const account = buildAccount(name, { cluster: [], local }).filter(({ kind }) => !kind.startsWith("Cluster"));
+  const account = buildAccount(name, { cluster: [], local }).filter(
+    ({ kind }) => !kind.startsWith("Cluster"),
+  );
   return [...account, agent.configMap, deployment];
 }

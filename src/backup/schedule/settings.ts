@@ -4,7 +4,12 @@ import { parseJson } from "../../support/json.ts";
 
 /** Where the pod has its Secret, and the files in it. */
 export const SETTINGS_FOLDER = "/settings";
-export const FILES = { settings: "settings.json", talos: "talos.json", configuration: "configuration.age", authority: "ca.crt" };
+export const FILES = {
+  settings: "settings.json",
+  talos: "talos.json",
+  configuration: "configuration.age",
+  authority: "ca.crt",
+};
 
 const accessShape = z.object({
   endpoint: z.string(),

@@ -26,7 +26,11 @@ export interface ScheduleStatus {
 
 const time = z.coerce.date();
 const cronJobShape = z.object({
-  metadata: z.object({ uid: z.string(), creationTimestamp: time, annotations: z.record(z.string(), z.string()).default({}) }),
+  metadata: z.object({
+    uid: z.string(),
+    creationTimestamp: time,
+    annotations: z.record(z.string(), z.string()).default({}),
+  }),
   spec: z.object({ suspend: z.boolean().default(false) }),
   status: z.object({ lastSuccessfulTime: time.optional() }).default({}),
 });
@@ -45,7 +49,9 @@ const terminated = z.object({
 });
 const containerStatuses = z.array(z.object({ state: z.object({ terminated: terminated.optional() }) }));
 const podsShape = z.object({
-  items: z.array(z.object({ metadata, status: z.object({ containerStatuses: containerStatuses.default([]) }) })),
+  items: z.array(
+    z.object({ metadata, status: z.object({ containerStatuses: containerStatuses.default([]) }) }),
+  ),
 });
 
 type Api = Pick<KubernetesApi, "call">;
@@ -57,22 +63,31 @@ type Api = Pick<KubernetesApi, "call">;
 export async function readScheduleStatus(api: Api, signal: AbortSignal): Promise<ScheduleStatus | undefined> {
   const cronJob = await readIfExists(api, { path: CRON_JOB_PATH, shape: cronJobShape, signal });
   if (cronJob === undefined) return undefined;
-  const jobs = await readResource(api, { path: `${BATCH}/jobs?${SCHEDULE_SELECTOR}`, shape: jobsShape, signal });
+  const jobs = await readResource(api, {
+    path: `${BATCH}/jobs?${SCHEDULE_SELECTOR}`,
+    shape: jobsShape,
+    signal,
+  });
   const conditions = jobs.items
     .filter((job) => job.metadata.ownerReferences.some(({ uid }) => uid === cronJob.metadata.uid))
     .flatMap((job) => job.status.conditions.map((one) => ({ job: job.metadata.name, ...one })))
     .toSorted((one, other) => other.lastTransitionTime.getTime() - one.lastTransitionTime.getTime());
   const succeeded =
-    conditions.find(({ type }) => type === "Complete")?.lastTransitionTime ?? cronJob.status.lastSuccessfulTime;
+    conditions.find(({ type }) => type === "Complete")?.lastTransitionTime ??
+    cronJob.status.lastSuccessfulTime;
   const failed = conditions.find(
-    ({ type, lastTransitionTime }) => type === "Failed" && (succeeded === undefined || lastTransitionTime > succeeded),
+    ({ type, lastTransitionTime }) =>
+      type === "Failed" && (succeeded === undefined || lastTransitionTime > succeeded),
   );
   return {
     section: cronJob.metadata.annotations[SECTION_ANNOTATION],
     isSuspended: cronJob.spec.suspend,
     installed: cronJob.metadata.creationTimestamp,
     succeeded,
-    failure: failed && { job: failed.job, reason: (await readReason(api, failed.job, signal)) ?? failed.message },
+    failure: failed && {
+      job: failed.job,
+      reason: (await readReason(api, failed.job, signal)) ?? failed.message,
+    },
   };
 }
 
@@ -90,7 +105,10 @@ async function readReason(api: Api, job: string, signal: AbortSignal): Promise<s
 export type ScheduleChange = "install" | "update" | "resume" | "remove";
 
 /** What `castle up` would do with the CronJob. */
-export function findScheduleChange({ backup }: Pick<Castle, "backup">, status?: ScheduleStatus): ScheduleChange | undefined {
+export function findScheduleChange(
+  { backup }: Pick<Castle, "backup">,
+  status?: ScheduleStatus,
+): ScheduleChange | undefined {
   if (backup?.schedule === undefined) return status && "remove";
   if (status === undefined) return "install";
   if (status.isSuspended) return "resume";

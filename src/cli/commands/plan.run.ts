@@ -50,7 +50,7 @@ function formatPlan(
   labMissing: boolean,
   unchecked: readonly SpecWarning[],
 ): ResultOf<"CastlePlan"> {
-  const { machines, faults, nodes, platform, podNetwork = [] } = plan;
+  const { machines, faults, nodes, platform, backupSchedule, podNetwork = [] } = plan;
   const { creates, updates, replaces, destroys, adopts, refusal, foreignDevices = [] } = machines;
   const lab = castle.hypervisor.kind === "lab" ? castle.hypervisor.lab : undefined;
   const standIns = lab === undefined ? [] : LAB_DIFFERENCES;
@@ -76,6 +76,7 @@ function formatPlan(
       faults,
       nodes,
       ...(podNetwork.length === 0 ? {} : { podNetwork }),
+      backupSchedule,
       ...(platform === undefined ? {} : { platform }),
       warnings: specWarnings,
       notes: specNotes,
@@ -89,6 +90,7 @@ function formatPlan(
       ...nodes.flatMap(nodeLines),
       ...podNetwork.map((change) => `  + pod network: ${change}`),
       ...(platform === undefined ? [] : platformLines(platform)),
+      ...(backupSchedule === undefined ? [] : [`  ~ backup schedule: ${backupSchedule}`]),
       ...specWarnings.flatMap(warningLines),
       ...specNotes.map((note) => `  · ${note}`),
       ...(standIns.length === 0 ? [] : ["", "What the lab simulates instead of a rack:"]),

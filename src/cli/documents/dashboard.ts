@@ -80,7 +80,13 @@ const castle = z.object({
   components: z.array(z.object({ name: z.string(), ready: z.boolean(), message: z.string() })),
   findings: z.array(finding),
   backups: z.union([
-    z.object({ place: z.string(), newest: time.optional(), proved: z.boolean(), late: z.boolean().optional(), schedule }),
+    z.object({
+      place: z.string(),
+      newest: time.optional(),
+      proved: z.boolean(),
+      late: z.boolean().optional(),
+      schedule,
+    }),
     z.object({ silent: z.string(), schedule }),
   ]),
   support: z.array(

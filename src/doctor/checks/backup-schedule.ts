@@ -19,7 +19,8 @@ export const backupSchedule: Check = {
       return warn(`the last backup failed: ${failure.reason}`, `${KUBECTL} logs job/${failure.job}`);
     }
     if (isSuspended) return warn("is suspended", "castle up");
-    if (findScheduleChange({ backup }, status) === "update") return warn("differs from castle.yaml", "castle up");
+    if (findScheduleChange({ backup }, status) === "update")
+      return warn("differs from castle.yaml", "castle up");
     const hours = Math.floor((at.getTime() - (succeeded ?? installed).getTime()) / HOUR_MS);
     if (hours < backup.maxAgeHours) return [];
     return warn(

@@ -29,18 +29,19 @@ export async function examine(probes: Probes): Promise<Examination> {
     kubeconfig === undefined
       ? Promise.resolve({ silent: "the secret store has no kubeconfig" })
       : examineCluster(kubeconfig, probes);
-  const [nodes, clusterObjects, nameServers, lan, servers, gitState, storeState, schedule] = await Promise.all([
-    Promise.all(castle.nodes.map((node) => queryNode(probes, node))),
-    objects,
-    kubeconfig === undefined
-      ? []
-      : queryNameServers(kubeconfig, objects, { signal, timeout }, findPatchedDomain(castle)),
-    answerInTime<LanExamination>({ signal, timeout }, (until) => examineLan(probes, objects, until)),
-    examineServers(probes, timeout),
-    git === undefined ? undefined : answerInTime({ signal, timeout }, git),
-    thorough ? answerInTime({ signal, timeout }, store) : { silent: "it was not asked" },
-    examineSchedule(probes),
-  ]);
+  const [nodes, clusterObjects, nameServers, lan, servers, gitState, storeState, schedule] =
+    await Promise.all([
+      Promise.all(castle.nodes.map((node) => queryNode(probes, node))),
+      objects,
+      kubeconfig === undefined
+        ? []
+        : queryNameServers(kubeconfig, objects, { signal, timeout }, findPatchedDomain(castle)),
+      answerInTime<LanExamination>({ signal, timeout }, (until) => examineLan(probes, objects, until)),
+      examineServers(probes, timeout),
+      git === undefined ? undefined : answerInTime({ signal, timeout }, git),
+      thorough ? answerInTime({ signal, timeout }, store) : { silent: "it was not asked" },
+      examineSchedule(probes),
+    ]);
   const cluster = clusterObjects.silent === undefined ? clusterState(clusterObjects) : clusterObjects;
   const pods = cluster.silent === undefined ? cluster.pods : [];
   const pages = lan.silent === undefined ? lan.exposedPorts.flatMap((port) => port.pages) : [];

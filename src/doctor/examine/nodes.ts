@@ -41,7 +41,11 @@ export async function examineNode(
     const [state, etcd, dataDisk] = await Promise.all([
       readNodeState(client, settings),
       node.role === "controlplane" ? examineEtcd(client, settings) : undefined,
-      node.storage && readDiskSpace(client, DISK_PATH, settings).then((space) => space ?? ("not mounted" as const), ignoreFailure),
+      node.storage &&
+        readDiskSpace(client, DISK_PATH, settings).then(
+          (space) => space ?? ("not mounted" as const),
+          ignoreFailure,
+        ),
     ]);
     return { node, talos: running.talos, ...state, etcd, dataDisk };
   } catch (error) {

@@ -33,14 +33,22 @@ interface ScheduleInputs {
   readonly access: S3Access;
 }
 
-const SECRET = { apiVersion: "v1", kind: "Secret", metadata: { name: SCHEDULE_NAME, namespace: STORAGE_NAMESPACE } };
+const SECRET = {
+  apiVersion: "v1",
+  kind: "Secret",
+  metadata: { name: SCHEDULE_NAME, namespace: STORAGE_NAMESPACE },
+};
 const SECRET_PATH = `/api/v1/namespaces/${STORAGE_NAMESPACE}/secrets/${SCHEDULE_NAME}`;
 const MAX_SECRET_BYTES = 1024 ** 2;
 /** Annotations of the Secret. Its content differs each time that it is made, so it is compared by its inputs. */
 const [INPUTS, MACHINES] = ["castle.dev/inputs", "castle.dev/machine-ids"];
 
 /** Installs or updates the CronJob, and allows it to run on the cluster's current nodes. */
-export async function installSchedule(run: CastleRun, api: KubernetesApi, inputs: ScheduleInputs): Promise<void> {
+export async function installSchedule(
+  run: CastleRun,
+  api: KubernetesApi,
+  inputs: ScheduleInputs,
+): Promise<void> {
   const { castle, store, signal } = run;
   const options = { force: true, signal };
   const bundle = await store.get("talos-secrets");
@@ -60,7 +68,10 @@ export async function installSchedule(run: CastleRun, api: KubernetesApi, inputs
 }
 
 /** @returns whether there was one */
-export async function removeSchedule({ castle, store, signal }: CastleRun, api: KubernetesApi): Promise<boolean> {
+export async function removeSchedule(
+  { castle, store, signal }: CastleRun,
+  api: KubernetesApi,
+): Promise<boolean> {
   // A store cannot delete.
   await store.put({ "backup-credentials": new Secret("{}") });
   await deletePath(api, CRON_JOB_PATH, signal);
@@ -72,7 +83,9 @@ export async function removeSchedule({ castle, store, signal }: CastleRun, api: 
 }
 
 async function readAnnotations(api: KubernetesApi, signal: AbortSignal) {
-  const shape = z.object({ metadata: z.object({ annotations: z.record(z.string(), z.string()).default({}) }) });
+  const shape = z.object({
+    metadata: z.object({ annotations: z.record(z.string(), z.string()).default({}) }),
+  });
   return (await readIfExists(api, { path: SECRET_PATH, shape, signal }))?.metadata.annotations;
 }
 
@@ -85,7 +98,11 @@ async function buildSettings(
   const { id: cluster, authority } = clusterIdentity(bundle);
   const { to: place = "", keep: count, keepDays: days } = castle.backup ?? {};
   const storageNodes = listStorageNodes(castle).map(({ name }) => name);
-  const nodes = await readResource(api, { path: "/api/v1/nodes", shape: z.object({ items: z.array(nodeShape) }), signal });
+  const nodes = await readResource(api, {
+    path: "/api/v1/nodes",
+    shape: z.object({ items: z.array(nodeShape) }),
+    signal,
+  });
   return {
     manifest: { castle: castle.name, cluster, authority, talos: castle.talos.version },
     place,
@@ -102,21 +119,40 @@ async function buildSettings(
 /** @returns nothing if the installed Secret was made from the same inputs */
 async function buildSecret(
   { castle, store, programs, home, signal }: CastleRun,
-  { spec, recipient, access, settings, bundle }: ScheduleInputs & { readonly settings: ScheduleSettings; readonly bundle: Secret },
+  {
+    spec,
+    recipient,
+    access,
+    settings,
+    bundle,
+  }: ScheduleInputs & { readonly settings: ScheduleSettings; readonly bundle: Secret },
   installed: string | undefined,
 ): Promise<readonly KubernetesObject[]> {
-  const secrets = Object.entries(await readAllSecrets(store)).flatMap(([name, value]) => (value === undefined ? [] : [[name, value] as const]));
+  const secrets = Object.entries(await readAllSecrets(store)).flatMap(([name, value]) =>
+    value === undefined ? [] : [[name, value] as const],
+  );
   const files = [...(castle.files ?? [])].map(([name, { bytes }]) => [name, bytes] as const);
   const digest = sha256(
-    JSON.stringify([settings, spec, secrets.map(([, value]) => value.reveal()), files.map(([, bytes]) => sha256(bytes)).toSorted()]),
+    JSON.stringify([
+      settings,
+      spec,
+      secrets.map(([, value]) => value.reveal()),
+      files.map(([, bytes]) => sha256(bytes)).toSorted(),
+    ]),
   );
   if (digest === installed) return [];
-  const talos = await createSnapshotCredentials({ path: programs.talosctl, folder: home.talos, signal }, bundle);
+  const talos = await createSnapshotCredentials(
+    { path: programs.talosctl, folder: home.talos, signal },
+    bundle,
+  );
   const contents = Object.entries({
     [FILES.settings]: JSON.stringify(settings),
     [FILES.talos]: JSON.stringify({ ...talos, key: talos.key.reveal() }),
     [FILES.authority]: access.authority ?? "",
-    [FILES.configuration]: await sealConfiguration({ spec, files: new Map(files), secrets: new Map(secrets) }, recipient),
+    [FILES.configuration]: await sealConfiguration(
+      { spec, files: new Map(files), secrets: new Map(secrets) },
+      recipient,
+    ),
   }).map(([name, content]) => [name, Buffer.from(content)] as const);
   const bytes = contents.reduce((sum, [, content]) => sum + content.length, 0);
   if (bytes > MAX_SECRET_BYTES) {
@@ -131,7 +167,11 @@ async function buildSecret(
   return [secret];
 }
 
-async function deleteObjects(api: KubernetesApi, objects: readonly KubernetesObject[], signal: AbortSignal): Promise<void> {
+async function deleteObjects(
+  api: KubernetesApi,
+  objects: readonly KubernetesObject[],
+  signal: AbortSignal,
+): Promise<void> {
   const resources = new Resources(api);
   for (const object of objects) await deletePath(api, await resources.path(object, signal), signal);
 }

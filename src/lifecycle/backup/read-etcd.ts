@@ -8,9 +8,11 @@ import { etcdSnapshot } from "../../talos/etcd-snapshot.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { isFailure } from "../../errors/failure.ts";
 
+type ControlPlane = Pick<CastleNode, "name" | "address">;
+
 export interface EtcdReading {
   /** The control plane that it came from. */
-  readonly node: CastleNode;
+  readonly node: ControlPlane;
   /** The database and its hash, checked. */
   readonly snapshot: Buffer;
   readonly history: EtcdHistory;
@@ -21,12 +23,18 @@ export interface EtcdReading {
  * the next member is tried.
  * @throws CastleError talos/unreachable if no member answers, backup/damaged if none sent a complete snapshot
  */
-export async function readEtcd(
-  castle: Castle,
+export function readEtcd(castle: Castle, clients: NodeClients, signal: AbortSignal): Promise<EtcdReading> {
+  return readEtcdFrom(castle.name, controlPlanes(castle), clients, signal);
+}
+
+/** The same without a spec. */
+export async function readEtcdFrom(
+  castle: string,
+  nodes: readonly ControlPlane[],
   clients: NodeClients,
   signal: AbortSignal,
 ): Promise<EtcdReading> {
-  const members = await sortByRaftIndex(castle, clients, signal);
+  const members = await sortByRaftIndex(nodes, clients, signal);
   let failure: unknown;
   for (const node of members) {
     try {
@@ -55,12 +63,12 @@ export function parseHistory(snapshot: Buffer, name: string): EtcdHistory {
 }
 
 async function sortByRaftIndex(
-  castle: Castle,
+  nodes: readonly ControlPlane[],
   clients: NodeClients,
   signal: AbortSignal,
-): Promise<readonly CastleNode[]> {
+): Promise<readonly ControlPlane[]> {
   const candidates = await Promise.all(
-    controlPlanes(castle).map(async (node) => {
+    nodes.map(async (node) => {
       const status = await readMemberStatus(clients, node, signal);
       return status === undefined || status.learner ? [] : [{ node, index: status.raftIndex }];
     }),
@@ -71,9 +79,9 @@ async function sortByRaftIndex(
     .map(({ node }) => node);
 }
 
-function noMemberError(castle: Castle): CastleError {
+function noMemberError(castle: string): CastleError {
   return new CastleError("talos/unreachable", {
-    message: `No control plane of castle ${castle.name} has an etcd that answers`,
+    message: `No control plane of castle ${castle} has an etcd that answers`,
     hint: "castle health; where etcd is lost, castle restore puts the newest backup back",
   });
 }

@@ -35,7 +35,9 @@ const API_TIMEOUT_MS = 60_000;
 export async function takeScheduledBackup(run: ScheduledRun): Promise<WrittenBackup> {
   const { api, folder, node, report, signal } = run;
   const settings = settingsShape.parse(parseJson(await readFile(join(folder, FILES.settings), "utf8")));
-  const { machineID } = await withApiRetry({ signal, timeout: API_TIMEOUT_MS }, () => readNodeInfo(run, node));
+  const { machineID } = await withApiRetry({ signal, timeout: API_TIMEOUT_MS }, () =>
+    readNodeInfo(run, node),
+  );
   if (!settings.machineIds.includes(machineID)) {
     throw new CastleError("lifecycle/unfinished", {
       message: `${node} was wiped or added by a command that has not finished, so the cluster may lack data`,
@@ -53,12 +55,15 @@ export async function takeScheduledBackup(run: ScheduledRun): Promise<WrittenBac
 }
 
 async function readNodeInfo({ api, signal }: ScheduledRun, node: string) {
-  return (await readResource(api, { path: `/api/v1/nodes/${node}`, shape: nodeShape, signal })).status.nodeInfo;
+  return (await readResource(api, { path: `/api/v1/nodes/${node}`, shape: nodeShape, signal })).status
+    .nodeInfo;
 }
 
 /** A pod on a dead node stays Terminating. Its Job would not end, and no further one would start. */
 async function deleteLostPods(api: KubernetesApi, signal: AbortSignal): Promise<void> {
-  const pod = z.object({ metadata: z.object({ name: z.string(), deletionTimestamp: z.string().optional() }) });
+  const pod = z.object({
+    metadata: z.object({ name: z.string(), deletionTimestamp: z.string().optional() }),
+  });
   const shape = z.object({ items: z.array(pod) });
   const { items } = await readResource(api, { path: `${PODS_PATH}?${SCHEDULE_SELECTOR}`, shape, signal });
   for (const { metadata } of items) {
@@ -74,8 +79,13 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
     readSnapshot(run, settings),
   );
   // An upgrade that has stopped halfway has not updated the settings.
-  const version = await readResource(api, { path: "/version", shape: z.object({ gitVersion: z.string() }), signal });
-  const [, talos = settings.manifest.talos] = /\((v.+)\)/.exec((await readNodeInfo(run, node.name)).osImage) ?? [];
+  const version = await readResource(api, {
+    path: "/version",
+    shape: z.object({ gitVersion: z.string() }),
+    signal,
+  });
+  const [, talos = settings.manifest.talos] =
+    /\((v.+)\)/.exec((await readNodeInfo(run, node.name)).osImage) ?? [];
   const manifest = {
     format: 1,
     ...settings.manifest,
@@ -85,7 +95,8 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
     etcd: { revision: String(history.revision), objects: history.objects },
   } as const;
   const storage = await openStorage(run, settings);
-  const repository = volumesKey === undefined ? undefined : { storage, castle: manifest.castle, key: new Secret(volumesKey) };
+  const repository =
+    volumesKey === undefined ? undefined : { storage, castle: manifest.castle, key: new Secret(volumesKey) };
   return writeBackup(
     { storage, retention, recipient, report, now, signal, cluster: { api, nodes, repository } },
     { manifest, snapshot, configuration: await readFile(join(folder, FILES.configuration)) },

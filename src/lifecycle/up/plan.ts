@@ -1,3 +1,4 @@
+import type { ScheduleChange } from "../../backup/schedule/status.ts";
 import { machineAddress } from "../../infra/address.ts";
 import { listImages } from "../../infra/image.ts";
 import {
@@ -25,6 +26,7 @@ import { describeNetworkPlan, planBootstrap } from "./pod-network/plan.ts";
 import { readRunningConfigs } from "./preconditions.ts";
 import { planLabelsAndTaints } from "./labels-and-taints.ts";
 import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
+import { planSchedule } from "./plan-schedule.ts";
 import { planNodeChange } from "./node-change.ts";
 import { type PlatformPlan, planPlatform, planNewPlatform } from "../platform/gitops/plan.ts";
 import { createTerraform } from "../infrastructure/machines.ts";
@@ -74,17 +76,19 @@ export interface CastlePlan {
   readonly nodes: readonly NodePlan[];
   /** What would be installed, as sentences. */
   readonly podNetwork?: readonly string[];
+  readonly backupSchedule?: ScheduleChange | undefined;
   /** With gitops. */
   readonly platform?: PlatformPlan;
 }
 
 /** The changes that `up` would make. Queries the hypervisor and the nodes, and changes neither. */
 export async function planCastle(run: CastleRun): Promise<CastlePlan> {
-  const [plan, platform] = await Promise.all([
+  const [plan, platform, backupSchedule] = await Promise.all([
     planMachines(run),
     run.platform === undefined ? undefined : planPlatform(run, run.platform),
+    planSchedule(run),
   ]);
-  return { ...plan, ...(await planPodNetwork(run, plan)), ...(platform && { platform }) };
+  return { ...plan, ...(await planPodNetwork(run, plan)), ...(platform && { platform }), backupSchedule };
 }
 
 async function planPodNetwork(run: CastleRun, { nodes, faults }: CastlePlan): Promise<Partial<CastlePlan>> {
@@ -171,13 +175,20 @@ export function planNewCastle(castle: Castle): CastlePlan {
     faults: [],
     nodes: castle.nodes.map(planConfigure),
     podNetwork: describeNetworkPlan(castle),
+    backupSchedule: castle.backup?.schedule === undefined ? undefined : "install",
     ...(castle.gitops === undefined ? {} : { platform: planNewPlatform(castle) }),
   };
 }
 
 /** Whether `up` would change something, or could not bring the castle to its spec. */
-export function hasChanges({ machines, nodes, platform, podNetwork = [] }: CastlePlan): boolean {
-  if (podNetwork.length > 0) return true;
+export function hasChanges({
+  machines,
+  nodes,
+  platform,
+  backupSchedule,
+  podNetwork = [],
+}: CastlePlan): boolean {
+  if (podNetwork.length > 0 || backupSchedule !== undefined) return true;
   if (platform !== undefined && platform.changes.length + platform.edits.length > 0) return true;
   return (
     !machines.clean ||

@@ -77,7 +77,12 @@ function pod(castle: Castle, image: string) {
         readinessProbe: { httpGet: { path: "/", port: "http" }, periodSeconds: 2 },
         resources: { limits: { memory: "128Mi" }, requests: { cpu: "10m", memory: "16Mi" } },
         securityContext: restrictedContainer,
-        volumeMounts: mounts.map(({ name, path, mountPath }) => ({ name, mountPath, readOnly: true, ...(path === "/" ? propagation : {}) })),
+        volumeMounts: mounts.map(({ name, path, mountPath }) => ({
+          name,
+          mountPath,
+          readOnly: true,
+          ...(path === "/" ? propagation : {}),
+        })),
       },
     ],
     hostNetwork: true,

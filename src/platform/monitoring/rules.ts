@@ -171,17 +171,23 @@ function buildDiskAlerts(castle: Castle): readonly AlertRule[] {
 
 function buildBackupAlerts({ backup }: Castle): readonly AlertRule[] {
   if (backup?.schedule === undefined) return [];
-  const since = "max(castle_backup_last_success_timestamp_seconds > 0 or castle_backup_installed_timestamp_seconds)";
+  const since =
+    "max(castle_backup_last_success_timestamp_seconds != 0 or castle_backup_installed_timestamp_seconds)";
   const description = "castle health shows the cause.";
   return [
     warning("BackupFailed", "max(castle_backup_failed) == 1", "1m", {
       summary: "The last scheduled backup failed",
       description,
     }),
-    warning("BackupLate", `time() - ${since} >= ${backup.maxAgeHours} * 3600 or absent(castle_backup_failed)`, "15m", {
-      summary: `No scheduled backup is known to have succeeded in the last ${backup.maxAgeHours} hours`,
-      description,
-    }),
+    warning(
+      "BackupLate",
+      `time() - ${since} >= ${backup.maxAgeHours} * 3600 or absent(castle_backup_failed)`,
+      "10m",
+      {
+        summary: `No scheduled backup is known to have succeeded in the last ${backup.maxAgeHours} hours`,
+        description,
+      },
+    ),
   ];
 }
 

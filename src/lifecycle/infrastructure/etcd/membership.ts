@@ -105,7 +105,7 @@ async function readHealthyStranger(
 /** The status of a control plane's etcd; undefined: it does not answer. */
 export async function readMemberStatus(
   clients: NodeClients,
-  node: CastleNode,
+  node: Pick<CastleNode, "name" | "address">,
   signal: AbortSignal,
 ): Promise<EtcdStatus | undefined> {
   const query = async () => etcdStatus(await clients.trusted(node), { signal, deadline: ANSWER_TIMEOUT_MS });

@@ -1,0 +1,58 @@
+import { expect, it } from "vitest";
+import { findScheduleChange, formatMetrics, readScheduleStatus, SECTION_ANNOTATION } from "./status.ts";
+
+const backup = { to: "s3://backups", schedule: "@daily", maxAgeHours: 26 };
+const at = (seconds: number) => new Date(seconds * 1000).toISOString();
+
+const job = (name: string, type: string, seconds: number, uid = "current") => ({
+  metadata: { name, ownerReferences: [{ name: "backup", uid }] },
+  status: { conditions: [{ type, message: "deadline exceeded", lastTransitionTime: at(seconds) }] },
+});
+const pod = (owner: string, seconds: number, end: object) => ({
+  metadata: { name: "pod", ownerReferences: [{ name: owner, uid: "" }] },
+  status: { containerStatuses: [{ state: { terminated: { finishedAt: at(seconds), ...end } } }] },
+});
+
+function read(jobs: readonly object[], pods: readonly object[] = []) {
+  const annotations = { [SECTION_ANNOTATION]: JSON.stringify(backup) };
+  const cronJob = { metadata: { uid: "current", creationTimestamp: at(1), annotations }, spec: {} };
+  const call = ({ path }: { readonly path: string }) => {
+    const items = path.includes("/jobs") ? jobs : pods;
+    return Promise.resolve({
+      status: 200,
+      warnings: [],
+      body: path.includes("/cronjobs") ? cronJob : { items },
+    });
+  };
+  return readScheduleStatus({ call }, new AbortController().signal);
+}
+
+it.each([
+  ["no bucket", [pod("b", 18, { message: "first try" }), pod("b", 19, { message: "no\nbucket\n" })]],
+  ["OOMKilled", [pod("b", 19, { reason: "OOMKilled" })]],
+  ["deadline exceeded", [pod("a", 9, { reason: "Completed" })]],
+])("reports a failure while the next Job runs: %s", async (reason, pods) => {
+  const running = { ...job("c", "", 0), status: {} };
+  const status = await read([job("a", "Complete", 10), job("b", "Failed", 20), running], pods);
+  expect(status?.failure).toEqual({ job: "b", reason });
+  expect(formatMetrics(status)).toContain("\ncastle_backup_failed 1\n");
+  expect(formatMetrics(status)).toContain("\ncastle_backup_last_success_timestamp_seconds 10\n");
+});
+
+it("ignores a failure before the last success, and the Jobs of a deleted CronJob", async () => {
+  const status = await read([
+    job("a", "Failed", 10),
+    job("b", "Complete", 20),
+    job("c", "Failed", 30, "old"),
+  ]);
+  expect(status).toMatchObject({ failure: undefined, succeeded: new Date(20_000) });
+});
+
+it("compares the CronJob with the spec", async () => {
+  const status = await read([]);
+  expect(findScheduleChange({ backup }, status)).toBeUndefined();
+  expect(findScheduleChange({ backup: { ...backup, keep: 3 } }, status)).toBe("update");
+  expect(findScheduleChange({ backup })).toBe("install");
+  expect(findScheduleChange({}, status)).toBe("remove");
+  expect(findScheduleChange({})).toBeUndefined();
+});
