@@ -1,6 +1,6 @@
 // Serves the outcome of scheduled backups to Prometheus.
 import { createServer } from "node:http";
-import { formatMetrics, METRICS_PORT, readScheduleStatus } from "../backup/schedule/status.ts";
+import { formatMetrics, METRICS_PORT, readScheduleStatus } from "../volumes/schedule/status.ts";
 import { openClusterApi } from "./cluster-api.ts";
 
 const TIMEOUT_MS = 8_000;

@@ -1,6 +1,6 @@
 // Takes one scheduled backup. `castle health` shows the termination message of one that fails.
 import { writeFile } from "node:fs/promises";
-import { SETTINGS_FOLDER } from "../backup/schedule/settings.ts";
+import { SETTINGS_FOLDER } from "../volumes/schedule/settings.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import type { StepEvent } from "../journal/step.ts";
 import { takeScheduledBackup } from "../lifecycle/backup/scheduled-backup.ts";

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { deriveRecipient } from "../backup/archive.ts";
-import { readStoredAccess, type S3Access } from "../backup/schedule/settings.ts";
+import { readStoredAccess, type S3Access } from "../volumes/schedule/settings.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../errors/failure.ts";
 import { runStep, warnOnFailure } from "../journal/step.ts";

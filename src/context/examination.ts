@@ -1,4 +1,4 @@
-import { readStoredAccess } from "../backup/schedule/settings.ts";
+import { readStoredAccess } from "../volumes/schedule/settings.ts";
 import type { Examination } from "../doctor/examination.ts";
 import { ignoreFailure } from "../errors/failure.ts";
 import { homeOf } from "../lifecycle/home.ts";

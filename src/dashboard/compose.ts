@@ -90,7 +90,10 @@ function describeNode(
   };
 }
 
-function describeUsage(name: string, { machines, health }: Readings): Pick<DashboardNode, "load" | "dataDisk"> {
+function describeUsage(
+  name: string,
+  { machines, health }: Readings,
+): Pick<DashboardNode, "load" | "dataDisk"> {
   const load = machines.value?.get(name)?.load;
   const dataDisk = health.value?.dataDisks?.get(name);
   return {

@@ -1,4 +1,4 @@
-import type { ScheduleStatus } from "../backup/schedule/status.ts";
+import type { ScheduleStatus } from "../volumes/schedule/status.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import type { EtcdMember, EtcdStatus } from "../talos/etcd.ts";
 import type { DiskSpace } from "../talos/free-space.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { AT, healthyExamination } from "../../../test/fixtures/examination/healthy.ts";
-import type { ScheduleStatus } from "../../backup/schedule/status.ts";
+import type { ScheduleStatus } from "../../volumes/schedule/status.ts";
 import { backupSchedule } from "./backup-schedule.ts";
 
 const hoursAgo = (hours: number) => new Date(AT.getTime() - hours * 3_600_000);

@@ -1,4 +1,4 @@
-import { findScheduleChange, SCHEDULE_NAME } from "../../backup/schedule/status.ts";
+import { findScheduleChange, SCHEDULE_NAME } from "../../volumes/schedule/status.ts";
 import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
 import type { Check } from "../check.ts";
 import type { Finding } from "../finding.ts";

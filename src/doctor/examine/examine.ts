@@ -1,6 +1,6 @@
 import { findPatchedDomain } from "../../spec/patch-facts.ts";
 import { X509Certificate } from "node:crypto";
-import { readScheduleStatus } from "../../backup/schedule/status.ts";
+import { readScheduleStatus } from "../../volumes/schedule/status.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { readCredentials } from "../../kubernetes/credentials.ts";
 import type { CastleNode } from "../../spec/castle.ts";

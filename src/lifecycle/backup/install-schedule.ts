@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { sealConfiguration } from "../../backup/archive.ts";
-import { buildMetrics, buildSchedule } from "../../backup/schedule/manifests.ts";
-import { FILES, nodeShape, type S3Access, type ScheduleSettings } from "../../backup/schedule/settings.ts";
-import { CRON_JOB_PATH, SCHEDULE_NAME } from "../../backup/schedule/status.ts";
+import { buildMetrics, buildSchedule } from "../../volumes/schedule/manifests.ts";
+import { FILES, nodeShape, type S3Access, type ScheduleSettings } from "../../volumes/schedule/settings.ts";
+import { CRON_JOB_PATH, SCHEDULE_NAME } from "../../volumes/schedule/status.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { applyObjects } from "../../kubernetes/apply.ts";

@@ -1,8 +1,8 @@
 import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { FILES, nodeShape, type ScheduleSettings, settingsShape } from "../../backup/schedule/settings.ts";
-import { PODS_PATH, SCHEDULE_SELECTOR } from "../../backup/schedule/status.ts";
+import { FILES, nodeShape, type ScheduleSettings, settingsShape } from "../../volumes/schedule/settings.ts";
+import { PODS_PATH, SCHEDULE_SELECTOR } from "../../volumes/schedule/status.ts";
 import { createS3Storage, parseS3Address } from "../../backup/storage/s3/s3.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";

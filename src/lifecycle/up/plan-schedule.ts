@@ -1,5 +1,9 @@
-import { readStoredAccess } from "../../backup/schedule/settings.ts";
-import { findScheduleChange, readScheduleStatus, type ScheduleChange } from "../../backup/schedule/status.ts";
+import { readStoredAccess } from "../../volumes/schedule/settings.ts";
+import {
+  findScheduleChange,
+  readScheduleStatus,
+  type ScheduleChange,
+} from "../../volumes/schedule/status.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { queryRunningCluster } from "../infrastructure/cluster-access.ts";

@@ -1,4 +1,4 @@
-import type { ScheduleChange } from "../../backup/schedule/status.ts";
+import type { ScheduleChange } from "../../volumes/schedule/status.ts";
 import { machineAddress } from "../../infra/address.ts";
 import { listImages } from "../../infra/image.ts";
 import {

@@ -2,7 +2,7 @@ import { z } from "zod";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { readIfExists, readResource } from "../../kubernetes/read-resource.ts";
 import type { Castle } from "../../spec/castle.ts";
-import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
+import { STORAGE_NAMESPACE } from "../layout.ts";
 
 /** The name of the CronJob, its Secret and its account. */
 export const SCHEDULE_NAME = "backup";

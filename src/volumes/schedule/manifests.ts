@@ -1,9 +1,9 @@
 import type { KubernetesObject } from "../../kubernetes/object.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
-import { type Agent, UNPRIVILEGED } from "../../volumes/agent-bundle.ts";
-import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
-import { buildAccount } from "../../volumes/manifests.ts";
+import { type Agent, UNPRIVILEGED } from "../agent-bundle.ts";
+import { STORAGE_NAMESPACE } from "../layout.ts";
+import { buildAccount } from "../manifests.ts";
 import { FILES, SETTINGS_FOLDER } from "./settings.ts";
 import { METRICS_PORT, SCHEDULE_NAME, SECTION_ANNOTATION } from "./status.ts";
 
