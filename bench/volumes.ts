@@ -24,7 +24,7 @@ export const volumesSection: Section = {
     const castle = await CastleCommand.prepare("bench-volumes");
     return withCleanup(
       async () => {
-        await castle.spec("controlPlanes: 1\nworkers: 0\nstorage: { size: 6GiB }\n");
+        await castle.spec("nodes: { controlPlanes: { count: 1, workloads: true } }\nstorage: { size: 6GiB }\n");
         await castle.run("up");
         const measured: Measurement[] = [];
         for (const size of SIZES_MIB) {
