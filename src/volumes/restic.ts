@@ -23,10 +23,11 @@ export interface ResticCommand extends Pick<MoverCommand, "node" | "lock" | "sig
 const SCRIPT = `
 export RESTIC_CACHE_DIR=/tmp/restic-cache RESTIC_PROGRESS_FPS=2
 unset SSL_CERT_FILE
-if [ -n "$AUTHORITY" ]; then
+if [ $AUTHORITY_BYTES != 0 ]; then
   export SSL_CERT_DIR=/tmp/authorities
   mkdir -p $SSL_CERT_DIR
-  echo "$AUTHORITY" >/tmp/authority-$$ && mv /tmp/authority-$$ $SSL_CERT_DIR/s3.pem
+  head -c $AUTHORITY_BYTES >/tmp/authority-$$
+  mv /tmp/authority-$$ $SSL_CERT_DIR/s3.pem
 fi
 exec restic --json --cleanup-cache --stuck-request-timeout 1m \\
   -o "rclone.program=sh -c 'cat <&3 2>&- 4>&- & exec cat >&4'" "$@" 3<&0 4>&1 >&2 </dev/null`;
@@ -49,16 +50,23 @@ const messageShape = z.object({
  */
 export async function runRestic(api: KubernetesApi, command: ResticCommand): Promise<readonly unknown[]> {
   const { repository } = command;
+  const isFolder = "folder" in repository.storage.location;
+  const authorities = await readAuthorities(repository);
   const failure = new AbortController();
   const output = watchOutput(command, failure);
   const exec = await openInMover(api, {
     ...command,
     script: SCRIPT,
-    env: await buildEnvironment(repository),
+    env: {
+      ...resticEnvironment(repository, repository.podEndpoint),
+      ...(isFolder ? { RESTIC_REPOSITORY: "rclone:folder" } : {}),
+      AUTHORITY_BYTES: String(authorities.length),
+    },
     onStderr: output.write,
     signal: AbortSignal.any([command.signal, failure.signal]),
   });
-  if ("folder" in repository.storage.location) {
+  exec.stdin.write(authorities);
+  if (isFolder) {
     const folder = describeRepository(repository);
     const connection = Duplex.from({ readable: exec.stdout, writable: exec.stdin });
     serveFolder(folder, connection, (cause) => failure.abort(folderError(folder, cause)));
@@ -78,15 +86,11 @@ export async function runRestic(api: KubernetesApi, command: ResticCommand): Pro
   }
 }
 
-async function buildEnvironment(repository: VolumeRepository) {
-  const { location } = repository.storage;
-  const env = { ...resticEnvironment(repository, repository.podEndpoint), AUTHORITY: "" };
-  if ("folder" in location) return { ...env, RESTIC_REPOSITORY: "rclone:folder" };
-  const { authorityFile } = location.s3;
+/** They go through stdin, because a bundle may be larger than a variable can be. */
+async function readAuthorities({ storage: { location } }: VolumeRepository): Promise<Buffer> {
+  const file = "s3" in location ? location.s3.authorityFile : undefined;
   // Node.js also goes on without a file that it cannot read.
-  return authorityFile === undefined
-    ? env
-    : { ...env, AUTHORITY: await readFile(authorityFile, "utf8").catch(() => "") };
+  return file === undefined ? Buffer.of() : readFile(file).catch(() => Buffer.of());
 }
 
 /** Sorts restic's lines into progress, results and errors. Aborts `failure` if its retries lead nowhere. */
