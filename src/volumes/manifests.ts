@@ -58,6 +58,7 @@ function buildClass(nodes: StorageNodes): Manifest {
     metadata,
     provisioner: PROVISIONER_NAME,
     parameters: { pathPattern: "{{ .PVC.Namespace }}/{{ .PVC.Name }}/" },
+    allowVolumeExpansion: true,
     reclaimPolicy: "Retain",
     volumeBindingMode: "WaitForFirstConsumer",
     allowedTopologies: [
@@ -135,7 +136,8 @@ const PROVISIONER_CONFIG = {
         priorityClassName: "system-node-critical",
         automountServiceAccountToken: false,
         tolerations: [{ operator: "Exists" }],
-        containers: [{ name: "helper", image: RESTIC_IMAGE }],
+        // The provisioner reads the logs of a container of this name.
+        containers: [{ name: "helper-pod", image: RESTIC_IMAGE }],
       },
     }),
     setup: SETUP_SCRIPT,
@@ -148,6 +150,7 @@ const PROVISIONER_RULES = {
   cluster: [
     { apiGroups: [""], resources: ["nodes"], verbs: READ },
     { apiGroups: [""], resources: ["persistentvolumeclaims"], verbs: [...READ, "patch", "update"] },
+    { apiGroups: [""], resources: ["persistentvolumeclaims/status"], verbs: ["patch"] },
     { apiGroups: [""], resources: ["persistentvolumes"], verbs: [...READ, "create", "patch", "update"] },
     { apiGroups: [""], resources: ["events"], verbs: ["create", "patch"] },
     { apiGroups: ["storage.k8s.io"], resources: ["storageclasses"], verbs: READ },

@@ -50,6 +50,7 @@ const claimShape = z.object({
     accessModes: z.array(z.string()),
     resources: z.object({ requests: z.object({ storage: z.string() }) }),
   }),
+  status: z.object({ capacity: z.object({ storage: z.string().optional() }).optional() }),
 });
 type ClaimObject = z.infer<typeof claimShape>;
 
@@ -114,18 +115,30 @@ export async function unbindVolume(api: Api, claim: Claim, signal: AbortSignal):
 }
 
 /**
- * Binds each waiting claim to the volume of its name, or lets the provisioner create one.
+ * Binds each waiting claim to the volume of its name, or lets the provisioner create one. Completes resizes, for which
+ * a folder needs no change.
  * @returns a log line for each claim that was changed, or could not be
  */
 export async function bindWaitingClaims(api: Api, signal: AbortSignal): Promise<readonly string[]> {
   const shape = z.object({ items: z.array(claimShape) });
   const { items } = await readResource(api, { path: "/api/v1/persistentvolumeclaims", shape, signal });
-  const waiting = items.filter((object) => isOurs(object) && object.spec.volumeName === undefined);
+  const waiting = items.filter((object) => isOurs(object) && isWaiting(object));
   if (waiting.length === 0) return [];
   const volumes = await listPersistentVolumes(api, signal);
   const bind = async (object: ClaimObject) => {
     const { uid, annotations } = object.metadata;
     const [volume, ...others] = selectByClaim(volumes, object.metadata);
+    if (object.spec.volumeName !== undefined) {
+      if (volume?.name !== object.spec.volumeName) return undefined;
+      await bindClaim(api, object, volume.name, signal);
+      const capacity = object.spec.resources.requests;
+      await write(api, {
+        path: `${claimPath(object.metadata)}/status`,
+        body: { status: { capacity } },
+        signal,
+      });
+      return `resized to ${capacity.storage}`;
+    }
     if (volume === undefined) {
       if (annotations[NEW_VOLUME] === uid) return undefined;
       const body = { metadata: { uid, annotations: { [NEW_VOLUME]: uid } } };
@@ -144,6 +157,11 @@ export async function bindWaitingClaims(api: Api, signal: AbortSignal): Promise<
     if (result !== undefined) lines.push(`${formatClaim(object.metadata)}: ${result}`);
   }
   return lines;
+}
+
+function isWaiting({ spec, status }: ClaimObject): boolean {
+  const { storage } = spec.resources.requests;
+  return spec.volumeName === undefined || (status.capacity?.storage ?? storage) !== storage;
 }
 
 /** Not a claim that got the default class but names a volume of the user's own. */

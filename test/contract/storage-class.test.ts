@@ -105,6 +105,15 @@ describe.skipIf(!canRunLab)("the storage class on a real API server", () => {
     expect(await read(PODS)).toMatchObject({ items: [{ metadata: { name: "b" } }] });
   });
 
+  it("completes a resize", async () => {
+    await createClaim("grown");
+    await bind("grown", "a");
+    await patch(`${CLAIMS}/grown/status`, { status: { phase: "Bound", capacity: { storage: "1Gi" } } });
+    await patch(`${CLAIMS}/grown`, { spec: { resources: { requests: { storage: "2Gi" } } } });
+    expect(await bindWaitingClaims(server.api, signal)).toEqual(["default/grown: resized to 2Gi"]);
+    expect(await bindWaitingClaims(server.api, signal)).toEqual([]);
+  });
+
   it("leaves a claim of another class alone", async () => {
     await createClaim("foreign", { storageClassName: "nfs" });
     await bind("foreign", "a");
