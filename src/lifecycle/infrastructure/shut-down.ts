@@ -1,8 +1,9 @@
-import { ignoreFailure } from "../../errors/failure.ts";
+import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { shutdown } from "../../talos/machine.ts";
+import { machineState } from "../../talos/stage.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { type ClusterAccess, withClusterAccess } from "./cluster-access.ts";
 
@@ -28,13 +29,25 @@ async function shutDownNode(
   const { report, signal, timeout } = run;
   const isOff = async () => ((await power.state(node)) === "running" ? undefined : true);
   if (await isOff()) return;
+  const call = { signal, deadline: REQUEST_TIMEOUT_MS };
+  const askGuest = async () => shutdown(await clients.trusted(node), call);
   const stop = async () => {
-    await shutdown(await clients.trusted(node), { signal, deadline: REQUEST_TIMEOUT_MS });
+    // Talos in a container refuses the request, but obeys the power button.
+    if (run.infrastructure.kind === "lab") {
+      await machineState(await clients.trusted(node), call);
+      return power.off(node, { askGuest, timeout });
+    }
+    // Unlike the power button of a VM ID, this request reaches only a node of this castle.
+    await askGuest();
     return tryPoll(isOff, { interval: 500, timeout, signal });
   };
-  await runStep(report, { id: `shutdown-${node.name}`, title: `${node.name}: shut down` }, async () =>
-    (await stop().catch(ignoreFailure))
-      ? undefined
-      : { detail: "it did not respond, so its power is cut", incomplete: true },
-  );
+  await runStep(report, { id: `shutdown-${node.name}`, title: `${node.name}: shut down` }, async () => {
+    try {
+      if (await stop()) return undefined;
+      return { detail: `its power is cut after ${timeout / 1000} s`, incomplete: true };
+    } catch (error) {
+      if (!isFailure(error)) throw error;
+      return { detail: `its power is cut: ${error.message}`, incomplete: true };
+    }
+  });
 }
