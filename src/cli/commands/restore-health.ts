@@ -22,6 +22,9 @@ const MOUNT_BACKOFF_MS = 122_000;
 /** The checks that may fail for as long as a workload cannot start. */
 const WORKLOAD_CHECKS: ReadonlySet<string> = new Set(["workloads", "flux", "releases", "load-balancers"]);
 
+/** Waiting never fixes these. */
+const LASTING_CHECKS: ReadonlySet<string> = new Set(["backup-age", "backup-schedule", "data-disks"]);
+
 /** Waits for what recovers by itself after a restore, and reports the rest. */
 export function checkRestoredCastle(
   context: CastleContext,
@@ -41,7 +44,7 @@ export function checkRestoredCastle(
           .map(({ claim, pod }) => `${claim.namespace}/${pod}`);
         return waitForWorkloads(api, { signal, mounting, timeout: SETTLE_TIMEOUT_MS + MOUNT_BACKOFF_MS });
       });
-      const healthy = await waitForChecks(context, () => unready.length === 0);
+      const healthy = await waitForChecks(context, (id) => unready.length === 0 && !LASTING_CHECKS.has(id));
       const workloads = await withApiRetry(wait, () => findMissingWorkloads(context, api, unready));
       await warnOfUnreadyApps(context, api, []);
       return { healthy, workloads, incomplete: !healthy, detail: healthy ? "no problem" : "not healthy yet" };
