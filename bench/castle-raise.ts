@@ -80,6 +80,7 @@ export async function removeCastle(place: CastlePlace): Promise<number> {
   const begin = performance.now();
   // Not with the bench's signal: an interrupted bench cleans up, too.
   await castle({ ...place, signal: AbortSignal.timeout(120_000) }, ["down", "--yes", "--delete-volumes"]);
+  await castle({ ...place, signal: AbortSignal.timeout(120_000) }, ["lab", "down", "--yes"]);
   const seconds = (performance.now() - begin) / 1000;
   await rm(place.folder, { recursive: true, force: true });
   return seconds;

@@ -189,33 +189,22 @@ export async function hasOnlyKeptData(context: HostContext, lab: string): Promis
   return !traces.includes(true) && (await exists(state));
 }
 
-/**
- * Removes a lab without machines; one with machines stays. Data disks are always kept, and with them the content.
- * @param keepContent keep its images and Git repositories
- * @returns the folder with what was kept of the removed lab, if anything
- */
-export async function closeEmptyLab(
-  context: HostContext,
-  lab: string,
-  keepContent: boolean,
-): Promise<string | undefined> {
+/** Removes a lab without machines, except its data disks, images and Git repositories. One with machines stays. */
+export async function closeEmptyLab(context: HostContext, lab: string): Promise<void> {
   const folders = labFoldersFor(context, lab);
   const status = await (await findLab(folders))?.control.call("status", {});
-  if (status === undefined || status.machines.some(({ name }) => !isDiskHolder(name))) return undefined;
-  const keeps =
-    (keepContent && (await hasContent(folders))) ||
-    status.machines.length > 0 ||
-    (await hasDataDisks(folders));
+  if (status === undefined || status.machines.some(({ name }) => !isDiskHolder(name))) return;
+  const keepsContent = await hasContent(folders);
+  const keeps = keepsContent || status.machines.length > 0 || (await hasDataDisks(folders));
   await runStep(
     context.report,
     { id: "lab", title: `Lab ${lab} ${keeps ? "stopped" : "removed"}` },
     async () => {
       await closeLab({ folders, keepDisks: keeps });
-      if (keeps) await pruneLab(folders, true);
+      if (keeps) await pruneLab(folders, keepsContent);
       return undefined;
     },
   );
-  return keeps ? folders.state : undefined;
 }
 
 /**

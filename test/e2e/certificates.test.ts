@@ -154,7 +154,8 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
     // What its owner pushed came back with it.
     expect(await castle.kubectl("-n", "site-blog", "get", "secret", "own", "-o", "name")).toBe("secret/own");
     expect((await castle.ask(certsShape, "certs")).certificates).toMatchObject([{ host: HOST }]);
-    await castle.run("down", "--yes", "--delete-volumes");
+    await castle.run("down", "--yes");
+    await castle.run("lab", "down", "--yes");
     expect(await findLabLeftovers({ labs: { name: NAME }, states: castle.labs.states })).toEqual([]);
   });
 });

@@ -33,7 +33,8 @@ describe.skipIf(!canRunLab)("a castle with faults", () => {
   });
 
   it("goes and leaves nothing", async () => {
-    await castle.run("down", "--yes", "--delete-volumes");
+    await castle.run("down", "--yes");
+    await castle.run("lab", "down", "--yes");
     expect(await castle.findLeftovers()).toEqual([]);
   });
 });

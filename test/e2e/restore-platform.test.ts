@@ -76,7 +76,8 @@ describe.skipIf(!canRunLab)("recovery of a castle with a published site", () => 
     await blog.publish();
     published = await readPage();
     const backup = await takeBackup();
-    await castle.run("down", "--yes", "--delete-volumes");
+    await castle.run("down", "--yes");
+    await castle.run("lab", "down", "--yes");
     castle = await first.elsewhere();
     await cp(join(first.folder, "config/castle/identity"), join(castle.folder, "config/castle/identity"));
     const { exitCode, stdout, stderr } = await castle.try("restore", backup, "--yes", "-o", "json");

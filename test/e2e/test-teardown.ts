@@ -36,6 +36,7 @@ export function testTeardown(getCastle: () => CastleCommand): void {
     await getCastle().run("down", "--yes");
     expect((await getCastle().findLeftovers()).filter(({ kind }) => kind !== "state")).toEqual([]);
     await getCastle().run("down", "--yes", "--delete-volumes");
+    await getCastle().run("lab", "down", "--yes");
     expect(await getCastle().findLeftovers()).toEqual([]);
   });
 

@@ -64,6 +64,7 @@ test("the first npm start needs neither Go nor Terraform, and ends with the blog
   await expect.poll(() => castle("health"), EVENTUALLY).toMatchObject({ exitCode: 0 });
   expect(mirror.requests.filter(({ path }) => !mirror.files.has(path))).toEqual([]);
   expect(mirror.tunnels).toEqual([]);
-  await castle("down", "--yes", "--delete-volumes");
+  await castle("down", "--yes");
+  await castle("lab", "down", "--yes");
   expect(await lab.findLeftovers()).toEqual([]);
 });

@@ -118,7 +118,8 @@ export function testMoveFrom(origin: Release): void {
   });
 
   it("comes back from that backup in a new lab, which lacks the older images", async () => {
-    await castle.run("down", "--yes", "--delete-volumes");
+    await castle.run("down", "--yes");
+    await castle.run("lab", "down", "--yes");
     const { stdout, stderr } = await castle.try("restore", "newest", "--yes");
     expect(stderr + stdout).toMatch(/✓ Flux: traefik.*is restored.*castle publish blog/s);
     await expect.poll(listOutdatedImages, EVENTUALLY).toEqual([]);

@@ -3,7 +3,7 @@ import { type CastleContext, labFoldersFor } from "../../context/context.ts";
 import { findInfrastructure } from "../../context/infrastructure.ts";
 import { closeEmptyLab, hasOnlyKeptData, labExists } from "../../context/lab.ts";
 import { loadCastle } from "../../context/spec-file.ts";
-import { readKeptDisks } from "../../lab/kept-data.ts";
+import { hasContent, readKeptDisks } from "../../lab/kept-data.ts";
 import { listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
 import { findExtraDisks } from "../../lifecycle/infrastructure/extra-disks.ts";
 import { deleteVolumes, down } from "../../lifecycle/reset/down.ts";
@@ -24,23 +24,25 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
   const { castle, env } = castleContext;
   const lab = castle.hypervisor.kind === "lab" ? castle.hypervisor.lab : undefined;
   const nothing = { castle: castle.name, machines: [], extraDisks: [], keptDisks: [], deletedDisks: [] };
-  if (lab !== undefined && !(await labExists(context, lab))) return formatResult(nothing, " already");
+  if (lab !== undefined && !(await labExists(context, lab)))
+    return formatResult(castleContext, nothing, " already");
   const isDown = lab !== undefined && (await hasOnlyKeptData(context, lab));
-  if (isDown && !flags.deleteVolumes) {
+  if (isDown) {
     const { dataDisks } = await listDisks(castleContext);
-    return formatResult({ ...nothing, keptDisks: dataDisks }, " already", labFoldersFor(context, lab).state);
+    if (!flags.deleteVolumes || dataDisks.length === 0)
+      return formatResult(castleContext, { ...nothing, keptDisks: dataDisks }, " already");
   }
   const { extraDisks, dataDisks } = await confirmDown({ ...context, ...castleContext }, flags, isDown);
   const deleted = await changeCastle(castleContext, { verb: "down" }, async (run) => ({
     machines: isDown ? [] : await down(run, env, { keepsVolumes: !flags.deleteVolumes }),
     deletedDisks: flags.deleteVolumes ? await deleteVolumes(run) : [],
   }));
-  const folder = lab === undefined ? undefined : await closeEmptyLab(context, lab, !flags.deleteVolumes);
+  if (lab !== undefined) await closeEmptyLab(context, lab);
   const { machines } = deleted;
   return formatResult(
+    castleContext,
     { ...nothing, ...deleted, extraDisks, keptDisks: flags.deleteVolumes ? [] : dataDisks },
     machines.length === 0 ? ": it had no machines" : `: ${machines.join(", ")} deleted`,
-    flags.deleteVolumes ? undefined : folder,
   );
 });
 
@@ -58,22 +60,18 @@ async function listDisks(context: CastleContext) {
 }
 
 async function confirmDown(context: Context & CastleContext, flags: DownFlags, isDown: boolean) {
-  const { name, hypervisor } = context.castle;
   const listing = listDisks(context);
   // A missing --yes is reported before a hypervisor that does not answer. Either one ends the command.
   const { extraDisks, dataDisks } = await listing.catch(() => ({ extraDisks: [], dataDisks: [] }));
   const hasVolumes = dataDisks.length > 0;
-  const what = [
-    `delete the machines of castle ${name} with all data on their ${hasVolumes ? "system " : ""}disks`,
-  ];
+  const machines = `delete the machines of castle ${context.castle.name} with all data on their ${hasVolumes ? "system " : ""}disks`;
+  const what = isDown ? [] : [machines];
   if (hasVolumes) {
     const volumes = `${flags.deleteVolumes ? "delete" : "keep"} all volumes on ${describeDisks(dataDisks)}`;
     if (flags.deleteVolumes && flags.yes)
       context.report({ type: "warning", message: `This will ${volumes}` });
     what.push(volumes);
   }
-  if (flags.deleteVolumes && hypervisor.kind === "lab")
-    what.push("delete its lab's images and Git repositories");
   const question = addLostVolumes(
     context,
     flags.yes,
@@ -84,25 +82,21 @@ async function confirmDown(context: Context & CastleContext, flags: DownFlags, i
   return listing;
 }
 
-/** @param folder where a lab keeps its data */
-function formatResult(
+async function formatResult(
+  context: CastleContext,
   data: ResultOf<"CastleGone">["data"],
   outcome: string,
-  folder?: string,
-): ResultOf<"CastleGone"> {
+): Promise<ResultOf<"CastleGone">> {
   const { castle, keptDisks, deletedDisks } = data;
-  const kept = [
-    ...(keptDisks.length === 0 ? [] : [`Kept: the volumes on ${describeDisks(keptDisks)}`]),
-    ...(folder === undefined ? [] : [`Kept: the lab's images and Git repositories, in ${folder}`]),
-  ];
-  const lines = [
-    `Castle ${castle} is down${outcome}`,
-    ...(deletedDisks.length === 0 ? [] : [`Deleted: ${describeDisks(deletedDisks)}`]),
-    ...kept,
-    ...(kept.length === 0
-      ? []
-      : ["Next: castle up uses them again; castle down --delete-volumes deletes them"]),
-  ];
+  const { hypervisor } = context.castle;
+  const lines = [`Castle ${castle} is down${outcome}`];
+  if (deletedDisks.length > 0) lines.push(`Deleted: ${describeDisks(deletedDisks)}`);
+  if (keptDisks.length > 0)
+    lines.push(`Kept: ${describeDisks(keptDisks)}. To delete all volumes: castle down --delete-volumes`);
+  if (hypervisor.kind === "lab" && (await hasContent(labFoldersFor(context, hypervisor.lab))))
+    lines.push(
+      `Kept: the lab's images and Git repositories. To delete them: castle lab down ${hypervisor.lab}`,
+    );
   return {
     kind: "CastleGone",
     data: { ...data, keptDisks: keptDisks.map(toDiskData), deletedDisks: deletedDisks.map(toDiskData) },
