@@ -77,10 +77,10 @@ function findData(disks: readonly Disk[], source: HeldVolume): VolumeLocation | 
 }
 
 function findNeighbors(claim: Claim, { consumers, disks }: RestoreTargets, plan: readonly VolumeLocation[]) {
-  const pods = consumers.filter((one) => isSameClaim(one.claim, claim)).map(({ pod }) => pod);
+  const pods = new Set(consumers.filter((one) => isSameClaim(one.claim, claim)).map(({ pod }) => pod));
   const placed = [...disks.flatMap(({ volumes }) => volumes), ...plan];
   return consumers
-    .filter((one) => one.claim.namespace === claim.namespace && pods.includes(one.pod))
+    .filter((one) => one.claim.namespace === claim.namespace && pods.has(one.pod))
     .flatMap((one) => selectByClaim(placed, one.claim));
 }
 
