@@ -18,7 +18,8 @@ export interface ResticCommand extends Pick<MoverCommand, "node" | "lock" | "sig
 
 /**
  * restic prints to stderr only. For a folder, stdin and stdout carry its requests: restic speaks HTTP/2 to the program
- * that it takes for rclone, and two `cat`s pass that on.
+ * that it takes for rclone, and two `cat`s pass that on. A terminated restic is killed soon after: without its server,
+ * it would keep the claim locked for another minute.
  */
 const SCRIPT = `
 export RESTIC_CACHE_DIR=/tmp/restic-cache RESTIC_PROGRESS_FPS=2
@@ -29,8 +30,11 @@ if [ $AUTHORITY_BYTES != 0 ]; then
   head -c $AUTHORITY_BYTES >/tmp/authority-$$
   mv /tmp/authority-$$ $SSL_CERT_DIR/s3.pem
 fi
-exec restic --json --cleanup-cache --stuck-request-timeout 1m \\
-  -o "rclone.program=sh -c 'cat <&3 2>&- 4>&- & exec cat >&4'" "$@" 3<&0 4>&1 >&2 </dev/null`;
+exec 3<&0 4>&1
+restic --json --cleanup-cache --stuck-request-timeout 1m \\
+  -o "rclone.program=sh -c 'cat <&3 2>&- 4>&- & exec cat >&4'" "$@" >&2 </dev/null &
+trap 'trap "" TERM; sleep 3; kill -KILL $!; exit 143' TERM
+wait $!`;
 
 /** How long restic may retry a request without success. By itself it would go on for 15 minutes. */
 const RETRY_TIMEOUT_MS = 30_000;
