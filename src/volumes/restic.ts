@@ -39,6 +39,8 @@ wait $!`;
 /** How long restic may retry a request without success. By itself it would go on for 15 minutes. */
 const RETRY_TIMEOUT_MS = 30_000;
 const MAX_ERROR_LINES = 50;
+/** Errors that leave no gap in a snapshot: the application deleted a file, or data is stored again after a repair. */
+const HARMLESS = /no such file or directory|storing the file again/;
 
 const messageShape = z.object({
   message_type: z.string(),
@@ -77,10 +79,9 @@ export async function runRestic(api: KubernetesApi, command: ResticCommand): Pro
   }
   try {
     const { exitCode } = await exec.finished;
-    // Files of a running application may vanish while they are read. Any other error leaves a gap in the snapshot.
-    const onlyVanished =
+    const isHarmless =
       exitCode === RESTIC_EXIT.unreadFiles && command.args[0] === "backup" && !output.hasFileErrors();
-    if (exitCode === 0 || onlyVanished) return output.messages;
+    if (exitCode === 0 || isHarmless) return output.messages;
     throw output.toError(exitCode);
   } catch (error) {
     failure.signal.throwIfAborted();
@@ -123,7 +124,7 @@ export function watchOutput(
       stopTimer();
     } else {
       if (errors.push(line) > MAX_ERROR_LINES) errors.shift();
-      hasFileErrors ||= message?.message_type === "error" && !line.includes("no such file or directory");
+      hasFileErrors ||= message?.message_type === "error" && !HARMLESS.test(line);
       if (line.includes("retrying after"))
         retrying ??= setTimeout(() => failure.abort(toError()), RETRY_TIMEOUT_MS);
     }

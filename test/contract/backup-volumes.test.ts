@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { createFolderStorage } from "../../src/backup/storage/folder.ts";
@@ -93,7 +93,7 @@ async function backUp() {
 }
 
 describe("volumes in a folder", { timeout: 120_000 }, () => {
-  it("come back, pass plain restic's check, and expire with their backup", async () => {
+  it("come back, pass plain restic's check, expire with their backup, and can be repaired", async () => {
     const [first, second] = [await backUp(), await backUp()];
     expect(second.removed).toEqual([first.name]);
     const ids = await listIds(repository, "snapshots");
@@ -123,6 +123,12 @@ describe("volumes in a folder", { timeout: 120_000 }, () => {
     ]);
     await writeFile(pack, (await readFile(pack)).fill(0, 100, 200));
     await expect(restore("again")).rejects.toMatchObject({ code: "backup/damaged" });
+    await run(restic, ["repair", "packs", basename(pack), "--no-cache"], {
+      env: resticEnvironment(repository),
+      cwd: root,
+    });
+    expect((await backUp()).volumes?.missing).toEqual([]);
+    await restore("repaired");
   });
 
   it("keep their last copy while their node is off, and when they start empty on a new disk", async () => {
