@@ -188,7 +188,7 @@ const regularSuites: readonly Suite[] = [
     tests: ["test/contract/{released-backups,storage-class,*volume*}", "test/e2e/volumes*"],
     covers: ["src/{volumes,agent,backup,lifecycle/volumes}/**", "src/cli/commands/volumes*"],
     sets: [...PLATFORM, "storage"],
-    parts: API_SERVER,
+    parts: [...API_SERVER, "restic"],
   },
   {
     name: "upgrade",
@@ -199,7 +199,7 @@ const regularSuites: readonly Suite[] = [
       "src/lab/{hypervisor/boot-slots,machine/guest-agent}.ts",
       "src/versions.ts",
     ],
-    sets: BARE,
+    sets: [...BARE, "storage"],
   },
   {
     name: "doctor",
@@ -308,7 +308,7 @@ export const longSuites: readonly Suite[] = [
     covers: ["src/{spec,secrets,backup,platform,infra}/**", "src/versions.ts"],
     sets: PLATFORM,
   },
-  { name: "long-bench", tests: ["test/long/bench"], covers: ["bench/**"], sets: PLATFORM },
+  { name: "long-bench", tests: ["test/long/bench"], covers: ["bench/**"], sets: [...PLATFORM, "storage"] },
 ];
 
 /** Every test file belongs to exactly one of them. */

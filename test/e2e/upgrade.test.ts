@@ -8,8 +8,9 @@ import { systemsOf, waitForStatus } from "./cluster.ts";
 import { nextPatch, prepareNextPatch } from "./next-patch.ts";
 import { stopAfterFailure } from "./one-castle.ts";
 import { testTeardown } from "./test-teardown.ts";
+import { createClaim, runOnVolume } from "./volumes/small-volume.ts";
 
-const ONE_WORKER = "nodes: { workers: { count: 1 } }\n";
+const ONE_WORKER = "nodes: { workers: { count: 1 } }\nstorage: { size: 1GiB }\n";
 
 const withVersions = ({ talos, kubernetes }: typeof nextPatch) =>
   `${ONE_WORKER}talos: { version: ${talos} }\nkubernetes: { version: ${kubernetes} }\n`;
@@ -29,7 +30,10 @@ describe.skipIf(!canRunLab)("a castle that is upgraded", () => {
 
   it("gets the next patch releases of Talos and Kubernetes, node by node", async () => {
     const { upgrade } = await prepareNextPatch(castle);
+    await createClaim(castle);
+    await runOnVolume(castle, "echo kept >file");
     await upgrade(nextPatch);
+    expect(await runOnVolume(castle, "cat file")).toBe("kept");
     const { talos, kubernetes } = nextPatch;
     await waitForStatus(castle, ({ healthy }) => healthy, "healthy");
     expect(await systemsOf(castle)).toEqual(Array(4).fill(`Talos (${talos}), ${kubernetes}`));

@@ -60,7 +60,7 @@ describe.skipIf(!canRunLab)("the volume of a database", () => {
 
   it("is backed up and proved while the database writes", async () => {
     const { name, proof } = await database.whileWriting(() => backUp("--prove"));
-    expect(proof).toMatchObject({ proved: true, volumes: [{ claim: CLAIM }] });
+    expect(proof).toMatchObject({ proved: true, volumes: { same: [CLAIM], failed: [] } });
     expect(await listVolumes()).toMatchObject([{ state: "in-use", backup: { name } }]);
     const dump = await castle.run(
       "volumes",

@@ -3,6 +3,13 @@ import { documents } from "../../../src/cli/documents.ts";
 import { RESTIC_IMAGE } from "../../../src/volumes/images.ts";
 import type { CastleCommand } from "../castle-command.ts";
 
+export async function createClaim(castle: CastleCommand): Promise<void> {
+  const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+  const claim = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "data" }, spec };
+  await castle.kubectl("create", "namespace", "notes");
+  await castle.kubectl("-n", "notes", "create", "-f", await castle.file("claim.json", claim));
+}
+
 /** Runs a script in a pod that has the claim notes/data as its working directory. @returns its output */
 export async function runOnVolume(castle: CastleCommand, script: string): Promise<string> {
   const container = {
