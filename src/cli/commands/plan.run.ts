@@ -19,6 +19,8 @@ import { type SpecWarning, warnings } from "../../spec/warnings.ts";
 import type { FileFlags, OutputFlags, RegistryFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { ensureTerraform } from "../prerequisites.ts";
+import { labFoldersFor } from "../../context/context.ts";
+import { readKeptDisks } from "../../lab/kept-data.ts";
 
 interface PlanFlags extends FileFlags, OutputFlags, RegistryFlags {
   readonly installTools: boolean;
@@ -33,7 +35,12 @@ export const showPlan = createCommand(async (context, { file, installTools }: Pl
   if (!isLab) await assertConfigsValid(castleContext);
   const unchecked = isLab ? await validateConfigsIfPossible(castleContext) : [];
   return inspectCastle(castleContext, { overwrite: false }, async (opened) => {
-    if (opened === undefined) return formatPlan(castle, planNewCastle(castle), true, unchecked);
+    if (opened === undefined) {
+      const { hypervisor, name } = castle;
+      const kept =
+        hypervisor.kind === "lab" ? await readKeptDisks(labFoldersFor(context, hypervisor.lab), name) : [];
+      return formatPlan(castle, planNewCastle(castle, kept), true, unchecked);
+    }
     const run = await omitMissingImages(opened);
     const step = { id: "plan", title: "Spec compared with hypervisor and nodes" };
     const { plan } = await runStep(report, step, async () => {

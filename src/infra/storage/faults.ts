@@ -52,7 +52,7 @@ export async function findStorageFaults(
 
 export function listNodesWithoutDisk(
   castle: Castle,
-  { disks }: Pick<DiskInventory, "disks">,
+  { disks }: { readonly disks: readonly Pick<StoredDisk, "node">[] },
 ): readonly CastleNode[] {
   return listStorageNodes(castle).filter(({ name }) => disks.every(({ node }) => node !== name));
 }

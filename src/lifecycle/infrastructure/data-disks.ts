@@ -47,7 +47,11 @@ export function planDataDisks(run: Sources, plan: PlanSummary): Promise<PlanSumm
 }
 
 /** @param disks those that exist */
-export function addNewDisks(castle: Castle, plan: PlanSummary, disks: readonly StoredDisk[]): PlanSummary {
+export function addNewDisks(
+  castle: Castle,
+  plan: PlanSummary,
+  disks: readonly Pick<StoredDisk, "node">[],
+): PlanSummary {
   const creates = listNodesWithoutDisk(castle, { disks }).map(({ name, storage }) => ({
     address: `data_disk.${name}`,
     title: `data disk of ${name} (${storage?.size}GiB)`,

@@ -164,14 +164,14 @@ async function checkHypervisor(
   }
 }
 
-/** The plan for a castle without infrastructure: everything is created. */
-export function planNewCastle(castle: Castle): CastlePlan {
+/** The plan for a castle without infrastructure: everything is created but the data disks that a lab has kept. */
+export function planNewCastle(castle: Castle, disks: readonly { readonly node: string }[] = []): CastlePlan {
   const addresses = [
     ...listImages(castle).map(({ address }) => address),
     ...castle.nodes.map(({ name }) => machineAddress(name)),
   ];
   return {
-    machines: addNewDisks(castle, summarizeCreation(addresses), []),
+    machines: addNewDisks(castle, summarizeCreation(addresses), disks),
     faults: [],
     nodes: castle.nodes.map(planConfigure),
     podNetwork: describeNetworkPlan(castle),
