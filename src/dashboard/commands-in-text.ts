@@ -1,6 +1,6 @@
 /** castle's commands as they begin in hints; "castle was raised" is none. */
 export const COMMAND_WORDS: readonly string[] =
-  "app apps backup backups certs completion dashboard doctor down events ghosts health init kubeconfig kubectl lab login open parts plan publish rebuild reconcile releases render replace reset restore rollback scale secrets shift status talosconfig talosctl up upgrade validate".split(
+  "app apps backup backups certs completion dashboard doctor down events ghosts health init kubeconfig kubectl lab login open parts plan publish rebuild reconcile releases render replace reset restore rollback scale secrets shift status talosconfig talosctl up upgrade validate volumes".split(
     " ",
   );
 /** Commands that work on no spec. */

@@ -16,7 +16,7 @@ const RULES = [
 ];
 /** For the movers, and for backup hooks in any namespace. */
 const VOLUME_RULES = [
-  { apiGroups: [""], resources: ["pods", "persistentvolumeclaims"], verbs: ["list"] },
+  { apiGroups: [""], resources: ["pods"], verbs: ["list"] },
   { apiGroups: [""], resources: ["pods/exec"], verbs: ["get", "create"] },
 ];
 
