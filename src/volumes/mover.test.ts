@@ -54,12 +54,12 @@ describe.runIf(process.platform === "linux")("a command in a mover", () => {
     expect(await exec.finished).toMatchObject({ exitCode: 0 });
   });
 
-  it.each(["no status", "status 0"])("fails if it is cut off with %s, and frees its lock", async (how) => {
+  it.each([undefined, 0, 137])("fails if it is cut off with status %s, and frees its lock", async (code) => {
     const { api, connections } = await openLocalMover();
     const exec = await openInMover(api, { ...oak, script: "echo started; sleep 60", lock: claim });
     await once(exec.stdout, "data");
-    if (how === "no status") connections[0]?.socket.destroy();
-    else connections[0]?.end(0);
+    if (code === undefined) connections[0]?.socket.destroy();
+    else connections[0]?.end(code);
     await expect(exec.finished).rejects.toMatchObject({ code: "volume/unreachable" });
     expect(await runInMover(api, { ...oak, script: "echo next", lock: claim })).toBe("next\n");
   });

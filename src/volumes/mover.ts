@@ -33,7 +33,7 @@ export interface Mover {
 }
 
 /** Success is not 0, because the API also reports 0 for some commands whose container or kubelet went away. */
-const EXIT = { success: 200, notMounted: 201, locked: 202 } as const;
+const EXIT = { killed: 137, success: 200, notMounted: 201, locked: 202 } as const;
 const SILENCE_TIMEOUT_MS = 60_000;
 const LOCK_TIMEOUT_SECONDS = 20;
 
@@ -158,6 +158,8 @@ function interpretResult(
   { exitCode, stderr }: ExecResult,
 ): ExecResult {
   if (exitCode === 0) throw unreachableError(node, `its ${MOVER} pod stopped during the command`);
+  if (exitCode === EXIT.killed)
+    throw unreachableError(node, `its ${MOVER} pod stopped or ran out of memory during the command`);
   if (exitCode === EXIT.notMounted) {
     throw new CastleError("volume/not-mounted", {
       message: `The data disk of ${node} is not mounted at ${DISK_PATH}`,
