@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from "vitest";
 import { z } from "zod";
 import { createFolderStorage } from "../../src/backup/storage/folder.ts";
 import { proveVolumes } from "../../src/lifecycle/backup/prove-volumes.ts";
-import { restoreAllVolumes } from "../../src/lifecycle/volumes/restore-volumes.ts";
+import { planOneRestore, restoreAllVolumes } from "../../src/lifecycle/volumes/restore-volumes.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { readDisks } from "../../src/volumes/inventory.ts";
 import { DISK_PATH } from "../../src/volumes/layout.ts";
@@ -88,6 +88,24 @@ describe.skipIf(!canRunLab)("volumes from a real restic repository", { timeout: 
     await sh("rm -r volumes");
     await expect(restore(false)).rejects.toThrow("shop/large cannot be restored");
     expect(await readState()).toBe("old volumes/shop/small");
+  });
+
+  it("leave the data and the free space of a full disk as they were", async () => {
+    const { api, sh, held, repository } = await backUp();
+    await sh('mount -t tmpfs -o size=1500k castle-test "$PWD"');
+    try {
+      await sh("mkdir -p $SHOP/large; head -c 900000 /dev/zero >$SHOP/large/new");
+      const disks = await readDisks(api, { ...run, nodes: ["oak"] });
+      const overview = { disks, bindings: [], consumers: [], unreadable: [], claims: [], holds: [] };
+      expect(() => held.map((volume) => planOneRestore(overview, volume))).toThrow("shop/large needs");
+      const session = { ...run, api, repository, disks, command: "" };
+      await expect(restoreAllVolumes(session, planRestore(held, overview, true))).rejects.toMatchObject({
+        code: "volume/disk-full",
+      });
+      expect(await sh("find . -type f")).toBe("./volumes/shop/large/new");
+    } finally {
+      await sh('umount -l "$PWD"');
+    }
   });
 
   it("are proved, unless a pack is damaged or files are missing", async () => {
