@@ -142,9 +142,11 @@ function attach(socket: Duplex, command: PodCommand): Exec {
   return { stdin: createInput(socket), stdout, finished, close };
 }
 
+function frame(channel: number, content: Buffer): Buffer {
+  return clientFrame(Buffer.concat([Buffer.of(channel), content]));
+}
+
 function createInput(socket: Duplex): Writable {
-  const frame = (channel: number, content: Buffer) =>
-    clientFrame(Buffer.concat([Buffer.of(channel), content]));
   return new Writable({
     highWaterMark: BUFFER_BYTES,
     writev(chunks: { chunk: Buffer }[], done) {
