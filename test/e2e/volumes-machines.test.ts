@@ -45,6 +45,12 @@ describe.skipIf(!canRunLab)("a database keeps every acknowledged row", () => {
     await castle.kubectl("wait", "pvc/photos", "--for=jsonpath={.spec.volumeName}=photos", "--timeout=120s");
   };
 
+  const listBackups = async () => (await castle.ask(documents.CastleBackups, "backups")).backups;
+  const waitForBackup = async () => {
+    const now = new Date().toISOString();
+    await expect.poll(async () => ((await listBackups())[0]?.taken ?? "") > now, EVENTUALLY).toBe(true);
+  };
+
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-data");
     s3 = await startS3Server();
@@ -103,10 +109,9 @@ describe.skipIf(!canRunLab)("a database keeps every acknowledged row", () => {
   it("from before a scheduled backup, after the loss of all disks and local files", async () => {
     await castle.spec(`${GROWN}backup: { to: s3://backups/fortress, schedule: "* * * * *" }\n`);
     await castle.run("up");
-    const listBackups = async () => (await castle.ask(documents.CastleBackups, "backups")).backups;
     database.acknowledged = await database.whileWriting(async () => {
-      const [rows, now] = [[...database.acknowledged], new Date().toISOString()];
-      await expect.poll(async () => ((await listBackups())[0]?.taken ?? "") > now, EVENTUALLY).toBe(true);
+      const rows = [...database.acknowledged];
+      await waitForBackup();
       return rows;
     });
     const [backup] = await listBackups();
@@ -130,8 +135,12 @@ describe.skipIf(!canRunLab)("a database keeps every acknowledged row", () => {
     expect(rows.filter((id) => !dump.includes(id))).toEqual([]);
   });
 
-  it("after a shift to other addresses", async () => {
+  it("after a shift to other addresses and a restart, where the schedule goes on", async () => {
     await castle.run("shift", "--to=192.168.1.111", "--yes");
+    await castle.run("lab", "down", "--keep-disks", "--yes");
+    await castle.run("lab", "up");
     await database.expectIntact();
+    await waitForBackup();
+    expect((await listBackups())[0]?.volumes).toMatchObject({ held: [{ claim: CLAIM }], missing: [] });
   });
 });
