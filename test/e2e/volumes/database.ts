@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
-import { expect } from "vitest";
+import { expect, vi } from "vitest";
 import { documents } from "../../../src/cli/documents.ts";
 import { ensurePostgresImage } from "../../fixtures/postgres-image.ts";
 import { type CastleCommand, EVENTUALLY } from "../castle-command.ts";
@@ -100,6 +100,6 @@ export class Database {
 
   #waitForServer(): Promise<void> {
     const ask = () => this.castle.try("kubectl", "--", ...EXEC, "pg_isready");
-    return expect.poll(ask, EVENTUALLY).toMatchObject({ exitCode: 0 });
+    return vi.waitFor(async () => expect(await ask()).toMatchObject({ exitCode: 0 }), EVENTUALLY);
   }
 }
