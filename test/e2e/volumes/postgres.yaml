@@ -30,6 +30,7 @@ spec:
         - name: root
           image: debian-postgres:17
           command: [sleep, infinity]
+          env: [{ name: PGHOST, value: 127.0.0.1 }]
           volumeMounts: [{ name: data, mountPath: /data }]
   volumeClaimTemplates:
     - metadata: { name: data }
