@@ -24,7 +24,9 @@ export const volumesSection: Section = {
     const castle = await CastleCommand.prepare("bench-volumes");
     return withCleanup(
       async () => {
-        await castle.spec("nodes: { controlPlanes: { count: 1, workloads: true } }\nstorage: { size: 6GiB }\n");
+        await castle.spec(
+          "nodes: { controlPlanes: { count: 1, workloads: true } }\nstorage: { size: 6GiB }\n",
+        );
         await castle.run("up");
         const measured: Measurement[] = [];
         for (const size of SIZES_MIB) {

@@ -1,7 +1,7 @@
 import { readFile, readdir } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { beforeAll, expect, it } from "vitest";
 import type { CastleCommand } from "./castle-command.ts";
 import { containsSecret, findExposedFiles, secretsOf } from "./secrets.ts";
 import { HostMonitor } from "./witness.ts";
@@ -13,8 +13,8 @@ export function testTeardown(getCastle: () => CastleCommand): void {
 
   beforeAll(() => {
     monitor = new HostMonitor();
+    return () => monitor.stop();
   });
-  afterAll(() => monitor.stop());
 
   it("keeps its secrets", async () => {
     const castle = getCastle();

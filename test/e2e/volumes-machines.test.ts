@@ -61,7 +61,7 @@ describe.skipIf(!canRunLab)("a database keeps every acknowledged row", () => {
     await database.create();
     node = await database.findNode();
   });
-  afterAll(() => castle.remove().finally(() => s3.stop()));
+  afterAll(() => Promise.all([castle.remove(), s3.stop()]));
 
   stopAfterFailure();
 

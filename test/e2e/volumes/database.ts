@@ -1,3 +1,4 @@
+/* oxlint-disable vitest/no-standalone-expect -- tests call these methods */
 import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { expect, vi } from "vitest";
