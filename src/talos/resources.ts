@@ -1,4 +1,4 @@
-import { parse } from "yaml";
+import { parse, parseAllDocuments } from "yaml";
 import type { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { type ResourceKind, type WireResource, calls } from "./calls.ts";
@@ -96,7 +96,10 @@ export async function* watchResources<Spec>(
 
 function decode<Spec>(client: TalosClient, kind: Kind<Spec>, resource: WireResource | null): Resource<Spec> {
   const metadata = resource?.metadata;
-  const spec = kind.spec.safeParse(parse(resource?.spec?.yamlSpec ?? "") as unknown);
+  const text = resource?.spec?.yamlSpec ?? "";
+  // Before 1.12, Talos sends the documents of a machine configuration as they are, not as one string.
+  const isSeveral = text.includes("\n---") && parseAllDocuments(text).length > 1;
+  const spec = kind.spec.safeParse(isSeveral ? text : (parse(text) as unknown));
   if (metadata === null || metadata === undefined || !spec.success) {
     throw new CastleError("talos/malformed", {
       message: `${client.name} sent a ${kind.type} of another form than Talos v1.11 does: ${spec.error?.message ?? "no metadata"}`,
