@@ -1,8 +1,10 @@
 import { parseAllDocuments } from "yaml";
 import type { MachinePatch } from "../spec/castle.ts";
 import { getAt, getList, isMapping, omitAt, setAt } from "../spec/config-tree.ts";
+import { minorOf } from "../spec/versions.ts";
 import { Secret } from "../support/secret.ts";
 import { OWN_API_SERVER } from "./patches.ts";
+import { NOEXEC_MINOR, STORAGE_VOLUME } from "./volumes.ts";
 
 export function splitDocuments(config: string): readonly MachinePatch[] {
   return parseAllDocuments(config)
@@ -29,6 +31,17 @@ export function withoutVip(config: string): Secret {
         return cards.length === 0 ? document : setAt(document, INTERFACES, cards);
       }),
   );
+}
+
+/** The machine configuration with which volumes stay executable in this Talos; undefined: it needs no change. */
+export function keepVolumesExecutable(config: string, talos: string): Secret | undefined {
+  const documents = splitDocuments(config);
+  const volume = documents.find(
+    ({ kind, name }) => kind === STORAGE_VOLUME.kind && name === STORAGE_VOLUME.name,
+  );
+  if (minorOf(talos) < NOEXEC_MINOR || volume === undefined || getAt(volume, "mount.secure") !== undefined)
+    return undefined;
+  return joinDocuments(documents.map((one) => (one === volume ? setAt(one, "mount.secure", false) : one)));
 }
 
 /** Whether the configuration has kernel arguments of its own that belong to a boot loader of the older form. */

@@ -3,6 +3,14 @@ import type { Secret } from "../support/secret.ts";
 import type { NodeEnvironment } from "./node-environment.ts";
 import { STORAGE_WWN } from "../spec/identity.ts";
 import { listStorageNodes } from "../spec/workload-nodes.ts";
+import { minorOf } from "../spec/versions.ts";
+
+export const STORAGE_VOLUME = { kind: "UserVolumeConfig", name: "castle" };
+/**
+ * From this Talos on, a secure mount is noexec, so pods could not run programs or load plugins from their volumes. The
+ * version before it knows the field too, so a node can still roll back.
+ */
+export const NOEXEC_MINOR = 14;
 
 /**
  * Talos' documents for encrypted volumes; none in a lab, whose disks are folders.
@@ -28,7 +36,7 @@ export function buildVolumePatches(
  * others depend on the machine's UUID.
  */
 export function buildStoragePatches(
-  { disks }: Pick<Castle, "disks">,
+  { disks, talos }: Pick<Castle, "disks" | "talos">,
   { storage }: CastleNode,
   { mode }: NodeEnvironment,
   diskKey: Secret | undefined,
@@ -37,8 +45,7 @@ export function buildStoragePatches(
   return [
     {
       apiVersion: "v1alpha1",
-      kind: "UserVolumeConfig",
-      name: "castle",
+      ...STORAGE_VOLUME,
       provisioning: {
         diskSelector: {
           match: `"/dev/disk/by-id/wwn-0x${STORAGE_WWN}" in disk.symlinks || disk.wwid == "naa.${STORAGE_WWN}"`,
@@ -47,6 +54,7 @@ export function buildStoragePatches(
         grow: true,
       },
       filesystem: { type: "xfs" },
+      ...(minorOf(talos.version) >= NOEXEC_MINOR && { mount: { secure: false } }),
       ...(disks?.encryption && {
         encryption: { provider: "luks2", keys: [{ slot: 0, ...key({ key: "static" }, diskKey) }] },
       }),

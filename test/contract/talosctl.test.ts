@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import type { DiskEncryption } from "../../src/spec/castle.ts";
+import { DEFAULT_TALOS } from "../../src/spec/versions.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { run } from "../../src/support/run.ts";
 import { renderConfigs, writeConfigs } from "../../src/talos/config.ts";
@@ -109,13 +110,15 @@ describe.skipIf(found === undefined)("talosctl", () => {
     const nodes = [{ ...fortressNode("controlplane", 1), storage: { size: 1 } }];
     const disks = { encryption: { key: "nodeID", state: true } } as const;
     const keys = { bundle: secrets, diskKey: new Secret("only in the store") };
-    await writeConfigs(folder, await renderConfigs(tool, { ...fortress, disks, nodes }, rack, keys));
+    const talos = { ...fortress.talos, version: DEFAULT_TALOS };
+    await writeConfigs(folder, await renderConfigs(tool, { ...fortress, talos, disks, nodes }, rack, keys));
     const file = join(folder, "fortress-cp-1.yaml");
     await run(path, ["validate", "--strict", "--mode", "metal", "--config", file]);
     const documents = parseAllDocuments(await readFile(file, "utf8"));
     expect(documents.find((document) => document.get("kind") === "UserVolumeConfig")?.toJS()).toMatchObject({
       name: "castle",
       provisioning: { grow: true },
+      mount: { secure: false },
       encryption: { keys: [{ static: { passphrase: "only in the store" } }] },
     });
   });

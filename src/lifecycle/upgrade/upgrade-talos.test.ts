@@ -6,8 +6,12 @@ import { UpgradableNodes } from "../../../test/fixtures/talos/upgradable-nodes.t
 import { CastleError } from "../../errors/castle-error.ts";
 import type { StepEvent } from "../../journal/step.ts";
 import { API_PORT } from "../../spec/control-planes.ts";
+import { known } from "../../spec/known.ts";
 import { withProcessLock } from "../../support/process-lock.ts";
 import { readInstallerImage } from "../../talos/component-images.ts";
+import { joinDocuments, splitDocuments } from "../../talos/config-text.ts";
+import { rackEnvironment } from "../../talos/node-environment.ts";
+import { buildStoragePatches } from "../../talos/volumes.ts";
 import { assertNotPaused, requestPause } from "./pause.ts";
 import { createNodeInstaller } from "./talos-installer.ts";
 import { explainTalosRefusal } from "./talos-rules.ts";
@@ -82,6 +86,24 @@ test("a node of Talos 1.13 gets its parts: the new system first, then the restar
   const { nodes, context } = await open("v1.13.9");
   await upgradeTalos(context, step("v1.13.9", "v1.14.1"));
   expect(nodes.calls).toEqual(NAMES.flatMap((name) => [`${name} install v1.14.1`, `${name} Reboot`]));
+});
+
+test.each([
+  ["v1.12.6", "v1.13.9", undefined],
+  ["v1.13.9", "v1.14.1", { secure: false }],
+])("from %s, a data disk is configured like a new one of %s", async (from, to, mount) => {
+  const { nodes, context } = await open(from);
+  const { castle } = context.run;
+  const node = { ...known(castle.nodes[1]), storage: { size: 1 } };
+  const rack = rackEnvironment({ schematic: () => "1", version: to });
+  const render = (version: string) =>
+    buildStoragePatches({ talos: { ...castle.talos, version } }, node, rack, undefined);
+  const read = () => splitDocuments(nodes.nodes.configs.get(node.name) ?? "");
+  nodes.nodes.configs.set(node.name, joinDocuments([...read(), ...render(from)]).reveal());
+  const run = { ...context.run, castle: { ...castle, nodes: castle.nodes.with(1, node) } };
+  await upgradeTalos({ ...context, run }, { ...step(from, to), nodes: [node.name] });
+  expect(read().slice(-1)).toEqual(render(to));
+  expect(read().at(-1)?.["mount"]).toEqual(mount);
 });
 
 test("a node that goes back by itself is named, and no other one is touched", async () => {

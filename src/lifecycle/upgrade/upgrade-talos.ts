@@ -6,6 +6,7 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { readInstallerImage, withInstallerImage } from "../../talos/component-images.ts";
+import { keepVolumesExecutable } from "../../talos/config-text.ts";
 import { runsGuestAgent } from "../../talos/guest-agent.ts";
 import { applyConfig, getVersion } from "../../talos/machine.ts";
 import { labInstaller } from "../../talos/node-environment.ts";
@@ -84,6 +85,7 @@ async function upgradeNode(
   const hadGuestAgent = await runsGuestAgent(await clients.trusted(node), { signal });
   const needsGuestAgent = hasGuestAgent(node);
   if (hadGuestAgent || needsGuestAgent) await context.syncGuestAgent(node);
+  if (node.storage !== undefined) await prepareDataDisk(context, node, to);
   const begin = async (api: KubernetesApi, bootId: string) => {
     const wanted = digestSchematics(run.castle);
     // Recorded first: wherever this run is killed, `resumeNodes` prevents a second installation in this boot.
@@ -104,6 +106,17 @@ async function upgradeNode(
   }
   await assertSchematic(context, node, image);
   if (hadGuestAgent && !needsGuestAgent) await context.syncGuestAgent(node);
+}
+
+/** Before the restart, because a pod keeps the mount flags that it started with. */
+async function prepareDataDisk(
+  { run: { signal }, clients }: TalosContext,
+  node: CastleNode,
+  talos: string,
+): Promise<void> {
+  const client = await clients.trusted(node);
+  const config = keepVolumesExecutable((await activeConfig(client, { signal })) ?? "", talos);
+  if (config !== undefined) await applyConfig(client, config, { mode: "NO_REBOOT", signal });
 }
 
 interface VersionStep {
