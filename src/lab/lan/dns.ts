@@ -91,15 +91,16 @@ export async function writeHosts(file: string, hosts: Hosts): Promise<void> {
   ]);
 }
 
-/** Adds names to those that an earlier daemon wrote. @throws CastleError lan/name-invalid */
+/** Adds names without wildcards to those that an earlier daemon wrote. @throws CastleError lan/name-invalid */
 export async function addHosts(file: string, hosts: Hosts): Promise<void> {
   const text = await readFile(file, "utf8").catch(() => "");
-  const found = new Map<string, string[]>();
-  for (const line of text.split("\n").filter((line) => line !== "")) {
-    const [address = "", name = ""] = line.split(" ");
-    found.set(name, [...(found.get(name) ?? []), address]);
-  }
-  await writeHosts(file, { ...Object.fromEntries(found), ...hosts });
+  const kept = text
+    .split("\n")
+    .filter((line) => line !== "" && !Object.hasOwn(hosts, line.split(" ")[1] ?? ""));
+  const added = Object.entries(hosts).flatMap(([name, addresses]) =>
+    addresses.map((address) => hostLine(name, address)),
+  );
+  await writeFileAtomic(file, [...kept.map((line) => `${line}\n`), ...added].join(""));
 }
 
 function isWildcard([name]: readonly [string, unknown]): boolean {
