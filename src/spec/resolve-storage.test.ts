@@ -66,3 +66,15 @@ it.each([
 ])("refuses %s", (text, message) => {
   expect(listFaults(text)).toEqual([expect.stringContaining(message)]);
 });
+
+it.each([
+  ["v1.10.0", ["talos-loses-mounts", "talos-refuses-schedule"]],
+  ["v1.10.5", []],
+  ["v1.12.4", ["talos-loses-mounts"]],
+  ["v1.12.10", []],
+  ["v1.13.2", ["talos-loses-mounts"]],
+])("knows the defects of Talos %s", (version, expected) => {
+  const castle = parseCastle(`${LAB}${STORAGE}${schedule("@daily")}`);
+  const ids = warnings({ ...castle, talos: { ...castle.talos, version } }).map(({ id }) => id);
+  expect(ids.filter((id) => id.startsWith("talos-"))).toEqual(expected);
+});

@@ -5,7 +5,7 @@ import { findExtensionsInLab, findHardwareInLab, findQuorumOnOneHost } from "./n
 import { findPatchWarnings } from "./patch-warnings.ts";
 import type { Castle } from "./castle.ts";
 import { findDecimalPermissions, findLeftPlaceholders } from "./patch-leftovers.ts";
-import { listWorkloadNodes } from "./workload-nodes.ts";
+import { listStorageNodes, listWorkloadNodes } from "./workload-nodes.ts";
 
 /** Settings that are allowed and yet worth knowing before the castle is raised. */
 export interface SpecWarning {
@@ -30,6 +30,8 @@ export function warnings(castle: Castle): readonly SpecWarning[] {
     grafanaInLab,
     encryptionInLab,
     findRareSchedule,
+    findUnreliableMounts,
+    findRefusedSchedule,
     findPrivateNames,
     findLeftPlaceholders,
     findDecimalPermissions,
@@ -37,6 +39,27 @@ export function warnings(castle: Castle): readonly SpecWarning[] {
     .map((look) => look(castle))
     .filter((warning) => warning !== undefined)
     .concat(findPatchWarnings(castle), findBootstrapWarnings(castle));
+}
+
+/** 1.10 and 1.12 unmounted user volumes when the kubelet restarted; in 1.13 it missed those that were mounted later. */
+function findUnreliableMounts(castle: Castle): SpecWarning | undefined {
+  const { version } = castle.talos;
+  if (listStorageNodes(castle).length === 0 || !/^v1\.(?:1[02]\.[0-4]|13\.[0-2])\b/.test(version))
+    return undefined;
+  return {
+    id: "talos-loses-mounts",
+    message: `in Talos ${version} the kubelet can lose the data disk's mount, so pods with volumes may not start`,
+    hint: "use a newer patch release: 1.10.5, 1.12.5 and 1.13.3 have the fix",
+  };
+}
+
+function findRefusedSchedule({ backup, talos: { version } }: Castle): SpecWarning | undefined {
+  if (backup?.schedule === undefined || !/^v1\.(?:9\.[0-5]|10\.0)\b/.test(version)) return undefined;
+  return {
+    id: "talos-refuses-schedule",
+    message: `scheduled backups fail in Talos ${version}, whose backup role cannot read etcd's status`,
+    hint: "use a newer patch release: 1.9.6 and 1.10.1 have the fix",
+  };
 }
 
 function findRareSchedule({ backup }: Castle): SpecWarning | undefined {
