@@ -4,9 +4,11 @@ import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { requireInfrastructure } from "../../src/context/infrastructure.ts";
 import { loadCastle } from "../../src/context/spec-file.ts";
 import { ensureDataDisks } from "../../src/lifecycle/infrastructure/data-disks.ts";
+import { STORAGE_WWN } from "../../src/spec/identity.ts";
+import { known } from "../../src/spec/known.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { part, partsStore } from "../fixtures/parts.ts";
-import { type Rack, startRack } from "./infra-hypervisor.ts";
+import { editMachine, type Rack, startRack } from "./infra-hypervisor.ts";
 
 const node = "keep-cp-1";
 const disks = [{ node, host: "pve1", volume: `local-lvm:vm-191099-data-${node}`, size: 10 }];
@@ -44,6 +46,16 @@ storage: { size: 10GiB }
 afterAll(async () => {
   vi.unstubAllEnvs();
   await rack.lab.remove();
+});
+
+it("down --yes refuses to destroy a data disk that was moved in Proxmox", async () => {
+  const context = await loadCastle(fakeTerminal(describeTerminal()).context, "castle.yaml");
+  const machine = known(context.castle.nodes[0]);
+  await rack.lab.task("POST", `nodes/pve1/qemu/${machine.vmid}/status/stop`);
+  await editMachine(rack, machine, { scsi30: `local-lvm:10,wwn=0x${STORAGE_WWN}` });
+  expect(await down("--yes")).toMatchObject({ code: "infra/extra-disks" });
+  await editMachine(rack, machine, { scsi30: `${disks[0]?.volume},wwn=0x${STORAGE_WWN}` });
+  await editMachine(rack, machine, { delete: "unused0" });
 });
 
 it("down --yes keeps the data disks", async () => {

@@ -144,6 +144,13 @@ describe("a data disk, step by step", () => {
     expect(await listFaults(moved)).toContain("cannot be reached");
   });
 
+  it("is not replaced by an empty one while its directory is not mounted", async () => {
+    const description = `- usb:${HOLDER}/vm-${HOLDER}-data-${worker.name}.raw on pve2, 3 GiB`;
+    vi.spyOn(client, "options").mockResolvedValue({ description });
+    vi.spyOn(client, "volumes").mockResolvedValue([]);
+    await expect(create()).rejects.toThrow("cannot be reached");
+  });
+
   it("is found again after its holder was deleted", async () => {
     await editMachine(rack, { ...plane, vmid: HOLDER }, { protection: 0 });
     await rack.lab.task("DELETE", `nodes/pve1/qemu/${HOLDER}`);

@@ -87,6 +87,11 @@ function checkNode(check: DiskCheck, node: CastleNode): readonly PreflightFault[
   const disks = check.disks.filter((disk) => disk.node === node.name);
   const [disk] = disks;
   if (disk?.reachableFrom.length === 0) return [explainUnreachable(check.castle, disk)];
+  // Proxmox lists a directory whose file system is not mounted as an empty, active datastore.
+  const file = check.lost.find(
+    (one) => one.node === node.name && one.volume.includes("/") && check.hosts.has(one.host),
+  );
+  if (file !== undefined) return [explainUnreachable(check.castle, file)];
   if (disks.length > 1) {
     const message = `${node.name} has ${disks.length} data disks: ${disks.map(({ volume, host }) => `${volume} on ${host}`).join(", ")}`;
     return [{ message, hint: "delete the outdated one, as root on its host: pvesm free VOLUME" }];

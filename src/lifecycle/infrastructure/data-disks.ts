@@ -1,12 +1,14 @@
 import { CastleError } from "../../errors/castle-error.ts";
+import { ownershipTag } from "../../infra/ownership.ts";
 import type { PlanSummary } from "../../infra/plan-summary.ts";
 import { withProxmox } from "../../infra/proxmox-client.ts";
 import { createDisks, deleteDisks, listDiskWarnings } from "../../infra/storage/changes.ts";
-import { encryptsDisks } from "../../infra/storage/disk.ts";
+import { encryptsDisks, specifyHolder } from "../../infra/storage/disk.ts";
 import { findStorageFaults, listNodesWithoutDisk } from "../../infra/storage/faults.ts";
 import {
   describeDisk,
   type DiskQuery,
+  readAttachments,
   readDiskInventory,
   type StoredDisk,
 } from "../../infra/storage/inventory.ts";
@@ -75,6 +77,28 @@ export async function assertDiskKeyExists(run: Sources & Pick<CastleRun, "store"
   throw new CastleError("lifecycle/secrets-lost", {
     message: `${describeDisk(disk)} is encrypted, but ${store.description} does not hold its key`,
     hint: "restore the secrets from your repository, or run castle restore; if the data may be lost: castle down --delete-volumes",
+  });
+}
+
+/**
+ * A data disk that was moved or restored in Proxmox belongs to its machine, and would be destroyed with it.
+ * @throws CastleError infra/extra-disks
+ */
+export function assertDisksOutliveMachines(run: Sources): Promise<void> {
+  return queryDisks(run, async (query) => {
+    const { castle, client, signal } = query;
+    const all = await client.guests(signal);
+    const hasHolder = all.some(({ tags }) => tags.includes(specifyHolder(castle).tags[0]));
+    if (!hasHolder && listStorageNodes(castle).length === 0) return;
+    const guests = all.filter(({ tags }) => tags.includes(ownershipTag(castle.name)));
+    const copy = (await readAttachments(query, { hosts: await client.hosts(signal), guests })).find(
+      ({ isStorage, volume, machine }) => isStorage && volume.includes(`vm-${machine.vmid}-disk-`),
+    );
+    if (copy === undefined) return;
+    throw new CastleError("infra/extra-disks", {
+      message: `Nothing was deleted: the volumes of ${copy.machine.name} are on ${copy.volume}, which Proxmox would destroy with the machine`,
+      hint: "castle backup, then castle down --delete-volumes; castle restore brings the volumes back on new disks",
+    });
   });
 }
 

@@ -4,7 +4,7 @@ import type { CastleRun } from "../castle-run.ts";
 import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
 import { saveClusterKeys } from "../platform/sops-secret.ts";
 import { saveManifests } from "../platform/gitops/saved-manifests.ts";
-import { deleteDataDisks } from "../infrastructure/data-disks.ts";
+import { assertDisksOutliveMachines, deleteDataDisks } from "../infrastructure/data-disks.ts";
 import { forgetCastle } from "../infrastructure/discovery.ts";
 import { createTerraform } from "../infrastructure/machines.ts";
 import { shutDownStorageNodes } from "../infrastructure/shut-down.ts";
@@ -22,6 +22,7 @@ export async function down(
   { keepsVolumes }: { readonly keepsVolumes: boolean },
 ): Promise<readonly string[]> {
   const { home, report, signal } = run;
+  if (keepsVolumes) await assertDisksOutliveMachines(run);
   await Promise.all([
     saveCertificates(run),
     saveClusterKeys(run),
