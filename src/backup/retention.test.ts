@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { backupFileName, parseBackupName } from "./file-name.ts";
 import type { StoredBackup } from "./stored-backups.ts";
-import { findExpired } from "./retention.ts";
+import { findExpired, findLastCopies } from "./retention.ts";
 
 const DAY_MS = 86_400_000;
 const now = new Date("2026-06-01T00:00:00Z");
@@ -30,6 +30,17 @@ describe("retention", () => {
   it("keeps the newest that was proved, however old", () => {
     const backups = [backup(0), backup(5), backup(90, true), backup(91, true)];
     expect(gone(backups, { count: 1 })).toEqual(["5", "91"]);
+  });
+
+  it.each([
+    [{}, ["shop/db"]],
+    [{ claim: "shop/db" }, ["shop/db"]],
+    [{ claim: "shop/files" }, []],
+  ])("finds the last copy of a volume that left its disk, if another node lacks %o", (gap, claims) => {
+    const empty = { held: [], missing: [], foreign: [], disks: ["a"] };
+    const held = [{ claim: "shop/db", node: "a", disk: "a", snapshot: "", bytes: 1, files: 1, hook: false }];
+    const newer = { ...backup(0), volumes: { ...empty, missing: [{ node: "b", reason: "", ...gap }] } };
+    expect(findLastCopies({ ...backup(1), volumes: { ...empty, held } }, [newer])).toEqual(claims);
   });
 
   it("never takes the newest, nor the newest proved one, and is done after one time", () => {

@@ -35,6 +35,7 @@ export function findExpired(
 /**
  * The claims of which this backup may hold the last copy: no newer backup has read them from the same disk, or has found
  * them gone from it. A claim of the same name on another disk does not count, because it may have started empty.
+ * Nor does a backup that may lack the claim, which could have moved to a node that failed.
  */
 export function findLastCopies(
   { taken, volumes }: StoredBackup,
@@ -42,9 +43,10 @@ export function findLastCopies(
 ): readonly string[] {
   const newer = backups.flatMap((other) => (other.taken > taken ? (other.volumes ?? []) : []));
   const isSuperseded = ({ claim, disk }: HeldVolume) =>
-    newer.some(
-      ({ disks, held }) =>
-        disks.includes(disk) || held.some((copy) => copy.disk === disk && copy.claim === claim),
-    );
+    newer.some(({ disks, held, missing }) => {
+      const copy = held.find((one) => one.claim === claim);
+      if (copy === undefined && missing.some((gap) => (gap.claim ?? claim) === claim)) return false;
+      return disks.includes(disk) || copy?.disk === disk;
+    });
   return (volumes?.held ?? []).filter((volume) => !isSuperseded(volume)).map(({ claim }) => claim);
 }
