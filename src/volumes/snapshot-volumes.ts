@@ -11,6 +11,7 @@ import { BACKUP_TAG, prepareRepository, type RepositorySession, runLocking } fro
 interface SnapshotRun extends RepositorySession {
   /** The name of the backup's file. */
   readonly backup: string;
+  readonly unreachable: Readonly<BackupVolumes["missing"]>;
   readonly onProgress: (message: string) => void;
 }
 
@@ -21,12 +22,13 @@ type Snapshots = Pick<BackupVolumes, "held" | "missing">;
  * @throws CastleError backup/… if the repository fails
  */
 export async function snapshotVolumes(run: SnapshotRun): Promise<Snapshots> {
-  const { api, disks, signal } = run;
-  if (disks.length === 0) return { held: [], missing: [] };
+  const { api, disks, unreachable, signal } = run;
+  if (disks.length === 0) return { held: [], missing: [...unreachable] };
   const bound = await listPersistentVolumes(api, signal);
   const { sources, missing } = selectSources(
     await readInventory(api, { nodes: disks.map(({ node }) => node), signal }),
     bound,
+    unreachable,
   );
   if (sources[0] !== undefined) await prepareRepository(run, sources[0].node);
   const result: Snapshots = { held: [], missing };
@@ -46,12 +48,14 @@ export async function snapshotVolumes(run: SnapshotRun): Promise<Snapshots> {
 }
 
 /** One folder for each claim, and what has to be left out. @param bound where the PersistentVolumes point */
-export function selectSources({ disks, unreadable }: Inventory, bound: readonly VolumeLocation[]) {
+export function selectSources(
+  { disks, unreadable }: Inventory,
+  bound: readonly VolumeLocation[],
+  unreachable: SnapshotRun["unreachable"],
+) {
   const sources = new Map<string, VolumeLocation>();
-  const missing: Snapshots["missing"] = unreadable.map(({ node, error }) => ({
-    node,
-    reason: error.message,
-  }));
+  const unread = [...unreachable, ...unreadable.map(({ node, error }) => ({ node, reason: error.message }))];
+  const missing: Snapshots["missing"] = [...unread];
   const boundNodes = new Map(bound.map(({ claim, node }) => [formatClaim(claim), node]));
   const rank = ({ claim, node }: VolumeLocation) => (boundNodes.get(formatClaim(claim)) === node ? 0 : 1);
   for (const folder of disks
@@ -68,17 +72,15 @@ export function selectSources({ disks, unreadable }: Inventory, bound: readonly 
       });
   }
   const expected = new Map(
-    disks
-      .flatMap((disk) => [
-        ...disk.incoming,
-        ...disk.replaced,
-        ...bound.filter(({ node }) => node === disk.node),
-      ])
-      .map(({ claim, node }) => [formatClaim(claim), node]),
+    [
+      ...disks.flatMap((disk) => [...disk.incoming, ...disk.replaced]),
+      // Also on nodes that were removed, or added since the schedule was installed.
+      ...bound.filter(({ node }) => unread.every((gap) => gap.node !== node)),
+    ].map(({ claim, node }) => [formatClaim(claim), node]),
   );
   for (const [claim, node] of expected) {
     if (!sources.has(claim))
-      missing.push({ node, claim, reason: "its data is not in place; a move or restore may be unfinished" });
+      missing.push({ node, claim, reason: "its data was not found; castle volumes shows its state" });
   }
   return { sources: [...sources.values()], missing };
 }

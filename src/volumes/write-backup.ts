@@ -103,12 +103,11 @@ function backUpVolumes(
   const id = "backup-volumes";
   const onProgress = (message: string) => report({ type: "progress", id, message });
   return runStep(report, { id, title: "Volumes backed up" }, async () => {
-    const { held, missing: failed } = await snapshotVolumes({ ...session, backup, onProgress });
+    const { held, missing } = await snapshotVolumes({ ...session, backup, unreachable, onProgress });
     const stored = await listIds(session.repository, "snapshots");
     const lost = held.find(({ snapshot }) => !stored.includes(snapshot));
     if (lost !== undefined)
       throw damagedRepositoryError(session.repository, `it lacks the new snapshot of ${lost.claim}`);
-    const missing = [...unreachable, ...failed];
     const disks = session.disks.flatMap(({ node, disk }) =>
       missing.some((one) => one.node === node) ? [] : disk,
     );
@@ -143,16 +142,18 @@ async function commit(
     async () => {
       const sealed = await sealBackup({ ...draft, manifest: { ...draft.manifest, volumes } }, recipient);
       if (volumes !== undefined)
-        await storeVerified(
-          storage,
-          volumesFileName(name),
-          Buffer.from(`${JSON.stringify(volumes, undefined, 2)}\n`),
-        );
+        await storeVerified(storage, volumesFileName(name), formatPublicList(volumes));
       await storeVerified(storage, name, sealed);
       return { bytes: sealed.byteLength, detail: name };
     },
   );
   return { name, bytes, volumes, removed: await applyRetention(target, draft.manifest.castle, name) };
+}
+
+/** This list is not encrypted, and a reason may quote a pod's output or the names of its files. */
+function formatPublicList(volumes: BackupVolumes): Buffer {
+  const missing = volumes.missing.map((gap) => ({ ...gap, reason: "see backup.json in the backup" }));
+  return Buffer.from(`${JSON.stringify({ ...volumes, missing }, undefined, 2)}\n`);
 }
 
 /** Reads the file back, so that broken storage is found now and not on the day of the restore. */

@@ -135,7 +135,11 @@ describe("volumes in a folder", { timeout: 120_000 }, () => {
     await backUp();
     await rename(join(root, "w1"), join(root, "lost"));
     const incomplete = await backUp();
-    expect(incomplete).toMatchObject({ removed: [], volumes: { held: [], missing: [{ node: "w1" }] } });
+    expect(incomplete).toMatchObject({
+      removed: [],
+      volumes: { held: [], missing: [{ node: "w1", reason: "off" }] },
+    });
+    expect(JSON.stringify(await readBackups(repository.storage, "fort"))).not.toContain("off");
     await mkdir(join(root, "w1/volumes/shop/db"), { recursive: true });
     await mkdir(join(root, "w1/incoming/shop/files"), { recursive: true });
     expect(await backUp()).toMatchObject({
