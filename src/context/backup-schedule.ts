@@ -10,7 +10,9 @@ import { withApiRetry, withClusterAccess } from "../lifecycle/infrastructure/clu
 import { assertNothingUnfinished } from "../lifecycle/infrastructure/ledger/unfinished.ts";
 import { requireApi } from "../lifecycle/upgrade/running-versions.ts";
 import type { SecretStore } from "../secrets/store.ts";
-import { openBackupStorage } from "./backups.ts";
+import { listStorageNodes } from "../spec/workload-nodes.ts";
+import { ensureVolumesKey } from "../volumes/repository.ts";
+import { addAccess, openBackupStorage } from "./backups.ts";
 import type { CastleContext, SpecFile } from "./context.ts";
 import { loadUserIdentity, openSecretStore } from "./secret-store.ts";
 import { parseSpecFile, readSpecText } from "./spec-file.ts";
@@ -76,8 +78,12 @@ async function updateSchedule(
       await assertNothingUnfinished(run);
       const { castle, text: spec } = SPEC_EDITORS.has(verb) ? await readAgain(context) : context;
       const access = checked ?? (await resolveAccess(context, store));
-      const recipient = await deriveRecipient(await loadUserIdentity(context));
-      await withApiRetry(run, () => installSchedule({ ...run, castle }, api, { spec, recipient, access }));
+      const identity = await loadUserIdentity(context);
+      const place = { storage: openBackupStorage(addAccess(context, access)), castle: name };
+      const volumesKey =
+        listStorageNodes(castle).length === 0 ? undefined : await ensureVolumesKey(store, place, identity);
+      const inputs = { spec, recipient: await deriveRecipient(identity), access, volumesKey };
+      await withApiRetry(run, () => installSchedule({ ...run, castle }, api, inputs));
       return { detail: `"${backup.schedule}" UTC to ${backup.to}` };
     });
   });

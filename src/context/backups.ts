@@ -7,8 +7,11 @@ import type { BackupStorage } from "../backup/storage/storage.ts";
 import { readBackups, type StoredBackup } from "../backup/stored-backups.ts";
 import type { BackupsExamination } from "../doctor/examination.ts";
 import { CastleError } from "../errors/castle-error.ts";
+import { ignoreFailure } from "../errors/failure.ts";
+import type { SecretStore } from "../secrets/store.ts";
 import { exists } from "../support/exists.ts";
 import { Secret } from "../support/secret.ts";
+import { readStoredAccess, type S3Access } from "../volumes/schedule/settings.ts";
 import type { CastleContext, HostContext } from "./context.ts";
 
 /** The given place, else that of the spec, else NAME.backups beside the spec. @throws CastleError backup/place */
@@ -16,6 +19,25 @@ export function openBackupStorage(context: CastleContext, place?: string): Backu
   const { castle, cwd, folder } = context;
   if (place !== undefined) return openStorageAt(context, place, cwd);
   return openStorageAt(context, castle.backup?.to ?? `${castle.name}.backups`, folder);
+}
+
+/** Without a key in the environment, the backups are listed with that of the schedule. */
+export async function addStoredAccess(context: CastleContext, store: SecretStore): Promise<CastleContext> {
+  const { castle, env } = context;
+  if (castle.backup?.schedule === undefined || (env["AWS_ACCESS_KEY_ID"] ?? "") !== "") return context;
+  const access = await readStoredAccess(store).catch(ignoreFailure);
+  return access === undefined ? context : addAccess(context, access);
+}
+
+export function addAccess(context: CastleContext, access: S3Access): CastleContext {
+  const variables = {
+    AWS_ENDPOINT_URL_S3: access.endpoint,
+    AWS_REGION: access.region,
+    AWS_ACCESS_KEY_ID: access.accessKey,
+    AWS_SECRET_ACCESS_KEY: access.secretKey,
+    AWS_SESSION_TOKEN: undefined,
+  };
+  return { ...context, env: { ...context.env, ...variables } };
 }
 
 export interface BackupLocation {

@@ -1,14 +1,11 @@
-import { readStoredAccess } from "../volumes/schedule/settings.ts";
 import type { Examination } from "../doctor/examination.ts";
-import { ignoreFailure } from "../errors/failure.ts";
 import { homeOf } from "../lifecycle/home.ts";
 import { localKubeconfig } from "../lifecycle/infrastructure/client-config.ts";
 import { NodeClients } from "../lifecycle/infrastructure/node-clients.ts";
 import type { StatusSources } from "../lifecycle/nodes/status.ts";
 import { examineCastle as examine } from "../lifecycle/up/examine-castle.ts";
-import type { SecretStore } from "../secrets/store.ts";
 import { readCredentials } from "../talos/talosconfig.ts";
-import { examineBackups } from "./backups.ts";
+import { addStoredAccess, examineBackups } from "./backups.ts";
 import type { CastleContext } from "./context.ts";
 import { requireInfrastructure } from "./infrastructure.ts";
 import { openSecretStore } from "./secret-store.ts";
@@ -27,20 +24,6 @@ export async function openStatusSources(context: CastleContext): Promise<StatusS
     now: now(),
     signal,
   };
-}
-
-/** Without a key in the environment, the backups are listed with that of the schedule. */
-async function addStoredAccess(context: CastleContext, store: SecretStore): Promise<CastleContext> {
-  const { castle, env } = context;
-  if (castle.backup?.schedule === undefined || (env["AWS_ACCESS_KEY_ID"] ?? "") !== "") return context;
-  const access = await readStoredAccess(store).catch(ignoreFailure);
-  const stored = {
-    AWS_ENDPOINT_URL_S3: access?.endpoint,
-    AWS_REGION: access?.region,
-    AWS_ACCESS_KEY_ID: access?.accessKey,
-    AWS_SECRET_ACCESS_KEY: access?.secretKey,
-  };
-  return { ...context, env: { ...env, ...stored } };
 }
 
 interface ExaminationOptions {

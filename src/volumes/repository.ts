@@ -1,7 +1,10 @@
 import { createDecipheriv, randomBytes, scryptSync } from "node:crypto";
 import { z } from "zod";
+import { openBackup } from "../backup/archive.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
+import { readBackups } from "../backup/stored-backups.ts";
 import { CastleError } from "../errors/castle-error.ts";
+import { ignoreFailure } from "../errors/failure.ts";
 import type { SecretStore } from "../secrets/store.ts";
 import { parseJson } from "../support/json.ts";
 import { Secret } from "../support/secret.ts";
@@ -16,17 +19,40 @@ export interface VolumeRepository {
   readonly podEndpoint?: string | undefined;
 }
 
-/** Returns the repository's password, and creates it on first use. */
-export async function ensureVolumesKey(store: SecretStore): Promise<Secret> {
+type RepositoryPlace = Pick<VolumeRepository, "storage" | "castle">;
+
+/**
+ * Returns the repository's password, and creates it on first use. A store that was lost, or copied before the first
+ * backup, gets it from a backup.
+ * @throws CastleError backup/key, backup/place
+ */
+export async function ensureVolumesKey(
+  store: SecretStore,
+  place: RepositoryPlace,
+  identity: Secret,
+): Promise<Secret> {
   const stored = await store.get("volumes-key");
   if (stored !== undefined) return stored;
-  const key = new Secret(randomBytes(32).toString("hex"));
+  const key = (await isInitialized(place))
+    ? await recoverKey(place, identity)
+    : new Secret(randomBytes(32).toString("hex"));
   await store.put({ "volumes-key": key });
   return key;
 }
 
+async function recoverKey(place: RepositoryPlace, identity: Secret): Promise<Secret> {
+  const { storage, castle } = place;
+  for (const { name, volumes } of await readBackups(storage, castle)) {
+    const sealed = volumes?.held[0] && (await storage.read(name));
+    const contents = sealed && (await openBackup(sealed, identity, name).catch(ignoreFailure));
+    const key = contents?.secrets.get("volumes-key");
+    if (key !== undefined) return key;
+  }
+  throw wrongKeyError(place);
+}
+
 /** Its path or s3:// address. */
-export function describeRepository({ storage, castle }: VolumeRepository): string {
+export function describeRepository({ storage, castle }: RepositoryPlace): string {
   return `${storage.description}/${castle}.volumes`;
 }
 
@@ -51,7 +77,7 @@ export function resticEnvironment(
   };
 }
 
-export async function isInitialized({ storage, castle }: VolumeRepository): Promise<boolean> {
+export async function isInitialized({ storage, castle }: RepositoryPlace): Promise<boolean> {
   return (await storage.read(`${castle}.volumes/config`)) !== undefined;
 }
 
@@ -112,7 +138,7 @@ export function missingRepositoryError(repository: VolumeRepository): CastleErro
   });
 }
 
-export function wrongKeyError(repository: VolumeRepository): CastleError {
+export function wrongKeyError(repository: RepositoryPlace): CastleError {
   return new CastleError("backup/key", {
     message: `The secret volumes-key does not open ${describeRepository(repository)}`,
     hint: "it may belong to an earlier castle of this name: move it away with its backups, or use another place (castle backup --to PLACE)",

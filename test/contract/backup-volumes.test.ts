@@ -17,12 +17,14 @@ import { DISK_PATH } from "../../src/volumes/layout.ts";
 import * as mover from "../../src/volumes/mover.ts";
 import {
   assertRepositoryOpens,
+  ensureVolumesKey,
   listIds,
   resticEnvironment,
   type VolumeRepository,
 } from "../../src/volumes/repository.ts";
 import { runRestic } from "../../src/volumes/restic.ts";
 import { writeBackup } from "../../src/volumes/write-backup.ts";
+import { memoryStore } from "../fixtures/memory-store.ts";
 import { part } from "../fixtures/parts.ts";
 import { execLocally } from "./backup/local-exec.ts";
 
@@ -32,6 +34,7 @@ const restic = await part("restic");
 const api = { call: async () => ({ status: 200, body: { items: [] } }) } as unknown as KubernetesApi;
 const { signal } = new AbortController();
 const content = randomBytes(3_000_000);
+const identity = await generateIdentity();
 let root: string;
 let repository: VolumeRepository;
 
@@ -66,7 +69,7 @@ beforeEach(async () => {
 afterEach(() => rm(root, { recursive: true }));
 
 async function backUp() {
-  const recipient = await identityToRecipient(await generateIdentity());
+  const recipient = await identityToRecipient(identity);
   const about = {
     cluster: "",
     authority: "",
@@ -87,7 +90,7 @@ async function backUp() {
     {
       manifest: { format: 1, castle: "fort", taken: new Date().toISOString(), ...about },
       snapshot: Buffer.of(),
-      configuration: Buffer.of(),
+      configuration: { spec: "", files: new Map(), secrets: new Map([["volumes-key", repository.key]]) },
     },
   );
 }
@@ -147,6 +150,15 @@ describe("volumes in a folder", { timeout: 120_000 }, () => {
       volumes: { missing: [{ claim: "shop/files" }] },
     });
     expect(await listIds(repository, "snapshots")).toHaveLength(2);
+  });
+
+  it("give their key back to a store that lacks it, which never gets a wrong one", async () => {
+    await backUp();
+    const store = memoryStore();
+    const ensureKey = (user: string) => ensureVolumesKey(store, repository, new Secret(user));
+    await expect(ensureKey(await generateIdentity())).rejects.toMatchObject({ code: "backup/key" });
+    await ensureKey(identity);
+    expect((await store.get("volumes-key"))?.reveal()).toBe("the key");
   });
 
   it("survive an interrupted init, and refuse a wrong key or a lost config", async () => {

@@ -1,5 +1,6 @@
 import type { StoredBackup } from "../../backup/stored-backups.ts";
-import { listWithinTimeout } from "../../context/backups.ts";
+import { addStoredAccess, listWithinTimeout } from "../../context/backups.ts";
+import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { inspectVolumes } from "../../context/volumes.ts";
 import { formatBytes } from "../../support/format.ts";
@@ -16,7 +17,7 @@ export const showVolumes = createCommand(async (context, { file }: FileFlags & O
   const castleContext = await loadCastle(context, file);
   const [overview, stored] = await Promise.all([
     inspectVolumes(castleContext, async (_, read) => read),
-    listWithinTimeout(castleContext),
+    addStoredAccess(castleContext, openSecretStore(castleContext)).then(listWithinTimeout),
   ]);
   const volumes = listVolumes(overview);
   const problems = [

@@ -17,7 +17,7 @@ export const runRestic = createCommand(
     if (key === undefined) {
       throw new CastleError("backup/not-found", {
         message: `${store.description} has no key for backups of volumes`,
-        hint: "castle backup creates it; if the store was lost, castle restore brings it back",
+        hint: "castle backup creates it, or takes it from an earlier backup",
       });
     }
     const variables = Object.entries(resticEnvironment({ storage, castle: castleContext.castle.name, key }));

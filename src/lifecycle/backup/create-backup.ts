@@ -11,6 +11,7 @@ import { type SecretStore, readAllSecrets } from "../../secrets/store.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { getVersion } from "../../talos/machine.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
+import { readInterruptedRestore, resumeCommand } from "../infrastructure/ledger/unfinished.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
@@ -41,10 +42,11 @@ export interface CreatedBackup extends WrittenBackup {
 /**
  * Writes etcd, secrets, spec and versions into one encrypted file, and the volumes into the repository beside it. Then the
  * retention rules delete older backups.
- * @throws CastleError lifecycle/not-raised, talos/…, backup/…
+ * @throws CastleError lifecycle/not-raised, lifecycle/unfinished, talos/…, backup/…
  */
 export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
   const { castle, report } = run;
+  await assertVolumesRestored(run);
   const secrets = await readSecrets(run.store);
   const [bundle, talosconfig] = [secrets.get("talos-secrets"), secrets.get("talosconfig")];
   if (bundle === undefined || talosconfig === undefined) {
@@ -61,7 +63,11 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
       hint,
     });
   }
-  if (listStorageNodes(castle).length > 0) secrets.set("volumes-key", await ensureVolumesKey(run.store));
+  if (listStorageNodes(castle).length > 0)
+    secrets.set(
+      "volumes-key",
+      await ensureVolumesKey(run.store, { storage: run.storage, castle: castle.name }, run.identity),
+    );
   const clients = new NodeClients(run, readCredentials(talosconfig));
   try {
     const { reading, talos } = await runStep(report, { id: "snapshot", title: "etcd read" }, async () => {
@@ -79,6 +85,16 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
   } finally {
     clients.close();
   }
+}
+
+/** A backup would become the newest, and retention could delete the one that is being restored. */
+async function assertVolumesRestored(run: BackupRun): Promise<void> {
+  const restore = await readInterruptedRestore(run);
+  if (restore?.volumes !== true) return;
+  throw new CastleError("lifecycle/unfinished", {
+    message: `Castle ${run.castle.name} cannot be backed up before its volumes are restored`,
+    hint: resumeCommand(restore),
+  });
 }
 
 async function writeWithVolumes(
@@ -116,7 +132,7 @@ export async function previewRetention(
     .map((backup) => backup.name);
 }
 
-async function readSecrets(store: SecretStore): Promise<Map<string, Secret>> {
+export async function readSecrets(store: SecretStore): Promise<Map<string, Secret>> {
   const values = Object.entries(await readAllSecrets(store));
   return new Map(values.flatMap(([name, value]) => (value === undefined ? [] : [[name, value] as const])));
 }

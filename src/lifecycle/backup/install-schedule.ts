@@ -10,7 +10,6 @@ import { OWN_LABELS } from "../../kubernetes/castle-secrets.ts";
 import type { KubernetesObject } from "../../kubernetes/object.ts";
 import { readIfExists, readResource, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
 import { Resources } from "../../kubernetes/resources.ts";
-import { readAllSecrets } from "../../secrets/store.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
@@ -22,15 +21,16 @@ import { createSnapshotCredentials } from "../../talos/etcd-credentials.ts";
 import { loadAgent } from "../../volumes/agent-bundle.ts";
 import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
 import { NAMESPACE_OBJECT } from "../../volumes/manifests.ts";
-import { ensureVolumesKey } from "../../volumes/repository.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { reachFromPods } from "../infrastructure.ts";
+import { readSecrets } from "./create-backup.ts";
 
 interface ScheduleInputs {
   /** The text of castle.yaml. */
   readonly spec: string;
   readonly recipient: string;
   readonly access: S3Access;
+  readonly volumesKey: Secret | undefined;
 }
 
 const SECRET = {
@@ -90,9 +90,9 @@ async function readAnnotations(api: KubernetesApi, signal: AbortSignal) {
 }
 
 async function buildSettings(
-  { castle, infrastructure, store, signal }: CastleRun,
+  { castle, infrastructure, signal }: CastleRun,
   api: KubernetesApi,
-  { recipient, access: { endpoint, region, accessKey, secretKey } }: ScheduleInputs,
+  { recipient, volumesKey, access: { endpoint, region, accessKey, secretKey } }: ScheduleInputs,
   bundle: Secret,
 ): Promise<ScheduleSettings> {
   const { id: cluster, authority } = clusterIdentity(bundle);
@@ -109,7 +109,7 @@ async function buildSettings(
     s3: { endpoint: await reachFromPods(infrastructure, endpoint), region, accessKey, secretKey },
     retention: { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) },
     recipient,
-    volumesKey: storageNodes.length === 0 ? undefined : (await ensureVolumesKey(store)).reveal(),
+    volumesKey: volumesKey?.reveal(),
     controlPlanes: controlPlanes(castle).map(({ name, address }) => ({ name, address })),
     storageNodes,
     machineIds: nodes.items.map(({ status }) => status.nodeInfo.machineID),
@@ -128,9 +128,7 @@ async function buildSecret(
   }: ScheduleInputs & { readonly settings: ScheduleSettings; readonly bundle: Secret },
   installed: string | undefined,
 ): Promise<readonly KubernetesObject[]> {
-  const secrets = Object.entries(await readAllSecrets(store)).flatMap(([name, value]) =>
-    value === undefined ? [] : [[name, value] as const],
-  );
+  const secrets = [...(await readSecrets(store))];
   const files = [...(castle.files ?? [])].map(([name, { bytes }]) => [name, bytes] as const);
   const digest = sha256(
     JSON.stringify([
