@@ -3,6 +3,7 @@ import { type BackupVolumes, volumesShape } from "./contents.ts";
 import { parseBackupName, proofFileName, volumesFileName } from "./file-name.ts";
 import type { BackupStorage } from "./storage/storage.ts";
 import { parseJson } from "../support/json.ts";
+import { mapLimit } from "../support/map-limit.ts";
 
 const proofShape = z.object({
   /** SHA-256 of the file that was proved, in hexadecimal digits. */
@@ -25,8 +26,18 @@ export interface StoredBackup {
   readonly volumes?: BackupVolumes | undefined;
 }
 
-/** The castle's backups in a storage, newest first. @throws CastleError backup/place */
-export async function readBackups(storage: BackupStorage, castle: string): Promise<readonly StoredBackup[]> {
+const PARALLEL_READS = 16;
+
+/**
+ * The castle's backups in a storage, newest first.
+ * @param detailed how many of them get their `volumes`, which takes a request for each
+ * @throws CastleError backup/place
+ */
+export async function readBackups(
+  storage: BackupStorage,
+  castle: string,
+  detailed = Infinity,
+): Promise<readonly StoredBackup[]> {
   const items = await storage.list();
   const names = new Set(items.map(({ name }) => name));
   /** A file that cannot be parsed does not count. */
@@ -34,16 +45,17 @@ export async function readBackups(storage: BackupStorage, castle: string): Promi
     const text = names.has(name) ? await storage.read(name) : undefined;
     return shape.safeParse(parseJson(text?.toString("utf8") ?? "")).data;
   };
-  const found = await Promise.all(
-    items.map(async ({ name, bytes }) => {
+  const found = items
+    .flatMap(({ name, bytes }) => {
       const parsed = parseBackupName(name);
-      if (parsed === undefined || parsed.castle !== castle) return [];
-      const proof = await readSidecar(proofFileName(name), proofShape);
-      const volumes = await readSidecar(volumesFileName(name), volumesShape);
-      return [{ name, taken: parsed.taken, bytes, proof, volumes }];
-    }),
-  );
-  return found.flat().toSorted((one, other) => other.taken.getTime() - one.taken.getTime());
+      return parsed?.castle === castle ? [{ name, taken: parsed.taken, bytes }] : [];
+    })
+    .toSorted((one, other) => other.taken.getTime() - one.taken.getTime());
+  return mapLimit([...found.entries()], PARALLEL_READS, async ([index, backup]) => ({
+    ...backup,
+    proof: await readSidecar(proofFileName(backup.name), proofShape),
+    volumes: index < detailed ? await readSidecar(volumesFileName(backup.name), volumesShape) : undefined,
+  }));
 }
 
 export async function writeProof(storage: BackupStorage, name: string, proof: Proof): Promise<void> {

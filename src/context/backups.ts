@@ -77,7 +77,7 @@ export async function findBackup(
     argument: from === undefined ? name : `${name} --from ${from}`,
   });
   if (backup !== "newest") return found(backup);
-  const [newest] = await readBackups(storage, castle.name);
+  const [newest] = await readBackups(storage, castle.name, 0);
   if (newest !== undefined) return found(newest.name);
   throw new CastleError("backup/not-found", {
     message: `${storage.description} holds no backup of castle ${castle.name}`,
@@ -138,15 +138,21 @@ const LIST_TIMEOUT_MS = 4_000;
 /** Undefined if the spec has no backups. */
 export async function examineBackups(context: CastleContext): Promise<BackupsExamination | undefined> {
   if (context.castle.backup === undefined) return undefined;
-  const listing = await listWithinTimeout(context);
+  const listing = await listWithinTimeout(context, 1);
   if ("silent" in listing) return listing;
   const { place, backups } = listing;
-  return { place, newest: backups[0]?.taken, proved: backups.some(({ proof }) => proof !== undefined) };
+  const lacks = backups[0]?.volumes?.missing.map(({ claim, node }) => claim ?? `the volumes on ${node}`);
+  return {
+    place,
+    newest: backups[0]?.taken,
+    lacks,
+    proved: backups.some(({ proof }) => proof !== undefined),
+  };
 }
 
 /** The arguments for `castle restore` that restore the newest backup; undefined if there is none. */
 export async function findNewestBackup(context: CastleContext): Promise<string | undefined> {
-  const listing = await listWithinTimeout(context);
+  const listing = await listWithinTimeout(context, 0);
   // The storage may answer by the time of the restore.
   if ("silent" in listing) return "newest";
   const [newest] = listing.backups;
@@ -158,13 +164,14 @@ type BackupListing =
   | { readonly place: string; readonly backups: readonly StoredBackup[] }
   | { readonly silent: string };
 
-export async function listWithinTimeout(context: CastleContext): Promise<BackupListing> {
+/** @param detailed as in `readBackups` */
+export async function listWithinTimeout(context: CastleContext, detailed?: number): Promise<BackupListing> {
   const timeout = AbortSignal.timeout(LIST_TIMEOUT_MS);
   const silent = { silent: `their storage did not answer within ${LIST_TIMEOUT_MS / 1000} s` };
   const list = async (): Promise<BackupListing> => {
     const signal = AbortSignal.any([context.signal, timeout]);
     const storage = openBackupStorage({ ...context, signal });
-    return { place: storage.description, backups: await readBackups(storage, context.castle.name) };
+    return { place: storage.description, backups: await readBackups(storage, context.castle.name, detailed) };
   };
   return Promise.race([list(), delay(LIST_TIMEOUT_MS, silent, { ref: false })]).catch((error: unknown) => {
     if (error instanceof CastleError && !context.signal.aborted) return { silent: error.message };

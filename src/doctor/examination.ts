@@ -125,7 +125,13 @@ export interface StorePair {
 }
 
 export type BackupsExamination =
-  | { readonly place: string; readonly newest: Date | undefined; readonly proved: boolean }
+  | {
+      readonly place: string;
+      readonly newest: Date | undefined;
+      /** The volumes that the newest backup could not read. */
+      readonly lacks?: readonly string[] | undefined;
+      readonly proved: boolean;
+    }
   | { readonly silent: string };
 
 export type NodeExamination = { readonly node: CastleNode } & (

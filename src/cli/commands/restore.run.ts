@@ -159,7 +159,7 @@ async function checkBackup(
     const [bundle, stored, backups] = [
       contents.secrets.get("talos-secrets"),
       await store.get("talos-secrets"),
-      await readBackups(location.storage, castle.name),
+      await readBackups(location.storage, castle.name, 0),
     ];
     if (bundle === undefined) {
       throw new CastleError("backup/damaged", {

@@ -23,6 +23,11 @@ it.each<[string, BackupsExamination, string | undefined]>([
     "warning: the newest backup is 50 hours old, and should be at most 26",
   ],
   [
+    "incomplete",
+    { place: "s3://b", newest: hoursAgo(1), lacks: ["shop/db"], proved: true },
+    "warning: the newest backup lacks shop/db",
+  ],
+  [
     "never proved",
     { place: "s3://b", newest: hoursAgo(1), proved: false },
     "warning: no backup was ever restored to prove it",

@@ -10,7 +10,7 @@ export const backupAge: Check = {
     if (castle.backup === undefined) return [];
     if (backups === undefined) return { unknown: "the backups were not examined" };
     if ("silent" in backups) return { unknown: backups.silent };
-    const { place, newest, proved } = backups;
+    const { place, newest, lacks = [], proved } = backups;
     const { maxAgeHours } = castle.backup;
     const fix = "castle backup --prove";
     if (newest === undefined) {
@@ -21,6 +21,10 @@ export const backupAge: Check = {
       const message = `the newest backup is ${hours} hours old, and should be at most ${maxAgeHours}`;
       return [{ severity: "warning", object: place, message, fix }];
     }
+    if (lacks.length > 0)
+      return [
+        { severity: "warning", object: place, message: `the newest backup lacks ${lacks.join(", ")}`, fix },
+      ];
     return proved
       ? []
       : [{ severity: "warning", object: place, message: "no backup was ever restored to prove it", fix }];
