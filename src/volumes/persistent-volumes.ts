@@ -2,7 +2,12 @@ import { randomUUID } from "node:crypto";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import type { ApiCall, KubernetesApi } from "../kubernetes/api.ts";
-import { readIfExists, readResource, unexpectedResponseError } from "../kubernetes/read-resource.ts";
+import {
+  changeIfExists,
+  readIfExists,
+  readResource,
+  unexpectedResponseError,
+} from "../kubernetes/read-resource.ts";
 import {
   areaPath,
   type Claim,
@@ -112,6 +117,18 @@ export async function bindVolume(api: Api, location: VolumeLocation, signal: Abo
 export async function unbindVolume(api: Api, claim: Claim, signal: AbortSignal): Promise<void> {
   for (const volume of selectByClaim(await listPersistentVolumes(api, signal), claim))
     await deleteVolume(api, volume, signal);
+}
+
+/** Deletes a claim that no running pod uses. Kubernetes would keep it for as long as a finished Job's pod exists. */
+export async function deleteClaim(api: Api, claim: Claim, signal: AbortSignal): Promise<void> {
+  const call = { path: claimPath(claim), signal };
+  await changeIfExists(api, { ...call, method: "DELETE" });
+  await changeIfExists(api, {
+    ...call,
+    method: "PATCH",
+    contentType: "application/strategic-merge-patch+json",
+    body: { metadata: { "$deleteFromPrimitiveList/finalizers": ["kubernetes.io/pvc-protection"] } },
+  });
 }
 
 /**

@@ -6,6 +6,7 @@ import { buildStorageObjects, NAMESPACE_OBJECT } from "../../src/volumes/manifes
 import {
   bindVolume,
   bindWaitingClaims,
+  deleteClaim,
   listPersistentVolumes,
   selectByClaim,
   unbindVolume,
@@ -81,8 +82,8 @@ describe.skipIf(!canRunLab)("the storage class on a real API server", () => {
       expect(await read(await findVolumePath("kept"))).toMatchObject({
         spec: { accessModes: [mode], capacity: { storage } },
       });
-      await patch(`${CLAIMS}/kept`, { metadata: { finalizers: null } });
-      await server.api.call({ method: "DELETE", path: `${CLAIMS}/kept` });
+      await deleteClaim(server.api, toClaim("kept"), signal);
+      expect(await read(`${CLAIMS}/kept`)).toMatchObject({ code: 404 });
     }
   });
 

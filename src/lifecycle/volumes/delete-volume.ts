@@ -1,11 +1,10 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
-import { changeIfExists } from "../../kubernetes/read-resource.ts";
 import { releaseHolds } from "../../volumes/holds.ts";
 import type { VolumeFolder } from "../../volumes/inventory.ts";
 import { formatClaim } from "../../volumes/layout.ts";
 import { type Overview, type Volume, findVolume, listFolders } from "../../volumes/overview.ts";
-import { unbindVolume } from "../../volumes/persistent-volumes.ts";
+import { deleteClaim, unbindVolume } from "../../volumes/persistent-volumes.ts";
 import { deleteData } from "../../volumes/swap.ts";
 import { type VolumeAccess, withWorkloadsStopped } from "./stop-workloads.ts";
 
@@ -19,7 +18,7 @@ export interface Deletion {
 
 /**
  * @param only the node whose copy is deleted; by default all of them
- * @throws CastleError volume/in-use, and as `findVolume`
+ * @throws CastleError volume/in-use, volume/ambiguous, and as `findVolume`
  */
 export function planDeletion(overview: Overview, name: string, only: string | undefined): Deletion {
   const volume = findVolume(overview, name);
@@ -41,10 +40,18 @@ export function planDeletion(overview: Overview, name: string, only: string | un
       details: { pods },
     });
   }
+  const keepsCopy = folders.length < listFolders(volume).length;
+  const current = volume.volumes.length > 0 ? volume.volumes : volume.replaced;
+  if (keepsCopy && current.length === 1 && current[0]?.node === only) {
+    throw new CastleError("volume/ambiguous", {
+      message: `${only} has the only current copy of ${formatClaim(claim)}; the others are left from an unfinished move or restore`,
+      hint: "castle volumes shows how to finish that; without --node, this command deletes the whole volume",
+    });
+  }
   // A killed deletion leaves trash and no folder on the bound node.
   const bound = overview.disks.filter(({ node }) => node === (only ?? boundNode));
   const nodes = [...new Set([...folders, ...bound].map(({ node }) => node))];
-  return { volume, folders, nodes, keepsCopy: folders.length < listFolders(volume).length };
+  return { volume, folders, nodes, keepsCopy };
 }
 
 /** Deletes the data, the PersistentVolume and the claim. A claim that is created again gets an empty volume. */
@@ -63,8 +70,7 @@ export async function deleteVolume(
       if (!keepsCopy) {
         // In this order: Flux may create the claim again at once, and must not find the old volume.
         await unbindVolume(api, claim, signal);
-        const path = `/api/v1/namespaces/${claim.namespace}/persistentvolumeclaims/${claim.name}`;
-        if (requested !== undefined) await changeIfExists(api, { method: "DELETE", path, signal });
+        if (requested !== undefined) await deleteClaim(api, claim, signal);
       }
       // Of a run that was killed after it had deleted the claim.
       if (hold !== undefined && requested === undefined) await releaseHolds(api, [hold], signal);

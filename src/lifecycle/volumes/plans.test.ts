@@ -4,6 +4,7 @@ import type { Area } from "../../volumes/layout.ts";
 import { type Overview, findVolume } from "../../volumes/overview.ts";
 import { planDeletion } from "./delete-volume.ts";
 import { planMove } from "./move-volume.ts";
+import { planOneRestore } from "./restore-volumes.ts";
 
 const claim = { namespace: "shop", name: "db" };
 const pod = {
@@ -100,4 +101,19 @@ it("only data that no pod uses can be deleted", () => {
     nodes: ["oak"],
     keepsCopy: false,
   });
+});
+
+it.each(["incoming", "replaced"] as const)(
+  "a folder in %s is no reason to delete the data as a copy",
+  (area) => {
+    const overview = build({ oak: ["volumes"], ash: [area] }, { consumers: [] });
+    expect(() => planDeletion(overview, "db", "oak")).toThrow("only current copy");
+    expect(planDeletion(overview, "db", "ash")).toMatchObject({ nodes: ["ash"], keepsCopy: true });
+  },
+);
+
+it("a restore that was killed after its renames needs no room for a third copy", () => {
+  const source = { claim: "shop/db", node: "oak", disk: "", snapshot: "", bytes: 10, files: 1, hook: false };
+  expect(planOneRestore(build({ oak: ["volumes", "replaced"] }, {}, 0), source).action).toBe("replaced");
+  expect(() => planOneRestore(build({ oak: ["replaced"] }, {}, 0), source)).toThrow("free");
 });

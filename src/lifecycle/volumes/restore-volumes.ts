@@ -41,7 +41,8 @@ export function planOneRestore(overview: Overview, source: HeldVolume): VolumeRe
   const isBoundThere = selectByClaim(overview.bindings, restore.claim)[0]?.node === disk.node;
   // A disk that cannot be read may hold the claim's data.
   if (unreadable !== undefined && !(isBoundThere && restore.action === "replaced")) throw unreadable.error;
-  const free = disk.freeBytes + (selectByClaim(disk.incoming, restore.claim)[0]?.bytes ?? 0);
+  const leftovers = [...selectByClaim(disk.incoming, restore.claim), ...listOutdated([disk], restore)];
+  const free = leftovers.reduce((sum, { bytes = 0 }) => sum + bytes, disk.freeBytes);
   // A volume that is larger than its whole disk has holes or hard links, so its size says nothing.
   if (source.bytes > free && source.bytes <= disk.sizeBytes)
     throw diskFullError(
@@ -49,6 +50,13 @@ export function planOneRestore(overview: Overview, source: HeldVolume): VolumeRe
       `has ${formatBytes(free)} free, and the backup of ${source.claim} needs ${formatBytes(source.bytes)}`,
     );
   return restore;
+}
+
+/** The previous data of a restore that was killed after it had put the new data in place. */
+function listOutdated(disks: readonly Disk[], { claim, node }: VolumeRestore) {
+  return disks
+    .filter((disk) => disk.node === node && selectByClaim(disk.volumes, claim).length > 0)
+    .flatMap(({ replaced }) => selectByClaim(replaced, claim));
 }
 
 /** The pods keep running until the backup's data is complete on their disk. */
@@ -109,7 +117,7 @@ async function fillVolume(session: RestoreSession, restore: VolumeRestore): Prom
 }
 
 async function download(
-  { api, report, repository, signal }: RestoreSession,
+  { api, disks, report, repository, signal }: RestoreSession,
   restore: VolumeRestore,
 ): Promise<void> {
   const { claim, node, source } = restore;
@@ -119,6 +127,7 @@ async function download(
     report({ type: "progress", id, message: `${formatBytes(done)} of ${formatBytes(total)}` });
   await runStep(report, { id, title: `${source.claim} written to ${node}` }, async () => {
     await prepareIncoming(api, restore, signal);
+    for (const folder of listOutdated(disks, restore)) await dropReplaced(api, folder, signal);
     await runRestic(api, { repository, node, args, lock: claim, onProgress, signal }).catch(
       (error: unknown) => {
         throw explainFailure(restore, error);
