@@ -2,25 +2,41 @@ import type { CastleContext } from "../context/context.ts";
 import { findInfrastructure } from "../context/infrastructure.ts";
 import { openSecretStore } from "../context/secret-store.ts";
 import { ignoreFailure } from "../errors/failure.ts";
+import type { KubernetesApi } from "../kubernetes/api.ts";
 import { queryRunningCluster } from "../lifecycle/infrastructure/cluster-access.ts";
 import { listLostVolumes } from "../volumes/foreign.ts";
+import { formatClaim } from "../volumes/layout.ts";
+import { listPersistentVolumes } from "../volumes/persistent-volumes.ts";
 
 /**
  * The volumes of other storage classes that a wipe loses, as far as the cluster answers.
  * @param nodes undefined: all
  */
-export function findLostVolumes(
+export async function findLostVolumes(
   context: CastleContext,
   nodes?: readonly string[],
 ): Promise<readonly string[] | undefined> {
+  return nodes?.length === 0 ? [] : queryNames(context, (api, signal) => listLostVolumes(api, signal, nodes));
+}
+
+/** The volumes on the data disks, as far as the cluster answers. Data without a claim has a PersistentVolume too. */
+export function findOwnVolumes(context: CastleContext): Promise<readonly string[] | undefined> {
+  return queryNames(context, async (api, signal) =>
+    (await listPersistentVolumes(api, signal)).map(({ claim }) => formatClaim(claim)).toSorted(),
+  );
+}
+
+function queryNames(
+  context: CastleContext,
+  list: (api: KubernetesApi, signal: AbortSignal) => Promise<readonly string[]>,
+): Promise<readonly string[] | undefined> {
   const query = async () => {
-    if (nodes?.length === 0) return [];
     const infrastructure = await findInfrastructure(context);
     const store = openSecretStore(context);
     if ((await store.get("kubeconfig")) === undefined) return [];
     if (infrastructure === undefined) return undefined;
     const run = { infrastructure, store, signal: context.signal };
-    return queryRunningCluster(run, (api, signal) => listLostVolumes(api, signal, nodes));
+    return queryRunningCluster(run, list);
   };
   return query().catch(ignoreFailure);
 }

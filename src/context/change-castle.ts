@@ -14,6 +14,7 @@ import { addScheduleUpdate } from "./backup-schedule.ts";
 import type { CastleContext } from "./context.ts";
 import { findInfrastructure, readProxmoxToken } from "./infrastructure.ts";
 import { openLab } from "./lab.ts";
+import { warnOfLostDisks } from "./lost-disks.ts";
 import { openCastleParts, provideManifests, provideProgram } from "./parts.ts";
 import {
   createImageSources,
@@ -63,6 +64,7 @@ export async function changeCastle<T>(
       return withCastleLock({ run, verb, environment: env }, async (locked) => {
         if (NAME_DEPENDENT.has(verb)) await assertMachinesListed(locked, { allowsDeleted: !isRaising });
         await saveOwnKeys(locked, keys);
+        if (verb === "up" || verb === "rebuild") await warnOfLostDisks(recorded, locked);
         return operate(locked);
       });
     }),

@@ -1,12 +1,19 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { backupFileName, volumesFileName } from "../../src/backup/file-name.ts";
+import { openBackupStorage } from "../../src/context/backups.ts";
 import { requireInfrastructure } from "../../src/context/infrastructure.ts";
+import { warnOfLostDisks } from "../../src/context/lost-disks.ts";
 import { loadCastle } from "../../src/context/spec-file.ts";
+import { createBackup } from "../../src/lifecycle/backup/create-backup.ts";
 import { ensureDataDisks } from "../../src/lifecycle/infrastructure/data-disks.ts";
 import { STORAGE_WWN } from "../../src/spec/identity.ts";
 import { known } from "../../src/spec/known.ts";
+import { markRestoreStarted } from "../../src/lifecycle/infrastructure/ledger/unfinished.ts";
+import { Secret } from "../../src/support/secret.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
+import { memoryStore } from "../fixtures/memory-store.ts";
 import { part, partsStore } from "../fixtures/parts.ts";
 import { editMachine, type Rack, startRack } from "./infra-hypervisor.ts";
 
@@ -75,4 +82,34 @@ it("down --delete-volumes names them, asks, and deletes them with their holder",
   });
   expect(await down("--delete-volumes", "--yes")).toMatchObject({ keptDisks: [], deletedDisks: disks });
   expect([await list("storage/local-lvm/content"), await list("qemu")]).toEqual([[], []]);
+});
+
+async function openRun() {
+  const context = await loadCastle(fakeTerminal(describeTerminal()).context, "castle.yaml");
+  return {
+    ...context,
+    infrastructure: await requireInfrastructure(context),
+    store: memoryStore(),
+    storage: openBackupStorage(context),
+    report: vi.fn<typeof context.report>(),
+  };
+}
+
+it("a warning then names the volumes that only backups have, until there are new disks", async () => {
+  const run = await openRun();
+  const name = backupFileName({ castle: "keep", taken: run.now() });
+  const held = [{ claim: "shop/db", node, disk: "", snapshot: "", bytes: 1, files: 1, hook: false }];
+  const volumes = { held, missing: [], foreign: [], disks: [] };
+  await run.storage.write(name, Buffer.of());
+  await run.storage.write(volumesFileName(name), Buffer.from(JSON.stringify(volumes)));
+  await warnOfLostDisks(run, run);
+  await ensureDataDisks(run, () => undefined);
+  await warnOfLostDisks(run, run);
+  expect(run.report.mock.calls).toMatchObject([[{ message: expect.stringContaining("shop/db") }]]);
+});
+
+it("no backup is taken until a restore has filled the new disks", async () => {
+  const run = { ...(await openRun()), spec: "", identity: new Secret(""), retention: {} };
+  await markRestoreStarted(run, "newest", { volumes: true });
+  await expect(createBackup(run)).rejects.toMatchObject({ code: "lifecycle/unfinished" });
 });

@@ -10,7 +10,7 @@ import { deleteVolumes, down } from "../../lifecycle/reset/down.ts";
 import { confirmDeletion } from "../confirm-deletion.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
-import { addLostVolumes, findLostVolumes } from "../lost-volumes.ts";
+import { addLostVolumes, findLostVolumes, findOwnVolumes } from "../lost-volumes.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 
 type Disk = ResultOf<"CastleGone">["data"]["keptDisks"][number];
@@ -66,18 +66,18 @@ async function confirmDown(context: Context & CastleContext, flags: DownFlags, i
   const hasVolumes = dataDisks.length > 0;
   const machines = `delete the machines of castle ${context.castle.name} with all data on their ${hasVolumes ? "system " : ""}disks`;
   const what = isDown ? [] : [machines];
+  const [lost, claims = []] = await Promise.all([
+    isDown ? [] : findLostVolumes(context),
+    isDown || !flags.deleteVolumes ? [] : findOwnVolumes(context),
+  ]);
   if (hasVolumes) {
-    const volumes = `${flags.deleteVolumes ? "delete" : "keep"} all volumes on ${describeDisks(dataDisks)}`;
+    const names = claims.length === 0 ? "" : ` (${claims.join(", ")})`;
+    const volumes = `${flags.deleteVolumes ? "delete" : "keep"} all volumes${names} on ${describeDisks(dataDisks)}`;
     if (flags.deleteVolumes && flags.yes)
       context.report({ type: "warning", message: `This will ${volumes}` });
     what.push(volumes);
   }
-  const question = addLostVolumes(
-    context,
-    flags.yes,
-    what.join(", and "),
-    isDown ? [] : await findLostVolumes(context),
-  );
+  const question = addLostVolumes(context, flags.yes, what.join(", and "), lost);
   await confirmDeletion(context, flags.yes, question, extraDisks);
   return listing;
 }
