@@ -44,7 +44,8 @@ export function checkRestoredCastle(
           .map(({ claim, pod }) => `${claim.namespace}/${pod}`);
         return waitForWorkloads(api, { signal, mounting, timeout: SETTLE_TIMEOUT_MS + MOUNT_BACKOFF_MS });
       });
-      const healthy = await waitForChecks(context, (id) => unready.length === 0 && !LASTING_CHECKS.has(id));
+      const failing = await waitForChecks(context, (id) => unready.length === 0 && !LASTING_CHECKS.has(id));
+      const healthy = judgeRestored(context, failing);
       const workloads = await withApiRetry(wait, () => findMissingWorkloads(context, api, unready));
       await warnOfUnreadyApps(context, api, []);
       return { healthy, workloads, incomplete: !healthy, detail: healthy ? "no problem" : "not healthy yet" };
@@ -52,8 +53,22 @@ export function checkRestoredCastle(
   );
 }
 
-/** @returns whether all checks pass, including those that were not awaited */
-async function waitForChecks(context: CastleContext, isAwaited: (id: string) => boolean): Promise<boolean> {
+/** Scheduled backups are never proved, and none was taken while the castle was down: neither is the restore's fault. */
+export function judgeRestored(
+  { castle, report }: Pick<CastleContext, "castle" | "report">,
+  failing: readonly CheckResult[],
+): boolean {
+  const excused = failing.filter(({ id }) => id === "backup-age" && castle.backup?.schedule !== undefined);
+  for (const { object, message, fix } of excused.flatMap(({ findings }) => findings))
+    report({ type: "warning", message: `${object}: ${message}`, hint: fix });
+  return failing.length === excused.length;
+}
+
+/** @returns the checks that fail, including those that were not awaited */
+async function waitForChecks(
+  context: CastleContext,
+  isAwaited: (id: string) => boolean,
+): Promise<readonly CheckResult[]> {
   const { report, signal } = context;
   let failing: readonly CheckResult[] = [];
   await tryPoll(
@@ -66,5 +81,5 @@ async function waitForChecks(context: CastleContext, isAwaited: (id: string) => 
     },
     { interval: 1_000, timeout: SETTLE_TIMEOUT_MS, signal },
   );
-  return failing.length === 0;
+  return failing;
 }
