@@ -3,6 +3,8 @@ import { readBackups } from "../backup/stored-backups.ts";
 import { ignoreFailure, isFailure } from "../errors/failure.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import type { LockedDisks } from "./backup-lock.ts";
+import { MOVER } from "./layout.ts";
+import { listMovers } from "./mover.ts";
 import {
   damagedRepositoryError,
   describeRepository,
@@ -26,17 +28,35 @@ export const BACKUP_TAG = "backup=";
 
 /** Runs a restic command that takes a lock. If it finds one, stale locks are removed and it runs again. */
 export async function runLocking(
-  { api, repository, disks, signal }: RepositorySession,
+  session: RepositorySession,
   command: Omit<ResticCommand, "repository" | "signal">,
 ): Promise<readonly unknown[]> {
-  const run = () => runRestic(api, { ...command, repository, signal });
-  return run().catch(async (error: unknown) => {
-    if (!isFailure(error) || error.code !== "backup/locked") throw error;
-    // Only the mover that took a recent lock can see that its process is gone.
+  const { api, repository, signal } = session;
+  const seen = new Set<unknown>();
+  for (;;) {
+    try {
+      return await runRestic(api, { ...command, repository, signal });
+    } catch (error) {
+      if (!isFailure(error) || error.code !== "backup/locked" || seen.has(error.details["lock"])) throw error;
+      seen.add(error.details["lock"]);
+      await removeIfStale(session, String(error.details["host"]), String(error.details["lock"]));
+    }
+  }
+}
+
+/** restic removes a recent lock only on the host that took it, and a mover that is replaced gets another name. */
+async function removeIfStale(
+  { api, repository, disks, signal }: RepositorySession,
+  host: string,
+  lock: string,
+): Promise<void> {
+  if (host.startsWith(`${MOVER}-`) && (await listMovers(api, signal)).every(({ pod }) => pod !== host)) {
+    for (const id of await listIds(repository, "locks"))
+      if (id.startsWith(lock)) await repository.storage.remove(`${repository.castle}.volumes/locks/${id}`);
+  } else {
     for (const { node } of disks)
       await runRestic(api, { repository, node, args: ["unlock"], signal }).catch(ignoreFailure);
-    return run();
-  });
+  }
 }
 
 /** Creates the repository on first use, and removes what a killed backup left in it. */

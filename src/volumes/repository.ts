@@ -84,7 +84,7 @@ export async function isInitialized({ storage, castle }: RepositoryPlace): Promi
 /** restic names these files by their IDs. */
 export async function listIds(
   { storage, castle }: VolumeRepository,
-  kind: "snapshots" | "keys" | "index",
+  kind: "snapshots" | "keys" | "index" | "locks",
 ): Promise<readonly string[]> {
   const files = await storage.list(`${castle}.volumes/${kind}`);
   return files.map(({ name }) => name).filter((name) => /^[0-9a-f]{64}$/.test(name));

@@ -16,6 +16,7 @@ const DAMAGED =
   /ciphertext verification|invalid data returned|hash does not match|wrong data returned|not found in (?:repository|index)|(?<!bucket |provided )does not exist(?!, skipping)|is damaged|too short|repository contains errors|no matching ID|packs from index missing/i;
 const BACKEND =
   /\b(?:Save|Load|Stat|List|Remove)\(|unable to open (?:config|repository)|create repository|client\.\w+Object/;
+const LOCK = /by PID \d+ on (?<host>\S+) by .*?storage ID (?<lock>[\da-f]{8})/s;
 
 const messageShape = z.union([
   z.object({ message: z.string() }),
@@ -39,6 +40,7 @@ export function resticError(
     return new CastleError("backup/locked", {
       message: `${where} is in use: ${findLine(/already locked/) ?? "it is locked"}`,
       hint: "run the command again when that restic has ended. If it was killed, its lock expires after 30 minutes; restic unlock --remove-all removes it now",
+      details: { ...LOCK.exec(lines.join("\n"))?.groups },
     });
   }
   const [damage, backend, full] = [DAMAGED, BACKEND, /no space left on device/].map(findLine);

@@ -36,7 +36,7 @@ restic --json --cleanup-cache --stuck-request-timeout 1m \\
 trap 'trap "" TERM; sleep 3; kill -KILL $!; exit 143' TERM
 wait $!`;
 
-/** How long restic may retry a request without success. By itself it would go on for 15 minutes. */
+/** How long restic may retry a request without any progress. By itself it would go on for 15 minutes. */
 const RETRY_TIMEOUT_MS = 30_000;
 const MAX_ERROR_LINES = 50;
 /** Errors that leave no gap in a snapshot: the application deleted a file, or data is stored again after a repair. */
@@ -107,6 +107,7 @@ export function watchOutput(
   const messages: unknown[] = [];
   const errors: string[] = [];
   let hasFileErrors = false;
+  let doneBytes = 0;
   let retrying: NodeJS.Timeout | undefined;
   const toError = (exitCode?: number) => resticError(repository, { exitCode, output: errors.join("\n") });
   const stopTimer = () => {
@@ -117,7 +118,10 @@ export function watchOutput(
     const value = parseJson(line);
     const message = messageShape.safeParse(value).data;
     if (message?.message_type === "status") {
-      onProgress?.(message.bytes_done ?? message.bytes_restored ?? 0, message.total_bytes);
+      const bytes = message.bytes_done ?? message.bytes_restored ?? 0;
+      if (bytes > doneBytes) retrying?.refresh();
+      doneBytes = bytes;
+      onProgress?.(bytes, message.total_bytes);
     } else if (value !== undefined && message?.message_type.endsWith("error") !== true) {
       messages.push(value);
     } else if (line.includes("operation successful after")) {

@@ -21,7 +21,7 @@ export interface RestoreTargets {
 }
 
 /** @throws CastleError backup/damaged */
-export function parseHeldClaim({ claim }: HeldVolume): Claim {
+export function parseHeldClaim({ claim }: Pick<HeldVolume, "claim">): Claim {
   const parsed = parseClaim(claim);
   if (parsed !== undefined) return parsed;
   throw new CastleError("backup/damaged", {

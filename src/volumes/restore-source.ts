@@ -35,11 +35,22 @@ export async function openRestoreSource(
 
 /**
  * restic's arguments that create PARENT/CLAIM with its own owner and mode. Without a lock, neither a stale one nor a
- * read-only place stops a restore.
+ * read-only place stops a restore. The target may refuse another machine's SELinux labels.
  */
-export function buildRestoreArguments(volume: HeldVolume, parent: string): readonly string[] {
+export function buildRestoreArguments(
+  volume: Pick<HeldVolume, "claim" | "snapshot">,
+  parent: string,
+): readonly string[] {
   const snapshot = `${volume.snapshot}:${posix.dirname(volumePath(parseHeldClaim(volume)))}`;
-  return ["restore", snapshot, "--target", parent, "--sparse", "--no-lock"];
+  return [
+    "restore",
+    snapshot,
+    "--target",
+    parent,
+    "--sparse",
+    "--no-lock",
+    "--exclude-xattr=security.selinux",
+  ];
 }
 
 /**

@@ -25,7 +25,7 @@ import {
 import { runRestic } from "../../src/volumes/restic.ts";
 import { writeBackup } from "../../src/volumes/write-backup.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
-import { part } from "../fixtures/parts.ts";
+import { canRunLab, part } from "../fixtures/parts.ts";
 import { execLocally } from "./backup/local-exec.ts";
 
 // Real restic and sh. A node's data disk is a folder, and the cluster has no pods or PersistentVolumes.
@@ -160,6 +160,26 @@ describe("volumes in a folder", { timeout: 120_000 }, () => {
     await ensureKey(identity);
     expect((await store.get("volumes-key"))?.reveal()).toBe("the key");
   });
+
+  it.skipIf(!canRunLab)(
+    "are pruned despite the lock of a replaced mover, but not that of another host",
+    async () => {
+      await backUp();
+      const script = `hostname $1; $0 backup --no-cache --stdin-from-command -- sh -c 'kill -9 $PPID' || true`;
+      for (const [host, locks] of [
+        ["mover-x7k2p", 0],
+        ["laptop", 1],
+      ] as const) {
+        await run("unshare", ["--uts", "sh", "-ec", script, restic, host], {
+          env: resticEnvironment(repository),
+        });
+        expect(await listIds(repository, "locks")).toHaveLength(1);
+        await backUp();
+        expect(await listIds(repository, "locks")).toHaveLength(locks);
+        expect(await listIds(repository, "snapshots")).toHaveLength(1 + locks);
+      }
+    },
+  );
 
   it("survive an interrupted init, and refuse a wrong key or a lost config", async () => {
     await repository.storage.write(`fort.volumes/keys/${"a".repeat(64)}`, Buffer.from("{}"));

@@ -88,14 +88,8 @@ async function restoreLocally(
       typeof value === "string" ? value : value.reveal(),
     ]),
   ];
-  // A cache could hide damage, and this machine may refuse the nodes' SELinux labels.
-  const flags = [
-    "--verify",
-    "--json",
-    "--no-cache",
-    "--exclude-xattr=security.selinux",
-    "--stuck-request-timeout=1m",
-  ];
+  // A cache could hide damage.
+  const flags = ["--verify", "--json", "--no-cache", "--stuck-request-timeout=1m"];
   const child = spawn(restic, [...buildRestoreArguments(volume, target), ...flags], {
     env: { ...Object.fromEntries(variables), RESTIC_PROGRESS_FPS: "2" },
     stdio: ["ignore", "pipe", "pipe"],

@@ -13,6 +13,7 @@ import { diskFullError } from "../../volumes/mover.ts";
 import { type Overview, type Volume, findVolume } from "../../volumes/overview.ts";
 import { bindVolume } from "../../volumes/persistent-volumes.ts";
 import { runRestic } from "../../volumes/restic.ts";
+import { buildRestoreArguments } from "../../volumes/restore-source.ts";
 import {
   discardIncoming,
   dropReplaced,
@@ -130,17 +131,9 @@ async function copyData(
     });
     await runStep(report, { id: "volume-write", title: `Written to ${to}` }, async () => {
       await prepareIncoming(api, target, signal);
-      const snapshot = `latest:${posix.dirname(volumePath(claim))}`;
+      const copy = { claim: formatClaim(claim), snapshot: "latest" };
       const parent = posix.dirname(volumePath(claim, "incoming"));
-      await restic("volume-write", to, [
-        "restore",
-        snapshot,
-        "--target",
-        parent,
-        "--sparse",
-        "--verify",
-        "--no-lock",
-      ]);
+      await restic("volume-write", to, [...buildRestoreArguments(copy, parent), "--verify"]);
       return { detail: "verified" };
     });
   } catch (error) {
