@@ -11,6 +11,7 @@ export const volumesShape = z.object({
       disk: z.string().meta({ description: "ID of the data disk that it was read from" }),
       snapshot: z.string().meta({ description: "ID of its restic snapshot" }),
       bytes: z.int(),
+      diskBytes: z.int().optional().meta({ description: "Space that it took on the disk" }),
       files: z.int(),
       hook: z.boolean().meta({ description: "A pod's backup command ran for it" }),
     }),
@@ -22,6 +23,10 @@ export const volumesShape = z.object({
     .array(z.object({ claim, storageClass: z.string() }))
     .meta({ description: "Volumes of other storage classes, which backups never hold" }),
   disks: z.array(z.string()).meta({ description: "IDs of the data disks that were backed up completely" }),
+  restored: z
+    .array(z.string())
+    .optional()
+    .meta({ description: "IDs of the snapshots that had been restored to those disks" }),
 });
 
 /** The volumes that a backup holds, and those that it does not. */

@@ -34,19 +34,19 @@ export function findExpired(
 
 /**
  * The claims of which this backup may hold the last copy: no newer backup has read them from the same disk, or has found
- * them gone from it. A claim of the same name on another disk does not count, because it may have started empty.
- * Nor does a backup that may lack the claim, which could have moved to a node that failed.
+ * them gone from it. Another disk counts only if this copy was restored to it, because the claim may have started empty.
+ * A backup that may lack the claim does not count, because the claim may have moved to a node that failed.
  */
 export function findLastCopies(
   { taken, volumes }: StoredBackup,
   backups: readonly StoredBackup[],
 ): readonly string[] {
   const newer = backups.flatMap((other) => (other.taken > taken ? (other.volumes ?? []) : []));
-  const isSuperseded = ({ claim, disk }: HeldVolume) =>
-    newer.some(({ disks, held, missing }) => {
+  const isSuperseded = ({ claim, disk, snapshot }: HeldVolume) =>
+    newer.some(({ disks, held, missing, restored = [] }) => {
       const copy = held.find((one) => one.claim === claim);
       if (copy === undefined && missing.some((gap) => (gap.claim ?? claim) === claim)) return false;
-      return disks.includes(disk) || copy?.disk === disk;
+      return disks.includes(disk) || copy?.disk === disk || restored.includes(snapshot);
     });
   return (volumes?.held ?? []).filter((volume) => !isSuperseded(volume)).map(({ claim }) => claim);
 }

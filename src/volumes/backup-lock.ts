@@ -1,22 +1,40 @@
 import { randomUUID } from "node:crypto";
 import { createInterface } from "node:readline";
 import { CastleError } from "../errors/castle-error.ts";
-import { isFailure } from "../errors/failure.ts";
+import { ignoreFailure, isFailure } from "../errors/failure.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import type { Exec } from "../kubernetes/pod-exec.ts";
 import { STORAGE_NAMESPACE } from "./layout.ts";
-import { assertSucceeded, openInMover } from "./mover.ts";
+import { assertSucceeded, openInMover, runInMover } from "./mover.ts";
 
 export interface LockedDisks {
-  readonly disks: readonly { readonly node: string; readonly disk: string }[];
+  readonly disks: readonly {
+    readonly node: string;
+    readonly disk: string;
+    readonly restored: readonly string[];
+  }[];
   readonly unreachable: readonly { readonly node: string; readonly reason: string }[];
   release(): void;
 }
 
 const LOCK = { namespace: STORAGE_NAMESPACE, name: "backup" };
 
-/** Prints the disk's ID and waits. The ID is the target of a link, which takes no block and so fits on a full disk. */
-const HOLD = `[ -L disk-id ] || ln -s "$1" disk-id || true; readlink disk-id || echo "$1"; cat`;
+/**
+ * Prints the disk's ID and the snapshots that were restored to it, and waits. The ID is the target of a link, which
+ * takes no block and so fits on a full disk.
+ */
+const HOLD = `[ -L disk-id ] || ln -s "$1" disk-id || true; echo $(readlink disk-id || echo "$1") $(ls restored 2>/dev/null); cat`;
+
+/** Lets later backups of this disk take the place of the snapshot. If this fails, its backup only stays longer. */
+export async function markRestored(
+  api: KubernetesApi,
+  node: string,
+  snapshot: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const script = 'mkdir -p restored; : >"restored/$1"';
+  await runInMover(api, { node, script, args: [snapshot], signal }).catch(ignoreFailure);
+}
 
 /**
  * Excludes other backups, whose hooks and pruning would interfere. A lock ends with its connection.
@@ -38,7 +56,10 @@ export async function lockDisks(
       held.push(exec);
       const line = await createInterface({ input: exec.stdout })[Symbol.asyncIterator]().next();
       if (line.done === true) assertSucceeded(node, await exec.finished);
-      else disks.push({ node, disk: line.value });
+      else {
+        const [disk = "", ...restored] = line.value.split(" ");
+        disks.push({ node, disk, restored });
+      }
     } catch (error) {
       if (!isFailure(error) || error.code === "volume/busy") {
         release();

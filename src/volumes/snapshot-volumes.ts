@@ -3,7 +3,7 @@ import type { BackupVolumes, HeldVolume } from "../backup/contents.ts";
 import { isFailure } from "../errors/failure.ts";
 import { formatBytes } from "../support/format.ts";
 import { groupByHooks, listHooks, withHooks } from "./backup-hooks.ts";
-import { type Inventory, readInventory } from "./inventory.ts";
+import { type Inventory, readInventory, type VolumeFolder } from "./inventory.ts";
 import { formatClaim, type VolumeLocation, volumePath } from "./layout.ts";
 import { listPersistentVolumes } from "./persistent-volumes.ts";
 import { BACKUP_TAG, prepareRepository, type RepositorySession, runLocking } from "./repository-upkeep.ts";
@@ -26,7 +26,7 @@ export async function snapshotVolumes(run: SnapshotRun): Promise<Snapshots> {
   if (disks.length === 0) return { held: [], missing: [...unreachable] };
   const bound = await listPersistentVolumes(api, signal);
   const { sources, missing } = selectSources(
-    await readInventory(api, { nodes: disks.map(({ node }) => node), signal }),
+    await readInventory(api, { nodes: disks.map(({ node }) => node), measure: true, signal }),
     bound,
     unreachable,
   );
@@ -53,7 +53,7 @@ export function selectSources(
   bound: readonly VolumeLocation[],
   unreachable: SnapshotRun["unreachable"],
 ) {
-  const sources = new Map<string, VolumeLocation>();
+  const sources = new Map<string, VolumeFolder>();
   const unread = [...unreachable, ...unreadable.map(({ node, error }) => ({ node, reason: error.message }))];
   const missing: Snapshots["missing"] = [...unread];
   const boundNodes = new Map(bound.map(({ claim, node }) => [formatClaim(claim), node]));
@@ -88,7 +88,7 @@ export function selectSources(
 async function snapshotDisk(
   run: SnapshotRun,
   { node, disk }: Pick<HeldVolume, "node" | "disk">,
-  sources: readonly VolumeLocation[],
+  sources: readonly VolumeFolder[],
   { held, missing }: Snapshots,
 ): Promise<void> {
   const { api, signal } = run;
@@ -117,7 +117,7 @@ const summaryShape = z.object({
   total_files_processed: z.int(),
 });
 
-async function takeSnapshot(run: SnapshotRun, { claim, node }: VolumeLocation) {
+async function takeSnapshot(run: SnapshotRun, { claim, node, bytes }: VolumeFolder) {
   const name = formatClaim(claim);
   // restic finds the previous snapshot by host and path, which do not depend on the node.
   const labels = [
@@ -139,6 +139,7 @@ async function takeSnapshot(run: SnapshotRun, { claim, node }: VolumeLocation) {
     claim: name,
     snapshot: summary.snapshot_id,
     bytes: summary.total_bytes_processed,
+    diskBytes: bytes,
     files: summary.total_files_processed,
   };
 }

@@ -108,11 +108,10 @@ function backUpVolumes(
     const lost = held.find(({ snapshot }) => !stored.includes(snapshot));
     if (lost !== undefined)
       throw damagedRepositoryError(session.repository, `it lacks the new snapshot of ${lost.claim}`);
-    const disks = session.disks.flatMap(({ node, disk }) =>
-      missing.some((one) => one.node === node) ? [] : disk,
-    );
+    const complete = session.disks.filter(({ node }) => missing.every((one) => one.node !== node));
+    const disks = complete.map(({ disk }) => disk);
     return {
-      volumes: { held, missing, disks },
+      volumes: { held, missing, disks, restored: complete.flatMap(({ restored }) => restored) },
       detail: summarizeVolumes({ held, missing }),
       incomplete: missing.length > 0,
     };

@@ -13,6 +13,7 @@ import * as podExec from "../../src/kubernetes/pod-exec.ts";
 import { run } from "../../src/support/run.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { groupByHooks, type Hook, withHooks } from "../../src/volumes/backup-hooks.ts";
+import { markRestored } from "../../src/volumes/backup-lock.ts";
 import { DISK_PATH } from "../../src/volumes/layout.ts";
 import * as mover from "../../src/volumes/mover.ts";
 import {
@@ -135,7 +136,7 @@ describe("volumes in a folder", { timeout: 120_000 }, () => {
   });
 
   it("keep their last copy while their node is off, and when they start empty on a new disk", async () => {
-    await backUp();
+    const first = await backUp();
     await rename(join(root, "w1"), join(root, "lost"));
     const incomplete = await backUp();
     expect(incomplete).toMatchObject({
@@ -150,6 +151,10 @@ describe("volumes in a folder", { timeout: 120_000 }, () => {
       volumes: { missing: [{ claim: "shop/files" }] },
     });
     expect(await listIds(repository, "snapshots")).toHaveLength(2);
+
+    await rm(join(root, "w1/incoming"), { recursive: true });
+    await markRestored(api, "w1", first.volumes?.held[0]?.snapshot ?? "", signal);
+    expect((await backUp()).removed).toContain(first.name);
   });
 
   it("give their key back to a store that lacks it, which never gets a wrong one", async () => {

@@ -112,8 +112,14 @@ it.each(["incoming", "replaced"] as const)(
   },
 );
 
+const source = { claim: "shop/db", node: "oak", disk: "", snapshot: "", bytes: 10, files: 1, hook: false };
+
 it("a restore that was killed after its renames needs no room for a third copy", () => {
-  const source = { claim: "shop/db", node: "oak", disk: "", snapshot: "", bytes: 10, files: 1, hook: false };
   expect(planOneRestore(build({ oak: ["volumes", "replaced"] }, {}, 0), source).action).toBe("replaced");
   expect(() => planOneRestore(build({ oak: ["replaced"] }, {}, 0), source)).toThrow("free");
+});
+
+it("a sparse volume needs only the room that it took", () => {
+  const sparse = { ...source, bytes: 90, diskBytes: 10 };
+  expect(planOneRestore(build({ oak: ["volumes"] }), sparse).action).toBe("replaced");
 });

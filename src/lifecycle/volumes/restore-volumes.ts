@@ -4,6 +4,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import { formatBytes } from "../../support/format.ts";
+import { markRestored } from "../../volumes/backup-lock.ts";
 import type { Disk } from "../../volumes/inventory.ts";
 import { volumePath } from "../../volumes/layout.ts";
 import { diskFullError } from "../../volumes/mover.ts";
@@ -43,11 +44,12 @@ export function planOneRestore(overview: Overview, source: HeldVolume): VolumeRe
   if (unreadable !== undefined && !(isBoundThere && restore.action === "replaced")) throw unreadable.error;
   const leftovers = [...selectByClaim(disk.incoming, restore.claim), ...listOutdated([disk], restore)];
   const free = leftovers.reduce((sum, { bytes = 0 }) => sum + bytes, disk.freeBytes);
-  // A volume that is larger than its whole disk has holes or hard links, so its size says nothing.
-  if (source.bytes > free && source.bytes <= disk.sizeBytes)
+  // Holes and hard links take no space.
+  const needed = Math.min(source.bytes, source.diskBytes ?? Infinity);
+  if (needed > free)
     throw diskFullError(
       disk.node,
-      `has ${formatBytes(free)} free, and the backup of ${source.claim} needs ${formatBytes(source.bytes)}`,
+      `has ${formatBytes(free)} free, and the backup of ${source.claim} needs ${formatBytes(needed)}`,
     );
   return restore;
 }
@@ -67,7 +69,7 @@ export async function restoreOneVolume(session: RestoreSession, restore: VolumeR
   await discardOnFailure(session, [restore], async () => {
     await download(session, restore);
     await withWorkloadsStopped(session, { claims: [restore.claim], command }, () =>
-      swapIncoming(api, restore, signal),
+      putInPlace(session, restore),
     );
   });
   await removeLeftovers(session, [restore]);
@@ -81,7 +83,7 @@ export async function restoreAllVolumes(
   session: RestoreSession,
   plan: readonly VolumeRestore[],
 ): Promise<void> {
-  const { api, command, disks, signal } = session;
+  const { command, disks } = session;
   const replaced = plan.filter(({ action }) => action === "replaced");
   const fillDisk = async (disk: Disk) => {
     const errors: unknown[] = [];
@@ -100,7 +102,7 @@ export async function restoreAllVolumes(
     discardOnFailure(session, plan, async () => {
       const errors = (await Promise.all(disks.map(fillDisk))).flat();
       if (errors.length > 0) throw errors[0];
-      for (const restore of replaced) await swapIncoming(api, restore, signal);
+      for (const restore of replaced) await putInPlace(session, restore);
     }),
   );
   await removeLeftovers(
@@ -113,7 +115,12 @@ async function fillVolume(session: RestoreSession, restore: VolumeRestore): Prom
   const { api, signal } = session;
   if (restore.action === "kept") return reinstateReplaced(api, restore, signal);
   await download(session, restore);
-  if (restore.action === "restored") await swapIncoming(api, restore, signal);
+  if (restore.action === "restored") await putInPlace(session, restore);
+}
+
+async function putInPlace({ api, signal }: VolumeAccess, restore: VolumeRestore): Promise<void> {
+  await swapIncoming(api, restore, signal);
+  await markRestored(api, restore.node, restore.source.snapshot, signal);
 }
 
 async function download(
