@@ -59,8 +59,8 @@ export function judgeRestored(
   failing: readonly CheckResult[],
 ): boolean {
   const excused = failing.filter(({ id }) => id === "backup-age" && castle.backup?.schedule !== undefined);
-  for (const { object, message, fix } of excused.flatMap(({ findings }) => findings))
-    report({ type: "warning", message: `${object}: ${message}`, hint: fix });
+  for (const { object, message } of excused.flatMap(({ findings }) => findings))
+    report({ type: "warning", message: `${object}: ${message}`, hint: "castle backup --prove" });
   return failing.length === excused.length;
 }
 
