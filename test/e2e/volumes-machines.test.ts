@@ -120,6 +120,7 @@ describe.skipIf(!canRunLab)("a database keeps every acknowledged row", () => {
       missing: [],
       foreign: [{ claim: "default/photos" }],
     });
+    expect((await castle.try("down", "--delete-volumes")).stderr).toContain(CLAIM);
     await castle.run("down", "--delete-volumes", "--yes");
     for (const name of [".castle", `${castle.name}.secrets.age`])
       await rm(join(castle.folder, name), { recursive: true });
@@ -127,7 +128,7 @@ describe.skipIf(!canRunLab)("a database keeps every acknowledged row", () => {
     const restore = ["restore", backup?.name ?? "", "--allow-old", "--yes"];
     expect(await killCommand(castle, restore, "started storage")).toMatchObject({ at: "started storage" });
     expect((await castle.try("up")).stderr).toContain("castle restore");
-    expect(await castle.try(...restore)).toMatchObject({ stdout: expect.stringContaining("is restored") });
+    await castle.run(...restore);
 
     const rows = [...database.acknowledged];
     await database.expectIntact();

@@ -66,7 +66,8 @@ export class Database {
   /** Commits one row after another while the action runs, or until the server is gone. */
   async whileWriting<T>(action: () => Promise<T>): Promise<T> {
     const script = String.raw`printf '%s\n' 'insert into rows default values returning id \watch 0.02' | psql -qAt`;
-    const client = this.castle.start("kubectl", "--", ...EXEC, script);
+    // Unlike castle, timeout passes a signal on to kubectl.
+    const client = this.castle.startWithTimeout(1200, "kubectl", "--", ...EXEC, script);
     const before = this.acknowledged.length;
     const lines = createInterface({ input: client.stdout }).on("line", (line) => {
       if (/^[\da-f-]{36}$/.test(line)) this.acknowledged.push(line);
