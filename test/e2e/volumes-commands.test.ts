@@ -89,7 +89,9 @@ describe.skipIf(!canRunLab)("the volume of a database", () => {
   });
 
   it("stays as it is if the disk has no room for the restore", async () => {
-    await database.shell("fallocate -l $(($(df --output=avail /data | tail -1) - 20000))K /data/filler");
+    await database.shell(
+      "head -c $(($(df --output=avail /data | tail -1) - 20000))K /dev/zero >/data/filler",
+    );
     await expectError("volume/disk-full", ...RESTORE);
     const { checks } = documents.CastleHealth.parse(
       JSON.parse((await castle.try("health", "-o", "json")).stdout),
