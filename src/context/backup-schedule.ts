@@ -67,7 +67,9 @@ async function updateSchedule(
     report,
   } = run;
   if (backup?.schedule === undefined && (await store.get("backup-credentials")) === undefined) return;
-  await withClusterAccess(run, async (cluster) => {
+  const { castle, text: spec } = SPEC_EDITORS.has(verb) ? await readAgain(context) : context;
+  const edited = { ...run, castle, infrastructure: run.infrastructure.of(castle) };
+  await withClusterAccess(edited, async (cluster) => {
     const api = requireApi(name, cluster.api);
     if (backup?.schedule === undefined) {
       if (await withApiRetry(run, () => removeSchedule(run, api)))
@@ -76,14 +78,13 @@ async function updateSchedule(
     }
     await runStep(report, STEP, async () => {
       await assertNothingUnfinished(run);
-      const { castle, text: spec } = SPEC_EDITORS.has(verb) ? await readAgain(context) : context;
       const access = checked ?? (await resolveAccess(context, store));
       const identity = await loadUserIdentity(context);
       const place = { storage: openBackupStorage(addAccess(context, access)), castle: name };
       const volumesKey =
         listStorageNodes(castle).length === 0 ? undefined : await ensureVolumesKey(store, place, identity);
       const inputs = { spec, recipient: await deriveRecipient(identity), access, volumesKey };
-      await withApiRetry(run, () => installSchedule({ ...run, castle }, api, inputs));
+      await withApiRetry(run, () => installSchedule(edited, api, inputs));
       return { detail: `"${backup.schedule}" UTC to ${backup.to}` };
     });
   });
