@@ -1,3 +1,4 @@
+import { watch } from "node:fs";
 import { readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
@@ -11,6 +12,7 @@ import { testTeardown } from "./test-teardown.ts";
 import { CLAIM, Database, THREE_NODES } from "./volumes/database.ts";
 
 const NAME = "t-volumes";
+const REPOSITORY = `${NAME}.backups/${NAME}.volumes`;
 const RESTORE = ["volumes", "restore", CLAIM, "--yes"];
 
 describe.skipIf(!canRunLab)("the volume of a database", () => {
@@ -74,7 +76,7 @@ describe.skipIf(!canRunLab)("the volume of a database", () => {
   });
 
   it("stays as it is if a pack of the backup is damaged", async () => {
-    const folder = join(castle.folder, `${NAME}.backups`, `${NAME}.volumes`, "data");
+    const folder = join(castle.folder, REPOSITORY, "data");
     const paths = (await readdir(folder, { recursive: true })).filter((path) => path.includes("/"));
     const packs = await Promise.all(
       paths.map(async (path) => ({ path, bytes: await readFile(join(folder, path)) })),
@@ -106,9 +108,21 @@ describe.skipIf(!canRunLab)("the volume of a database", () => {
     await expectStateOfBackup();
   });
 
-  it("is backed up despite a kill at every step, and never stays frozen", async () => {
-    const moments = await killAtEveryStep(castle, ["backup", "--keep=1"], () => database.insert());
-    expect(moments).toContain("started backup-volumes");
+  it("is backed up despite kills, and never stays frozen", async () => {
+    // restic takes its lock while the database is frozen.
+    const locks = watch(join(castle.folder, REPOSITORY, "locks"));
+    const reading = castle.start("backup");
+    locks.on("change", () => reading.kill("SIGKILL"));
+    expect((await reading).signal).toBe("SIGKILL");
+    locks.close();
+    await database.insert();
+    for (const step of ["Volumes backed up", "Backup kept", "Unused volume snapshots"]) {
+      const backup = castle.start("backup", "--keep=1");
+      backup.stderr.on("data", (text) => String(text).includes(step) && backup.kill("SIGKILL"));
+      expect((await backup).signal).toBe("SIGKILL");
+      await database.insert();
+    }
+    await castle.run("backup", "--keep=1");
     await castle.run("volumes", "restic", "--", "check", "--read-data", "--no-lock");
   });
 
