@@ -143,7 +143,7 @@ function attach(socket: Duplex, command: PodCommand): Exec {
 }
 
 function frame(channel: number, content: Buffer): Buffer {
-  return clientFrame(Buffer.concat([Buffer.of(channel), content]));
+  return clientFrame(Buffer.of(channel), content);
 }
 
 function createInput(socket: Duplex): Writable {

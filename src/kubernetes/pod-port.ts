@@ -62,7 +62,7 @@ class PodPortStream extends Duplex {
   override _read(): void {}
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {
-    this.#socket.write(clientFrame(Buffer.concat([Buffer.from([DATA_CHANNEL]), chunk])), done);
+    this.#socket.write(clientFrame(Buffer.of(DATA_CHANNEL), chunk), done);
   }
 
   override _destroy(error: Error | null, done: (error?: Error | null) => void): void {

@@ -11,19 +11,20 @@ export interface Frame {
 }
 
 /** One whole binary message from a client, whose bytes RFC 6455, section 5.3, wants masked. */
-export function clientFrame(payload: Buffer): Buffer {
-  if (payload.length > 0xffff) throw new RangeError(`a message of ${payload.length} bytes is too long`);
+export function clientFrame(...parts: readonly Buffer[]): Buffer {
+  const length = parts.reduce((sum, part) => sum + part.length, 0);
+  if (length > 0xffff) throw new RangeError(`a message of ${length} bytes is too long`);
   const header =
-    payload.length < 126
-      ? Buffer.from([BINARY, MASKED | payload.length])
-      : Buffer.from([BINARY, MASKED | 126, payload.length >> 8, payload.length & 0xff]);
-  // Word by word, because whole volumes pass through here. The first word is the mask.
-  const words = new Int32Array(1 + Math.ceil(payload.length / 4));
-  const bytes = Buffer.from(words.buffer, 0, 4 + payload.length);
-  payload.copy(bytes, 4);
+    length < 126 ? [BINARY, MASKED | length] : [BINARY, MASKED | 126, length >> 8, length & 0xff];
+  // One copy, masked word by word, because whole volumes pass through here. Header and mask take a word each.
+  const words = new Int32Array(2 + Math.ceil(length / 4));
+  const bytes = Buffer.from(words.buffer);
+  let end = 8;
+  for (const part of parts) end += part.copy(bytes, end);
   const mask = randomInt(2 ** 32) | 0;
-  for (let at = 0; at < words.length; at += 1) words[at] = (words[at] ?? 0) ^ mask;
-  return Buffer.concat([header, bytes]);
+  for (let at = 1; at < words.length; at += 1) words[at] = (words[at] ?? 0) ^ mask;
+  bytes.set(header, 4 - header.length);
+  return bytes.subarray(4 - header.length, end);
 }
 
 /** Takes apart what a server sends, in whatever pieces it comes; a server masks nothing. */
