@@ -14,6 +14,7 @@ export interface Suite {
 
 const BARE = ["machines"] as const;
 const PLATFORM = ["machines", "platform"] as const;
+const STORAGE = [...PLATFORM, "storage"] as const;
 const FLUX = ["source-controller", "kustomize-controller", "helm-controller"];
 const API_SERVER = ["etcd", "kube-apiserver"];
 
@@ -28,7 +29,7 @@ export const coreSuite: Suite = {
     "test/e2e/castle",
   ],
   covers: ["**"],
-  sets: [...PLATFORM, "storage"],
+  sets: STORAGE,
   parts: [...API_SERVER, "etcdctl"],
 };
 
@@ -50,11 +51,10 @@ const regularSuites: readonly Suite[] = [
     covers: [
       "src/lab/*",
       "src/lab/{daemon,lan,machine,uplink}/**",
-      "src/parts/**",
+      "{parts,src/parts}/**",
       "src/cli/commands/{lab/*,parts.*}",
       "src/cli/prerequisites.ts",
       "src/context/{lab,lab-uplink,parts}.ts",
-      "parts/**",
     ],
     sets: BARE,
     parts: ["pebble"],
@@ -152,8 +152,7 @@ const regularSuites: readonly Suite[] = [
     name: "pools",
     tests: ["test/e2e/pools"],
     covers: [
-      "src/spec/edit/**",
-      "src/lifecycle/nodes/**",
+      "src/{spec/edit,lifecycle/nodes}/**",
       "src/lifecycle/up/labels-and-taints.ts",
       "src/lifecycle/infrastructure/ledger/unlisted-machines.ts",
     ],
@@ -174,8 +173,7 @@ const regularSuites: readonly Suite[] = [
     name: "backup",
     tests: ["test/contract/{backup-snapshot,dead-webhooks}", "test/e2e/{backup,restore-platform}"],
     covers: [
-      "src/backup/**",
-      "src/lifecycle/{backup,lock}/**",
+      "src/{backup,lifecycle/backup,lifecycle/lock}/**",
       "src/cli/commands/{backup,restore}.*",
       "src/cli/throwaway-castle.ts",
       "src/context/backups.ts",
@@ -187,7 +185,7 @@ const regularSuites: readonly Suite[] = [
     name: "volumes",
     tests: ["test/contract/{released-backups,storage-class,*volume*}", "test/e2e/volumes*"],
     covers: ["src/{volumes,agent,backup,lifecycle/volumes}/**", "src/cli/commands/volumes*"],
-    sets: [...PLATFORM, "storage"],
+    sets: STORAGE,
     parts: [...API_SERVER, "restic"],
   },
   {
@@ -308,7 +306,7 @@ export const longSuites: readonly Suite[] = [
     covers: ["src/{spec,secrets,backup,platform,infra}/**", "src/versions.ts"],
     sets: PLATFORM,
   },
-  { name: "long-bench", tests: ["test/long/bench"], covers: ["bench/**"], sets: [...PLATFORM, "storage"] },
+  { name: "long-bench", tests: ["test/long/bench"], covers: ["bench/**"], sets: STORAGE },
 ];
 
 /** Every test file belongs to exactly one of them. */
