@@ -43,7 +43,7 @@ it.each(suites)(
 it.each([
   [[], ""],
   [["README.md", ".ci/run"], "core"],
-  [["src/backup/retention.ts"], "core backup"],
+  [["src/backup/retention.ts"], "core backup volumes"],
   [["src/backup/retention.test.ts"], "core"],
   [["src/infra/deleted.ts", "dashboard/app.tsx"], "core infra doctor"],
   [["src/cli/commands/ghosts.run.ts"], "core nodes"],

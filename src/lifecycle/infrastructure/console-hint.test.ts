@@ -16,7 +16,7 @@ const LAB_ONLY = [
   /^lab\//,
   /^cli\/(?:commands|documents)\/lab\b/,
   /^context\/lab\.ts/,
-  /\/(?:console-hint|missing-workloads|watch-consoles|render\.run|app\.run|diseases\/image-pull)\.ts/,
+  /\/(?:console-hint|missing-workloads|watch-consoles|render\.run|app\.run|down\.run|diseases\/image-pull)\.ts/,
 ];
 
 it("no message that a rack can reach suggests castle lab", () => {
