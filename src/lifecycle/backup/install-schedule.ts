@@ -8,7 +8,7 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { applyObjects } from "../../kubernetes/apply.ts";
 import { OWN_LABELS } from "../../kubernetes/castle-secrets.ts";
 import type { KubernetesObject } from "../../kubernetes/object.ts";
-import { readIfExists, readResource, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+import { readIfExists, readResource, changeIfExists } from "../../kubernetes/read-resource.ts";
 import { Resources } from "../../kubernetes/resources.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
@@ -58,7 +58,7 @@ export async function installSchedule(
   const installed = await readAnnotations(api, signal);
   // A restored etcd has the Jobs of another time, including the unfinished one that took the backup.
   if (installed !== undefined && !settings.machineIds.some((id) => installed[MACHINES]?.includes(id))) {
-    await deletePath(api, CRON_JOB_PATH, signal);
+    await changeIfExists(api, { method: "DELETE", path: CRON_JOB_PATH, signal });
   }
   const secret = await buildSecret(run, { ...inputs, settings, bundle }, installed?.[INPUTS]);
   const schedule = buildSchedule(castle, await loadAgent("backup"));
@@ -74,7 +74,7 @@ export async function removeSchedule(
 ): Promise<boolean> {
   // A store cannot delete.
   await store.put({ "backup-credentials": new Secret("{}") });
-  await deletePath(api, CRON_JOB_PATH, signal);
+  await changeIfExists(api, { method: "DELETE", path: CRON_JOB_PATH, signal });
   if ((await readAnnotations(api, signal)) === undefined) return false;
   const schedule = buildSchedule(castle, await loadAgent("backup"));
   // The Secret goes last, so that the next run finishes an interrupted removal.
@@ -171,10 +171,6 @@ async function deleteObjects(
   signal: AbortSignal,
 ): Promise<void> {
   const resources = new Resources(api);
-  for (const object of objects) await deletePath(api, await resources.path(object, signal), signal);
-}
-
-async function deletePath(api: KubernetesApi, path: string, signal: AbortSignal): Promise<void> {
-  const response = await api.call({ method: "DELETE", path, signal });
-  if (response.status >= 300 && response.status !== 404) throw unexpectedResponseError(path, response);
+  for (const object of objects)
+    await changeIfExists(api, { method: "DELETE", path: await resources.path(object, signal), signal });
 }

@@ -3,7 +3,7 @@ import { ownershipTag } from "../../infra/ownership.ts";
 import { withProxmox } from "../../infra/proxmox-client.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { readResource, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+import { readResource, changeIfExists } from "../../kubernetes/read-resource.ts";
 import { PROXMOX_DRIVER } from "../../volumes/foreign.ts";
 import type { CastleRun } from "../castle-run.ts";
 
@@ -51,7 +51,6 @@ export async function deleteCsiAttachments(api: KubernetesApi, signal: AbortSign
   const path = "/apis/storage.k8s.io/v1/volumeattachments";
   const { items } = await readResource(api, { path, shape: attachmentsShape, signal });
   for (const { metadata } of items.filter(({ spec }) => spec.attacher === PROXMOX_DRIVER)) {
-    const response = await api.call({ method: "DELETE", path: `${path}/${metadata.name}`, signal });
-    if (response.status >= 300 && response.status !== 404) throw unexpectedResponseError(path, response);
+    await changeIfExists(api, { method: "DELETE", path: `${path}/${metadata.name}`, signal });
   }
 }
