@@ -7,6 +7,7 @@ import type { Castle } from "../spec/castle.ts";
 import { minorOf } from "../spec/versions.ts";
 import { run } from "../support/run.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
+import { isOlder } from "../support/version.ts";
 import type { CastleContext, HostContext } from "./context.ts";
 import { needsProviderPart, openCastleParts, openParts, provideProgram } from "./parts.ts";
 
@@ -43,8 +44,7 @@ export async function hasHelm({ signal }: HostContext): Promise<boolean> {
 /** restic 0.18 or later, from PATH or from the parts. @throws CastleError parts/missing */
 export async function findRestic(context: HostContext): Promise<string> {
   const found = await run("restic", ["version"], { signal: context.signal }).catch(ignoreFailure);
-  const [, major, minor] = /^restic (\d+)\.(\d+)/.exec(found?.stdout ?? "") ?? [];
-  return Number(major) > 0 || Number(minor) >= 18 ? "restic" : provideProgram(context, "restic");
+  return isOlder(found?.stdout ?? "", "0.18") ? provideProgram(context, "restic") : "restic";
 }
 
 /** A kubectl within one minor version of the API server. Another one on PATH is the last resort. */

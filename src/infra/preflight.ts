@@ -20,6 +20,7 @@ import { type Disk, listCards, listDisks } from "./virtual-machine.ts";
 import { findStorageFaults } from "./storage/faults.ts";
 import { readDiskInventory } from "./storage/inventory.ts";
 import { specifyStorageDisk } from "./storage/disk.ts";
+import { isOlder } from "../support/version.ts";
 
 /** What stands in the way of creating the castle's machines. */
 export interface PreflightFault {
@@ -188,8 +189,7 @@ interface HostResources {
 }
 
 function versionFaults(version: string): readonly PreflightFault[] {
-  const [major = 0, minor = 0] = version.split(/[.-]/).map(Number);
-  if (major > 8 || (major === 8 && minor >= 4)) return [];
+  if (!isOlder(version, "8.4")) return [];
   const message = `Proxmox VE ${version} cannot import disk images over its API, expected 8.4 or newer`;
   return [{ message, hint: "upgrade the hosts: apt update && apt full-upgrade" }];
 }

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { run } from "../support/run.ts";
+import { isOlder } from "../support/version.ts";
 import { terraformMissingError } from "./terraform-process.ts";
 
 export interface TerraformProgram {
@@ -12,7 +13,7 @@ export interface TerraformProgram {
 const Version = z.object({ terraform_version: z.string() });
 
 /** Import blocks, by which lost state is rebuilt, came with 1.5, the JSON messages of init with 1.9. */
-const OLDEST = [1, 6] as const;
+const OLDEST = "1.6";
 
 /**
  * The first of terraform and tofu on PATH that is new enough.
@@ -23,10 +24,9 @@ export async function locateTerraform(signal?: AbortSignal): Promise<TerraformPr
   for (const command of ["terraform", "tofu"] as const) {
     const version = await versionOf(command, signal);
     if (version === undefined) continue;
-    const [major = 0, minor = 0] = version.split(".").map(Number);
-    if (major > OLDEST[0] || (major === OLDEST[0] && minor >= OLDEST[1])) return { command, version };
+    if (!isOlder(version, OLDEST)) return { command, version };
     error = new CastleError("infra/terraform-missing", {
-      message: `${command} ${version} is too old, expected ${OLDEST.join(".")} or newer`,
+      message: `${command} ${version} is too old, expected ${OLDEST} or newer`,
       hint: "install a newer Terraform, or pass --install-tools to up or plan to download OpenTofu",
     });
   }

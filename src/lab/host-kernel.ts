@@ -8,6 +8,7 @@ import { versions } from "../versions.ts";
 import { kernelFeatures } from "./lan/kernel.ts";
 import { CGROUP_ROOT } from "./machine/cgroup.ts";
 import { talosReleases } from "../parts/releases.ts";
+import { isOlder } from "../support/version.ts";
 
 /** The kernel that the nodes of a lab share with their host. */
 export interface HostKernel {
@@ -36,9 +37,7 @@ function findOldestLinux(talos: string): string {
 }
 
 function canBoot(talos: string, { release }: HostKernel): boolean {
-  const [major = 0, minor = 0] = release.split(/\D/).map(Number);
-  const [oldestMajor = 0, oldestMinor = 0] = findOldestLinux(talos).split(".").map(Number);
-  return major === oldestMajor ? minor >= oldestMinor : major > oldestMajor;
+  return !isOlder(release, findOldestLinux(talos));
 }
 
 /** The newest versions that a lab can run on this host. The usual defaults if it can run none. */

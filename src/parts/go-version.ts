@@ -2,6 +2,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { ignoreFailure } from "../errors/failure.ts";
 import { run } from "../support/run.ts";
+import { isOlder } from "../support/version.ts";
 import type { ToolRequirement } from "./tool-requirements.ts";
 
 /** The newest Go that one of these files with pins requires in its `go` line, as 1.26.0. */
@@ -10,7 +11,7 @@ export async function requiredGoVersion(modules: string, files: Iterable<string>
   for (const file of files) {
     const text = await readFile(join(modules, file), "utf8");
     const version = /^go (\d+\.\d+(?:\.\d+)?)/m.exec(text)?.[1];
-    if (version !== undefined && rank(version) > rank(wanted)) wanted = version;
+    if (version !== undefined && isOlder(wanted, version)) wanted = version;
   }
   return wanted;
 }
@@ -25,15 +26,8 @@ export function goRequirement(wanted: string): ToolRequirement {
         ignoreFailure,
       );
       if (result === undefined) return false;
-      // GOVERSION is go1.26.8 or go1.27rc1; a build from source says "devel go1.27-COMMIT".
-      const version = /go(\d+(?:\.\d+)*)/.exec(result.stdout)?.[1] ?? "0";
-      return rank(version) >= rank(wanted) || result.stdout;
+      return !isOlder(result.stdout, wanted) || result.stdout;
     },
     hint: `install Go ${wanted} or newer from go.dev/dl`,
   };
-}
-
-function rank(version: string): number {
-  const [major = 0, minor = 0, patch = 0] = version.split(".").map(Number);
-  return major * 1_000_000 + minor * 1000 + patch;
 }

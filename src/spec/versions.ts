@@ -1,4 +1,5 @@
 import { kubernetesReleases, versions } from "../versions.ts";
+import { parseVersion } from "../support/version.ts";
 
 /** What castle was built and measured with; the defaults of a spec. */
 export const DEFAULT_TALOS = versions.talos;
@@ -48,9 +49,7 @@ export function runsKubernetes(talos: string, kubernetes: string): boolean {
 
 /** Major and minor of v1.34.4; undefined when the text is not a version. */
 export function majorMinor(version: string): { readonly major: number; readonly minor: number } | undefined {
-  if (!versionPattern.test(version)) return undefined;
-  const [major, minor] = version.slice(1).split(".").map(Number);
-  return major === undefined || minor === undefined ? undefined : { major, minor };
+  return versionPattern.test(version) ? parseVersion(version) : undefined;
 }
 
 /** The minor version of a valid 1.x version: 34 of v1.34.4. */

@@ -4,6 +4,7 @@ import type { Manifest } from "../manifests/manifest.ts";
 import { podTemplates } from "../manifests/pods.ts";
 import { editCommand } from "../remedy.ts";
 import { objectName } from "../manifests/manifest.ts";
+import { parseVersion } from "../../support/version.ts";
 
 /** How many minors behind the API server Kubernetes supports: its version skew policy. */
 const MAX_MINORS_BEHIND = 3;
@@ -67,13 +68,8 @@ function diagnoseNode(manifest: Manifest, server: string): DiagnosisBody[] {
 }
 
 function describeSkew(version: string, server: string): string | undefined {
-  const [one, other] = [parseMinor(version), parseMinor(server)];
+  const [one, other] = [parseVersion(version)?.minor, parseVersion(server)?.minor];
   if (one === undefined || other === undefined) return undefined;
   if (one > other) return "is newer than";
   return other - one > MAX_MINORS_BEHIND ? `is ${other - one} minors older than` : undefined;
-}
-
-function parseMinor(version: string): number | undefined {
-  const found = /^v?1\.(\d+)/.exec(version)?.[1];
-  return found === undefined ? undefined : Number(found);
 }

@@ -24,6 +24,7 @@ import { NodeClients } from "../infrastructure/node-clients.ts";
 import type { StatusSources } from "../nodes/status.ts";
 import { type NodeAnswers, queryNode, readLog } from "./query-node.ts";
 import { TimeBudget } from "./time-budget.ts";
+import { parseVersion } from "../../support/version.ts";
 
 /** What a report is collected from. */
 export interface ReportSources
@@ -203,7 +204,7 @@ interface MemberList {
  * right.
  */
 function minorVersion(version: string): number {
-  return Number(version.split(".")[1] ?? Number.NaN) || Number.MAX_SAFE_INTEGER;
+  return parseVersion(version)?.minor ?? Number.MAX_SAFE_INTEGER;
 }
 
 function countSupporters({ members }: MemberList, lists: readonly MemberList[]): number {

@@ -1,6 +1,6 @@
 import { ignoreFailure } from "../../errors/failure.ts";
 import { assertBootable, selectLabVersions } from "../../lab/host-kernel.ts";
-import { minorOf, type Versions } from "../../spec/versions.ts";
+import type { Versions } from "../../spec/versions.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { findKnownBreakages } from "./breakages.ts";
@@ -10,6 +10,7 @@ import { createEmptyStep, kubernetesVersions, solvePath, type UpgradeStep } from
 import { newestRelease, releasesFor } from "./releases.ts";
 import { readRunningNodes } from "./running-versions.ts";
 import { addReinstallation, findOtherSchematics } from "./schematics.ts";
+import { isOlder } from "../../support/version.ts";
 
 export interface UpgradePlan {
   /** The oldest versions that run now. */
@@ -125,17 +126,6 @@ export function chooseTargets(
     talos: isOlder(newest.talos, spec.talos) ? spec.talos : newest.talos,
     kubernetes: isOlder(newest.kubernetes, spec.kubernetes) ? spec.kubernetes : newest.kubernetes,
   };
-}
-
-/** Of two valid 1.x versions. */
-function isOlder(version: string, other: string): boolean {
-  return minorOf(version) === minorOf(other)
-    ? patch(version) < patch(other)
-    : minorOf(version) < minorOf(other);
-}
-
-function patch(version: string): number {
-  return Number(/^v\d+\.\d+\.(\d+)/.exec(version)?.[1] ?? 0);
 }
 
 /** Minutes for a node to be drained, to boot its new system and to be healthy again. */
