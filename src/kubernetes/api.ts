@@ -1,7 +1,6 @@
-import { randomBytes } from "node:crypto";
 import { request } from "node:https";
-import type { Duplex } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
+import type { WebSocket } from "ws";
 import { CastleError } from "../errors/castle-error.ts";
 import type { Secret } from "../support/secret.ts";
 import { type ControlPlaneRequest, ControlPlanesAgent } from "./control-planes-agent.ts";
@@ -148,11 +147,11 @@ export class KubernetesApi {
   }
 
   /**
-   * A WebSocket through the API to the server behind it, as bare frames; the caller destroys it. The signal ends the
-   * opening, not what was opened.
+   * Opens a WebSocket through the API. It is paused, so that no message is lost: the caller adds listeners, resumes it
+   * and terminates it. The signal only aborts the handshake.
    * @throws CastleError kubernetes/unreachable, kubernetes/refused, command/interrupted
    */
-  async upgrade(upgrade: Upgrade): Promise<Duplex> {
+  async upgrade(upgrade: Upgrade): Promise<WebSocket> {
     const opened = await this.#withFreshCredentials(
       () => this.#open(upgrade),
       (answer) => answer === 401,
@@ -166,30 +165,24 @@ export class KubernetesApi {
   }
 
   /** @returns the status where the API opens nothing */
-  async #open({ path, protocol, signal }: Upgrade): Promise<Duplex | number> {
+  async #open({ path, protocol, signal }: Upgrade): Promise<WebSocket | number> {
     const { server, token } = this.#credentials;
-    return new Promise<Duplex | number>((resolve, reject) => {
-      const outgoing = request(new URL(path, server), {
+    const { WebSocket: Client } = await import("ws");
+    return new Promise<WebSocket | number>((resolve, reject) => {
+      const socket = new Client(new URL(path, server), protocol, {
         ...this.#route(signal),
-        headers: {
-          connection: "Upgrade",
-          upgrade: "websocket",
-          "sec-websocket-version": "13",
-          "sec-websocket-key": randomBytes(16).toString("base64"),
-          "sec-websocket-protocol": protocol,
-          ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
-        },
+        perMessageDeflate: false,
+        headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
       });
-      outgoing.on("error", reject);
-      outgoing.on("upgrade", (_response, stream, head) => {
-        stream.unshift(head);
-        resolve(stream);
+      socket.on("error", reject);
+      socket.on("open", () => {
+        socket.pause();
+        resolve(socket);
       });
-      outgoing.on("response", (response) => {
-        response.resume();
+      socket.on("unexpected-response", (_request, response) => {
         resolve(response.statusCode ?? 0);
+        socket.terminate();
       });
-      outgoing.end();
     }).catch((cause: unknown) => {
       throw new CastleError(signal.aborted ? "command/interrupted" : "kubernetes/unreachable", {
         message: `The Kubernetes API at ${server.host} opens nothing: ${String(cause)}`,

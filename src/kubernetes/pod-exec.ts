@@ -1,11 +1,11 @@
-import { type Duplex, Readable, Writable } from "node:stream";
+import { Readable, Writable } from "node:stream";
 import { text } from "node:stream/consumers";
+import type { WebSocket } from "ws";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { parseJson } from "../support/json.ts";
 import { quoteMessage } from "../support/quote.ts";
 import type { KubernetesApi } from "./api.ts";
-import { ServerFrames, clientFrame } from "./web-socket-frames.ts";
 
 export interface PodCommand {
   readonly namespace: string;
@@ -82,18 +82,19 @@ export async function collectOutput(exec: Exec): Promise<ExecResult & { readonly
   return { ...result, stdout };
 }
 
-function attach(socket: Duplex, command: PodCommand): Exec {
+function attach(socket: WebSocket, command: PodCommand): Exec {
   const { signal, silenceTimeout, onStderr } = command;
-  const frames = new ServerFrames();
   let stderr = Buffer.alloc(0);
   let status = "";
   let reason = "the connection was closed";
-  const close = () => void socket.destroy();
+  const close = () => socket.terminate();
   const silence =
     silenceTimeout === undefined
       ? undefined
       : setInterval(() => {
-          if (!socket.isPaused()) socket.destroy(new Error("the node stopped responding"));
+          if (socket.isPaused) return;
+          reason = "the node stopped responding";
+          close();
         }, silenceTimeout);
   const stdout = new Readable({
     highWaterMark: BUFFER_BYTES,
@@ -103,23 +104,20 @@ function attach(socket: Duplex, command: PodCommand): Exec {
     },
   }).on("close", close);
 
-  socket.on("data", (chunk: Buffer) => {
+  socket.on("message", (payload: Buffer) => {
     silence?.refresh();
-    for (const { closes, payload } of frames.take(chunk)) {
-      const content = payload.subarray(1);
-      if (closes) close();
-      else if (content.length === 0) continue;
-      else if (payload[0] === CHANNEL.status) status += content.toString("utf8");
-      else if (payload[0] === CHANNEL.stdout && !stdout.push(content)) socket.pause();
-      else if (payload[0] === CHANNEL.stderr) {
-        const printed = Buffer.from(content.filter((byte) => byte !== 0));
-        stderr = Buffer.concat([stderr, printed]).subarray(-STDERR_BYTES);
-        onStderr?.(printed);
-      }
+    const content = payload.subarray(1);
+    if (content.length === 0) return;
+    if (payload[0] === CHANNEL.status) status += content.toString("utf8");
+    else if (payload[0] === CHANNEL.stdout && !stdout.push(content)) socket.pause();
+    else if (payload[0] === CHANNEL.stderr) {
+      const printed = Buffer.from(content.filter((byte) => byte !== 0));
+      stderr = Buffer.concat([stderr, printed]).subarray(-STDERR_BYTES);
+      onStderr?.(printed);
     }
   });
   socket.on("error", ({ message }) => (reason = message));
-  socket.on("end", close);
+  socket.resume();
   signal.addEventListener("abort", close);
   if (signal.aborted) close();
 
@@ -142,21 +140,19 @@ function attach(socket: Duplex, command: PodCommand): Exec {
   return { stdin: createInput(socket), stdout, finished, close };
 }
 
-function frame(channel: number, content: Buffer): Buffer {
-  return clientFrame(Buffer.of(channel), content);
-}
-
-function createInput(socket: Duplex): Writable {
+function createInput(socket: WebSocket): Writable {
+  const send = (channel: number, content: Buffer) =>
+    new Promise((resolve) => socket.send(Buffer.concat([Buffer.of(channel), content]), resolve));
   return new Writable({
     highWaterMark: BUFFER_BYTES,
     writev(chunks: { chunk: Buffer }[], done) {
       const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk));
       const messages = Array.from({ length: Math.ceil(bytes.length / MESSAGE_BYTES) }, (_, index) =>
-        frame(CHANNEL.stdin, bytes.subarray(index * MESSAGE_BYTES, (index + 1) * MESSAGE_BYTES)),
+        send(CHANNEL.stdin, bytes.subarray(index * MESSAGE_BYTES, (index + 1) * MESSAGE_BYTES)),
       );
-      socket.write(Buffer.concat(messages), () => done());
+      void Promise.all(messages).then(() => done());
     },
-    final: (done) => void socket.write(frame(CHANNEL.close, Buffer.of(CHANNEL.stdin)), () => done()),
+    final: (done) => void send(CHANNEL.close, Buffer.of(CHANNEL.stdin)).then(() => done()),
   });
 }
 

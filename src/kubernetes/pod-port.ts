@@ -1,6 +1,6 @@
 import { Duplex } from "node:stream";
+import type { WebSocket } from "ws";
 import type { KubernetesApi } from "./api.ts";
-import { ServerFrames, clientFrame } from "./web-socket-frames.ts";
 
 export interface PodPort {
   readonly namespace: string;
@@ -30,21 +30,16 @@ export async function openPodPort(
 }
 
 class PodPortStream extends Duplex {
-  readonly #socket: Duplex;
-  readonly #frames = new ServerFrames();
+  readonly #socket: WebSocket;
   readonly #greeted = new Set<number>();
 
-  constructor(socket: Duplex) {
+  constructor(socket: WebSocket) {
     super();
     this.#socket = socket;
-    socket.on("data", (chunk: Buffer) => {
-      for (const { closes, payload } of this.#frames.take(chunk)) {
-        if (closes) this.push(null);
-        else this.#take(payload);
-      }
-    });
+    socket.on("message", (message: Buffer) => this.#take(message));
     socket.on("error", (error) => this.destroy(error));
     socket.on("close", () => this.push(null));
+    socket.resume();
   }
 
   #take(message: Buffer): void {
@@ -62,11 +57,11 @@ class PodPortStream extends Duplex {
   override _read(): void {}
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {
-    this.#socket.write(clientFrame(Buffer.of(DATA_CHANNEL), chunk), done);
+    this.#socket.send(Buffer.concat([Buffer.of(DATA_CHANNEL), chunk]), done);
   }
 
   override _destroy(error: Error | null, done: (error?: Error | null) => void): void {
-    this.#socket.destroy();
+    this.#socket.terminate();
     done(error);
   }
 }

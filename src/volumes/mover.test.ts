@@ -58,7 +58,7 @@ describe.runIf(process.platform === "linux")("a command in a mover", () => {
     const { api, connections } = await openLocalMover();
     const exec = await openInMover(api, { ...oak, script: "echo started; sleep 60", lock: claim });
     await once(exec.stdout, "data");
-    if (code === undefined) connections[0]?.socket.destroy();
+    if (code === undefined) connections[0]?.socket.terminate();
     else connections[0]?.end(code);
     await expect(exec.finished).rejects.toMatchObject({ code: "volume/unreachable" });
     expect(await runInMover(api, { ...oak, script: "echo next", lock: claim })).toBe("next\n");
