@@ -25,6 +25,8 @@ export interface DoctorInput {
    * Objects of other apps of the same repository, which may or may not run in the same cluster: they count as present.
    */
   readonly elsewhere?: readonly Manifest[];
+  /** The Flux or Argo CD objects that the cluster starts from. They are not in `manifests` unless an app applies them. */
+  readonly roots?: readonly Manifest[];
   /** In a repository whose apps bring others, none brings these: they may never reach a cluster, and nothing is critical. */
   readonly isLeftOver?: boolean;
   /** When a cluster returned its objects; undefined: they lie in files, and no cluster was queried. */

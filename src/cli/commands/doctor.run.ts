@@ -2,8 +2,8 @@ import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { examineCastle, openStatusSources } from "../../context/examination.ts";
 import { loadCastle } from "../../context/spec-file.ts";
-import { diagnose, findUndiagnosed, listBlindSpots, type Undiagnosed } from "../../doctor/diagnose.ts";
-import type { Diagnosis, DoctorInput } from "../../doctor/disease.ts";
+import { diagnose, findUndiagnosed, listBlindSpots } from "../../doctor/diagnose.ts";
+import type { DoctorInput } from "../../doctor/disease.ts";
 import { createDoctorInput } from "../../doctor/doctor-input.ts";
 import { examineCluster } from "../../doctor/examine/examine.ts";
 import { diagnoseGhosts } from "../../doctor/ghosts.ts";
@@ -16,6 +16,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { scanForGhosts } from "../../lifecycle/ghosts/scan.ts";
 import { Secret } from "../../support/secret.ts";
 import type { Context } from "../context.ts";
+import { type Findings, formatFindings } from "../diagnosis-text.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 
@@ -29,22 +30,10 @@ export const runDoctor = createCommand(async (context, flags: DoctorFlags, ...pa
   return {
     kind: "Diagnoses",
     data: { objects: read, diagnoses: [...diagnoses], unknown: [...unknown], blindSpots },
-    text: [
-      ...diagnoses.map(formatDiagnosis),
-      ...unknown.map(({ disease, reason }) => `? not known: ${reason} [${disease}]`),
-      ...blindSpots.map((spot) => `· ${spot}`),
-      `${count === 0 ? "Nothing found" : `${count} found`} (${read} objects read)`,
-    ].join("\n"),
+    text: formatFindings({ read, diagnoses, unknown, blindSpots }),
     exit: count === 0 && unknown.length === 0 ? 0 : 3,
   };
 });
-
-interface Findings {
-  readonly read: number;
-  readonly diagnoses: readonly Diagnosis[];
-  readonly unknown: readonly Undiagnosed[];
-  readonly blindSpots: readonly string[];
-}
 
 async function collectFindings(
   context: Context,
@@ -120,15 +109,6 @@ async function readText(context: Context, file: string): Promise<string> {
   return readFile(resolve(context.cwd, file), "utf8").catch((cause: unknown) => {
     throw new CastleError("command/usage", { message: `${file} cannot be read`, cause });
   });
-}
-
-function formatDiagnosis({ disease, severity, object, message, evidence, fix, command }: Diagnosis): string {
-  return [
-    `✗ ${severity} ${object}: ${message} [${disease}]`,
-    ...evidence.map((line) => `    ${line}`),
-    ...(fix === undefined ? [] : [`  → ${fix}`]),
-    ...(command === undefined || command === fix ? [] : [`    $ ${command}`]),
-  ].join("\n");
 }
 
 /** Identifies an object in a file, which may be a List of several. */

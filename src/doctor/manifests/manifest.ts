@@ -13,6 +13,10 @@ export interface Manifest {
   readonly body: unknown;
   /** Where it stands: FILE:LINE, or the cluster. */
   readonly origin: string;
+  /** In a repository: the Flux or Argo CD object whose build produced it. */
+  readonly appliedBy?: Manifest | undefined;
+  /** The body before Flux substituted variables; undefined if substitution does not apply to it. */
+  readonly template?: unknown;
 }
 
 /** As lenient as possible: the schema check reports what the API server would refuse. */

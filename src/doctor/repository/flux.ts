@@ -113,7 +113,9 @@ function substitute(objects: readonly BuiltObject[], known: Variables): void {
     const off = [labels, annotations].some(
       (one) => isFields(one) && one["kustomize.toolkit.fluxcd.io/substitute"] === "disabled",
     );
-    if (!off) object.body = substituteFields(object.body, known);
+    if (off) continue;
+    object.template = object.body;
+    object.body = substituteFields(object.body, known);
   }
 }
 

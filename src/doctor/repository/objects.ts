@@ -5,6 +5,8 @@ export type Fields = Record<string, unknown>;
 export interface BuiltObject {
   /** Changed in place by what the build applies. */
   body: Fields;
+  template?: Fields;
+  appliedBy?: BuiltObject;
   /** Where it is written. Absolute. */
   readonly file: string;
   readonly line: number;

@@ -17,6 +17,7 @@ import { findOwnSources } from "./sources.ts";
 export interface Cluster {
   readonly manifests: readonly Manifest[];
   readonly unseen: readonly UnseenObjects[];
+  readonly roots?: readonly Manifest[];
   /** No app brings it, in a repository that has some. */
   readonly isLeftOver?: boolean;
 }
@@ -152,7 +153,7 @@ class Renderer {
         const build = this.#build(app);
         clusterOf(target).unseen.push(...build.unseen);
         for (const one of build.objects) {
-          clusterOf(target).objects.set(keyOf(one), one);
+          clusterOf(target).objects.set(keyOf(one), { ...one, appliedBy: object });
           if (isApp(one)) queue.push({ object: one, cluster: target });
         }
       }
@@ -160,6 +161,7 @@ class Renderer {
     const isLeftOver = roots.every((root) => this.#leftOver.has(root));
     return [...clusters.values()].map(({ objects, unseen }) => ({
       manifests: this.#manifests([...objects.values()]),
+      roots: this.#manifests(roots),
       unseen,
       isLeftOver,
     }));
@@ -286,7 +288,11 @@ class Renderer {
   }
 
   #manifests(objects: readonly BuiltObject[]): readonly Manifest[] {
-    return objects.flatMap(({ body, file, line }) => manifestOf(body, this.#files.place(file, line)) ?? []);
+    return objects.flatMap(({ body, file, line, template, appliedBy: app }) => {
+      const manifest = manifestOf(body, this.#files.place(file, line));
+      const appliedBy = app && manifestOf(app.body, this.#files.place(app.file, app.line));
+      return manifest === undefined ? [] : [{ ...manifest, template, appliedBy }];
+    });
   }
 }
 

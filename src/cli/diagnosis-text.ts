@@ -1,0 +1,72 @@
+import { type Undiagnosed, diseases } from "../doctor/diagnose.ts";
+import type { Diagnosis } from "../doctor/disease.ts";
+
+export interface Findings {
+  /** The number of objects read. */
+  readonly read: number;
+  readonly diagnoses: readonly Diagnosis[];
+  readonly unknown: readonly Undiagnosed[];
+  readonly blindSpots: readonly string[];
+}
+
+const MIN_GROUP_SIZE = 3;
+
+/** The text output of `castle doctor`. */
+export function formatFindings({ read, diagnoses, unknown, blindSpots }: Findings): string {
+  return [
+    ...formatDiagnoses(diagnoses),
+    ...unknown.map(({ disease, reason }) => `? unknown: ${reason} [${disease}]`),
+    ...blindSpots.map((spot) => `· ${spot}`),
+    `${summarize(diagnoses)} (${count(read, "object")} read)`,
+  ].join("\n");
+}
+
+/** Findings with the same rule, severity and fix are printed together, at the position of the first. */
+function formatDiagnoses(diagnoses: readonly Diagnosis[]): readonly string[] {
+  return diagnoses.flatMap((diagnosis) => {
+    const { disease, severity, object, message, evidence, fix } = diagnosis;
+    const group = diagnoses.filter(
+      (one) => one.disease === disease && one.severity === severity && one.fix === fix,
+    );
+    const advice = fix === undefined ? [] : [`  Fix: ${fix}`];
+    if (group.length < MIN_GROUP_SIZE) {
+      const heading = `✗ ${severity} ${object}: ${message} [${disease}]`;
+      return [heading, ...evidence.map(indent), ...advice, ...formatCommand(diagnosis)];
+    }
+    if (group[0] !== diagnosis) return [];
+    const title = diseases.find(({ id }) => id === disease)?.title;
+    return [
+      `✗ ${severity} (${group.length} findings)${title === undefined ? "" : `: ${title}`} [${disease}]`,
+      ...group.flatMap(formatMember).map(indent),
+      ...advice,
+    ];
+  });
+}
+
+/** A finding in a file needs no command to locate it, and takes one line unless it has more evidence. */
+function formatMember(diagnosis: Diagnosis): readonly string[] {
+  const { object, message, evidence, command } = diagnosis;
+  const isInFile = command?.startsWith("${EDITOR") === true;
+  const location = isInFile ? /^.+?:\d+(?=: )/.exec(evidence[0] ?? "")?.[0] : undefined;
+  return location === undefined
+    ? [`${object}: ${message}`, ...evidence.map(indent), ...formatCommand(diagnosis)]
+    : [`${location}: ${object}: ${message}`, ...evidence.slice(1).map(indent)];
+}
+
+function formatCommand({ command, fix }: Diagnosis): readonly string[] {
+  return command === undefined || command === fix ? [] : [`  Run: ${command}`];
+}
+
+function summarize(diagnoses: readonly Diagnosis[]): string {
+  if (diagnoses.length === 0) return "Nothing found";
+  const critical = diagnoses.filter(({ severity }) => severity === "critical").length;
+  return `${count(diagnoses.length, "finding")}: ${critical} critical, ${count(diagnoses.length - critical, "warning")}`;
+}
+
+function indent(line: string): string {
+  return `    ${line}`;
+}
+
+function count(number: number, noun: string): string {
+  return `${number} ${noun}${number === 1 ? "" : "s"}`;
+}
