@@ -71,7 +71,7 @@ async function timeFirstPage(
       interval: 300,
       maxInterval: 300,
       timeout: 240_000,
-      onTimeout: () => new Error(`${name} shows no page`),
+      onTimeout: () => new Error(`${name} does not serve its page`),
     },
   );
   return (performance.now() - start) / 1000;

@@ -30,8 +30,8 @@ export const dashboardSection: Section = {
           wanted,
         });
         return [
-          each("from the page's request to its verdict", "verdict", "s", "aim 1 s"),
-          each("bytes of the page", "size", "KiB", "aim 150 KiB"),
+          each("time to the first status", "verdict", "s", "aim 1 s"),
+          each("page size", "size", "KiB", "aim 150 KiB"),
           each("of a core, with the page open", "watched", "%", "aim 3 %"),
           each("of a core, with no page open", "alone", "%", "0 %"),
           ...(await measureReactions(castle)),
@@ -96,7 +96,7 @@ async function measureReactions(castle: CastleCommand): Promise<readonly Measure
     ]);
     await time("the end of castle up", 10, page.locator(".receipt", { hasText: "Done" }).waitFor());
     dashboard.kill("SIGINT");
-    await time("that the dashboard has ended", 10, page.getByRole("alert").waitFor());
+    await time("that the dashboard has stopped", 10, page.getByRole("alert").waitFor());
     return measured;
   } finally {
     await opened?.browser.close();

@@ -12,7 +12,7 @@ const CUTS_PER_RUN = 4;
 /** How long the API is away on the LAN, behind the VIP, when its holder loses its power; real power cuts of one castle. */
 export const failoverSection: Section = {
   name: "failover",
-  title: "The VIP's holder loses its power",
+  title: "The VIP holder loses power",
   measure: async ({ runs, tell, signal }) => {
     const castle = await CastleCommand.prepare("bench-vip");
     return withCleanup(
@@ -23,10 +23,10 @@ export const failoverSection: Section = {
         const gaps = cuts.map(({ summary }) => summary.gap / 1000);
         const worst = Math.max(...gaps);
         return [
-          { what: "API without an answer", unit: "s" as const, values: gaps, wanted: "at most 5 s, each" },
-          { what: "the worst of them", unit: "s" as const, values: [worst], wanted: "at most 5 s" },
+          { what: "API unavailable", unit: "s" as const, values: gaps, wanted: "at most 5 s, each" },
+          { what: "worst case", unit: "s" as const, values: [worst], wanted: "at most 5 s" },
           {
-            what: "while another control plane answered",
+            what: "while another control plane responded",
             unit: "s" as const,
             values: cuts.map(({ alone }) => alone / 1000),
             wanted: "at most 5 s, each",
@@ -49,7 +49,7 @@ async function cutAgain(
     const { holder, summary, alone } = await cutHolder(castle, WATCH_MS);
     failovers.push({ holder, summary, alone });
     tell(
-      `cut ${cut} of ${cuts}: ${holder}, ${summary.gap} ms without an answer, ${summary.lost} of ${summary.answers.length} lost`,
+      `cut ${cut} of ${cuts}: ${holder}, ${summary.gap} ms unavailable, ${summary.lost} of ${summary.answers.length} lost`,
     );
     await castle.run("lab", "power", "on", holder);
     await waitForStatus(castle, ({ healthy }) => healthy, `healthy after cut ${cut}`);

@@ -13,7 +13,7 @@ import { curedShape, queryGhosts, waitForGhost } from "../test/e2e/ghosts.ts";
  */
 export const ghostsSection: Section = {
   name: "ghosts",
-  title: "The seed's ghost: another name on the same address",
+  title: "A ghost: another etcd member name at the same address",
   measure: async (bench) => {
     const { folder, runs, tell, signal } = bench;
     const hand = await prepareByHand(bench);
@@ -30,7 +30,7 @@ export const ghostsSection: Section = {
         const nodes = await nodesOf(castle);
         const injector = new GhostInjector(castle, nodes);
         const [, node] = nodes;
-        if (node === undefined) throw new Error("a castle of three has a second control plane");
+        if (node === undefined) throw new Error("the cluster has no second control plane");
         const healthy: number[] = [];
         const verdicts: number[] = [];
         const cures: number[] = [];
@@ -48,8 +48,8 @@ export const ghostsSection: Section = {
         }
         return [
           { what: "no ghosts, reported", unit: "s" as const, values: healthy, byHand, wanted: "at most 5 s" },
-          { what: "the ghost named", unit: "s" as const, values: verdicts, byHand, wanted: "at most 5 s" },
-          { what: "the ghost cured", unit: "s" as const, values: cures, byHand, wanted: "at most 60 s" },
+          { what: "ghost detected", unit: "s" as const, values: verdicts, byHand, wanted: "at most 5 s" },
+          { what: "ghost removed", unit: "s" as const, values: cures, byHand, wanted: "at most 60 s" },
         ];
       },
       () => castle.remove(),

@@ -76,7 +76,7 @@ async function writeConfigs(castle: Castle, folder: string, signal: AbortSignal)
   });
   const role = async (name: "controlplane" | "worker") => {
     const node = castle.nodes.find((candidate) => candidate.role === name);
-    if (node === undefined) throw new Error(`the bench's castle has no ${name}`);
+    if (node === undefined) throw new Error(`the benchmark cluster has no ${name}`);
     const [ours] = buildPatches(castle, node, environment);
     const file = join(folder, `${name}.patch.yaml`);
     await writeFile(file, stringify(toScriptPatch(ours ?? {}, castle, name)), { mode: 0o600 });

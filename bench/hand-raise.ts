@@ -89,6 +89,6 @@ async function script({ scripts, folder, programs, signal }: HandPlace, name: st
 
 function findSeconds(lines: string, what: string): number {
   const found = new RegExp(`^([0-9.]+) ${what}`, "m").exec(lines)?.[1];
-  if (found === undefined) throw new Error(`the script by hand never said "${what}":\n${lines}`);
+  if (found === undefined) throw new Error(`the baseline script did not print "${what}":\n${lines}`);
   return Number(found);
 }

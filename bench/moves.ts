@@ -70,7 +70,7 @@ async function measured(bench: Bench, place: CastlePlace): Promise<readonly Meas
     both("a dead control plane", "replaced", "replaced; aim 45 s"),
     both("five nodes reset", "reset", "aim 15 s"),
     both("five nodes rebuilt, until they are Ready", "rebuilt", "aim 60 s"),
-    both("  until all of etcd votes", "rebuiltVoters"),
+    both("  until all etcd members vote", "rebuiltVoters"),
     both("five nodes shifted", "shifted", "aim 75 s"),
     both("healthy after a restart of the host", "returned"),
   ];
@@ -99,7 +99,7 @@ async function comeBack(place: CastlePlace): Promise<number> {
     interval: COMMAND_INTERVAL_MS,
     timeout: 300_000,
     signal: place.signal,
-    onTimeout: () => new Error("the castle is not healthy after a restart of the host"),
+    onTimeout: () => new Error("the cluster is not healthy after a restart of the host"),
   });
   return (performance.now() - begin) / 1000;
 }

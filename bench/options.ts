@@ -25,10 +25,11 @@ export function benchOptions(args: readonly string[], known: readonly string[]):
   });
   const stranger = positionals.find((name) => !known.includes(name));
   if (stranger !== undefined) {
-    throw new TypeError(`there is no section ${stranger}, only ${known.join(", ")}; ${USAGE}`);
+    throw new TypeError(`unknown section ${stranger}; choose from ${known.join(", ")}; ${USAGE}`);
   }
   const runs = Number(values.runs);
-  if (!Number.isInteger(runs) || runs < 1) throw new TypeError(`--runs ${values.runs} is no count; ${USAGE}`);
+  if (!Number.isInteger(runs) || runs < 1)
+    throw new TypeError(`--runs ${values.runs} must be a positive integer; ${USAGE}`);
   if (values.output !== "text" && values.output !== "json")
     throw new TypeError(`--output ${values.output} is neither text nor json; ${USAGE}`);
   return { sections: positionals, runs, output: values.output };

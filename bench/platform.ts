@@ -36,7 +36,7 @@ export const platformSection: Section = {
         wanted: "at most 6 GiB",
       },
       {
-        what: "all images, as the registry keeps them",
+        what: "all images in the registry",
         unit: "GiB",
         values: [await measureImageSize(bench.store)],
         wanted: "at most 1.2 GiB",

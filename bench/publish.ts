@@ -9,7 +9,7 @@ const NAME = "bench-blog";
 /** From a pushed commit to bytes that every pod serves, as a person waits for it: the command's own start counts. */
 export const publishSection: Section = {
   name: "publish",
-  title: "A blog on a castle in the lab, each time from a castle at rest",
+  title: "Publishing a blog to an idle cluster",
   measure: async (bench) => {
     const castle = await CastleCommand.prepare(NAME);
     return withCleanup(
@@ -55,11 +55,11 @@ async function measure({ runs, tell }: Bench, blog: BlogCastle): Promise<readonl
   const uploads = back.flatMap(({ released }) => released.registry?.uploaded.bytes ?? 0);
   if (uploads.some((bytes) => bytes > 0)) throw new Error(`a rollback uploaded ${uploads.join(", ")} bytes`);
   return [
-    row("one page changed, proven in every pod", changed, "at most 8 s"),
+    row("one page changed, verified in every pod", changed, "at most 8 s"),
     ...steps(changed),
     row("nothing changed", same, "at most 1 s"),
     ...steps(same),
-    row("rollback, proven, nothing uploaded", back, "at most 5 s"),
+    row("rollback, verified, nothing uploaded", back, "at most 5 s"),
     ...steps(back),
     ...(await measureLoss(blog, runs)),
   ];

@@ -53,7 +53,7 @@ const CHANGES = [
       ),
   },
   {
-    what: "the ingress' Service",
+    what: "the ingress Service",
     component: "traefik",
     override: (count: number) =>
       componentOverride(

@@ -13,7 +13,7 @@ kubernetes: { version: ${releases[RELEASE].kubernetes} }
 /** Whether a site comes later than with the released castle, which orders certificates without cert-manager. */
 export const releaseSection: Section = {
   name: "release",
-  title: "From nothing to a page over HTTPS, beside the release",
+  title: "From nothing to a page over HTTPS, compared with the release",
   measure: async (bench) => {
     const release = await installRelease(RELEASE, bench.folder);
     const ways = [

@@ -25,7 +25,7 @@ export const riseSection: Section = {
         unit: "s",
         values: product.map(({ healthy }) => healthy),
       },
-      both("taken down", "down"),
+      both("deleted", "down"),
       {
         what: "memory of the machines",
         unit: "GiB",

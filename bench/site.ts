@@ -77,7 +77,7 @@ async function measure(bench: Bench, place: Workplace): Promise<readonly Measure
       wanted: "at most 1.3 times and 1 s",
     },
     { what: "again, nothing changed", unit: "s", values: again },
-    { what: "container's start to its first 200", unit: "ms", values: started, wanted: "at most 500 ms" },
+    { what: "container start to first response", unit: "ms", values: started, wanted: "at most 500 ms" },
   ];
 }
 

@@ -36,7 +36,7 @@ export const upgradeSection: Section = {
             values: found.map((steps) => steps[product].seconds),
           },
           {
-            what: "  of it idle processors",
+            what: "  idle CPU time",
             unit: "%",
             values: found.map((steps) => steps[product].idle),
           },

@@ -9,7 +9,7 @@ const SITE = { host: `blog.${NAME}.lan`, address: "192.168.1.230" };
 /** What visitors lose of the minute after a worker has lost its power; two replicas, real power cuts of one castle. */
 export const workerLossSection: Section = {
   name: "worker-loss",
-  title: "A worker loses its power: requests lost of a minute, ten a second",
+  title: "A worker loses power: failed requests in one minute, at ten per second",
   measure: async ({ runs, tell, signal }) => {
     const castle = await CastleCommand.prepare(NAME);
     return withCleanup(
