@@ -133,7 +133,7 @@ describe("G2: other name, same peer URL", () => {
     expect(ghost?.evidence.map(({ fact }) => fact)).toEqual([
       "voter 2222222222222222, name old-cp-2, peer 192.168.1.212",
       "192.168.1.212 belongs to fortress-cp-2",
-      "fortress-cp-2: etcd is Preparing for 5 s: it has no data and waits to join; unhealthy cluster",
+      "fortress-cp-2: etcd is Preparing for 5 s: it has no data and is waiting to join; unhealthy cluster",
     ]);
   });
 
@@ -143,7 +143,7 @@ describe("G2: other name, same peer URL", () => {
     });
     expect(verdicts(renamed)).toEqual(["G2 fortress-cp-2 ghost"]);
     expect(classify(renamed)[0]?.evidence[1]?.fact).toBe(
-      "192.168.1.212 belongs to fortress-cp-2, which calls itself new-cp-2",
+      "192.168.1.212 belongs to fortress-cp-2, whose hostname is new-cp-2",
     );
   });
 

@@ -18,7 +18,7 @@ describe("unheardNodes", () => {
   });
 
   it("names a control plane that is on and silent, or reports all but its etcd", () => {
-    const sentence = "fortress-cp-2 is on and did not report its etcd in time";
+    const sentence = "fortress-cp-2 is powered on but did not report its etcd status in time";
     expect(findSilentNodes(withSilence({ answer: "silent" }))).toEqual([sentence]);
     expect(findSilentNodes(withSilence({ answer: "trusted" }))).toEqual([sentence]);
   });
@@ -31,7 +31,7 @@ describe("unheardNodes", () => {
   it("names a worker that is silent, unless its kubelet shows its castle", () => {
     const silent = { name: "fortress-worker-1", answer: "silent" } as const;
     expect(findSilentNodes(changeReport(healthyReport(), { node: silent }))).toEqual([
-      "fortress-worker-1 is on and did not answer in time",
+      "fortress-worker-1 is powered on but did not respond in time",
     ]);
     for (const kubelet of ["trusted", "foreign"] as const) {
       expect(findSilentNodes(changeReport(healthyReport(), { node: { ...silent, kubelet } }))).toEqual([]);

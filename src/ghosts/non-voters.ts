@@ -14,7 +14,7 @@ export function findNonVoters(membership: MembershipReport, except: ReadonlySet<
   return membership.nodes.flatMap(({ name, answer, etcd }) => {
     if (answer !== "trusted" || etcd === undefined || except.has(name)) return [];
     if (etcd.healthy && etcd.member !== undefined && voters.has(etcd.member)) return [];
-    return [`${name} does not vote yet: ${formatEtcdService(etcd)}`];
+    return [`${name} is not a voter yet: ${formatEtcdService(etcd)}`];
   });
 }
 
@@ -28,9 +28,9 @@ export function findSilentNodes({ spec, nodes }: MembershipReport): readonly str
     const isControlPlane = spec.some((node) => node.name === name && node.role === "controlplane");
     if (!isControlPlane) {
       const isSilent = answer === "silent" && kubelet === undefined;
-      return isSilent ? [`${name} is on and did not answer in time`] : [];
+      return isSilent ? [`${name} is powered on but did not respond in time`] : [];
     }
     const isSilent = answer === "silent" || (answer === "trusted" && etcd === undefined);
-    return isSilent ? [`${name} is on and did not report its etcd in time`] : [];
+    return isSilent ? [`${name} is powered on but did not report its etcd status in time`] : [];
   });
 }

@@ -30,19 +30,19 @@ export function findRecoveryOptions(
   const first = isUnresponsive ? "castle down --yes && " : "";
   return [
     ...(enough
-      ? [{ command: "castle up", loses: `nothing: it powers ${off.map(({ name }) => name).join(", ")} on` }]
+      ? [{ command: "castle up", loses: `nothing: it powers on ${off.map(({ name }) => name).join(", ")}` }]
       : []),
     ...(backup === undefined
       ? []
       : [
           {
             command: `${first}castle restore ${backup}`,
-            loses: "what was written to etcd since that backup",
+            loses: "everything written to etcd since that backup",
           },
         ]),
     {
       command: `${first}castle rebuild --yes`,
-      loses: "what etcd holds and Git and the secret store do not, and every volume on the nodes",
+      loses: "etcd data that is not in Git or the secret store, and every volume on the nodes",
     },
   ];
 }

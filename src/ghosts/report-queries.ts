@@ -61,7 +61,7 @@ export function formatMember({ id, name, peers, learner }: Member): string {
 }
 
 const COMPLAINT_TEXTS = {
-  "waits-to-join": "it has no data and waits to join",
+  "waits-to-join": "it has no data and is waiting to join",
   removed: "the member has been permanently removed from the cluster",
   "peer-exists": "Peer URLs already exists",
   "unhealthy-cluster": "unhealthy cluster",

@@ -81,7 +81,7 @@ describe("one step", () => {
 
   it("shows the arithmetic", () => {
     expect(assessStep(votingMembers("abC"), interrupt("a")).reason).toBe(
-      "quorum would be lost meanwhile: 3 voters, 1 healthy, quorum 2, 1 short of quorum",
+      "quorum would be lost while it is down: 3 voters, 1 healthy, quorum 2, 1 short of quorum",
     );
   });
 });

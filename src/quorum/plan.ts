@@ -70,27 +70,28 @@ function decideVerdict(
     case "interrupt":
       // A list of voters has a quorum behind it: if fewer of them responded, a silent one may vote all the same.
       if (hasQuorum(before) && !voters.some(({ id, healthy }) => id === step.member && healthy)) {
-        return safe(`it has no vote that counts now: ${formatQuorum(before)}`);
+        return safe(`it does not count toward quorum: ${formatQuorum(before)}`);
       }
       if (voters.length === 1 && known)
-        return { verdict: "outage", reason: "it is the only voter: no API until it is back" };
-      if (hasQuorum(during)) return safe(`meanwhile ${formatQuorum(during)}`);
-      return refused(`quorum would be lost meanwhile: ${formatQuorum(during)}`);
+        return { verdict: "outage", reason: "it is the only voter: the API is unavailable until it is back" };
+      if (hasQuorum(during)) return safe(`while it is down: ${formatQuorum(during)}`);
+      return refused(`quorum would be lost while it is down: ${formatQuorum(during)}`);
     case "remove":
-      if (!known) return safe("it is no member any more");
+      if (!known) return safe("it is no longer a member");
       if (!hasQuorum(before))
-        return refused(`quorum is lost, no member can be removed: ${formatQuorum(before)}`);
-      if (after.voters === 0) return refused("it is the last voter: removing it is the end of the cluster");
-      if (hasQuorum(after)) return safe(`afterwards ${formatQuorum(after)}`);
+        return refused(`quorum is lost, so no member can be removed: ${formatQuorum(before)}`);
+      if (after.voters === 0) return refused("it is the last voter: removing it would destroy the cluster");
+      if (hasQuorum(after)) return safe(`results in ${formatQuorum(after)}`);
       return refused(`quorum would be lost: ${formatQuorum(after)}`);
     case "add":
-      if (known) return safe("it is a member already");
-      if (!hasQuorum(before)) return refused(`quorum is lost, no member can join: ${formatQuorum(before)}`);
+      if (known) return safe("it is already a member");
+      if (!hasQuorum(before))
+        return refused(`quorum is lost, so no member can join: ${formatQuorum(before)}`);
       if (learners.length >= MAX_LEARNERS)
-        return refused("another learner has to be promoted or removed first");
-      return safe(`afterwards ${formatQuorum(after)}`);
+        return refused("another learner must be promoted or removed first");
+      return safe(`results in ${formatQuorum(after)}`);
     case "end":
-      return { verdict: "end", reason: `etcd ends with all that it holds: ${formatQuorum(before)}` };
+      return { verdict: "end", reason: `etcd and all its data are deleted: ${formatQuorum(before)}` };
     default:
       return step satisfies never;
   }

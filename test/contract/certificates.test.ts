@@ -156,7 +156,7 @@ describe.skipIf(!canRunLab)("certificates that a cluster is given", () => {
     // The refusal is still there when castle looks, because cert-manager is restarting.
     await ends.pop()?.();
     await giveKey(ACCOUNT_KEY);
-    await expect(wait(api, 2_000)).rejects.toThrow("Not every site had its certificate");
+    await expect(wait(api, 2_000)).rejects.toThrow("Not all site certificates were issued");
   });
 
   it("are waited for while the authority is away", async () => {
@@ -164,7 +164,7 @@ describe.skipIf(!canRunLab)("certificates that a cluster is given", () => {
     const { api } = await cluster("away");
     await request(api);
     await expect.poll(() => readMessage(api), { timeout: 60_000 }).toContain("connection refused");
-    await expect(wait(api, 2_000)).rejects.toThrow("Not every site had its certificate");
+    await expect(wait(api, 2_000)).rejects.toThrow("Not all site certificates were issued");
   });
 
   it("stall behind a router that serves the zone, and continue with DNS over HTTPS and the same order", async () => {

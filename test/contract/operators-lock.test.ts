@@ -79,7 +79,7 @@ describe.each([
       await expect(take({ backends: [other], record: mine }, async () => "in")).rejects.toMatchObject({
         code: "lifecycle/locked",
         message: expect.stringMatching(
-          `castle up is already running on castle fortress: somebody@.*process ${process.pid}, since`,
+          `castle up is already running on cluster fortress: somebody@.*process ${process.pid}, since`,
         ),
       });
     });
@@ -121,7 +121,7 @@ describe.each([
     expect(await take({ backends: [backend], record, events }, async () => "in")).toBe("in");
     expect(events.map((event) => (event.type === "warning" ? event.message : ""))).toEqual([
       expect.stringContaining("has not renewed its lock since"),
-      expect.stringContaining("of somebody@elsewhere"),
+      expect.stringContaining("by somebody@elsewhere"),
     ]);
   });
 
@@ -181,7 +181,7 @@ describe("two processes", () => {
     const backends = [await gitPlace()];
     const record = await operator("up");
     await expect(take({ backends, record }, async () => "in")).rejects.toMatchObject({
-      message: expect.stringContaining(`castle rebuild is already running on castle fortress: somebody@`),
+      message: expect.stringContaining(`castle rebuild is already running on cluster fortress: somebody@`),
       details: expect.objectContaining({ pid: child.pid }),
     });
     child.kill("SIGKILL");

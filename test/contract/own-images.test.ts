@@ -30,7 +30,7 @@ describe.skipIf(!canRunLab)("castle's own images and a rack's registry", () => {
     expect([...found.layouts.keys()].sort()).toEqual([castle.network.vipWarden]);
     expect((await pushOwnImages(found)).detail).toMatch(/^pushed /);
     expect(await registry.client.digest("tazlab/vip-warden", "v1")).toMatch(/^sha256:/);
-    expect(await pushOwnImages(found)).toEqual({ detail: "all there" });
+    expect(await pushOwnImages(found)).toEqual({ detail: "up to date" });
   });
 
   it("go over plain HTTP to a registry that --insecure-registry names", async () => {

@@ -79,7 +79,7 @@ describe.skipIf(!canRunLab)("a pod that the real scheduler refuses", () => {
     await send("PATCH", NODE, { spec: { unschedulable: false } });
     await stalls.assertProgress(100_000);
     await expect(stalls.assertProgress(100_000 + SCHEDULER_RETRY_MS)).rejects.toThrow(
-      "No node takes Pod default/new",
+      "Pod default/new cannot be scheduled",
     );
   });
 

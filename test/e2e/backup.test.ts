@@ -78,7 +78,7 @@ describe.skipIf(!canRunLab)(`backup and restore (CASTLE_TEST_SEED=${seed.value})
       const refused = await castle.try("restore", "newest", "--yes");
       expect(refused.exitCode).toBe(1);
       expect(refused.stderr).toContain(
-        `castle rebuild is already running on this castle: process ${process.pid}`,
+        `castle rebuild is already running on this cluster: process ${process.pid}`,
       );
     });
   });

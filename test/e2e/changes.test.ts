@@ -88,7 +88,7 @@ ${[{ machine: { registries: { mirrors } } }, ...patches].map((patch) => `    - $
     await edit([]);
     expect((await castle.try("plan")).stdout).toMatch(/192\.168\.1\.53 → 192\.168\.1\.1\b/);
     // The last step would wait for the wardens.
-    const { lines } = await killUp(castle, { after: /^… castle health/, delay: 0, signal: "SIGINT" });
+    const { lines } = await killUp(castle, { after: /^… Health checks/, delay: 0, signal: "SIGINT" });
     expect(lines.join("\n")).toContain("✓ All nodes Ready");
   });
 

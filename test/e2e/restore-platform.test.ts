@@ -101,7 +101,7 @@ describe.skipIf(!canRunLab)("recovery of a castle with a published site", () => 
     const backup = await takeBackup();
     const { exitCode, stdout, stderr } = await castle.try("restore", backup, "--yes");
     expect(exitCode, `${stdout}\n${stderr}`).toBe(3);
-    expect(stderr).not.toMatch(/✓ (Flux: sites|Pages|castle health)/);
+    expect(stderr).not.toMatch(/✓ (Flux: sites|Pages|Health checks)/);
     const [, command = ""] = /Site blog cannot pull .*\n {2}→ (.*)/.exec(stdout) ?? [];
     expect(command, `${stdout}\n${stderr}`).toContain("castle publish blog");
     await runPrinted(command);

@@ -101,7 +101,7 @@ export function testGhosts(getCastle: () => CastleCommand): void {
       await injector.otherName(node(1), "new-cp-2");
       const facts = [
         `name ${node(1).name}, peer ${node(1).address}`,
-        "which calls itself new-cp-2",
+        "whose hostname is new-cp-2",
         "etcd is Preparing",
       ];
       const isSeeds = (look: Ghosts) =>

@@ -69,7 +69,7 @@ describe.skipIf(!canRunLab)("a lab on the kernel of Debian 13", { timeout: TIMEO
   test("becomes healthy with the newest Talos that boots", async () => {
     const output = await castle("up || { castle lab logs guest-cp-1 | tail -n 100; exit 1; }");
     expect(output).toContain(`This lab uses Talos ${VERSIONS.talos} and Kubernetes ${VERSIONS.kubernetes}`);
-    expect(output).toContain("castle health is green");
+    expect(output).toContain("Health checks pass");
   });
 
   test("changes only the inotify limit and what its patch asks for", async () => {

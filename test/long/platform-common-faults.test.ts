@@ -74,7 +74,7 @@ describe.skipIf(!canRunLab)("a platform and its faults", () => {
     const error = await runFailing(castle, 1, "up");
     expect(error).toMatchObject({
       code: "platform/certificate-failed",
-      message: expect.stringContaining(`${OTHER} got no certificate`),
+      message: expect.stringContaining(`No certificate was issued for ${OTHER}`),
       hint: expect.stringContaining("castle certs"),
     });
     expect(error.message).toMatch(/unauthorized|403|invalid/i);
@@ -100,7 +100,9 @@ describe.skipIf(!canRunLab)("a platform and its faults", () => {
     await castle.spec(smallCastle({ loadBalancer: `{ pool: ${pool} }` }));
     expect(await runFailing(castle, 1, "up")).toMatchObject({
       code: "platform/stalled",
-      message: expect.stringMatching(/Service traefik\/traefik gets no address: AllocationFailed/),
+      message: expect.stringMatching(
+        /Service traefik\/traefik was not assigned an address: AllocationFailed/,
+      ),
       hint: expect.stringContaining("get services -A"),
     });
     await castle.kubectl("delete", "service", "thief");

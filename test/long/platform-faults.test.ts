@@ -104,11 +104,11 @@ describe.skipIf(!canRunLab)("a platform and its rarer faults", () => {
       expect(error).toMatchObject({
         code: "platform/certificate-failed",
         message: expect.stringMatching(
-          new RegExp(`${HOST} got no certificate: .*rateLimited.*tries again at`, "s"),
+          new RegExp(`No certificate was issued for ${HOST}: .*rateLimited.*retries at`, "s"),
         ),
         hint: expect.stringContaining("letsencrypt-staging"),
       });
-      const next = Date.parse(/tries again at (\S+)/.exec(error.message)?.[1] ?? "");
+      const next = Date.parse(/retries at (\S+)/.exec(error.message)?.[1] ?? "");
       expect(next - Date.now()).toBeGreaterThan(10 * 60_000);
     } finally {
       server.kill();

@@ -26,7 +26,7 @@ it("says little of a castle that is well", () => {
 it("names a control plane without a vote where no ghost explains it", () => {
   const etcd = { state: "Waiting", seconds: 4, healthy: false, complaints: [] };
   expect(text(changeReport(healthyReport(), { node: { name: "fortress-cp-2", etcd } }))).toContain(
-    "No ghosts (0.4s)\n  etcd: 3 voters, 2 healthy, quorum 2, tolerance 0\n  fortress-cp-2 does not vote yet: etcd is Waiting for 4 s",
+    "No ghosts (0.4s)\n  etcd: 3 voters, 2 healthy, quorum 2, tolerance 0\n  fortress-cp-2 is not a voter yet: etcd is Waiting for 4 s",
   );
 });
 
@@ -38,10 +38,10 @@ it("shows class, name, object, evidence, arithmetic and cure", () => {
     { member: { id: memberId(1), name: "old-cp-2" } },
   );
   expect(text(seed)).toBe(
-    `✗ G2 old-cp-2: A member under another name holds the address of a node of the spec
+    `✗ G2 old-cp-2: A member with a different name uses the address of a node in castle.yaml
     etcd     voter 2222222222222222, name old-cp-2, peer 192.168.1.212
     spec     192.168.1.212 belongs to fortress-cp-2
-    machine  fortress-cp-2: etcd is Preparing for 31 s: it has no data and waits to join; unhealthy cluster
+    machine  fortress-cp-2: etcd is Preparing for 31 s: it has no data and is waiting to join; unhealthy cluster
   remove 2222222222222222: 3 voters, 2 healthy, quorum 2, tolerance 0 → 2 voters, 2 healthy, quorum 2, tolerance 0
   add fortress-cp-2: 2 voters, 2 healthy, quorum 2, tolerance 0 → 3 voters, 3 healthy, quorum 2, tolerance 1
   → remove member 2222222222222222 from etcd

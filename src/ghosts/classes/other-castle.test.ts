@@ -33,7 +33,7 @@ describe("G8: another castle's disk", () => {
       curable: true,
     });
     expect(ghost?.evidence[0]?.fact).toBe(
-      "fortress-worker-1: its machine API is silent, and its kubelet does not know this castle's authority",
+      "fortress-worker-1: its Talos API does not respond, and its kubelet does not trust this cluster's CA",
     );
   });
 

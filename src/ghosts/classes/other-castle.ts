@@ -18,7 +18,7 @@ export function findForeignDisks(membership: MembershipReport): Ghost[] {
     return [
       {
         class: "G8",
-        title: "A machine carries the disk of another castle",
+        title: "A machine has a disk from another cluster",
         subject: node.name,
         state: { kind: "ghost" },
         evidence: [
@@ -46,13 +46,13 @@ function findForeignEvidence(
   members: readonly Member[],
 ): Evidence | undefined {
   if (answer === "foreign") {
-    return { source: "machine", fact: `${name} answers with a certificate of another authority` };
+    return { source: "machine", fact: `${name} presents a certificate from another CA` };
   }
   // A worker has its machine API's certificate from its own control planes, which are not here.
   if (answer === "silent" && kubelet === "foreign") {
     return {
       source: "machine",
-      fact: `${name}: its machine API is silent, and its kubelet does not know this castle's authority`,
+      fact: `${name}: its Talos API does not respond, and its kubelet does not trust this cluster's CA`,
     };
   }
   // Members complain about every peer with another cluster's id; the foreign one is the peer that is no member.

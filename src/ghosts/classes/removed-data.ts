@@ -22,7 +22,9 @@ export function findRemovedData(membership: MembershipReport): Ghost[] {
           {
             source: "etcd",
             fact:
-              later === undefined ? `no member is named ${name}` : `${formatMember(later)}, which is another`,
+              later === undefined
+                ? `no member is named ${name}`
+                : `${formatMember(later)}, which is a different member`,
           },
         ],
         cures: [

@@ -29,7 +29,7 @@ export function findSamePeer(membership: MembershipReport): Ghost[] {
     return [
       {
         class: "G2",
-        title: "A member under another name holds the address of a node of the spec",
+        title: "A member with a different name uses the address of a node in castle.yaml",
         subject: unstarted ? member.id : member.name,
         ...(unstarted
           ? joiningState(member)
@@ -59,7 +59,7 @@ function removeMemberCure({ id }: Member): Cure {
 }
 
 function ownership({ address, name }: ExpectedNode, caller: string): Evidence {
-  const called = caller === name ? "" : `, which calls itself ${caller}`;
+  const called = caller === name ? "" : `, whose hostname is ${caller}`;
   return { source: "spec", fact: `${address} belongs to ${name}${called}` };
 }
 

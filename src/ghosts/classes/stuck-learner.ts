@@ -30,7 +30,7 @@ export function findStuckLearners(membership: MembershipReport): Ghost[] {
     return [
       {
         class: "G4",
-        title: "A learner that never started blocks every further join",
+        title: "A learner that never started blocks other members from joining",
         subject: expected?.name ?? member.id,
         state: waiting ? { kind: "joining", seconds, ghostAt: UNSTARTED_TIMEOUT_S } : { kind: "ghost" },
         evidence: [{ source: "etcd", fact: formatMember(member) }, owner, ...service],

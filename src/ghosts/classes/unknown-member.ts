@@ -18,7 +18,7 @@ export function findUnknownMembers(membership: MembershipReport): Ghost[] {
     return [
       {
         class: "G3",
-        title: "A member that the spec does not know",
+        title: "A member is not listed in castle.yaml",
         subject: member.name === "" ? member.id : member.name,
         state: { kind: "ghost" },
         evidence: [

@@ -5,7 +5,7 @@ import { findExpectedByName, formatMember, listEtcdMembers, findNodeReport } fro
 /** The first 3.5 that puts removed members out of the store that 3.6 reads. Source: etcd.io/blog/2025/zombie_members_upgrade */
 const REPAIRED = "3.5.26";
 
-const TITLE = "A removed member is back since the upgrade from etcd 3.5 to 3.6";
+const TITLE = "A removed member reappeared after the upgrade from etcd 3.5 to 3.6";
 
 /**
  * G6: members that were removed under etcd 3.5 are back, because 3.6 reads another store than 3.5 did. While both are

@@ -141,7 +141,7 @@ function planIngress(
   if (needsHairpin(castle, host)) {
     report({
       type: "warning",
-      message: `The certificate needs ${host} to lead to ${ingressAddress(castle)} on port 80, also from inside the cluster`,
+      message: `The certificate requires ${host} to reach ${ingressAddress(castle)} on port 80, including from inside the cluster`,
       hint: `if your router has no hairpin NAT, add ${host} to ingress.hosts, then: castle up`,
     });
   }
@@ -221,7 +221,7 @@ async function deploy(
 ): Promise<string> {
   const { commit } = await runStep(run.report, { id: `${id}-commit`, title: "Committed" }, async () => ({
     commit: await commitFolder(run, before, files, message),
-    detail: Object.keys(files).join(", ") || "nothing new",
+    detail: Object.keys(files).join(", ") || "no changes",
   }));
   await applyCommit(run, commit, `${id}-apply`);
   return commit;

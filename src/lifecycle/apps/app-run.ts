@@ -42,7 +42,7 @@ export function waitInStep<T extends StepResult>(
   const onTimeout = () =>
     new CastleError("app/timed-out", {
       message: `Still waiting for ${name} after ${timeout / 1_000} s: ${message}`,
-      hint: "castle doctor looks for the cause; run the same command again to keep waiting",
+      hint: "run castle doctor to find the cause, or run the same command again to keep waiting",
     });
   return runStep(report, step, () =>
     poll(attempt, { interval: 400, maxInterval: 1_000, timeout, signal, onTimeout }),

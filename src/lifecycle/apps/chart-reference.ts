@@ -33,8 +33,8 @@ export function parseChartReference(text: string): ChartReference {
   // Without the text, which may contain a password.
   throw new CastleError("command/usage", {
     message: /:\/\/[^/]*@/.test(text)
-      ? "--chart must not contain a login, because it is written to Git"
-      : "--chart is not the address of a chart",
+      ? "--chart must not contain credentials, because it is written to Git"
+      : "--chart is not a valid chart reference",
     hint: "use oci://HOST/PATH[:VERSION], https://REPOSITORY/CHART[@VERSION], https://HOST/REPOSITORY.git//FOLDER[@REF], or ./FOLDER of the GitOps repository",
   });
 }

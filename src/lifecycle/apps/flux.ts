@@ -25,8 +25,8 @@ export async function checkFlux({ api, castle, signal }: AppRun): Promise<string
     const object = await readIfExists(api, { path, shape: fluxShape, signal });
     if (object === undefined) {
       throw new CastleError("app/not-enabled", {
-        message: `Castle ${castle.name} does not deploy application folders yet: it has no ${kind} ${APPS}`,
-        hint: "castle up adds it, or says why it cannot",
+        message: `Cluster ${castle.name} does not deploy application folders yet: it has no ${kind} ${APPS}`,
+        hint: "castle up adds it, or reports why it cannot",
       });
     }
     assertNotSuspended(kind, object);

@@ -15,6 +15,6 @@ it("uses a rack's wildcard and its certificate", () => {
 it.each([undefined, "https://example.org", "*.example.org", "10.0.0.1"])(
   "asks for a host instead of %s",
   (host) => {
-    expect(() => selectHost(rack, "shop", host)).toThrow(/needs a host|not a host name/);
+    expect(() => selectHost(rack, "shop", host)).toThrow(/needs a host|not a valid host name/);
   },
 );

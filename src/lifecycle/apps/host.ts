@@ -10,7 +10,7 @@ const HOST = new RegExp(String.raw`^(?=.{1,253}$)(?!.*\.\d+$)${label}(?:\.${labe
 export function selectHost(castle: Castle, name: string, given: string | undefined): string {
   if (castle.ingress === undefined || ingressAddress(castle) === undefined) {
     throw new CastleError("app/not-enabled", {
-      message: `Castle ${castle.name} has no ingress with an address, so it cannot serve ${name}`,
+      message: `Cluster ${castle.name} has no ingress with an address, so it cannot serve ${name}`,
       hint: "add ingress with ingress.address or loadBalancer.pool to castle.yaml, then: castle up",
     });
   }
@@ -24,7 +24,7 @@ export function selectHost(castle: Castle, name: string, given: string | undefin
     message:
       given === undefined
         ? `${name} needs a host, and ingress.hosts has no wildcard`
-        : "--host is not a host name",
+        : "--host is not a valid host name",
     hint: `run the command with a host such as --host ${name}.example.org`,
   });
 }

@@ -26,7 +26,7 @@ export function parseImage(text: string): Image {
     ) ?? [];
   if (name !== undefined) return { ...parseImageName(name), text, reference: digest ?? tag };
   throw new CastleError("command/usage", {
-    message: "--image is not the name of an image",
+    message: "--image is not a valid image reference",
     hint: "use [REGISTRY/]NAME[:TAG][@DIGEST] in lower case, such as nginx:1.27",
   });
 }
@@ -53,7 +53,7 @@ export async function findImagePort(
     report({
       type: "warning",
       message: `Assuming port ${DEFAULT_PORT}: ${why}`,
-      hint: "--port sets another",
+      hint: "use --port to set a different port",
     });
     return DEFAULT_PORT;
   };
@@ -68,7 +68,7 @@ export async function findImagePort(
     if (Volumes.length > 0) {
       report({
         type: "warning",
-        message: `${image.text} keeps data in ${Volumes.join(", ")}, which is lost when its container restarts`,
+        message: `${image.text} stores data in ${Volumes.join(", ")}, which is lost when its container restarts`,
         hint: "mount a PersistentVolumeClaim there in deployment.yaml",
       });
     }
@@ -82,7 +82,7 @@ export async function findImagePort(
       if (cause.code !== "image/not-found") return assumeDefault(cause.message);
       throw new CastleError(cause.code, {
         message: `The image ${image.text} was not found for linux/${architecture}`,
-        hint: "check its name and tag; if only the nodes can find it, --port skips this check",
+        hint: "check its name and tag; if only the nodes can reach it, --port skips this check",
         cause,
       });
     });

@@ -45,12 +45,12 @@ it.each([
 it.each(["stable/shop", "https://c.lan", "https://c.lan/shop-1.0.0.tgz", "./../shop", "oci://r.lan/a\nb: c"])(
   "refuses %j",
   (text) => {
-    expect(() => parseChartReference(text)).toThrow("not the address of a chart");
+    expect(() => parseChartReference(text)).toThrow("not a valid chart reference");
   },
 );
 
 it("refuses a login without repeating it", () => {
-  expect(() => parseChartReference("https://me:hunter2@c.lan/shop")).toThrow(/^(?!.*hunter2).*login/);
+  expect(() => parseChartReference("https://me:hunter2@c.lan/shop")).toThrow(/^(?!.*hunter2).*credentials/);
 });
 
 it("reaches a backend that serves HTTPS", () => {

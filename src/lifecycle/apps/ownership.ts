@@ -77,7 +77,7 @@ export async function assertNameFree(run: Run, objects: ClusterObjects): Promise
   ) {
     throw takenError(
       `The namespace ${name} is being removed`,
-      `wait, or finish that with: castle app remove ${name}`,
+      `wait, or finish the removal with: castle app remove ${name}`,
     );
   }
   if (namespace !== undefined && findOwned(objects, name).isOwn(namespace)) return;
@@ -90,7 +90,7 @@ export async function assertNameFree(run: Run, objects: ClusterObjects): Promise
     throw takenError(`Flux already runs the ${other.kind} ${other.namespace}/${other.name}`);
   if (namespace !== undefined && !(await holdsOnlyCertificates(run, namespace.metadata))) {
     throw takenError(
-      `The namespace ${name} already exists, and removing the application would delete all that is in it`,
+      `The namespace ${name} already exists, and removing the application would delete everything in it`,
     );
   }
 }
@@ -117,5 +117,5 @@ export function assertHostFree({ castle, name }: Run, objects: ClusterObjects, h
   const route = listRoutes(objects, castle).find((one) => one.host === host && !isOwn(one));
   const owner = site === undefined ? route && objectName({ apiVersion: "", ...route }) : `site ${site.name}`;
   if (owner !== undefined)
-    throw takenError(`The ${owner} already serves ${host}`, "choose another with --host");
+    throw takenError(`The ${owner} already serves ${host}`, "choose another host with --host");
 }

@@ -60,7 +60,7 @@ export async function planRemoval(
     const owner = active.find((one) => isDeployedBy(metadata, one));
     if (owner === undefined) continue;
     throw new CastleError("app/taken", {
-      message: `Removing ${name} would delete the namespace ${metadata.namespace}, where the ${owner.kind} ${owner.metadata.name} keeps ${metadata.name}`,
+      message: `Removing ${name} would delete the namespace ${metadata.namespace}, where the ${owner.kind} ${owner.metadata.name} manages ${metadata.name}`,
       hint: `remove that first, or keep the namespace: add the annotation ${PRUNE}: disabled to its manifest and push`,
     });
   }

@@ -84,7 +84,7 @@ async function waitForUninstall(run: AppRun, { deployers, namespaces }: Removal)
         ? identify(one) === own[0]
         : own.includes(identify(one)) || namespaces.includes(one.metadata.namespace),
     );
-    if (left === undefined) return { detail: own.join(", ") || "nothing was left" };
+    if (left === undefined) return { detail: own.join(", ") || "nothing to remove" };
     const { words } = assessCondition(left, "Ready");
     noteFailure(
       /^(?:Uninstall|Prune)Failed/.test(words) ? `${identify(left)}: ${words}` : await checkFlux(run),

@@ -39,7 +39,7 @@ it.each([
   ["line 2", "a: 1\na: 2"],
   ["multiple docs", "a: 1\n---\nb: 2"],
   ["not a mapping", "- a"],
-  ["not text", Buffer.from("a: Größe", "latin1")],
+  ["not UTF-8 or UTF-16 text", Buffer.from("a: Größe", "latin1")],
   ["larger than", "#".repeat(2 ** 20 + 1)],
   ["encrypted", "sops: { mac: x }"],
 ])("refuses a file: %s", async (message, content) => {

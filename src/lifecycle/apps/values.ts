@@ -23,13 +23,13 @@ export async function readValues(file: string, allowPlainSecrets: boolean): Prom
   const text = decodeText(bytes)
     .replace(/^\uFEFF/, "")
     .replace(/\r\n?/g, "\n");
-  if (/\uFFFD|[^\P{Cc}\t\n]/u.test(text)) throw invalid("is not text in UTF-8 or UTF-16");
+  if (/\uFFFD|[^\P{Cc}\t\n]/u.test(text)) throw invalid("is not UTF-8 or UTF-16 text");
   const document = parseDocument(text.replace(/\n---\s*$/, "\n"));
   const [error] = document.errors;
   if (error !== undefined) {
     // The parser's own message quotes the line, which may contain a password.
     throw invalid(
-      `is not valid YAML in line ${error.linePos?.[0].line}: ${error.code.toLowerCase().replaceAll("_", " ")}`,
+      `is not valid YAML at line ${error.linePos?.[0].line}: ${error.code.toLowerCase().replaceAll("_", " ")}`,
     );
   }
   const { contents } = document;

@@ -57,7 +57,7 @@ export async function waitForAnswer(
     for (let count = 0; count < REQUESTS; count += 1) {
       const response = await request(pathname, signal);
       status = response.status;
-      if (status >= 500) return `${url} answers with HTTP ${status}`;
+      if (status >= 500) return `${url} responds with HTTP ${status}`;
       if (isGo404(response) && !(await sendsSame404())) return `Traefik has no route for ${url}`;
     }
     return status;
@@ -69,7 +69,7 @@ export async function waitForAnswer(
     orderAgain(api, failed, signal),
   );
   const timer = new FailureTimer();
-  const { status } = await waitInStep(run, { id: "app-answer", title: `Answer from ${url}` }, async () => {
+  const { status } = await waitInStep(run, { id: "app-answer", title: `Response from ${url}` }, async () => {
     const certificates = [...(await readProgress(api, signal)).values()].filter(({ hosts }) =>
       coversHost(hosts, host),
     );
@@ -96,11 +96,11 @@ export async function waitForAnswer(
     if (typeof answer === "number") return { status: answer, detail: `HTTP ${answer}` };
     if (!timer.hasLasted(ROUTE_TIMEOUT_MS)) return answer;
     throw new CastleError("app/failed", {
-      message: `${name} runs, but ${answer}`,
+      message: `${name} is running, but ${answer}`,
       hint:
         issuer === undefined
           ? `check in ${folder} that the Ingress has the class traefik and the right port`
-          : `give its Ingress a tls section and the annotation cert-manager.io/cluster-issuer: ${issuer}, or switch the chart's Ingress off in the values`,
+          : `give its Ingress a tls section and the annotation cert-manager.io/cluster-issuer: ${issuer}, or disable the chart's Ingress in the values`,
     });
   });
   return status;
@@ -108,7 +108,7 @@ export async function waitForAnswer(
 
 function certificateError(name: string, host: string, reason = ""): CastleError {
   return new CastleError("app/failed", {
-    message: `${name} runs, but ${host} got no certificate: ${reason}`,
+    message: `${name} is running, but no certificate was issued for ${host}: ${reason}`,
     hint: "check the host's DNS record, then run the command again; castle certs shows the state",
   });
 }

@@ -47,7 +47,7 @@ export function waitUntilReady(run: AppRun, earlier: readonly { readonly message
       pods =
         pod === undefined
           ? ""
-          : ` (${pod.hasStarted ? "it runs but fails its readiness probe; is the port right?" : pod.reason})`;
+          : ` (${pod.hasStarted ? "it is running but fails its readiness probe; is the port right?" : pod.reason})`;
       diagnosedAt = performance.now();
     }
     return `${app?.message ?? app?.state ?? "Flux does not list it"}${pods}`;

@@ -51,7 +51,7 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
   const [bundle, talosconfig] = [secrets.get("talos-secrets"), secrets.get("talosconfig")];
   if (bundle === undefined || talosconfig === undefined) {
     throw new CastleError("lifecycle/not-raised", {
-      message: `Castle ${castle.name} is not raised: ${run.store.description} has no ${bundle === undefined ? "Talos secrets" : "talosconfig"}`,
+      message: `Cluster ${castle.name} has not been created: ${run.store.description} has no ${bundle === undefined ? "Talos secrets" : "talosconfig"}`,
       hint: "castle up",
     });
   }
@@ -59,7 +59,7 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
     if (!/\b(?:contents|manifest|data)"?:/.test(decodeText(bytes))) continue;
     report({
       type: "warning",
-      message: `${message}. The backup has it, but no further files that it names`,
+      message: `${message}. The backup includes this file, but not the files it references`,
       hint,
     });
   }
@@ -70,11 +70,15 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
     );
   const clients = new NodeClients(run, readCredentials(talosconfig));
   try {
-    const { reading, talos } = await runStep(report, { id: "snapshot", title: "etcd read" }, async () => {
-      const reading = await readEtcd(castle, clients, run.signal);
-      const { talos } = await getVersion(await clients.trusted(reading.node), { signal: run.signal });
-      return { reading, talos, detail: `${reading.history.objects} objects from ${reading.node.name}` };
-    });
+    const { reading, talos } = await runStep(
+      report,
+      { id: "snapshot", title: "etcd snapshot taken" },
+      async () => {
+        const reading = await readEtcd(castle, clients, run.signal);
+        const { talos } = await getVersion(await clients.trusted(reading.node), { signal: run.signal });
+        return { reading, talos, detail: `${reading.history.objects} objects from ${reading.node.name}` };
+      },
+    );
     const taken = run.now();
     const written = await writeWithVolumes(
       run,
@@ -92,7 +96,7 @@ async function assertVolumesRestored(run: BackupRun): Promise<void> {
   const restore = await readInterruptedRestore(run);
   if (restore?.volumes !== true) return;
   throw new CastleError("lifecycle/unfinished", {
-    message: `Castle ${run.castle.name} cannot be backed up before its volumes are restored`,
+    message: `Cluster ${run.castle.name} cannot be backed up until its volumes are restored`,
     hint: resumeCommand(restore),
   });
 }
@@ -108,7 +112,7 @@ async function writeWithVolumes(
   if (kubeconfig === undefined) {
     if (nodes.length === 0) return writeBackup(target, draft);
     throw new CastleError("lifecycle/not-raised", {
-      message: `The volumes of castle ${run.castle.name} cannot be read: ${run.store.description} has no kubeconfig`,
+      message: `The volumes of cluster ${run.castle.name} cannot be read: ${run.store.description} has no kubeconfig`,
       hint: "castle up",
     });
   }

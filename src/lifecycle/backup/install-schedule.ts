@@ -52,7 +52,7 @@ export async function installSchedule(
   const { castle, store, signal } = run;
   const options = { force: true, signal };
   const bundle = await store.get("talos-secrets");
-  if (bundle === undefined) throw new Error("a raised castle has Talos secrets");
+  if (bundle === undefined) throw new Error("expected Talos secrets for an existing cluster");
   await store.put({ "backup-credentials": new Secret(JSON.stringify(inputs.access)) });
   const settings = await buildSettings(run, api, inputs, bundle);
   const installed = await readAnnotations(api, signal);
@@ -155,8 +155,8 @@ async function buildSecret(
   const bytes = contents.reduce((sum, [, content]) => sum + content.length, 0);
   if (bytes > MAX_SECRET_BYTES) {
     throw new CastleError("backup/schedule", {
-      message: `The spec, its files and the secrets take ${formatBytes(bytes)} compressed, but the Secret for scheduled backups holds only 1 MiB`,
-      hint: "move large manifests from the spec to the GitOps repository, then run castle up",
+      message: `castle.yaml, its files and the secrets take ${formatBytes(bytes)} compressed, but the Secret for scheduled backups holds only 1 MiB`,
+      hint: "move large manifests from castle.yaml to the GitOps repository, then run castle up",
     });
   }
   const annotations = { [INPUTS]: digest, [MACHINES]: settings.machineIds.join(",") };

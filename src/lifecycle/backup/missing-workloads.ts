@@ -39,7 +39,8 @@ export async function findMissingWorkloads(
     if (image !== undefined) {
       sites.push({ object, ...(await advisePublishing(restored, site, `cannot pull ${image}`)) });
     } else if (await hasLostRelease(restored, api, site)) {
-      const problem = "shows the placeholder page, because the GitOps repository no longer names its release";
+      const problem =
+        "shows the placeholder page, because the GitOps repository no longer references its release";
       sites.push({ object, ...(await advisePublishing(restored, site, problem)) });
     }
   }
@@ -63,7 +64,7 @@ function describeWorkload(workload: UnreadyWorkload): MissingWorkload {
   const kubectl = `castle kubectl -- -n ${namespace}`;
   if (pods[0] === undefined) {
     const message =
-      "Not all of its pods were created. Kubernetes creates them once you fix the cause that this shows";
+      "Some of its pods were not created. Kubernetes creates them once you fix the cause. To find it, run";
     return { object, message, command: `${kubectl} events --types=Warning` };
   }
   const image = findMissingImage(workload);

@@ -43,15 +43,19 @@ export async function proveBackup(original: CastleRun, backup: BackupContents): 
     const before = parseHistory(backup.snapshot, castle.name);
     const difference = await runStep(
       report,
-      { id: "compare", title: "Every object of the backup compared" },
+      { id: "compare", title: "Objects compared with the backup" },
       async () => {
         const { history } = await readEtcd(castle, clients, run.signal);
         const found = compareRestored(before, history);
         const differing = found.missing.length + found.changed.length + found.added.length;
-        return { ...found, detail: `${found.same} the same, ${differing} differ`, incomplete: differing > 0 };
+        return {
+          ...found,
+          detail: `${found.same} identical, ${differing} different`,
+          incomplete: differing > 0,
+        };
       },
     );
-    const served = await runStep(report, { id: "served", title: "The API serves them" }, async () => {
+    const served = await runStep(report, { id: "served", title: "Objects served by the API" }, async () => {
       const { history } = await readEtcd(castle, clients, run.signal);
       const listed = await listServedObjects(access, history.keysAt(), run.signal);
       // An object that was deleted while the lists were read is not missing.
@@ -75,11 +79,11 @@ export async function proveBackup(original: CastleRun, backup: BackupContents): 
 async function startControlPlane(run: CastleRun): Promise<{ clients: NodeClients; access: Secret }> {
   const { castle, report } = run;
   const identity = ensureIdentity(run);
-  await runStep(report, { id: "machines", title: "A throwaway castle" }, () => ensureMachines(run, identity));
+  await runStep(report, { id: "machines", title: "Temporary cluster" }, () => ensureMachines(run, identity));
   const { configs, credentials } = await identity;
   const clients = new NodeClients(run, credentials);
   try {
-    await runStep(report, { id: "recover", title: "etcd from the snapshot" }, async () => {
+    await runStep(report, { id: "recover", title: "etcd restored from the snapshot" }, async () => {
       const joinQueue = new JoinQueue(run, clients);
       for (const node of controlPlanes(castle)) {
         await configureNode({ run, clients, joinQueue }, node, getNodeConfig({ configs }, node));
@@ -112,7 +116,7 @@ export function createThrowawaySpec(castle: Castle): Castle {
   const hypervisor = throwawayHypervisor(castle, { purpose: "proof", hosts: LAB_HOSTS });
   const name = hypervisor.lab;
   const [first] = controlPlanes(castle);
-  if (first === undefined) throw new Error("a castle has a control plane");
+  if (first === undefined) throw new Error("expected at least one control plane");
   const { cidr, prefix, gateway, vip, dns, ntp, vlan, cni, kubeProxy, coreDns } = castle.network;
   return {
     name,

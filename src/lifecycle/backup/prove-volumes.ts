@@ -27,7 +27,7 @@ interface ProofRun extends Pick<CastleRun, "report" | "signal"> {
   readonly folder: string;
 }
 
-const STEP = { id: "prove-volumes", title: "Every volume restored and compared" };
+const STEP = { id: "prove-volumes", title: "Volumes restored and compared" };
 
 /**
  * Restores one volume after the other on this machine. restic reads each file back and compares it with the hashes that
@@ -43,7 +43,7 @@ export async function proveVolumes(run: ProofRun, held: readonly HeldVolume[]): 
       if (reason === undefined) same.push(volume.claim);
       else failed.push({ claim: volume.claim, reason });
     }
-    return { detail: `${same.length} the same, ${failed.length} differ`, incomplete: failed.length > 0 };
+    return { detail: `${same.length} identical, ${failed.length} different`, incomplete: failed.length > 0 };
   });
   return { same, failed };
 }
@@ -54,13 +54,13 @@ async function findDifference(run: ProofRun, volume: HeldVolume): Promise<string
     await restoreLocally(run, volume, scratch.path);
     const { files, bytes } = await countFiles(Buffer.from(scratch.path));
     if (files === volume.files && bytes === volume.bytes) return undefined;
-    return `${files} files with ${bytes} bytes came back, instead of ${volume.files} with ${volume.bytes}`;
+    return `${files} files with ${bytes} bytes were restored instead of ${volume.files} with ${volume.bytes}`;
   } catch (error) {
     if (isFailure(error) && error.code === "backup/damaged") return error.message;
     if (!isFailure(error) || error.code !== "command/disk-full") throw error;
     throw new CastleError(error.code, {
-      message: `The backup is stored but not proved: ${run.folder} has no room for ${volume.claim} (${formatBytes(volume.bytes)})`,
-      hint: "free some space there, then run the command again; castle upgrade also takes --no-prove",
+      message: `The backup is stored but not verified: ${run.folder} does not have enough space for ${volume.claim} (${formatBytes(volume.bytes)})`,
+      hint: "free some space there, then run the command again; castle upgrade also accepts --no-prove",
     });
   } finally {
     await scratch.remove();

@@ -81,7 +81,7 @@ async function sortByRaftIndex(
 
 function noMemberError(castle: string): CastleError {
   return new CastleError("talos/unreachable", {
-    message: `No control plane of castle ${castle} has an etcd that answers`,
-    hint: "castle health; where etcd is lost, castle restore puts the newest backup back",
+    message: `etcd does not respond on any control plane of cluster ${castle}`,
+    hint: "castle health; if etcd is lost, run castle restore to recover from the latest backup",
   });
 }

@@ -39,7 +39,7 @@ export async function restoreDisks(
   } catch (error) {
     if (!isFailure(error)) throw error;
     // The usual advice for a full disk includes castle up, which refuses now.
-    const fix = error.code === "volume/disk-full" ? "raise storage.size" : (error.hint ?? "fix the cause");
+    const fix = error.code === "volume/disk-full" ? "increase storage.size" : (error.hint ?? "fix the cause");
     throw new CastleError(error.code, {
       message: error.message,
       hint: `${fix}. To finish the restore: ${command} (--skip-volumes finishes without the remaining volumes)`,
@@ -66,7 +66,7 @@ async function deleteObstacles(
     report({
       type: "warning",
       message: `The pod ${claim.namespace}/${pod} was deleted to replace its volume ${claim.name}`,
-      hint: "create it again, unless a controller does",
+      hint: "recreate the pod if no controller manages it",
     });
   }
 }

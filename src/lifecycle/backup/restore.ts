@@ -38,12 +38,14 @@ export async function restore(
     ...volumes,
     repository: await openVolumeRepository(run, volumes.repository.storage, volumes.repository.key),
   };
-  await runStep(report, { id: "secrets", title: "Secrets of the backup" }, async () => {
+  await runStep(report, { id: "secrets", title: "Secrets from the backup" }, async () => {
     const lost = await findLostSecrets(run, secrets);
     const names = Object.keys(lost);
     // In one call: the store of another castle refuses the Talos secrets, and then takes none of the others either.
     await store.put(lost);
-    return { detail: names.length === 0 ? `${store.description} has them all` : `${names.length} put back` };
+    return {
+      detail: names.length === 0 ? `${store.description} already has them` : `${names.length} restored`,
+    };
   });
   await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
   await markRestoreStarted(run, backup, volumes && { volumes: true });
@@ -103,7 +105,7 @@ export async function findDataLoss(
 ): Promise<DataLoss> {
   const talosconfig = await run.store.get("talosconfig");
   if (talosconfig === undefined) {
-    return { kind: "unknown", reason: `${run.store.description} has no credentials to ask it with` };
+    return { kind: "unknown", reason: `${run.store.description} has no credentials for the cluster` };
   }
   const clients = new NodeClients(run, readCredentials(talosconfig));
   const deadline = AbortSignal.timeout(READ_TIMEOUT_MS);

@@ -75,8 +75,10 @@ async function deleteLostPods(api: KubernetesApi, signal: AbortSignal): Promise<
 async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<WrittenBackup> {
   const { api, folder, report, now, signal } = run;
   const { retention, recipient, volumesKey, storageNodes: nodes } = settings;
-  const { node, snapshot, history } = await runStep(report, { id: "snapshot", title: "etcd read" }, () =>
-    readSnapshot(run, settings),
+  const { node, snapshot, history } = await runStep(
+    report,
+    { id: "snapshot", title: "etcd snapshot taken" },
+    () => readSnapshot(run, settings),
   );
   // An upgrade that has stopped halfway has not updated the settings.
   const version = await readResource(api, {

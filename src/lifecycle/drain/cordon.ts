@@ -65,7 +65,7 @@ export async function patchNode(
   });
   if (status === 200) return;
   throw new CastleError("kubernetes/unreachable", {
-    message: `The Kubernetes API answered ${status} when asked to change the Node ${name}`,
-    hint: "castle status shows which machines are on",
+    message: `Cannot update Node ${name}: the Kubernetes API returned ${status}`,
+    hint: "castle status shows which machines are running",
   });
 }

@@ -78,13 +78,13 @@ export async function findBlockingBudgets(
       if (canLose(budget, lost)) continue;
       const { desiredHealthy, expectedPods } = budget.status;
       const remedy = lost.every(fitsSpare)
-        ? "castle upgrade --surge adds a worker for the time of the upgrade"
+        ? "castle upgrade --surge adds a temporary worker"
         : "give another node the labels of the pods' nodeSelector";
       return [
         {
           severity: "critical",
           object: `PodDisruptionBudget ${id}`,
-          message: `it requires ${desiredHealthy} of its ${expectedPods} pods, and no other node takes the ${lost.length} on ${node}`,
+          message: `it requires ${desiredHealthy} of its ${expectedPods} pods, and no other node can run the ${lost.length} on ${node}`,
           fix: `${remedy}; --ignore-budgets ${id} accepts the downtime`,
         },
       ];

@@ -49,7 +49,7 @@ export async function waitForNodeNetwork(
     onTimeout: () =>
       new CastleError(command === "up" ? "lifecycle/timed-out" : "lifecycle/upgrade-failed", {
         message: `${node} has restarted, but its pod network is not ready after ${timeout / 1000} s`,
-        hint: `castle doctor names the cause; fix it, then run castle ${command} again`,
+        hint: `castle doctor shows the cause; fix it, then run castle ${command} again`,
         details: { node },
       }),
   });

@@ -54,10 +54,10 @@ async function applyCureStep(
   switch (cure.kind) {
     case "remove-member": {
       const { member } = cure;
-      const step = { id: `remove-${member}`, title: `Member ${member} taken out of etcd` };
+      const step = { id: `remove-${member}`, title: `Member ${member} removed from etcd` };
       await runStep(report, step, async () => {
         const assessed = await removeMember(run, access.clients, member);
-        return { detail: assessed === undefined ? "it was gone" : formatQuorum(assessed.after) };
+        return { detail: assessed === undefined ? "already removed" : formatQuorum(assessed.after) };
       });
       return;
     }
@@ -71,13 +71,13 @@ async function applyCureStep(
     case "delete-node": {
       const step = { id: `node-${cure.node}`, title: `Node ${cure.node} deleted from Kubernetes` };
       await runStep(report, step, async () => {
-        if (access.api === undefined) return { detail: "there is no cluster" };
-        return { detail: (await deleteNode(access.api, cure.node, signal)) ? "deleted" : "it was gone" };
+        if (access.api === undefined) return { detail: "no cluster" };
+        return { detail: (await deleteNode(access.api, cure.node, signal)) ? "deleted" : "already deleted" };
       });
       return;
     }
     case "expire":
-      await runStep(report, { id: `forget-${cure.node}`, title: `${cure.node} forgotten by discovery` }, () =>
+      await runStep(report, { id: `forget-${cure.node}`, title: `${cure.node} removed from discovery` }, () =>
         forgetNode(run, access, cure.node, membership),
       );
       return;
@@ -108,7 +108,7 @@ async function forgetNode(
     { interval: 250, timeout: DISCOVERY_TIMEOUT_MS, signal: run.signal },
   );
   if (gone === true || outcome.incomplete === true) return outcome;
-  return { detail: `${outcome.detail}; within 30 minutes by itself`, incomplete: true };
+  return { detail: `${outcome.detail}; the entry expires within 30 minutes`, incomplete: true };
 }
 
 /**
@@ -120,26 +120,22 @@ async function forgetNode(
 export async function wipeAndRejoin(run: CastleRun, access: ClusterAccess, node: CastleNode): Promise<void> {
   const { name } = node;
   await trackOperation(run.home, { verb: "ghosts", node: name }, () =>
-    runStep(run.report, { id: `wipe-${name}`, title: `${name}: wiped, and proved to be empty` }, () =>
+    runStep(run.report, { id: `wipe-${name}`, title: `${name}: wiped and verified empty` }, () =>
       wipe(run, access, node),
     ),
   );
-  await runStep(
-    run.report,
-    { id: `rejoin-${name}`, title: `${name}: configured, and let in again` },
-    async () => {
-      const { configs } = await ensureIdentity(await resolveZones(await omitMissingImages(run)));
-      const { clients } = access;
-      const joinQueue = new JoinQueue(run, clients);
-      joinQueue.markEstablished();
-      const configured = await configureNode(
-        { run, clients, joinQueue },
-        node,
-        getNodeConfig({ configs }, node),
-      );
-      return { detail: configured === "new" ? "it votes" : "it was done already" };
-    },
-  );
+  await runStep(run.report, { id: `rejoin-${name}`, title: `${name}: configured and rejoined` }, async () => {
+    const { configs } = await ensureIdentity(await resolveZones(await omitMissingImages(run)));
+    const { clients } = access;
+    const joinQueue = new JoinQueue(run, clients);
+    joinQueue.markEstablished();
+    const configured = await configureNode(
+      { run, clients, joinQueue },
+      node,
+      getNodeConfig({ configs }, node),
+    );
+    return { detail: configured === "new" ? "promoted to voter" : "already done" };
+  });
   await changeLedger(run.home, (ledger) => setUnfinished(ledger, undefined));
 }
 
@@ -150,7 +146,7 @@ async function wipe(
 ): Promise<StepResult> {
   const members = await readMembers(run, clients);
   if (members?.some(({ name, learner }) => name === node.name && !learner) === true) {
-    return { detail: "it votes already" };
+    return { detail: "already a voter" };
   }
   // It has no vote, so etcd does not notice. The guard is asked all the same, as before every change to a control
   // plane.

@@ -94,10 +94,10 @@ export async function cureGhosts(run: CastleRun, sources: ReportSources): Promis
 
 function notFinishedError(step: Extract<CureStep, { readonly kind: "go-on" | "raise" }>): CastleError {
   const what =
-    step.kind === "raise" ? "Raising the missing nodes" : `castle ${step.unfinished.verb} of an earlier run`;
+    step.kind === "raise" ? "Creating the missing nodes" : `The interrupted castle ${step.unfinished.verb}`;
   return new CastleError("lifecycle/unfinished", {
     message: `${what} was resumed several times and is still not finished`,
-    hint: "castle events shows what each run did; castle doctor looks for the cause",
+    hint: "castle events shows what each run did; run castle doctor to find the cause",
   });
 }
 
@@ -112,19 +112,19 @@ function describeWaiting({ ghosts, report, quorum }: GhostScan): readonly string
   );
   const stuck = new Set(ghosts.map(({ subject }) => subject));
   // Without an answer from etcd nothing is known about its members.
-  const silence = quorum.state === "unknown" ? ["no control plane reports etcd's members"] : [];
+  const silence = quorum.state === "unknown" ? ["no control plane reports the etcd members"] : [];
   return [...silence, ...joining, ...findNonVoters(report, stuck)];
 }
 
 function assertLeader({ quorum: { state, status }, waysOut }: GhostScan): void {
   if (status === undefined || state === "holds") return;
   const lost = state === "lost";
-  const reason = lost ? "has lost its quorum" : `elected no leader within ${ELECTION_TIMEOUT_MS / 1000} s`;
+  const reason = lost ? "has lost quorum" : `did not elect a leader within ${ELECTION_TIMEOUT_MS / 1000} s`;
   throw new CastleError("lifecycle/quorum", {
     message: `etcd ${reason}, so no member can be removed or added: ${formatQuorum(status)}`,
     hint: lost
       ? waysOut.map(({ command, loses }) => `${command} (loses ${loses})`).join("; or ")
-      : "enough members are alive: run the same command again in a while; castle doctor, if this lasts",
+      : "enough members are running, so try the same command again later; if the problem persists, run castle doctor",
     details: { standing: status, waysOut },
   });
 }
@@ -134,12 +134,12 @@ function assertCurable(ghosts: readonly AssessedGhost[], cured: number): void {
   if (refused.length === 0) return;
   const reasons = refused.flatMap(({ class: name, subject, quorum }) =>
     quorum.flatMap(({ verdict, reason, before }) =>
-      verdict === "safe" ? [] : [`${name} ${subject}: ${reason} (now ${formatQuorum(before)})`],
+      verdict === "safe" ? [] : [`${name} ${subject}: ${reason} (currently ${formatQuorum(before)})`],
     ),
   );
   throw new CastleError("lifecycle/quorum", {
-    message: `${cured === 0 ? "Nothing was cured" : `${cured} cured; the rest was not`}: ${reasons.join("; ")}`,
-    hint: "bring the control planes that do not answer back first: castle status",
+    message: `${cured === 0 ? "No ghosts were repaired" : `${cured} repaired, but others remain`}: ${reasons.join("; ")}`,
+    hint: "first recover the control planes that do not respond: castle status",
     details: { refused: refused.map(({ class: name, subject }) => ({ class: name, subject })) },
   });
 }

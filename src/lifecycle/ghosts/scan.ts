@@ -38,7 +38,7 @@ export async function scanForGhosts(
       interval: 200,
       timeout: Infinity,
       signal: sources.signal,
-      onTimeout: () => new Error("it ends by itself"),
+      onTimeout: () => new Error("unexpected timeout"),
     },
   );
   const ghosts = classify(report);

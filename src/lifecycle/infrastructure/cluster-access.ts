@@ -25,7 +25,7 @@ export async function withClusterAccess<T>(
   const [talosconfig, kubeconfig] = await Promise.all([store.get("talosconfig"), store.get("kubeconfig")]);
   if (talosconfig === undefined) {
     throw new CastleError("lifecycle/not-raised", {
-      message: `Castle ${castle.name} has no credentials in ${store.description}: it has not been raised`,
+      message: `Cluster ${castle.name} has no credentials in ${store.description}: it has not been created`,
       hint: "castle up",
     });
   }
@@ -75,7 +75,9 @@ export async function withApiRetry<T>(
   { signal, timeout }: Pick<CastleRun, "signal" | "timeout">,
   work: () => Promise<T>,
 ): Promise<T> {
-  let last = new CastleError("kubernetes/unreachable", { message: "The Kubernetes API was not queried yet" });
+  let last = new CastleError("kubernetes/unreachable", {
+    message: "The Kubernetes API has not been queried yet",
+  });
   const { done } = await poll(
     async () => {
       try {

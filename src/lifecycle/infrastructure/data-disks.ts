@@ -75,8 +75,8 @@ export async function assertDiskKeyExists(run: Sources & Pick<CastleRun, "store"
   const disk = (await listDataDisks(run)).find(({ isEncrypted }) => isEncrypted);
   if (disk === undefined) return;
   throw new CastleError("lifecycle/secrets-lost", {
-    message: `${describeDisk(disk)} is encrypted, but ${store.description} does not hold its key`,
-    hint: "restore the secrets from your repository, or run castle restore; if the data may be lost: castle down --delete-volumes",
+    message: `${describeDisk(disk)} is encrypted, but ${store.description} does not contain its key`,
+    hint: "restore the secrets from your repository, or run castle restore; to discard the data: castle down --delete-volumes",
   });
 }
 
@@ -97,7 +97,7 @@ export function assertDisksOutliveMachines(run: Sources): Promise<void> {
     if (copy === undefined) return;
     throw new CastleError("infra/extra-disks", {
       message: `Nothing was deleted: the volumes of ${copy.machine.name} are on ${copy.volume}, which Proxmox would destroy with the machine`,
-      hint: "castle backup, then castle down --delete-volumes; castle restore brings the volumes back on new disks",
+      hint: "castle backup, then castle down --delete-volumes; castle restore then restores the volumes to new disks",
     });
   });
 }

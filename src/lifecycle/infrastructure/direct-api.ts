@@ -25,6 +25,6 @@ export async function openDirectApi(
   const endpoints = await Promise.all(nodes.map(({ address }) => infrastructure.reach(address, API_PORT)));
   const [first = "", ...rest] = endpoints.map(({ host, port }) => `https://${host}:${port}`);
   const kubeconfig = await store.get("kubeconfig");
-  if (kubeconfig === undefined) throw new Error("the caller has read the castle through this kubeconfig");
+  if (kubeconfig === undefined) throw new Error("expected a kubeconfig for a running cluster");
   return new KubernetesApi(withServer(kubeconfig, first, rest));
 }

@@ -26,13 +26,13 @@ export function forgetInDiscovery(
   return tryForget(run, async (target) => {
     const known = await readDiscoveryMembers(run, clients, node.name);
     if (known === undefined) {
-      throw new CastleError("talos/unreachable", { message: "No other node reports discovery's members" });
+      throw new CastleError("talos/unreachable", { message: "No other node reports the discovery members" });
     }
     const own = known.filter(
       ({ spec }) => spec.hostname === node.name || spec.addresses.includes(node.address),
     );
     await Promise.all(own.map(({ spec }) => forgetAffiliate(target, spec.nodeId)));
-    return own.length === 0 ? "discovery did not know it" : "discovery, too";
+    return own.length === 0 ? "not listed in discovery" : "removed from discovery";
   });
 }
 
@@ -43,7 +43,7 @@ export function forgetInDiscovery(
 export function forgetCastle(run: CastleRun): Promise<StepResult> {
   return tryForget(run, async (target) => {
     const known = await forgetAll(target);
-    return known === 0 ? "it knew no nodes" : `${known} nodes`;
+    return known === 0 ? "no nodes listed" : `${known} nodes`;
   });
 }
 
@@ -75,7 +75,7 @@ async function tryForget(
   forget: (target: DiscoveryTarget) => Promise<string>,
 ): Promise<StepResult> {
   const target = await discoveryPlace(run);
-  if (target === undefined) return { detail: "discovery is off" };
+  if (target === undefined) return { detail: "discovery is disabled" };
   try {
     return { detail: await forget(target) };
   } catch (error) {

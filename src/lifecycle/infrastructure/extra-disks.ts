@@ -42,7 +42,7 @@ export async function assertNoExtraDisks(
   if (extraDisks.length === 0) return;
   throw new CastleError("infra/extra-disks", {
     message: `${node.name} was not deleted, because that would destroy ${extraDisks.map(describeExtraDisk).join(", ")}`,
-    hint: `reassign the disks to another VM in Proxmox; or, if their data may be lost: ${command}`,
+    hint: `reassign the disks to another VM in Proxmox; or, to discard their data: ${command}`,
     details: { extraDisks },
   });
 }

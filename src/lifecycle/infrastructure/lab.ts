@@ -120,7 +120,7 @@ export async function startLabPlatform(
   const { git, acme } = services;
   if ((wantsGit && git === undefined) || (wantsAcme && acme === undefined)) {
     throw new CastleError("lifecycle/not-raised", {
-      message: `The lab of castle ${name} does not serve ${wantsGit && git === undefined ? "a Git repository" : "certificates"} yet`,
+      message: `The lab of cluster ${name} does not serve ${wantsGit && git === undefined ? "a Git repository" : "certificates"} yet`,
       hint: "castle up",
     });
   }
@@ -146,26 +146,26 @@ export const REGISTRY_PORT = 5000;
 
 /** What a lab simulates instead of a rack. A castle in a lab proves nothing about these points. */
 export const LAB_DIFFERENCES = [
-  "all hosts are this one machine: the loss of a host is not what it would be on a rack",
-  "machines are containers in network namespaces: no firmware, boot loader or kernel of their own, no Talos installer",
-  "the Talos image is named, not fetched: nothing is downloaded or verified, the machines boot the lab's parts",
-  "system disks are folders: no partitions, no encryption, and no limit, whatever size they are given",
+  "all hosts are the same machine, so a host failure does not behave as it would on real hardware",
+  "machines are containers in network namespaces: they share the host's kernel and have no firmware, boot loader or Talos installer",
+  "the Talos image is not downloaded or verified: machines boot from the lab's parts",
+  "system disks are folders: no partitions, no encryption, and the configured size is not enforced",
   "the data disks of storage are sparse ext4 files that the hypervisor formats, grows and mounts: no Talos user volume, no encryption, and a power cut loses no cached writes",
   "an S3 server on this machine's loopback is relayed to pods at the gateway's address",
-  "other disks, PCI and USB devices, CPU type and machine type are kept in the configuration and not given to the machine",
-  "cores are a quota of the host's time and memory is a limit within the host's: a node sees all of the host's cores and memory",
-  "addresses are given to the machine's card by the hypervisor, where a rack's nodes read them from cloud-init",
-  "every datastore, bridge and mapping exists; a further card reaches the cards on its bridge and VLAN, where no DHCP server or router answers",
-  "the hypervisor wipes a machine after a Talos reset, which container mode leaves undone, and never sees whether the reset asked for a reboot",
-  "a reboot through the Talos API is refused by container mode: castle power-cycles the machine instead",
+  "other disks, PCI and USB devices, CPU type and machine type are stored in the configuration but not applied to the machine",
+  "cores are a CPU quota and memory is a limit: a node sees all of the host's cores and memory",
+  "the hypervisor assigns addresses to network cards, whereas nodes on Proxmox read them from cloud-init",
+  "every datastore, bridge and mapping exists; additional network cards reach others on the same bridge and VLAN, with no DHCP server or router",
+  "the hypervisor wipes a machine after a Talos reset, because container mode does not; it cannot detect whether the reset requested a reboot",
+  "container mode rejects reboots through the Talos API, so castle power-cycles the machine instead",
   "Talos does not upgrade itself in a container: the hypervisor starts the machine with the root file system of the new version, and with the old one again if the first start fails",
   "container images come from a registry on the lab's network, built from the projects' own modules rather than pulled",
-  "machines start with the images of Talos and Kubernetes unpacked, read-only from one copy on this machine: they pull only what else they run",
-  "Talos, Kubernetes, flannel, Flux, Traefik and Prometheus are built without what a lab never calls, such as the clients of clouds",
-  "containerd measures its containers every 15 s at most, because all nodes share the same processors",
-  "the programs of Talos and Kubernetes use few threads and trade memory for processor time, and timers may be 2 ms late, for the same reason",
+  "machines share one read-only, unpacked copy of the Talos and Kubernetes images, and pull only other images",
+  "Talos, Kubernetes, flannel, Flux, Traefik and Prometheus are built without code that a lab never uses, such as cloud provider clients",
+  "containerd collects container metrics at most every 15 s, because all nodes share the same processors",
+  "for the same reason, Talos and Kubernetes use few threads and trade memory for CPU time, and timers may be 2 ms late",
   "the kubelet's eviction thresholds are absolute sizes, because all nodes share one disk",
-  "the GitOps repository is on the lab's own Git server unless the spec names another",
-  "certificates come from the lab's own ACME server and its own root, whatever the spec names of Let's Encrypt",
-  "time comes from the host, names from the lab's own DNS, membership from the lab's own discovery service",
+  "the GitOps repository is on the lab's own Git server unless castle.yaml specifies another",
+  "certificates come from the lab's own ACME server and root CA, even if castle.yaml specifies Let's Encrypt",
+  "time comes from the host; DNS and the discovery service are provided by the lab",
 ] as const;

@@ -32,11 +32,11 @@ test("reports which nodes it waits for, and why", () => {
   startup.markRunning(["cp-1"]);
   expect(events.at(-1)).toMatchObject({
     id: "configure",
-    message: "until cp-1 answers; until the machine of worker-1 is made",
+    message: "waiting for cp-1 to respond; waiting for worker-1 to be created",
     done: 0,
     total: 2,
   });
   startup.markConfigured("cp-1");
   startup.markRunning();
-  expect(events.at(-1)).toMatchObject({ message: "until worker-1 answers", done: 1 });
+  expect(events.at(-1)).toMatchObject({ message: "waiting for worker-1 to respond", done: 1 });
 });

@@ -53,8 +53,8 @@ export class MachineStartup {
       [...this.#states].flatMap(([name, current]) => (current === state ? [name] : []));
     const [made, booting, configured] = [inState("made"), inState("booting"), inState("configured")];
     const message = [
-      ...(booting.length === 0 ? [] : [`until ${booting.join(", ")} answers`]),
-      ...(made.length === 0 ? [] : [`until the machine of ${made.join(", ")} is made`]),
+      ...(booting.length === 0 ? [] : [`waiting for ${booting.join(", ")} to respond`]),
+      ...(made.length === 0 ? [] : [`waiting for ${made.join(", ")} to be created`]),
     ].join("; ");
     const done = { done: configured.length, total: this.#states.size };
     this.#report({ type: "progress", id: "configure", message, ...done });

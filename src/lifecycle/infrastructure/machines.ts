@@ -171,8 +171,8 @@ export async function updateImage(run: CastleRun): Promise<void> {
     });
   } catch (error) {
     if (!isFailure(error) || signal.aborted) throw error;
-    const message = `The hosts did not get the image of Talos ${castle.talos.version}: ${error.message}`;
-    report({ type: "warning", message, hint: "castle up tries it again" });
+    const message = `The hosts could not download the Talos ${castle.talos.version} image: ${error.message}`;
+    report({ type: "warning", message, hint: "run castle up to retry" });
   }
 }
 
@@ -201,7 +201,7 @@ export async function waitForImages(
     let built = true;
     for (const url of urls) built &&= await waitForImage(url, { signal, onProgress });
     return {
-      detail: built ? "it is there" : "not reached from here: the hosts request it themselves",
+      detail: built ? "available" : "unreachable from this machine; the hosts will request it",
       incomplete: !built,
     };
   });
@@ -246,9 +246,9 @@ async function assertAddressesFree(
   if (taken.length === 0) return;
   throw new CastleError("lifecycle/address-taken", {
     message: taken
-      .map(({ who, address, occupant }) => `${address}, meant for ${who}, is taken by ${occupant}`)
+      .map(({ who, address, occupant }) => `${address}, intended for ${who}, is in use by ${occupant}`)
       .join("; "),
-    hint: "give the castle other addresses in castle.yaml, or take the other machine off the network",
+    hint: "choose other addresses in castle.yaml, or disconnect the other machine",
     details: { taken },
   });
 }

@@ -58,13 +58,13 @@ export function createRackInfrastructure(
     },
     api: () => sortByReachability(listApiAddresses(castle)),
     probes:
-      "by TCP, and by ARP where this machine is on that network; a silent host behind a router is not seen",
+      "by TCP, and by ARP if this machine is on that network; an unresponsive host behind a router is not detected",
     occupant: async (address) => {
       const [result] = await probeAddresses([address]);
       if (result === undefined) return undefined;
-      if (result.port !== undefined) return `a host that answers on port ${result.port}`;
+      if (result.port !== undefined) return `a host that responds on port ${result.port}`;
       const [mac] = findHolder(listNetworkCards(), result) ?? [];
-      return mac === undefined ? undefined : `a host that answers ARP as ${mac}`;
+      return mac === undefined ? undefined : `a host that responds to ARP as ${mac}`;
     },
     platform: () => Promise.resolve({ repository: repositoryFromSpec(castle.gitops) }),
     siteUrls: (sites) => {

@@ -44,10 +44,10 @@ async function shutDownNode(
   await runStep(report, { id: `shutdown-${node.name}`, title: `${node.name}: shut down` }, async () => {
     try {
       if (await stop()) return undefined;
-      return { detail: `its power is cut after ${timeout / 1000} s`, incomplete: true };
+      return { detail: `forced off after ${timeout / 1000} s`, incomplete: true };
     } catch (error) {
       if (!isFailure(error)) throw error;
-      return { detail: `its power is cut: ${error.message}`, incomplete: true };
+      return { detail: `forced off: ${error.message}`, incomplete: true };
     }
   });
 }

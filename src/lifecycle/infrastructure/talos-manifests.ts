@@ -67,7 +67,7 @@ export async function readTalosManifests(
     return { own: select(true), extra: select(false) };
   }
   throw new CastleError("talos/unreachable", {
-    message: `No control plane reports Talos' manifests: ${reasons}`,
+    message: `No control plane reports the Talos manifests: ${reasons}`,
     hint: "castle status",
   });
 }

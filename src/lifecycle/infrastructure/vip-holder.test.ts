@@ -15,7 +15,7 @@ test("the holder of the VIP resigns before it leaves, and another control plane 
   const { run, clients } = await raised((node) => nodes.answersOf(node));
   const leaving = fortressNode("controlplane", 2);
   expect(await handOverVip(run, clients, leaving)).toEqual({
-    detail: "fortress-cp-3 has it",
+    detail: "held by fortress-cp-3",
     incomplete: false,
   });
   expect(nodes.configured).toEqual(["fortress-cp-2"]);

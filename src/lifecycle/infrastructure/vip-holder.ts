@@ -53,11 +53,11 @@ export async function handOverVip(
   node: CastleNode,
 ): Promise<StepResult> {
   const { signal } = run;
-  if ((await findVipHolder(run, clients))?.name !== node.name) return { detail: "another one has it" };
+  if ((await findVipHolder(run, clients))?.name !== node.name) return { detail: "held by another node" };
   try {
     const client = await clients.trusted(node);
     const config = await activeConfig(client, { signal, deadline: ANSWER_TIMEOUT_MS });
-    if (config === undefined) return { detail: "it has no configuration", incomplete: true };
+    if (config === undefined) return { detail: "the node is not configured", incomplete: true };
     await applyConfig(client, withoutVip(config), { mode: "NO_REBOOT", signal });
   } catch (error) {
     if (!isFailure(error)) throw error;
@@ -71,7 +71,7 @@ export async function handOverVip(
     { interval: 100, timeout: TAKEOVER_TIMEOUT_MS, signal },
   );
   return {
-    detail: next === undefined ? "not taken over yet" : `${next} has it`,
+    detail: next === undefined ? "not taken over yet" : `held by ${next}`,
     incomplete: next === undefined,
   };
 }

@@ -83,7 +83,7 @@ async function openBackends(
 
 async function createLockRecord({ castle, now }: CastleRun, work: string): Promise<LockRecord> {
   const process = await identify(pid);
-  if (process === undefined) throw new Error("a process that runs can be identified");
+  if (process === undefined) throw new Error("cannot identify the current process");
   const since = now().toISOString();
   return {
     castle: castle.name,

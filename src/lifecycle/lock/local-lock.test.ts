@@ -24,7 +24,9 @@ test("the second process is refused with the holder's name, and the lock ends wi
     expect((await findLockHolder(path))?.process.pid).toBe(process.pid);
     await expect(withLocalLock(path, "down", async () => undefined)).rejects.toMatchObject({
       code: "lifecycle/locked",
-      message: expect.stringContaining(`castle up is already running on this castle: process ${process.pid}`),
+      message: expect.stringContaining(
+        `castle up is already running on this cluster: process ${process.pid}`,
+      ),
     });
   });
   expect(await readdir(folder)).toEqual([]);

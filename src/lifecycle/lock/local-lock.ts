@@ -13,15 +13,15 @@ export async function withLocalLock<T>(path: string, verb: string, work: () => P
 function lockedError(path: string, holder: LockHolder | undefined): CastleError {
   if (holder === undefined) {
     return new CastleError("lifecycle/locked", {
-      message: `${path} keeps being taken by other commands`,
+      message: `Cannot acquire ${path}: other commands keep taking it`,
       hint: "run the same command again",
     });
   }
   const { work, host, process, user, since } = holder;
   const who = user === undefined ? host : `${user}@${host}`;
   return new CastleError("lifecycle/locked", {
-    message: `castle ${work} is already running on this castle: process ${process.pid} of ${who}${since === undefined ? "" : `, since ${since}`}`,
-    hint: `wait for it and run the same command again; if ${host} is gone for good, remove ${path}`,
+    message: `castle ${work} is already running on this cluster: process ${process.pid} of ${who}${since === undefined ? "" : `, since ${since}`}`,
+    hint: `wait for it to finish, then run the same command again; if ${host} no longer exists, remove ${path}`,
     details: { pid: process.pid, host, verb: work, user, since },
   });
 }

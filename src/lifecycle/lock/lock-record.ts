@@ -60,8 +60,8 @@ export function lockedError(
   where: string,
 ): CastleError {
   return new CastleError("lifecycle/locked", {
-    message: `castle ${work} is already running on castle ${castle}: ${user}@${host}, process ${process.pid}, since ${since} (${where})`,
-    hint: "wait for it and run the same command again; a holder that has died is recognized within a minute and a half",
+    message: `castle ${work} is already running on cluster ${castle}: ${user}@${host}, process ${process.pid}, since ${since} (${where})`,
+    hint: "wait for it to finish, then run the same command again; a stale lock is detected within 90 seconds",
     details: { castle, verb: work, user, host, pid: process.pid, since, where },
   });
 }

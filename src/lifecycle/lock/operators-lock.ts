@@ -95,7 +95,7 @@ async function tryAcquire(lock: BackendLock): Promise<HeldLock | undefined> {
       others.length === 0
         ? "Operators on other machines are not locked out"
         : `Only ${others.join(" and ")} can lock others out`;
-    const message = `Cannot put the operators' lock in ${backend.description}: ${error.message}. ${then}`;
+    const message = `Cannot store the operators' lock in ${backend.description}: ${error.message}. ${then}`;
     report({ type: "warning", message, ...(error.hint === undefined ? {} : { hint: error.hint }) });
     return undefined;
   }
@@ -115,7 +115,7 @@ async function acquire(lock: BackendLock): Promise<HeldLock> {
         await assertHolderDead(lock, seen, holder);
         report({
           type: "warning",
-          message: `castle ${holder.work} of ${holder.user}@${holder.host} (since ${holder.since}) has died, so its lock is taken over`,
+          message: `Taking over a stale lock: castle ${holder.work} by ${holder.user}@${holder.host} (started ${holder.since}) is no longer running`,
         });
       }
     }
@@ -124,7 +124,7 @@ async function acquire(lock: BackendLock): Promise<HeldLock> {
     if (version !== undefined) return { text, version };
   }
   throw new CastleError("lifecycle/locked", {
-    message: `The lock of castle ${record.castle} (${backend.description}) keeps being taken by other commands`,
+    message: `Cannot acquire the lock of cluster ${record.castle} (${backend.description}): other commands keep taking it`,
     hint: "run the same command again",
   });
 }
@@ -142,7 +142,7 @@ async function assertHolderDead(lock: BackendLock, seen: HeldLock, holder: LockR
     case "silent": {
       report({
         type: "warning",
-        message: `castle ${holder.work} of ${holder.user}@${holder.host} has not renewed its lock since ${holder.renewed}: watching it for ${Math.ceil(watchTime / 1000)} s`,
+        message: `castle ${holder.work} by ${holder.user}@${holder.host} has not renewed its lock since ${holder.renewed}; waiting up to ${Math.ceil(watchTime / 1000)} s`,
       });
       const later = await tryPoll(
         async () => {
@@ -207,8 +207,8 @@ async function sendHeartbeats(
 
 function lockLostError({ backend, record }: BackendLock, cause: unknown): CastleError {
   return new CastleError("lifecycle/lock-lost", {
-    message: `The lock of castle ${record.castle} (${backend.description}) was taken over by another operator: castle ${record.work} stopped where it was`,
-    hint: "wait for the other to end, then run the same command again: it continues",
+    message: `The lock of cluster ${record.castle} (${backend.description}) was taken over by another operator, so castle ${record.work} stopped`,
+    hint: "wait for the other operation to finish, then run the same command again to resume",
     cause,
   });
 }

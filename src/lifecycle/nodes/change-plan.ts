@@ -152,7 +152,7 @@ async function hasCredentials({ store }: CastleRun): Promise<boolean> {
 async function planWipeLosses(run: CastleRun, access: ClusterAccess) {
   const [votes, { lost, notes }] = await Promise.all([planVotesLost(run, access), planVolumesLost(run)]);
   const summary =
-    "All that etcd and the nodes' system disks hold is lost; secrets and certificates stay in the store.";
+    "All data in etcd and on the nodes' system disks is lost; secrets and certificates remain in the secret store.";
   return { votes, lost, notes: [summary, ...notes] };
 }
 
@@ -170,7 +170,10 @@ async function planVolumesLost(run: CastleRun, nodes?: readonly CastleNode[]) {
   const names = nodes?.map(({ name }) => name);
   const lost = await queryRunningCluster(run, (api, signal) => listLostVolumes(api, signal, names));
   if (lost !== undefined) return { lost, notes: [] };
-  return { lost: [], notes: ["Persistent volumes could not be listed: the Kubernetes API does not answer."] };
+  return {
+    lost: [],
+    notes: ["Persistent volumes could not be listed: the Kubernetes API does not respond."],
+  };
 }
 
 interface MembershipChange {
@@ -188,8 +191,8 @@ async function planVotes(
   const membership = await withClusterAccess(run, ({ clients }) => readEtcdMembership(run, clients));
   if (membership === undefined) {
     throw new CastleError("lifecycle/quorum", {
-      message: `None of the ${controlPlanes(run.castle).length} control planes reports etcd's members: the quorum is lost, or none of them can be reached`,
-      hint: "castle status shows which machines are on; power them on, or: castle rebuild",
+      message: `None of the ${controlPlanes(run.castle).length} control planes reports the etcd members: either quorum is lost or none is reachable`,
+      hint: "castle status shows which machines are off; power them on, or run castle rebuild",
     });
   }
   const steps = voters.flatMap((vote) => membershipStep(membership, vote));
@@ -206,7 +209,7 @@ function membershipStep(
 ): readonly { what: string; step: Step }[] {
   if (kind === "add") {
     return [
-      { what: `${node.name} joins as a learner and votes`, step: { kind, member: `new ${node.name}` } },
+      { what: `${node.name} joins as a learner and is promoted`, step: { kind, member: `new ${node.name}` } },
     ];
   }
   const member = findMember(membership, node);
@@ -225,7 +228,7 @@ export function assertAllowed({ votes }: NodeChangePlan): void {
   const { what, judged } = refused;
   throw new CastleError("lifecycle/quorum", {
     message: `${what}: refused, ${judged.reason}`,
-    hint: "nothing was changed; bring the control planes that do not answer back first: castle status",
+    hint: "nothing was changed; first recover the control planes that do not respond: castle status",
     details: { votes },
   });
 }

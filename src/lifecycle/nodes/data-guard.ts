@@ -60,7 +60,7 @@ export async function deleteEmptyDisk(run: CastleRun, { api }: ClusterAccess, no
   }
   await runStep(run.report, { id: `disk-${node}`, title: `${node}: data disk deleted` }, async () => {
     await deleteDataDisks(run, [node]);
-    return { detail: "it held no volumes" };
+    return { detail: "it had no volumes" };
   });
 }
 
@@ -78,7 +78,7 @@ function assertNoData(data: readonly VolumeLocation[], target: string | undefine
 
 function unreadableError(reason: string): CastleError {
   return new CastleError("volume/unreachable", {
-    message: `${reason}. It may hold volumes, so its node is not removed`,
+    message: `${reason}. It may contain volumes, so its node is not removed`,
     hint: "bring the node back with castle up or castle replace NODE, then scale again",
   });
 }

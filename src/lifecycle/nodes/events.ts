@@ -109,7 +109,7 @@ export function sortEvents(found: readonly CastleEvent[]): readonly CastleEvent[
 function formatJournalLine(line: JournalLine, title: string): string | undefined {
   switch (line.type) {
     case "run-started":
-      return `castle ${line.verb} began`;
+      return `castle ${line.verb} started`;
     case "run-ended":
       return `castle ${line.verb} ${line.outcome}${line.error === undefined ? "" : `: ${line.error}`}`;
     case "started":
@@ -149,7 +149,7 @@ function formatNodeEvent(event: MachineEvent): string {
       return `service ${event.service} ${event.action.toLowerCase()}: ${event.message}`;
     case "stage": {
       const waits = event.unmet.map(({ name, reason }) => `${name} (${reason})`).join(", ");
-      return `${event.stage.toLowerCase()}${event.ready ? ", ready" : ""}${waits === "" ? "" : `, waits for ${waits}`}`;
+      return `${event.stage.toLowerCase()}${event.ready ? ", ready" : ""}${waits === "" ? "" : `, waiting for ${waits}`}`;
     }
     case "address":
       return `addresses ${event.addresses.join(", ")}`;

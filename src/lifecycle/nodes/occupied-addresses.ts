@@ -44,12 +44,12 @@ export async function assertAddressesFree(run: CastleRun, edited: Castle): Promi
   const step = { id: "lan", title: `New addresses probed on the network (${run.infrastructure.probes})` };
   await runStep(run.report, step, async () => {
     const taken = await findOccupiedAddresses(run, edited);
-    if (taken.length === 0) return { detail: "all are silent" };
+    if (taken.length === 0) return { detail: "none in use" };
     throw new CastleError("lifecycle/address-taken", {
       message: taken
-        .map(({ who, address, occupant }) => `${address}, meant for ${who}, is taken by ${occupant}`)
+        .map(({ who, address, occupant }) => `${address}, intended for ${who}, is in use by ${occupant}`)
         .join("; "),
-      hint: "nothing was changed; shift to other addresses, or take the other machine off the network",
+      hint: "nothing was changed; shift to other addresses, or disconnect the other machine",
       details: { taken },
     });
   });

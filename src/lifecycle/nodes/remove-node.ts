@@ -35,20 +35,20 @@ export async function removeNode(run: CastleRun, access: ClusterAccess, node: Ca
   const isAlive = (await queryNode(run, access, node)) === "ours";
   if (node.role === "controlplane") {
     // First of all: if etcd does not allow the removal, the node is not even drained.
-    await assertQuorumSafe(run, access.clients, { what: `Taking ${name} out`, step: removalStep(node) });
+    await assertQuorumSafe(run, access.clients, { what: `Removing ${name}`, step: removalStep(node) });
   }
   if (isAlive) {
-    await runStep(run.report, { id: `drain-${name}`, title: `${name}: pods go elsewhere` }, () =>
+    await runStep(run.report, { id: `drain-${name}`, title: `${name}: pods evicted` }, () =>
       drainNode(run, access, name),
     );
   }
   if (isAlive && node.role === "controlplane") {
-    await runStep(run.report, { id: `vip-${name}`, title: `${name}: the VIP goes elsewhere` }, () =>
+    await runStep(run.report, { id: `vip-${name}`, title: `${name}: VIP released` }, () =>
       handOverVip(run, access.clients, node),
     );
   }
   if (node.role === "controlplane") {
-    await runStep(run.report, { id: `etcd-${name}`, title: `${name}: out of etcd` }, () =>
+    await runStep(run.report, { id: `etcd-${name}`, title: `${name}: removed from etcd` }, () =>
       removeFromEtcd(run, access, node, isAlive),
     );
   }
@@ -59,9 +59,9 @@ export async function removeNode(run: CastleRun, access: ClusterAccess, node: Ca
   await runStep(run.report, { id: `machine-${name}`, title: `${name}: machine deleted` }, async () => {
     const gone = await createTerraform(run, `machine-${name}`).remove([name], run.signal);
     const detail = node.storage === undefined ? "with its disk" : "with its system disk";
-    return { detail: gone.length === 0 ? "there was none" : detail };
+    return { detail: gone.length === 0 ? "not found" : detail };
   });
-  await runStep(run.report, { id: `forget-${name}`, title: `${name}: forgotten` }, async () => {
+  await runStep(run.report, { id: `forget-${name}`, title: `${name}: references removed` }, async () => {
     // The kubelet may have registered again before its machine was deleted.
     await deleteKubernetesNode(run, access, name);
     return forgetInDiscovery(run, access.clients, node);
@@ -89,12 +89,12 @@ export async function queryNode(
 }
 
 async function drainNode({ signal }: CastleRun, { api }: ClusterAccess, name: string) {
-  if (api === undefined) return { detail: "there is no cluster" };
+  if (api === undefined) return { detail: "no cluster" };
   try {
-    if (!(await cordon(api, name, signal))) return { detail: "it is not a Node" };
+    if (!(await cordon(api, name, signal))) return { detail: "not registered as a Node" };
     const left = await drainIngressFirst(api, name, { timeout: DRAIN_TIMEOUT_MS, signal });
     return {
-      detail: left.length === 0 ? "drained" : `stayed: ${left.join(", ")}`,
+      detail: left.length === 0 ? "drained" : `not evicted: ${left.join(", ")}`,
       incomplete: left.length > 0,
     };
   } catch (error) {
@@ -112,10 +112,10 @@ async function removeFromEtcd(
 ) {
   const { name } = node;
   const assessed = await assertQuorumSafe(run, clients, {
-    what: `${name} leaving etcd`,
+    what: `Removing ${name} from etcd`,
     step: removalStep(node),
   });
-  if (assessed?.step.kind !== "remove") return { detail: "it is not a member" };
+  if (assessed?.step.kind !== "remove") return { detail: "not a member" };
   const { member } = assessed.step;
   const hasLeft = isAlive && (await leaveEtcd(run, clients, node));
   // Not through the node itself, which is leaving or does not answer.
@@ -140,6 +140,6 @@ async function leaveEtcd(
 }
 
 async function deleteKubernetesNode({ signal }: CastleRun, { api }: ClusterAccess, name: string) {
-  if (api === undefined) return { detail: "there is no cluster" };
-  return { detail: (await deleteNode(api, name, signal)) ? "deleted" : "there was none" };
+  if (api === undefined) return { detail: "no cluster" };
+  return { detail: (await deleteNode(api, name, signal)) ? "deleted" : "not found" };
 }

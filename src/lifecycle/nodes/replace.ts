@@ -13,7 +13,7 @@ export function getNode({ castle }: Pick<CastleRun, "castle">, name: string): Ca
   const found = castle.nodes.find((node) => node.name === name);
   if (found !== undefined) return found;
   throw new CastleError("lifecycle/no-such-node", {
-    message: `Castle ${castle.name} has no node ${name}, only ${castle.nodes.map((node) => node.name).join(", ")}`,
+    message: `Cluster ${castle.name} has no node ${name}, only ${castle.nodes.map((node) => node.name).join(", ")}`,
     hint: "castle status",
   });
 }

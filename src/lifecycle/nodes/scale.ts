@@ -109,7 +109,7 @@ export async function scaleCastle(listed: CastleRun, edit: SpecEdit): Promise<Up
     // No node is half removed anymore. If `up` fails, ghosts can be cured and nodes replaced before the rest is
     // created.
     await changeLedger(home, (ledger) => setUnfinished(ledger, undefined));
-    return { detail: edit.before === edit.text ? "says it already" : "edited" };
+    return { detail: edit.before === edit.text ? "unchanged" : "edited" };
   });
   return up(runForCastle(run, edit));
 }

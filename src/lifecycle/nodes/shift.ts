@@ -36,13 +36,13 @@ export async function shiftCastle(run: CastleRun, edit: SpecEdit): Promise<UpRes
         run.castle.nodes.map(({ name }) => name),
         run.signal,
       );
-      return { detail: gone.length === 0 ? "there were none" : gone.join(", ") };
+      return { detail: gone.length === 0 ? "none" : gone.join(", ") };
     });
     await changeLedger(run.home, (ledger) => releaseLeases(ledger, ledger.leases));
   }
   await runStep(run.report, { id: "spec", title: "castle.yaml" }, async () => {
     await writeSpec(run, edit);
-    return { detail: edit.text === edit.before ? "says it already" : "edited" };
+    return { detail: edit.text === edit.before ? "unchanged" : "edited" };
   });
   return up(runForCastle(run, edit));
 }

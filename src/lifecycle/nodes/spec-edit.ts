@@ -38,8 +38,8 @@ export async function planScaleEdit(
   const unknown = Object.keys(counts).find((pool) => !pools.includes(pool));
   if (unknown !== undefined) {
     throw new CastleError("command/usage", {
-      message: `Castle ${castle.name} has no pool ${unknown}, only ${pools.join(", ")}`,
-      hint: `to add it, write nodes.pools.${unknown} in castle.yaml, then: castle up`,
+      message: `Cluster ${castle.name} has no pool ${unknown}, only ${pools.join(", ")}`,
+      hint: `to add it, define nodes.pools.${unknown} in castle.yaml, then: castle up`,
     });
   }
   const current = new Set(castle.nodes.map(({ address }) => address));
@@ -50,7 +50,7 @@ export async function planScaleEdit(
       const wanted = Object.entries(counts).map(([pool, count]) => `${count} nodes in ${pool}`);
       throw new CastleError("lifecycle/no-room", {
         message: `${castle.network.cidr} has no free addresses for ${wanted.join(" and ")}`,
-        hint: "ask for fewer nodes, or enlarge network.cidr in castle.yaml",
+        hint: "request fewer nodes, or enlarge network.cidr in castle.yaml",
       });
     }
     const fresh = [...layout.nodes.values()].flat().filter((address) => !current.has(address));
@@ -72,7 +72,7 @@ function assertNamesUsed({ castle }: SpecEdit, names: readonly string[]): void {
   if (unused.length === 0) return;
   throw new CastleError("command/usage", {
     message: `No new node is left for ${unused.join(", ")}: a pool uses its spare names first`,
-    hint: "ask for more nodes, or delete the spare names from castle.yaml",
+    hint: "request more nodes, or delete the spare names from castle.yaml",
   });
 }
 
@@ -125,7 +125,7 @@ export async function writeSpec(
 export function specChangedError(path: string): CastleError {
   return new CastleError("spec/changed", {
     message: `${path} was changed while castle was running, so it was not overwritten`,
-    hint: "run the same command again: it reads the new version",
+    hint: "run the same command again to use the new version",
   });
 }
 

@@ -106,7 +106,7 @@ async function resolveAddress(store: CastleRun["store"], provided: Secret | unde
   const address = provided ?? (await store.get("monitoring-webhook"));
   if (address !== undefined) return address;
   throw new CastleError("platform/webhook-unknown", {
-    message: `castle.yaml expects the secret store to hold the webhook's address, and ${store.description} has none`,
-    hint: "CASTLE_MONITORING_WEBHOOK=https://… castle up: once is enough, because the store saves it",
+    message: `castle.yaml expects the webhook URL in the secret store, but ${store.description} has none`,
+    hint: "CASTLE_MONITORING_WEBHOOK=https://… castle up: needed only once, because the value is saved in the secret store",
   });
 }

@@ -69,7 +69,10 @@ export async function installPlatform(
       );
       // Then the other components' pods cannot start either, until Flux has replaced them.
       if (mayLackImages && flux.installed > 0) tolerated.push(...manifests.components);
-      return { ...flux, detail: flux.installed === 0 ? "stands" : `${flux.installed} objects installed` };
+      return {
+        ...flux,
+        detail: flux.installed === 0 ? "already installed" : `${flux.installed} objects installed`,
+      };
     });
     const source = { id: "source", title: "Repository fetched by Flux" };
     const { detail: revision } = await runStep(report, source, async () => {
@@ -134,7 +137,7 @@ async function waitForSites(
   if (!hasCertificates(run.castle)) return;
   const pages = { id: "pages", title: "Pages over HTTPS" };
   if ((await restored) === false) {
-    run.report({ type: "skipped", ...pages, reason: "not every workload runs" });
+    run.report({ type: "skipped", ...pages, reason: "some workloads are not running" });
     return;
   }
   await runStep(run.report, { id: "certificates", title: "Certificates" }, () =>
@@ -154,7 +157,7 @@ async function restoreCertificatesStep(
   endpoints: PlatformEndpoints,
 ): Promise<AcmeAuthority> {
   if (run.castle.ingress?.tls === undefined) return { acme: endpoints.acme };
-  const step = { id: "kept-certificates", title: "Kept certificates" };
+  const step = { id: "kept-certificates", title: "Saved certificates" };
   return runStep(run.report, step, async () => {
     const { restored, acme } = await withApiRetry(run, () => restoreSavedCertificates(run, api, endpoints));
     const detail = restored.length === 0 ? "none to restore" : `restored ${restored.join(", ")}`;
@@ -204,7 +207,7 @@ export async function reportOptionalWorkload(
   const why = [reason, message].filter((part) => part !== undefined && part !== "").join(": ");
   report({
     type: "warning",
-    message: `Grafana is not running yet, and the castle works without it: ${image}${why === "" ? " starts" : `: ${why}`}`,
+    message: `Grafana is not running yet, but the cluster works without it: ${image}${why === "" ? " is starting" : `: ${why}`}`,
     hint: `castle kubectl -- -n ${MONITORING_NAMESPACE} describe pod -l app.kubernetes.io/name=${OPTIONAL_WORKLOAD}`,
   });
 }

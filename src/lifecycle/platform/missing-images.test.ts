@@ -59,7 +59,7 @@ it.each([
   expect(manifests).not.toMatch(/tazlab\/exporter|MonitoringBlind/);
   expect(warnings).toMatchObject(
     ["VIP warden", "exporter"].map((name) => ({
-      message: expect.stringContaining(`${name} is left out`),
+      message: expect.stringContaining(`${name} is not installed`),
       hint: expect.stringContaining("install Go"),
     })),
   );

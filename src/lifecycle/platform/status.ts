@@ -83,7 +83,7 @@ export async function readPlatformStatus(
         (takesAny ? address !== undefined : address === wanted) &&
         sites.every(({ certificate }) => certificate === "valid" || certificate === "none"),
       ...(latest?.revision === undefined ? {} : { revision: latest.revision }),
-      source: (refused ?? latest)?.verdict.words ?? "it is not there",
+      source: (refused ?? latest)?.verdict.words ?? "not found",
       components: states,
       ingress: {
         ...(wanted === undefined ? {} : { wanted }),
@@ -99,7 +99,7 @@ export async function readPlatformStatus(
 
 function assessComponent({ sources, components }: FluxState, name: string, now: Date): ComponentStatus {
   const component = components.get(name);
-  if (component === undefined) return { name, ready: false, applying: false, message: "it is not there" };
+  if (component === undefined) return { name, ready: false, applying: false, message: "not found" };
   const { revision, verdict, current, isUpdating, source } = component;
   const sinceFetch = now.getTime() - Date.parse(sources.get(source)?.fetchedAt ?? "");
   return {

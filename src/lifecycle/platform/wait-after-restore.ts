@@ -37,7 +37,7 @@ export async function waitAfterRestore(
   if ((await Promise.all(others.map(waitFor))).includes(false)) return false;
   if (!components.includes("sites")) return true;
   const namespaces = (castle.sites ?? []).map(({ name }) => siteNamespace(name));
-  const { incomplete } = await runStep(report, { id: "site-pods", title: "Pods of the sites" }, async () => {
+  const { incomplete } = await runStep(report, { id: "site-pods", title: "Site pods" }, async () => {
     const unready = await withApiRetry(run, () =>
       waitForWorkloads(watcher.api, { namespaces, signal, timeout }),
     );

@@ -69,7 +69,7 @@ export async function waitForPages(
 ): Promise<StepResult> {
   const address = ingressAddress(castle);
   if (address === undefined)
-    return { detail: "not checked: the ingress has no address of its own", incomplete: true };
+    return { detail: "not checked: the ingress has no dedicated address", incomplete: true };
   const endpoint = await infrastructure.reach(address, HTTPS);
   // If the authority is unknown here, only cert-manager verifies the issuer.
   const { ca, verified } = siteTrust(castle, acme?.roots);
@@ -100,7 +100,7 @@ async function waitForPage({ host }: Site, wait: PageWait): Promise<void> {
   let last = "";
   const onTimeout = () =>
     new CastleError("platform/page-failed", {
-      message: `${siteUrl(host)} at ${address} did not show a page within ${pageTimeout / 1000} s: ${last}`,
+      message: `${siteUrl(host)} at ${address} did not serve a page within ${pageTimeout / 1000} s: ${last}`,
       hint: "castle kubectl -- -n traefik logs deployment/traefik",
       details: { host, address },
     });

@@ -150,7 +150,7 @@ export function findChangedObjects(before: ClusterContent, after: ClusterContent
   return [...before.objects].flatMap(([name, object]): readonly Finding[] => {
     const now = after.all.get(name);
     if (now === undefined)
-      return [{ severity: "critical", object: name, message: "it is gone after the upgrade" }];
+      return [{ severity: "critical", object: name, message: "it is missing after the upgrade" }];
     // Two versions of an API show the same object with other fields.
     if (now.apiVersion !== object.apiVersion || isDeepStrictEqual(now, object)) return [];
     const message = `the upgrade itself changes ${findDifferences(object, now).join(" and ")}`;

@@ -75,8 +75,8 @@ export async function findUnservedVersions(
       (apiVersion): Finding => ({
         severity: "critical",
         object: name,
-        message: `its manifest is written for ${apiVersion}, which the new Kubernetes no longer has`,
-        fix: "write the manifest for the version that kubectl explain names",
+        message: `its manifest uses ${apiVersion}, which the new Kubernetes version no longer serves`,
+        fix: "update the manifest to the API version that kubectl explain shows",
       }),
     );
   });

@@ -77,7 +77,7 @@ test("what an upgrade takes away or changes is named with its fields, and what c
     {
       severity: "critical",
       object: "PodDisruptionBudget shop/gone",
-      message: "it is gone after the upgrade",
+      message: "it is missing after the upgrade",
     },
   ]);
 });
@@ -128,7 +128,7 @@ test("a workload counts as broken only if it was ready before", async () => {
     {
       severity: "critical",
       object: "Deployment shop/cart",
-      message: "it does not get ready again: CrashLoopBackOff: back-off",
+      message: "it does not become ready again: CrashLoopBackOff: back-off",
     },
   ]);
   const [unpulled] = (await settle(pods(false, { reason: "ImagePullBackOff" }))).values();
@@ -194,7 +194,7 @@ test("only the budgets of what does not run on the twin are taken out of the dra
     ["late", { name: "Deployment blog/late", namespace: "blog", trouble: undefined }],
   ]);
   expect(await dropUnmetBudgets(stub.api, workloads, signal)).toEqual([
-    "PodDisruptionBudget shop/db: not all of its pods run",
+    "PodDisruptionBudget shop/db: not all of its pods are running",
   ]);
   expect(deleted).toEqual(["/apis/policy/v1/namespaces/shop/poddisruptionbudgets/db"]);
 });

@@ -50,7 +50,7 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
   await store.put(toSecretValues(backup.secrets));
   await up({ ...run, snapshot: backup.snapshot });
   const kubeconfig = await store.get("kubeconfig");
-  if (kubeconfig === undefined) throw new Error("a raised castle has a kubeconfig");
+  if (kubeconfig === undefined) throw new Error("expected a kubeconfig for a running cluster");
   const access = await localKubeconfig(run, kubeconfig);
   const api = new KubernetesApi(access);
   const waiting = { signal, timeout };
@@ -59,7 +59,7 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
     runStep(report, step, () => withApiRetry(run, work));
   const budgets: string[] = [];
   try {
-    const before = await look({ id: "before", title: "The twin as it is" }, async () => {
+    const before = await look({ id: "before", title: "Twin inspected before the upgrade" }, async () => {
       await waitForTwinNetwork(run, api);
       const workloads = await settleWorkloads(api, waiting);
       budgets.push(...(await dropUnmetBudgets(api, workloads, signal)));
@@ -73,7 +73,7 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
       };
     });
     const failures = await takeWay(run, { targets, until, tools });
-    const found = await look({ id: "after", title: "The twin afterwards" }, async () => {
+    const found = await look({ id: "after", title: "Twin inspected after the upgrade" }, async () => {
       const content = await readContent(api, signal);
       const [refused, unserved] = [
         await findRefused(api, content, signal, before.refused),
@@ -87,7 +87,7 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
       return {
         findings,
         incomplete: findings.length > 0,
-        detail: findings.length === 0 ? "as before" : `${findings.length} findings`,
+        detail: findings.length === 0 ? "no findings" : `${findings.length} findings`,
       };
     });
     return {
@@ -95,7 +95,7 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
       untried: [
         ...listUntried(before.workloads),
         ...budgets,
-        ...listDeadWebhooks(before.refused).map((name) => `The objects of the ${name}: it does not answer`),
+        ...listDeadWebhooks(before.refused).map((name) => `Objects handled by ${name}: it does not respond`),
       ],
       objects: before.content.objects.size,
     };
@@ -151,6 +151,6 @@ function listUntried(workloads: ReadonlyMap<string, Workload>): readonly string[
   return [...workloads.values()].flatMap((workload) => {
     const { name, trouble } = workload;
     if (trouble === undefined) return [];
-    return [`${name}: ${lacksImage(workload) ? `this machine cannot get its image (${trouble})` : trouble}`];
+    return [`${name}: ${lacksImage(workload) ? `this machine cannot pull its image (${trouble})` : trouble}`];
   });
 }

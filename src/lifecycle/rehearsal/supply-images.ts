@@ -71,8 +71,8 @@ function lostImageFinding(image: string): Finding {
   return {
     severity: "critical",
     object: image,
-    message: "its registry no longer has it: a pod that moves to another node does not start there",
-    fix: "push it again, or take the image that there is",
+    message: "it is no longer in its registry, so a pod that moves to another node cannot start",
+    fix: "push it again, or use an image that exists",
   };
 }
 

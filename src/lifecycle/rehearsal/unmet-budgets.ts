@@ -40,7 +40,7 @@ export async function dropUnmetBudgets(
       const path = `/apis/policy/v1/namespaces/${namespace}/poddisruptionbudgets/${name}`;
       const answer = await twin.call({ method: "DELETE", path, signal });
       if (answer.status >= 300 && answer.status !== 404) throw unexpectedResponseError(path, answer);
-      return `PodDisruptionBudget ${namespace}/${name}: not all of its pods run`;
+      return `PodDisruptionBudget ${namespace}/${name}: not all of its pods are running`;
     }),
   );
 }

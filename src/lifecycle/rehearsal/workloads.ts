@@ -123,7 +123,7 @@ function describeTrouble({ status }: Pod): string | undefined {
     const cause = IMAGE_TROUBLE.test(reason) ? image : (lastState.terminated?.message ?? message ?? "");
     return cause === "" ? reason : `${reason}: ${cause.trim()}`;
   }
-  return status.phase === "Pending" ? "its pod finds no node, or no volume" : "its pod is not ready";
+  return status.phase === "Pending" ? "its pod is waiting for a node or a volume" : "its pod is not ready";
 }
 
 /** Has every pod start anew, except those of the control plane and of Talos. */
@@ -146,6 +146,6 @@ export function findBrokenWorkloads(
     const now = after.get(name);
     if (now !== undefined && now.trouble === undefined) return [];
     const reason = now?.trouble ?? "it has no pods";
-    return [{ severity: "critical", object: name, message: `it does not get ready again: ${reason}` }];
+    return [{ severity: "critical", object: name, message: `it does not become ready again: ${reason}` }];
   });
 }

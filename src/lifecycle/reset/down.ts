@@ -32,10 +32,10 @@ export async function down(
   if (keepsVolumes) await shutDownStorageNodes(run, run.castle.nodes);
   const { deleted } = await runStep(report, { id: "machines", title: "Machines deleted" }, async () => {
     const deleted = await createTerraform(run).destroy(signal);
-    return { deleted, detail: deleted.length === 0 ? "there were none" : deleted.join(", ") };
+    return { deleted, detail: deleted.length === 0 ? "none" : deleted.join(", ") };
   });
   if (deleted.length > 0) {
-    await runStep(report, { id: "forget", title: "Forgotten by discovery" }, () => forgetCastle(run));
+    await runStep(report, { id: "forget", title: "Nodes removed from discovery" }, () => forgetCastle(run));
   }
   await Promise.all(
     [home.kubeconfig, home.talosconfig, home.ledger].map((file) => rm(file, { force: true })),
@@ -49,7 +49,7 @@ export async function deleteVolumes(run: CastleRun): ReturnType<typeof deleteDat
     const disks = await deleteDataDisks(run);
     return {
       disks,
-      detail: disks.length === 0 ? "there were none" : disks.map(({ volume }) => volume).join(", "),
+      detail: disks.length === 0 ? "none" : disks.map(({ volume }) => volume).join(", "),
     };
   });
   return disks;

@@ -37,21 +37,25 @@ export async function rebuild(
  */
 export async function changeIdentity(run: CastleRun): Promise<void> {
   const { castle, infrastructure, home, programs, report, signal, store } = run;
-  await runStep(report, { id: "new-identity", title: "New secrets; the old ones kept" }, async () => {
-    const [former, diskKey] = await Promise.all([store.get("talos-secrets"), store.get("disk-key")]);
-    if (former === undefined) return { detail: "it had none yet" };
-    const tool = { path: programs.talosctl, folder: home.talos, signal };
-    const bundle = await generateSecrets(tool, castle.talos.version);
-    const { talosconfig } = await renderConfigs(tool, castle, infrastructure.nodes, {
-      bundle,
-      ...(diskKey === undefined ? {} : { diskKey }),
-    });
-    const name = formerName(former);
-    await store.put({
-      [name]: former,
-      "talos-secrets": bundle,
-      talosconfig: lanTalosconfig(castle, talosconfig),
-    });
-    return { detail: `the old ones are ${name}` };
-  });
+  await runStep(
+    report,
+    { id: "new-identity", title: "New secrets generated, old secrets saved" },
+    async () => {
+      const [former, diskKey] = await Promise.all([store.get("talos-secrets"), store.get("disk-key")]);
+      if (former === undefined) return { detail: "no previous secrets" };
+      const tool = { path: programs.talosctl, folder: home.talos, signal };
+      const bundle = await generateSecrets(tool, castle.talos.version);
+      const { talosconfig } = await renderConfigs(tool, castle, infrastructure.nodes, {
+        bundle,
+        ...(diskKey === undefined ? {} : { diskKey }),
+      });
+      const name = formerName(former);
+      await store.put({
+        [name]: former,
+        "talos-secrets": bundle,
+        talosconfig: lanTalosconfig(castle, talosconfig),
+      });
+      return { detail: `old secrets saved as ${name}` };
+    },
+  );
 }

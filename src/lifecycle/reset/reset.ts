@@ -27,7 +27,7 @@ export async function reset(original: CastleRun): Promise<ResetOutcome> {
   const talosconfig = await original.store.get("talosconfig");
   if (talosconfig === undefined) {
     throw new CastleError("lifecycle/not-raised", {
-      message: `Castle ${original.castle.name} has no credentials in ${original.store.description}: a reset cannot log in to its nodes`,
+      message: `Cluster ${original.castle.name} has no credentials in ${original.store.description}, so its nodes cannot be reset`,
       hint: "castle down --yes deletes the machines without contacting them",
     });
   }
@@ -37,7 +37,7 @@ export async function reset(original: CastleRun): Promise<ResetOutcome> {
   const power = new PowerControl(run);
   const found = new Map<string, NodeContent>();
   try {
-    await runStep(report, { id: "found", title: "Every node awake" }, async () => {
+    await runStep(report, { id: "found", title: "All nodes reachable" }, async () => {
       await all(
         ...castle.nodes.map(async (node) => {
           found.set(node.name, await waitForNode({ run, clients, power }, node));
@@ -45,28 +45,28 @@ export async function reset(original: CastleRun): Promise<ResetOutcome> {
       );
       return undefined;
     });
-    await runStep(report, { id: "quorum", title: "etcd votes that are given up" }, async () => {
+    await runStep(report, { id: "quorum", title: "etcd members to be removed" }, async () => {
       const membership = await readEtcdMembership(run, clients);
       return {
         detail:
           membership === undefined
-            ? "no etcd answers"
+            ? "etcd does not respond"
             : assessStep(membership.electorate, { kind: "end" }).reason,
       };
     });
     const ours = castle.nodes.filter(({ name }) => found.get(name) === "ours");
     await saveVolumesBeforeWipe(run, ours.length > 0);
-    await runStep(report, { id: "wipe", title: "Every node wiped, all at once" }, async () => {
+    await runStep(report, { id: "wipe", title: "All nodes wiped in parallel" }, async () => {
       await all(...ours.map((node) => wipeNode({ run, clients, power }, node)));
-      return { detail: ours.length === 0 ? "all were empty already" : `${ours.length} wiped` };
+      return { detail: ours.length === 0 ? "already empty" : `${ours.length} wiped` };
     });
-    await runStep(report, { id: "empty", title: "Every node proved to be empty" }, async () => {
+    await runStep(report, { id: "empty", title: "All nodes verified empty" }, async () => {
       const machines = castle.nodes.filter(({ name }) => found.get(name) !== "no machine");
       await all(...machines.map((node) => waitUntilWiped({ run, clients, power }, node)));
       return { detail: "maintenance mode, no configuration" };
     });
     await detachCsiDisks(run);
-    await runStep(report, { id: "forget", title: "Forgotten by discovery" }, () => forgetCastle(run));
+    await runStep(report, { id: "forget", title: "Nodes removed from discovery" }, () => forgetCastle(run));
   } finally {
     clients.close();
     await power.close();

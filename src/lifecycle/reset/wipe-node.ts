@@ -41,7 +41,7 @@ export async function waitForNode(
 ): Promise<NodeContent> {
   const { timeout, signal } = run;
   const endpoint = await clients.endpoint(node);
-  let last = "it was not queried yet";
+  let last = "not queried yet";
   return poll(
     async () => {
       // Checked each time, because a machine that an earlier run has reset may shut down only now.
@@ -80,7 +80,7 @@ export async function waitForNode(
 export async function wipeNode(context: WipeContext, node: CastleNode): Promise<void> {
   const { infrastructure, timeout, signal } = context.run;
   const client = await context.clients.trusted(node);
-  let last = "it was not queried yet";
+  let last = "not queried yet";
   await poll(
     async () => {
       try {
@@ -107,7 +107,7 @@ export async function wipeNode(context: WipeContext, node: CastleNode): Promise<
 
 function foreignNodeError(node: CastleNode): CastleError {
   return new CastleError("lifecycle/foreign-node", {
-    message: `${node.name} (${node.address}) was configured with other secrets: this castle cannot reset it`,
+    message: `${node.name} (${node.address}) was configured with different secrets, so castle cannot reset it`,
     hint: "castle down --yes deletes the machine with its disk, without contacting it",
     details: { node: node.name, address: node.address },
   });
@@ -119,7 +119,7 @@ function unreachableError(
   reason: string,
 ): CastleError {
   return new CastleError("talos/unreachable", {
-    message: `${node.name} (${node.address}) did not answer within ${timeout / 1000} s, so it could not be wiped: ${reason}`,
+    message: `${node.name} (${node.address}) did not respond within ${timeout / 1000} s, so it could not be wiped: ${reason}`,
     hint: `${describeConsole(castle, node)}; castle down --yes deletes it without contacting it`,
     details: { node: node.name, address: node.address },
   });
@@ -135,7 +135,7 @@ const POLL_INTERVAL_MS = 200;
  */
 export async function waitUntilWiped(context: WipeContext, node: CastleNode): Promise<void> {
   const { timeout, signal } = context.run;
-  let last = "it was not queried yet";
+  let last = "not queried yet";
   await poll(
     async () => {
       const found = await readNodeState(context, node);
@@ -181,7 +181,7 @@ async function readNodeState(
         interval: POLL_INTERVAL_MS,
         timeout: Infinity,
         signal,
-        onTimeout: () => new Error("it never ends"),
+        onTimeout: () => new Error("unexpected timeout"),
       }),
     ]);
   } finally {

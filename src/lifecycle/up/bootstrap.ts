@@ -49,7 +49,7 @@ export async function bootstrapOnce(
 ): Promise<"bootstrapped" | "already-bootstrapped"> {
   const planes = controlPlanes(run.castle);
   const [first] = planes;
-  if (first === undefined) throw new Error("a castle has a control plane");
+  if (first === undefined) throw new Error("expected at least one control plane");
   if (!fresh && (await anyMemberRuns(run, clients, planes))) {
     if (run.snapshot !== undefined) throw etcdHasDataError(run);
     return "already-bootstrapped";
@@ -71,7 +71,7 @@ export async function bootstrapOnce(
 /** Happens only if another operator raised the castle during the restore. */
 function etcdHasDataError({ castle }: CastleRun): CastleError {
   return new CastleError("lifecycle/foreign-node", {
-    message: `etcd of castle ${castle.name} has data already: it does not accept the backup's`,
+    message: `Cannot restore the backup: etcd of cluster ${castle.name} already has data`,
     hint: "castle restore wipes every node first: run it again",
   });
 }
@@ -137,7 +137,7 @@ function retryWhileStarting<T>(
       signal: run.signal,
       onTimeout: () =>
         new CastleError("lifecycle/timed-out", {
-          message: `${node}'s etcd was not ready within ${run.timeout / 1000} s: ${last}`,
+          message: `etcd on ${node} was not ready within ${run.timeout / 1000} s: ${last}`,
           hint: `castle talosctl -- -n ${node} service etcd`,
         }),
     },

@@ -56,7 +56,7 @@ export async function changeNode(
       other.name === node.name
         ? ["apid", ...passed(other)]
         : passed(other).filter((check) => check !== "staticPods");
-    const hint = `${node.name} has the change: revert or correct it in the spec and run castle up; castle doctor names the cause`;
+    const hint = `the change was applied to ${node.name}: revert or correct it in castle.yaml and run castle up; castle doctor shows the cause`;
     await waitForChecks(run, clients, { required, stablePeriod, step, hint });
     await assertApplied(context, node, change);
   };
@@ -92,7 +92,7 @@ async function guardQuorum(
     const etcd = await getService(await clients.trusted(node), "etcd", { signal: run.signal });
     if (etcd?.health !== "healthy") return undefined;
   }
-  const assessed = await assertInterruptible(run, clients, node, `Restarting what runs on ${node.name}`);
+  const assessed = await assertInterruptible(run, clients, node, `Restarting services on ${node.name}`);
   return assessed?.verdict === "outage" ? assessed.reason : undefined;
 }
 
@@ -160,7 +160,7 @@ async function restartMachine(
   try {
     const askGuest = async () => shutdown(await clients.trusted(node), { signal: run.signal });
     if (!(await power.off(node, { askGuest, timeout: SHUTDOWN_TIMEOUT_MS })))
-      run.report({ type: "warning", message: `${node.name} did not shut down in time: its power was cut` });
+      run.report({ type: "warning", message: `${node.name} did not shut down in time and was forced off` });
     try {
       await applyMachineChange(run, node, { guestAgent });
     } finally {
@@ -197,8 +197,8 @@ async function assertApplied(
   const paths = compareConfigs(active ?? "", config.reveal()).map(({ path }) => path);
   if (paths.length === 0) return;
   throw new CastleError("lifecycle/not-applied", {
-    message: `${node.name} accepted its machine configuration but runs another one: ${paths.join(", ")} differ`,
-    hint: `castle talosctl -- -n ${node.name} dmesg shows why; the nodes not yet changed were left as they are`,
+    message: `${node.name} accepted its machine configuration but is running a different one: ${paths.join(", ")} differ`,
+    hint: `castle talosctl -- -n ${node.name} dmesg shows why; the remaining nodes were not changed`,
     details: { node: node.name, paths },
   });
 }

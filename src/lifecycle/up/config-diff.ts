@@ -65,7 +65,7 @@ function describe({ path, before, after }: Change, secrets: readonly string[]): 
   );
   const format = (value: unknown) =>
     isSecret && value !== undefined ? "(hidden)" : formatValue(value, path);
-  return { path: path || "all of it", from: format(before), to: format(after) };
+  return { path: path || "entire configuration", from: format(before), to: format(after) };
 }
 
 /** Text is shown only from these settings: any other may hold a secret. */

@@ -39,7 +39,7 @@ export async function configureNode(
   const { signal, timeout } = run;
   const endpoint = await clients.endpoint(node);
   const from = whenRunning?.(node.name);
-  let last: NodeOwnership = { kind: "silent", reason: "it was not queried yet" };
+  let last: NodeOwnership = { kind: "silent", reason: "not queried yet" };
   const whenAnswering = <T>(act: (found: "ours" | "new") => Promise<T | undefined>): Promise<T> =>
     poll(
       async () => {
@@ -105,8 +105,8 @@ async function applyFirstConfig(
 
 function foreignNodeError(node: CastleNode): CastleError {
   return new CastleError("lifecycle/foreign-node", {
-    message: `${node.name} (${node.address}) was configured with other secrets: it belongs to another castle, or its disk is left over from an earlier one`,
-    hint: `if its disk may go: castle replace ${node.name}, or, if there is no other node, castle down --yes and castle up; if this castle's secrets were lost, restore the secret store's file`,
+    message: `${node.name} (${node.address}) was configured with different secrets: it belongs to another cluster, or its disk is left over from an earlier one`,
+    hint: `to discard its disk: castle replace ${node.name}, or, if there is no other node, castle down --yes and castle up; if this cluster's secrets were lost, restore the secret store's file`,
     details: { node: node.name, address: node.address },
   });
 }
@@ -118,8 +118,8 @@ function unreachableError(
 ): CastleError {
   const reason = last.kind === "silent" ? `: ${last.reason}` : "";
   return new CastleError("talos/unreachable", {
-    message: `${node.name} (${node.address}) did not answer within ${timeout / 1000} s${reason}`,
-    hint: `${describeConsole(castle, node)}; castle up continues from here, castle replace ${node.name} recreates it`,
+    message: `${node.name} (${node.address}) did not respond within ${timeout / 1000} s${reason}`,
+    hint: `${describeConsole(castle, node)}; castle up continues from here, and castle replace ${node.name} recreates the node`,
     details: { node: node.name, address: node.address },
   });
 }

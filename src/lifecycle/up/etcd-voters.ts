@@ -13,7 +13,7 @@ export async function waitForVoters(run: CastleRun, clients: NodeClients): Promi
   const { castle, report, signal, timeout } = run;
   const names = controlPlanes(castle).map(({ name }) => name);
   const promotion = new LearnerPromotion(run, clients);
-  const silent = "no control plane answered";
+  const silent = "no control plane responded";
   let last = silent;
   try {
     await poll(
@@ -40,8 +40,8 @@ export async function waitForVoters(run: CastleRun, clients: NodeClients): Promi
             message: `etcd did not have ${names.length} voters within ${timeout / 1000} s; ${last}`,
             hint:
               last === silent
-                ? "castle talosctl -- dmesg shows what etcd waits for; if it is its image or the time, correct network.dns, network.ntp or the registry's login, and run castle up"
-                : "castle ghosts shows what is in the way; castle talosctl -- service etcd",
+                ? "castle talosctl -- dmesg shows what etcd is waiting for; if it is the image or time sync, correct network.dns, network.ntp or the registry credentials, and run castle up"
+                : "castle ghosts shows what is blocking etcd; castle talosctl -- service etcd",
           }),
       },
     );
@@ -79,11 +79,11 @@ function assertMembersKnown(
   if (extra.length === 0 || (areOurs && isFixed)) return;
   const [first] = areOurs ? misnamed : [];
   throw new CastleError("lifecycle/foreign-node", {
-    message: `etcd has voters that the spec does not know: ${extra.map(({ id, name }) => name || id).join(", ")}`,
+    message: `etcd has voters that are not in castle.yaml: ${extra.map(({ id, name }) => name || id).join(", ")}`,
     hint:
       first === undefined
-        ? "put them back into castle.yaml; or, if they are gone: castle ghosts, then castle ghosts --cure"
-        : `castle ghosts --cure; where that finds none, ${first.name} votes under another name: castle replace ${first.name}`,
+        ? "add them back to castle.yaml; or, if they are gone: castle ghosts, then castle ghosts --cure"
+        : `castle ghosts --cure; if that finds none, ${first.name} is a member under another name: castle replace ${first.name}`,
     details: { members: members.map(({ id, name, peerUrls }) => ({ id, name, peerUrls })) },
   });
 }

@@ -110,10 +110,10 @@ export async function waitUntilHealthy(
       : { detail: reasons(waiting), incomplete: true };
   run.report({
     type: "warning",
-    message: `The castle is up, but not healthy after ${SETTLE_TIMEOUT_MS / 1000} s: ${reasons(waiting)}`,
-    hint: "castle doctor names the cause",
+    message: `The cluster is up, but not healthy after ${SETTLE_TIMEOUT_MS / 1000} s: ${reasons(waiting)}`,
+    hint: "castle doctor shows the cause",
   });
-  return { detail: `${waiting.length} checks are not green`, incomplete: true };
+  return { detail: `${waiting.length} checks did not pass`, incomplete: true };
 }
 
 /** Empty if all are ready. Machines that do not answer are left to the examination, and so are static pods. */

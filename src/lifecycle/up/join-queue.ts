@@ -98,16 +98,16 @@ export class JoinQueue {
     // An earlier run was interrupted before the bootstrap, or etcd has no quorum: joining is impossible either way.
     if (membership === undefined) return configure();
     const stale = new Set(membership.members.filter((member) => member.name === name).map(({ id }) => id));
-    const step = { id: `join-${name}`, title: `${name} joins etcd, learns and votes` };
+    const step = { id: `join-${name}`, title: `${name} joins etcd and becomes a voter` };
     const { outcome } = await runStep(run.report, step, async () => {
       const assessed = await assertQuorumSafe(run, clients, {
-        what: `${name} joining etcd`,
+        what: `Adding ${name} to etcd`,
         step: () => ({ kind: "add", member: name }),
         timeout: run.timeout,
       });
       const outcome = await configure();
       await this.#waitForVote(name, stale);
-      return { outcome, detail: assessed?.reason ?? "it votes" };
+      return { outcome, detail: assessed?.reason ?? "promoted to voter" };
     });
     return outcome;
   }
@@ -121,8 +121,8 @@ export class JoinQueue {
     };
     if (await this.#tryVote(name, { stale, timeout, onLook })) return;
     throw new CastleError("lifecycle/timed-out", {
-      message: `${name} had no vote in etcd within ${timeout / 1000} s: ${last}`,
-      hint: "castle ghosts shows the cause; the same command continues from here",
+      message: `${name} did not become an etcd voter within ${timeout / 1000} s: ${last}`,
+      hint: "castle ghosts shows the cause; run the same command again to resume",
     });
   }
 

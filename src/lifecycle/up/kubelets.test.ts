@@ -41,6 +41,6 @@ it("starts kubelets that are stopped in two consecutive checks, and no others", 
   expect(reports).toHaveLength(2);
   expect(reports).toContainEqual({
     type: "warning",
-    message: "fortress-cp-3: its kubelet had stopped (it ended) and was started again",
+    message: "fortress-cp-3: its kubelet had stopped (it ended) and was restarted",
   });
 });

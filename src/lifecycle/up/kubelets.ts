@@ -52,7 +52,8 @@ export async function waitForAdmission(
     interval: 250,
     timeout: ADMISSION_TIMEOUT_MS,
     signal,
-    onTimeout: () => new CastleError("lifecycle/timed-out", { message: "the cluster let no node in" }),
+    onTimeout: () =>
+      new CastleError("lifecycle/timed-out", { message: "the cluster did not admit any node" }),
   }).catch(() => []);
   cluster.close();
   return late;
@@ -93,7 +94,7 @@ async function restartKubelet(clients: NodeClients, node: CastleNode, signal: Ab
       timeout: KUBE_PRISM_TIMEOUT_MS,
       signal,
       onTimeout: () =>
-        new CastleError("lifecycle/timed-out", { message: `${node.name} found no way to the API` }),
+        new CastleError("lifecycle/timed-out", { message: `${node.name} could not reach the API` }),
     },
   );
   const kubelet = await getService(client, "kubelet", { signal });
@@ -129,7 +130,7 @@ export async function startStoppedKubelets(
       await startService(client, "kubelet", settings);
       report({
         type: "warning",
-        message: `${node.name}: its kubelet had stopped (${kubelet.message}) and was started again`,
+        message: `${node.name}: its kubelet had stopped (${kubelet.message}) and was restarted`,
       });
     }
   };

@@ -26,7 +26,7 @@ export async function waitForApi({ castle, infrastructure, signal, ...run }: Cas
     signal,
     onTimeout: () =>
       new CastleError("lifecycle/timed-out", {
-        message: `The Kubernetes API did not answer on ${describeApiAddress(castle)} within ${timeout / 1000} s`,
+        message: `The Kubernetes API did not respond on ${describeApiAddress(castle)} within ${timeout / 1000} s`,
         hint: "castle status shows the control planes; castle talosctl -- service etcd, and -- containers -k",
       }),
   });
@@ -50,7 +50,7 @@ export async function fetchKubeconfig(run: CastleRun, clients: NodeClients): Pro
       signal: run.signal,
       onTimeout: () =>
         new CastleError("lifecycle/timed-out", {
-          message: `No control plane made a kubeconfig within ${timeout / 1000} s: ${last}`,
+          message: `No control plane generated a kubeconfig within ${timeout / 1000} s: ${last}`,
           hint: "castle status",
         }),
     },
@@ -75,7 +75,7 @@ export async function allNodesReady(
   const cluster = connectCluster(access);
   let notReady: readonly NodeNotReady[] = castle.nodes.map((node) => ({
     node,
-    why: `${node.name}: the API did not answer`,
+    why: `${node.name}: the API did not respond`,
   }));
   const started = new Map<string, Date>();
   const isAwake = async (node: CastleNode, reports: ReadonlyMap<string, Date>) => {
@@ -132,7 +132,7 @@ function hintForNotReady(notReady: readonly NodeNotReady[], reports: readonly st
   const broken = notReady.filter((_, index) => reports[index]?.includes(CONTAINERD_HALF_STARTED));
   if (broken.length > 0) {
     const addresses = broken.map(({ node }) => node.address).join(",");
-    return `containerd started there without its Kubernetes part, and does not load it later: castle talosctl -- -n ${addresses} reboot`;
+    return `containerd started without its CRI plugin and will not load it later: castle talosctl -- -n ${addresses} reboot`;
   }
   const node = notReady[0]?.node;
   return `castle talosctl -- -n ${node?.address} logs kubelet, and logs cri; castle kubectl -- describe node ${node?.name}`;

@@ -61,7 +61,7 @@ export async function planNodeChange(
   const secrets = listPatchValues(encrypted.map(({ content }) => content));
   const differences = wanted === undefined ? [] : compareConfigs(active, wanted.reveal(), secrets);
   const deferred = differences.some(({ path }) => path.startsWith("VolumeConfig"))
-    ? "Talos lays out and encrypts a system volume only when it creates it"
+    ? "Talos partitions and encrypts a system volume only when creating it"
     : undefined;
   const applied = deferred === undefined ? differences : [];
   // Talos gives up on a service that cannot start, and starts it again only with the next boot.

@@ -33,8 +33,8 @@ async function findFailures(run: CastleRun, clients: NodeClients, node: CastleNo
     apiAnswers(host, port, 2_000, signal),
     readMemberStatus(clients, node, signal),
   ]);
-  if (member?.leader === undefined) failures.set("etcd", "its etcd is not part of a quorum");
-  if (!answers) failures.set("api", "its API server does not answer");
+  if (member?.leader === undefined) failures.set("etcd", "its etcd member is not part of a quorum");
+  if (!answers) failures.set("api", "its API server does not respond");
   return failures;
 }
 
@@ -134,8 +134,8 @@ export async function waitForChecks(
       signal: run.signal,
       onTimeout: () =>
         new CastleError("lifecycle/timed-out", {
-          message: `The castle was not healthy again within ${run.timeout / 1000} s: ${last}`,
-          hint: `${hint}; the nodes not yet changed were left as they are`,
+          message: `The cluster did not become healthy again within ${run.timeout / 1000} s: ${last}`,
+          hint: `${hint}; the remaining nodes were not changed`,
         }),
     },
   );

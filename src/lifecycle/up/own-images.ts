@@ -19,7 +19,7 @@ export async function pushOwnImages({ registry, layouts }: OwnImages): Promise<{
     }),
   );
   const names = pushed.flat();
-  return { detail: names.length === 0 ? "all there" : `pushed ${names.join(", ")}` };
+  return { detail: names.length === 0 ? "up to date" : `pushed ${names.join(", ")}` };
 }
 
 /** Runs before the nodes start, because they pull these images. */

@@ -210,7 +210,7 @@ async function planNodes(
   const { castle, infrastructure, home, programs, signal, store } = run;
   const [bundle, diskKey] = await Promise.all([store.get("talos-secrets"), store.get("disk-key")]);
   if (bundle === undefined) {
-    const reason = `the secrets that it was made with are not in ${store.description}`;
+    const reason = `the secrets it was created with are not in ${store.description}`;
     return castle.nodes.map((node) =>
       isNew(node) ? planConfigure(node) : { name: node.name, change: "foreign", differences: [], reason },
     );
@@ -248,7 +248,7 @@ async function planNode(
     case "new":
       return planConfigure(node);
     case "stranger":
-      return { name, change: "foreign", differences: [], reason: "it was configured with other secrets" };
+      return { name, change: "foreign", differences: [], reason: "it was configured with different secrets" };
     case "silent":
       return { name, change: "unknown", differences: [], reason: found.reason };
     case "ours": {
@@ -278,5 +278,5 @@ async function planNode(
 }
 
 function kubeletVersion(config: string): string {
-  return versionOfImage(readComponentImages(config).kubelet ?? "") ?? "another one";
+  return versionOfImage(readComponentImages(config).kubelet ?? "") ?? "another version";
 }

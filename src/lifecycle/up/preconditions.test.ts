@@ -32,7 +32,8 @@ test.each([
 
 test("an edited version leads to castle upgrade", () => {
   expect(findVersionConflict(["v1.34.4", "v1.34.4"], "v1.35.12")).toEqual({
-    message: "Kubernetes v1.34.4 runs, and castle.yaml says v1.35.12: castle up changes no versions",
-    hint: "castle upgrade takes the castle there; or put v1.34.4 back into kubernetes.version",
+    message:
+      "Kubernetes v1.34.4 is running, but castle.yaml specifies v1.35.12: castle up does not change versions",
+    hint: "run castle upgrade, or set kubernetes.version back to v1.34.4",
   });
 });

@@ -98,8 +98,8 @@ export async function assertSecretsExist(
     const ours = (await client.machines(signal)).filter(({ tags }) => tags.includes(tag));
     if (ours.length === 0) return;
     throw new CastleError("lifecycle/secrets-lost", {
-      message: `${ours.map(({ name }) => name).join(", ")} exist, but ${store.description} does not hold the secrets that castle ${castle.name} was made with`,
-      hint: `${recoveryHint(castle)}; if the castle may go with all its data: castle down --yes, then castle up`,
+      message: `${ours.map(({ name }) => name).join(", ")} exist, but ${store.description} does not contain the secrets that cluster ${castle.name} was created with`,
+      hint: `${recoveryHint(castle)}; to discard the cluster and all its data: castle down --yes, then castle up`,
       details: {
         machines: ours.map(({ vmid, name, host }) => ({ vmid, name, host })),
         store: store.description,
@@ -112,7 +112,7 @@ export async function assertSecretsExist(
 
 function recoveryHint({ secrets }: Pick<CastleRun["castle"], "secrets">): string {
   if (secrets?.kind !== "infisical") return "restore that file from your repository or backup";
-  return "if they are kept elsewhere, correct secrets.infisical in castle.yaml; otherwise castle secrets sync on the machine that raised the castle writes them there, or castle restore from a backup";
+  return "if they are stored elsewhere, correct secrets.infisical in castle.yaml; otherwise run castle secrets sync from the machine that created the cluster, or castle restore from a backup";
 }
 
 /** Milliseconds for a control plane to report its version; one that does not exist yet must not delay `up`. */
@@ -161,7 +161,7 @@ export function findVersionConflict(
   if (running.length === 0 || running.includes(wanted)) return undefined;
   const versions = [...new Set(running)].sort();
   return {
-    message: `Kubernetes ${versions.join(" and ")} runs, and castle.yaml says ${wanted}: castle up changes no versions`,
-    hint: `castle upgrade takes the castle there; or put ${versions.at(-1)} back into kubernetes.version`,
+    message: `Kubernetes ${versions.join(" and ")} is running, but castle.yaml specifies ${wanted}: castle up does not change versions`,
+    hint: `run castle upgrade, or set kubernetes.version back to ${versions.at(-1)}`,
   };
 }

@@ -107,7 +107,7 @@ async function waitForUpdated(
   const passed = (await readPassedChecks(run, clients)).get(node.name) ?? [];
   const required = (other: CastleNode) =>
     outdated.has(other) || (other.role === "worker" && node.role !== "worker") ? [] : passed;
-  const hint = `a node that matches the spec is less healthy than ${node.name}: correct the spec, or fix that node (castle doctor), and run castle up`;
+  const hint = `a node that matches castle.yaml is less healthy than ${node.name}: correct castle.yaml, or fix that node (castle doctor), and run castle up`;
   await waitForChecks(run, clients, { required, stablePeriod: 0, step, hint });
 }
 
@@ -116,14 +116,14 @@ function warnOfDeferred({ castle, report }: CastleRun, { name }: CastleNode, cha
   if (talos !== castle.talos.version) {
     report({
       type: "warning",
-      message: `${name} needs an upgrade: it runs Talos ${talos}, the spec says ${castle.talos.version}`,
+      message: `${name} needs an upgrade: it runs Talos ${talos}, but castle.yaml specifies ${castle.talos.version}`,
       hint: "castle upgrade",
     });
   }
   if (deferred === undefined) return;
   report({
     type: "warning",
-    message: `${name} keeps its whole configuration: ${deferred} (${differences.map(({ path }) => path).join(", ")})`,
+    message: `${name} was not reconfigured: ${deferred} (${differences.map(({ path }) => path).join(", ")})`,
     hint: `castle replace ${name} recreates it; or revert disks.encryption or the VolumeConfig patch`,
   });
 }

@@ -145,7 +145,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
         ? undefined
         : installPlatform(run, preparation, { access: external, nodes: runnable }, elapsed);
     await all(
-      runStep(report, { id: "etcd", title: "etcd: every control plane a voter" }, () =>
+      runStep(report, { id: "etcd", title: "etcd: all control planes are voters" }, () =>
         waitForVoters(run, nodeClients),
       ),
       runStep(report, { id: "api", title: `Kubernetes API on ${describeApiAddress(castle)}` }, async () => {
@@ -166,7 +166,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
     const platform = await platformInstall;
     // A restore has its own wait, which tolerates workloads that cannot start.
     if (run.isRestore !== true)
-      await runStep(report, { id: "healthy", title: "castle health is green" }, async () => {
+      await runStep(report, { id: "healthy", title: "Health checks pass" }, async () => {
         const environment = run.platform?.environment ?? {};
         const sources = { ...run, infrastructure: await withRoots(run), clients: nodeClients, environment };
         return waitUntilHealthy(run, { ...sources, kubeconfig: await access });

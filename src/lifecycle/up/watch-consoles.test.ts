@@ -27,6 +27,6 @@ test.each([
   );
   await expect(waiting).rejects.toMatchObject({
     code: "machine/crashed",
-    message: `Talos failed on ${node.name}. Its console says: panic: now`,
+    message: `Talos failed on ${node.name}. Its console shows: panic: now`,
   });
 });

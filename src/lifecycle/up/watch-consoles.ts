@@ -40,7 +40,7 @@ async function waitForCrash({ castle, signal }: CastleRun, lab: LabControl): Pro
     if (crash === undefined) return;
     const { name, error } = crash;
     throw new CastleError("machine/crashed", {
-      message: `Talos failed on ${name}. Its console says: ${error}`,
+      message: `Talos failed on ${name}. Its console shows: ${error}`,
       hint: `castle lab logs ${name} shows the whole console; to try again, run castle lab power cut ${name} and castle up`,
       details: { node: name },
     });

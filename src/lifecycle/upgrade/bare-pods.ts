@@ -11,7 +11,7 @@ export async function findBarePods(api: KubernetesApi, signal: AbortSignal): Pro
   return bare.map(({ metadata }) => ({
     severity: "critical",
     object: `Pod ${metadata.namespace}/${metadata.name}`,
-    message: "no controller makes it anew, so it is lost when its node is drained",
+    message: "no controller recreates it, so it is lost when its node is drained",
     fix: "make it a Deployment, or delete it",
   }));
 }

@@ -18,8 +18,8 @@ const knownBreakages: Readonly<Record<Product, ReadonlyMap<number, readonly stri
     [
       14,
       [
-        "etcd and the API server speak TLS 1.3 alone: older clients no longer connect",
-        "FlexVolume drivers are no longer found",
+        "etcd and the API server support only TLS 1.3: older clients can no longer connect",
+        "FlexVolume drivers are no longer discovered",
       ],
     ],
   ]),

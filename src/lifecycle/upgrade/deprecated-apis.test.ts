@@ -86,7 +86,7 @@ test("every API server is queried, and only those that count a version are asked
   const found = await findRemovedApis(run, 37);
   expect(found.map(({ object, message }) => `${object}: ${message}`)).toEqual([
     expect.stringMatching(/^fortress-cp-3: its API server does not report .*etcd is away$/),
-    "flowschemas of flowcontrol.apiserver.k8s.io/v1beta3: Kubernetes 1.36 no longer serves it, and it is still requested, by helm (web), lister/v2",
+    "flowschemas of flowcontrol.apiserver.k8s.io/v1beta3: Kubernetes 1.36 no longer serves it, but it is still requested by helm (web), lister/v2",
   ]);
   expect(found[1]?.fix).toContain("restart the API server of fortress-cp-2, which");
   expect(asked.filter((path) => path.endsWith("flowschemas"))).toEqual([`fortress-cp-2 ${FLOW_SCHEMAS}`]);

@@ -184,7 +184,7 @@ function removedApiFinding(object: string, requested: readonly RequestedApi[]): 
   return {
     severity: "critical",
     object,
-    message: `Kubernetes 1.${requested[0]?.minor} no longer serves it, and it is still requested, by ${who}`,
+    message: `Kubernetes 1.${requested[0]?.minor} no longer serves it, but it is still requested by ${who}`,
     fix: `update that client or its manifests to a newer apiVersion, then restart the API server of ${servers.map(({ name }) => name).join(", ")}, which remembers old requests: castle talosctl -- -n ${servers.map(({ address }) => address).join(",")} containers -k, then restart -k with the container's id`,
   };
 }

@@ -116,11 +116,11 @@ export async function assertStillHealthy(
     },
     { ...PACE, timeout: run.timeout, signal: run.signal },
   );
-  if (healthy === true) return { detail: "as before" };
+  if (healthy === true) return { detail: "no new problems" };
   const problems = toFindings(failing);
   throw new CastleError("lifecycle/upgrade-failed", {
-    message: `This was healthy before the step, and is not after ${run.timeout / 1000} s: ${problems.map(({ object, message }) => `${object}: ${message}`).join("; ")}`,
-    hint: "castle doctor names the cause; castle upgrade goes on from here",
+    message: `These checks passed before the step but still fail after ${run.timeout / 1000} s: ${problems.map(({ object, message }) => `${object}: ${message}`).join("; ")}`,
+    hint: "castle doctor shows the cause; castle upgrade continues from here",
     details: { findings: problems },
   });
 }

@@ -49,7 +49,7 @@ it("touches no machine while a member of etcd is away", async () => {
   } as const;
   await expect(upgradeTalos(context, step)).rejects.toMatchObject({
     code: "lifecycle/quorum",
-    message: expect.stringContaining("a member of etcd is not healthy"),
+    message: expect.stringContaining("an etcd member is not healthy"),
   });
   expect(calls).toEqual([]);
 });

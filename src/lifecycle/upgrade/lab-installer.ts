@@ -32,7 +32,7 @@ export function createLabInstaller(lab: LabControl): TalosInstaller {
     waitUntilIdle: () => Promise.resolve(),
     install: async ({ vmid }, { image }) => {
       const version = versionOfImage(image);
-      if (version === undefined) throw new Error(`${image} names no version`);
+      if (version === undefined) throw new Error(`${image} has no version tag`);
       await lab.call("install", { vmid, version, guestAgent: image.includes(GUEST_AGENT_SCHEMATIC) });
     },
     restart,

@@ -58,8 +58,8 @@ describe("the path", () => {
   });
 
   it.each([
-    ["an older minor version", { talos: "v1.11.5", kubernetes: "v1.33.1" }, "does not go back"],
-    ["versions that do not go together", { talos: "v1.11.5", kubernetes: "v1.35.1" }, "does not run"],
+    ["an older minor version", { talos: "v1.11.5", kubernetes: "v1.33.1" }, "cannot be downgraded"],
+    ["versions that do not go together", { talos: "v1.11.5", kubernetes: "v1.35.1" }, "does not support"],
   ])("refuses %s", (_, targets, message) => {
     expect(() => solvePath(nodesWith("v1.11.5", "v1.34.4"), targets, releases)).toThrow(message);
   });
@@ -67,7 +67,7 @@ describe("the path", () => {
   it("names a release that is missing on the way", () => {
     const lab = releasesFor({ kind: "lab" });
     const targets = { talos: "v1.14.1", kubernetes: "v1.34.4" };
-    expect(() => solvePath(nodesWith("v1.10.1", "v1.32.4"), targets, lab)).toThrow(/leads through 1\.\d+/);
+    expect(() => solvePath(nodesWith("v1.10.1", "v1.32.4"), targets, lab)).toThrow(/requires 1\.\d+ first/);
   });
 });
 

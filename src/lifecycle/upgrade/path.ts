@@ -133,7 +133,7 @@ function nextVersion(
   const release = releases[product].get(next);
   if (release !== undefined) return release;
   throw new CastleError("lifecycle/upgrade-order", {
-    message: `The way to ${formatProduct(product)} ${target} leads through 1.${next}, of which there is no release here`,
+    message: `Upgrading to ${formatProduct(product)} ${target} requires 1.${next} first, but no such release is available`,
     hint: `${[...releases[product].values()].join(", ")} can be installed`,
   });
 }
@@ -158,16 +158,16 @@ function assertForward(nodes: readonly RunningNode[], targets: Versions): void {
     const newest = running[product].find((version) => minorOf(version) > minorOf(targets[product]));
     if (newest === undefined) continue;
     throw new CastleError("lifecycle/upgrade-order", {
-      message: `${formatProduct(product)} ${newest} runs, and ${targets[product]} is older: a castle does not go back to an older minor version`,
-      hint: `castle upgrade --${product} ${newest}; what was before an upgrade comes from a backup: castle backups`,
+      message: `${formatProduct(product)} ${newest} is running, and ${targets[product]} is older: a cluster cannot be downgraded to an older minor version`,
+      hint: `castle upgrade --${product} ${newest}; to return to the state before an upgrade, restore a backup: castle backups`,
     });
   }
 }
 
 function mismatchError({ talos, kubernetes }: Versions): CastleError {
   return new CastleError("lifecycle/upgrade-order", {
-    message: `Talos ${talos} does not run Kubernetes ${kubernetes}`,
-    hint: "castle upgrade without versions takes the newest that go together",
+    message: `Talos ${talos} does not support Kubernetes ${kubernetes}`,
+    hint: "castle upgrade without versions selects the latest compatible ones",
   });
 }
 
@@ -175,8 +175,8 @@ function noPathError(nodes: readonly RunningNode[], targets: Versions): CastleEr
   const talos = [...new Set(nodes.map(({ talos: version }) => version))].join(" and ");
   const kubernetes = [...new Set(kubernetesVersions(nodes))].join(" and ");
   return new CastleError("lifecycle/upgrade-order", {
-    message: `There is no way from Talos ${talos} with Kubernetes ${kubernetes} to Talos ${targets.talos} with Kubernetes ${targets.kubernetes} on which every Talos runs every Kubernetes`,
-    hint: "castle upgrade without versions takes the newest that go together",
+    message: `There is no upgrade path from Talos ${talos} with Kubernetes ${kubernetes} to Talos ${targets.talos} with Kubernetes ${targets.kubernetes} that keeps both compatible at every step`,
+    hint: "castle upgrade without versions selects the latest compatible ones",
   });
 }
 

@@ -16,7 +16,7 @@ export async function requestPause(home: Home): Promise<void> {
   const holder = await findLockHolder(home.lock);
   if (holder?.work !== "upgrade") {
     throw new CastleError("command/usage", {
-      message: "No upgrade of this castle runs on this machine",
+      message: "No upgrade of this cluster is running on this machine",
       hint: "castle events shows what ran last",
     });
   }
@@ -37,7 +37,7 @@ export async function assertNotPaused(home: Home): Promise<void> {
   if (!isPaused) return;
   await forgetPause(home);
   throw new CastleError("command/interrupted", {
-    message: "The upgrade is paused, with every node at work",
-    hint: "the same castle upgrade goes on",
+    message: "The upgrade is paused, and all nodes are in service",
+    hint: "run the same castle upgrade again to resume",
   });
 }

@@ -86,7 +86,7 @@ async function findFullDisks(run: CastleRun, { clients }: Access): Promise<reado
         {
           severity: "critical",
           object: node.name,
-          message: `${VAR} has ${formatBytes(free)} left, and an upgrade needs ${formatBytes(MIN_FREE_BYTES)} for new images`,
+          message: `${VAR} has ${formatBytes(free)} free, but an upgrade needs ${formatBytes(MIN_FREE_BYTES)} for new images`,
           fix: "give the node a larger disk in castle.yaml, then: castle up",
         },
       ];
@@ -111,8 +111,8 @@ async function findRemovedSettings(
             (removed): Finding => ({
               severity: "critical",
               object: `${component} on ${node.name}`,
-              message: `it is started with ${removed}, which Kubernetes ${version} no longer knows`,
-              fix: "take it out of talos.patches and the node's patches in castle.yaml, then: castle up",
+              message: `it is started with ${removed}, which Kubernetes ${version} no longer supports`,
+              fix: "remove it from talos.patches and the node's patches in castle.yaml, then: castle up",
             }),
           ),
         ),
@@ -149,7 +149,8 @@ async function findIgnoredKernelArgs(
     castle.nodes.map(async (node): Promise<readonly Finding[]> => {
       const config = await activeConfig(await clients.trusted(node), { signal });
       if (!ignoresKernelArgs(config ?? "")) return [];
-      const message = "Talos drops machine.install.extraKernelArgs at this upgrade, and boots without them";
+      const message =
+        "Talos drops machine.install.extraKernelArgs during this upgrade and boots without them";
       const fix = "move them to talos.kernelArgs, and set machine.install.grubUseUKICmdline: true";
       return [{ severity: "critical", object: node.name, message, fix }];
     }),

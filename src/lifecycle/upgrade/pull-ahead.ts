@@ -15,7 +15,7 @@ export async function pullAhead(client: TalosClient, image: string, options: Pul
     if (error.code === "talos/unsupported") return;
     throw new CastleError("lifecycle/upgrade-blocked", {
       message: `${client.name} cannot pull ${image}: ${error.message}`,
-      hint: "check the version, the node's way to that registry and its disk; then run the same command again",
+      hint: "check the version, the node's access to that registry and its disk space; then run the same command again",
       cause: error,
     });
   }

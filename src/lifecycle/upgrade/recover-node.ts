@@ -36,21 +36,24 @@ export async function recoverNode(
   const { name } = node;
   const { from, to, reason } = lost;
   const warn = (message: string) => run.report({ type: "warning", message });
-  warn(`${reason}. It goes back to Talos ${from}, which is in its other slot`);
+  warn(`${reason}. Rolling back to Talos ${from} in its other boot slot`);
   const failure = await rollBack(context, node, from);
   if (failure === undefined)
-    throw endError(node, `${name} did not work with Talos ${to}, and runs ${from} again`);
+    throw endError(node, `${name} did not work with Talos ${to} and was rolled back to ${from}`);
   const volumes = await listLostVolumes(api, run.signal, [name]);
   if (volumes.length > 0) {
     throw new CastleError("lifecycle/upgrade-failed", {
-      message: `${name} stays away, and is not replaced because its disk has the data of ${volumes.join(", ")}: ${failure}`,
-      hint: `look at its console in the hypervisor; if that data may go: castle replace ${name}`,
+      message: `${name} is still unreachable, and was not replaced because its disk has the data of ${volumes.join(", ")}: ${failure}`,
+      hint: `check its console in the hypervisor; to discard that data: castle replace ${name}`,
       details: { node: name, volumes },
     });
   }
-  warn(`${name} does not go back either: ${failure}. It is replaced by a new machine with Talos ${from}`);
+  warn(`${name} could not be rolled back: ${failure}. Replacing it with a new machine running Talos ${from}`);
   await replaceNode(node, from);
-  throw endError(node, `${name} did not come back with Talos ${to}, and is a new machine with ${from}`);
+  throw endError(
+    node,
+    `${name} did not come back with Talos ${to} and was replaced with a new machine running ${from}`,
+  );
 }
 
 /** @returns why the node does not run its old Talos; undefined: it does */
@@ -75,7 +78,7 @@ async function rollBack(
 function endError({ name }: CastleNode, message: string): CastleError {
   return new CastleError("lifecycle/upgrade-failed", {
     message,
-    hint: "castle events shows what happened; castle upgrade tries again, and --until ends before this step",
+    hint: "castle events shows what happened; run castle upgrade to retry, or add --until to stop before this step",
     details: { node: name },
   });
 }

@@ -30,8 +30,8 @@ export async function renderImages(run: CastleRun, kubernetes: string): Promise<
       const pinned = Object.entries(images).find(([, image]) => versionOfImage(image) !== kubernetes);
       if (pinned === undefined) return [name, images];
       throw new CastleError("lifecycle/upgrade-blocked", {
-        message: `A patch in castle.yaml gives ${pinned[0]} on ${name} the image ${pinned[1]}, which is not of version ${kubernetes}`,
-        hint: "leave the tag to castle: take the image out of talos.patches and the node's patches",
+        message: `A patch in castle.yaml gives ${pinned[0]} on ${name} the image ${pinned[1]}, which does not match version ${kubernetes}`,
+        hint: "let castle set the tag: remove the image from talos.patches and the node's patches",
       });
     }),
   );
@@ -60,7 +60,7 @@ export async function renderInstallers(run: CastleRun, talos: string): Promise<R
       if (versionOfImage(image) === talos) return [name, image];
       throw new CastleError("lifecycle/upgrade-blocked", {
         message: `${name} would install Talos from ${image}, which is not ${talos}`,
-        hint: "leave the tag to castle: take machine.install.image out of talos.patches and the node's patches",
+        hint: "let castle set the tag: remove machine.install.image from talos.patches and the node's patches",
       });
     }),
   );
@@ -72,7 +72,7 @@ async function renderVersions(run: CastleRun, versions: Partial<Versions>): Prom
   const [bundle, diskKey] = await Promise.all([store.get("talos-secrets"), store.get("disk-key")]);
   if (bundle === undefined) {
     throw new CastleError("lifecycle/secrets-lost", {
-      message: `${store.description} does not hold the secrets that castle ${castle.name} was made with`,
+      message: `${store.description} does not contain the secrets that cluster ${castle.name} was created with`,
       hint: "restore them from your repository or a backup",
     });
   }

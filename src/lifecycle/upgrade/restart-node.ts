@@ -64,7 +64,7 @@ async function waitForRestart(
     await waitForSystem(context, node, awaited);
   } catch (error) {
     if (!isSilentNode(error)) throw error;
-    run.report({ type: "warning", message: `${error.message}. Its power is cut, and it is started again` });
+    run.report({ type: "warning", message: `${error.message}. Power-cycling the machine` });
     await powerCycle(node);
     await waitForSystem(context, node, awaited);
   }
@@ -127,7 +127,7 @@ export async function waitForSystem(
       onTimeout: () =>
         new CastleError("lifecycle/upgrade-failed", {
           message: `${node.name} did not come back${to === undefined ? "" : ` with Talos ${to}`} within ${timeout / 1000} s: ${last}`,
-          hint: `look at its console in the hypervisor; if the machine does not come back: castle replace ${node.name}`,
+          hint: `check its console in the hypervisor; if the machine does not come back: castle replace ${node.name}`,
           details: { node: node.name, silent: true },
         }),
     },
@@ -140,8 +140,8 @@ const ANSWER_TIMEOUT_MS = 5_000;
 
 function wentBackError({ name, address }: CastleNode, from: string, to: string): CastleError {
   return new CastleError("lifecycle/upgrade-failed", {
-    message: `${name} restarted with Talos ${from} again: ${to} did not boot there, and Talos went back by itself`,
-    hint: `castle talosctl -- -n ${address} dmesg; no other node was touched`,
+    message: `${name} restarted with Talos ${from} again: ${to} did not boot, and Talos rolled back automatically`,
+    hint: `castle talosctl -- -n ${address} dmesg; no other node was changed`,
     details: { node: name },
   });
 }

@@ -61,7 +61,7 @@ export async function readRunningNodes(
 export function requireApi(castle: string, api: KubernetesApi | undefined): KubernetesApi {
   if (api !== undefined) return api;
   throw new CastleError("lifecycle/not-raised", {
-    message: `Castle ${castle} has no kubeconfig yet: it has not been raised`,
+    message: `Cluster ${castle} has no kubeconfig yet: it has not been created`,
     hint: "castle up",
   });
 }

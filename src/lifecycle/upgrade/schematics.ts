@@ -82,8 +82,8 @@ export async function assertSchematic(
   const change = await findChange(context, node, image);
   if (change === undefined) return;
   throw new CastleError("lifecycle/upgrade-failed", {
-    message: `${node.name} runs the schematic ${change.running}, and castle.yaml gives it ${change.wanted}`,
-    hint: `castle talosctl -- -n ${node.address} get extensions shows what it has; castle upgrade installs it again, and no other node was touched`,
+    message: `${node.name} runs the schematic ${change.running}, but castle.yaml requires ${change.wanted}`,
+    hint: `castle talosctl -- -n ${node.address} get extensions shows what is installed; run castle upgrade to retry. No other node was changed`,
     details: { node: node.name, ...change },
   });
 }

@@ -118,7 +118,7 @@ test("an Alertmanager that refuses is one warning, and one that is not there is 
   expect(alertmanager.reports).toEqual([
     {
       type: "warning",
-      message: expect.stringContaining("fortress-cp-2 are not silenced meanwhile: Alertmanager"),
+      message: expect.stringContaining("Cannot silence alerts for fortress-cp-2: Alertmanager"),
     },
   ]);
   alertmanager.refusal = refusal(404, 'services "alertmanager" not found');

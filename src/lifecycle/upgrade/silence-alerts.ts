@@ -70,7 +70,7 @@ async function keepSilenced(
       isReported = true;
       run.report({
         type: "warning",
-        message: `Alerts of ${node.name} are not silenced meanwhile: ${error.message}`,
+        message: `Cannot silence alerts for ${node.name}: ${error.message}`,
       });
     }
     return undefined;
@@ -157,6 +157,6 @@ async function callAlertmanager(api: KubernetesApi, call: ApiCall): Promise<unkn
   if (status === 200) return body;
   if (status === 404 && isApiServerError(answer)) return undefined;
   throw new CastleError("kubernetes/unreachable", {
-    message: `Alertmanager answered ${status}: ${JSON.stringify(body)}`,
+    message: `Alertmanager returned ${status}: ${JSON.stringify(body)}`,
   });
 }

@@ -89,7 +89,7 @@ export async function planSpare(
   }
   const edit = await planScaleEdit(run, source, { counts: { [pool]: countNodes(run.castle, pool) + 1 } });
   const [node] = findAddedNodes(run, edit);
-  if (node === undefined) throw new Error("one worker more is a new worker");
+  if (node === undefined) throw new Error("expected a new worker after scaling up");
   if (node.storage === undefined) return { edit, node };
   // A volume that is created on the spare would keep it from being removed.
   return { edit: { ...edit, ...turnStorageOff(edit, source.file, node.name) }, node };
@@ -107,12 +107,12 @@ export async function addSpare(
   const { run, source } = context;
   if ((await readSpare(run.home)) !== undefined) return { run, source };
   if (!steps.some(({ product }) => product === "talos")) {
-    const reason = "no node is drained for Kubernetes alone";
-    run.report({ type: "skipped", id: "spare", title: "A spare worker", reason });
+    const reason = "a Kubernetes-only upgrade does not drain nodes";
+    run.report({ type: "skipped", id: "spare", title: "Spare worker", reason });
     return { run, source };
   }
   const { edit, node } = await planSpare(run, source, pool);
-  return runStep(run.report, { id: "spare", title: `${node.name}: a spare worker` }, async () => {
+  return runStep(run.report, { id: "spare", title: `${node.name}: spare worker added` }, async () => {
     const note: SpareWorker = { name: node.name, before: edit.before, after: edit.text };
     await writeFileAtomic(noteFile(run.home), JSON.stringify(note));
     return { ...(await applyEdit(context, edit)), detail: node.address };
@@ -129,17 +129,17 @@ export async function removeSpare(context: SpareContext): Promise<ChangedCastle>
   const last = run.castle.nodes.findLast((node) => node.pool === pool);
   if (last !== undefined && last.name !== spare.name) {
     // A pool shrinks from its end.
-    const message = `${spare.name}, the spare worker, stays as an ordinary node, because ${last.name} was added after it`;
+    const message = `${spare.name}, the spare worker, remains as a regular node because ${last.name} was added after it`;
     run.report({ type: "warning", message });
   } else if (pool !== undefined) {
     changed = await runStep(
       run.report,
-      { id: "spare-away", title: `${spare.name}: taken away` },
+      { id: "spare-away", title: `${spare.name}: spare worker removed` },
       async () => {
         const edit =
           restoreSpec(context, spare) ??
           (await planScaleEdit(run, source, { counts: { [pool]: countNodes(run.castle, pool) - 1 } }));
-        return { ...(await applyEdit(context, edit)), detail: "castle.yaml is as before" };
+        return { ...(await applyEdit(context, edit)), detail: "castle.yaml restored" };
       },
     );
   }
@@ -154,7 +154,7 @@ export async function warnOfSpare(run: CastleRun): Promise<void> {
   if (spare === undefined || pool === undefined) return;
   run.report({
     type: "warning",
-    message: `${spare.name}, the spare worker, stays until an upgrade comes to its end`,
+    message: `${spare.name}, the spare worker, remains until an upgrade completes`,
     hint: `castle upgrade; or, without an upgrade: castle scale --pool ${pool}=${countNodes(run.castle, pool) - 1}`,
   });
 }

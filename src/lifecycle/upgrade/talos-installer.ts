@@ -90,7 +90,7 @@ export function createNodeInstaller(
       } catch (error) {
         if (!(error instanceof CastleError) || error.code !== "talos/call-failed") throw error;
         throw new CastleError("lifecycle/upgrade-order", {
-          message: `${node.name} keeps no earlier Talos to go back to: ${error.message}`,
+          message: `${node.name} has no previous Talos version to roll back to: ${error.message}`,
           hint: "castle backups shows what can be restored",
           cause: error,
         });

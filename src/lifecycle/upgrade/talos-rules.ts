@@ -17,11 +17,11 @@ const MAX_MINORS = 1;
  */
 export function explainTalosRefusal({ from, to, members }: TalosUpgradeRequest): string | undefined {
   const minors = minorOf(to) - minorOf(from);
-  if (minors < 0) return `it would go back from ${from} to ${to}`;
+  if (minors < 0) return `it would downgrade from ${from} to ${to}`;
   if (minors > MAX_MINORS) return `it would skip a minor version between ${from} and ${to}`;
   if (members === undefined) return undefined;
-  if (members.length === 2) return "etcd has two members, and does without neither";
-  if (members.some(({ started }) => !started)) return "a member of etcd has not started yet";
-  if (members.some(({ healthy }) => !healthy)) return "a member of etcd is not healthy";
+  if (members.length === 2) return "etcd has only two members and needs both for quorum";
+  if (members.some(({ started }) => !started)) return "an etcd member has not started yet";
+  if (members.some(({ healthy }) => !healthy)) return "an etcd member is not healthy";
   return undefined;
 }

@@ -57,7 +57,7 @@ export async function planUndo(
   }
   if (nodes.length === 0) {
     throw new CastleError("lifecycle/upgrade-order", {
-      message: `No node of castle ${castle.name} has an earlier Talos to go back to: none runs what castle upgrade installed last, or all went back already`,
+      message: `No node of cluster ${castle.name} has a previous Talos version to roll back to: none runs the version that castle upgrade last installed, or all were already rolled back`,
       hint: "castle backups shows what can be restored",
     });
   }
@@ -65,8 +65,8 @@ export async function planUndo(
   const older = nodes.find(({ to }) => !kubernetes.every((version) => runsKubernetes(to, version)));
   if (older === undefined) return nodes;
   throw new CastleError("lifecycle/upgrade-order", {
-    message: `Talos ${older.to} does not run Kubernetes ${kubernetes.find((version) => !runsKubernetes(older.to, version))}, and --undo takes back Talos alone`,
-    hint: "castle backups shows what can be restored, with the Kubernetes of that time",
+    message: `Talos ${older.to} does not support Kubernetes ${kubernetes.find((version) => !runsKubernetes(older.to, version))}, and --undo rolls back only Talos`,
+    hint: "castle backups shows what can be restored, including the earlier Kubernetes version",
   });
 }
 
@@ -124,13 +124,17 @@ export async function undoUpgrade(
       if (node === undefined || kept === undefined) throw new Error(`${name} has no earlier system`);
       if (from === to && !extensions) continue;
       await assertNotPaused(run.home);
-      await runStep(run.report, { id: `undo-${name}`, title: `${name}: Talos ${to} again` }, async () => {
-        await withSilencedAlerts(context, node, async () => {
-          await takeBack(context, node, kept);
-          await context.assertHealthy();
-        });
-        return undefined;
-      });
+      await runStep(
+        run.report,
+        { id: `undo-${name}`, title: `${name}: rollback to Talos ${to}` },
+        async () => {
+          await withSilencedAlerts(context, node, async () => {
+            await takeBack(context, node, kept);
+            await context.assertHealthy();
+          });
+          return undefined;
+        },
+      );
     }
     // The nodes that the undone step had not reached run the same version.
     const talos = nodes[0]?.to ?? castle.talos.version;
@@ -151,7 +155,7 @@ function warnOfExtensions({ castle, report }: CastleRun, previous: readonly Prev
   report({
     type: "warning",
     message:
-      "The nodes have their earlier extensions and kernel arguments again, which differ from castle.yaml",
+      "The nodes were rolled back to their previous extensions and kernel arguments, which differ from castle.yaml",
     hint: "revert them there and run castle up; otherwise the next castle upgrade repeats the change",
   });
 }
@@ -159,7 +163,7 @@ function warnOfExtensions({ castle, report }: CastleRun, previous: readonly Prev
 async function takeBack(context: UndoContext, node: CastleNode, kept: PreviousSystem): Promise<void> {
   const { run, clients, installer } = context;
   const assertAllowed = async () => {
-    await assertInterruptible(run, clients, node, `Restarting ${node.name} with its earlier Talos`);
+    await assertInterruptible(run, clients, node, `Restarting ${node.name} with its previous Talos version`);
   };
   await assertAllowed();
   const hasAgent = await runsGuestAgent(await clients.trusted(node), { signal: run.signal });
@@ -168,7 +172,7 @@ async function takeBack(context: UndoContext, node: CastleNode, kept: PreviousSy
   await restartNode(context, node, { to: kept.before, assertAllowed, begin });
   if (await hasOtherExtensions(context, node, kept)) {
     throw new CastleError("lifecycle/upgrade-failed", {
-      message: `${node.name} restarted from its other slot, which does not have the earlier extensions`,
+      message: `${node.name} restarted from its other boot slot, which does not have the previous extensions`,
       hint: "revert the extensions and talos.kernelArgs in castle.yaml, then: castle upgrade",
       details: { node: node.name },
     });

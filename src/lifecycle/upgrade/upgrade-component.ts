@@ -200,8 +200,8 @@ function upgradeFailedError(node: CastleNode, component: Component, reason: stri
       ? `castle talosctl -- -n ${node.address} logs kubelet`
       : `castle talosctl -- -n ${node.address} containers -k, then logs -k with the container's id`;
   return new CastleError("lifecycle/upgrade-failed", {
-    message: `The new ${component} of ${node.name} does not get ready: ${reason}`,
-    hint: `${logs}; nothing else was changed, and castle upgrade goes on from here`,
+    message: `The new ${component} on ${node.name} did not become ready: ${reason}`,
+    hint: `${logs}; nothing else was changed, and castle upgrade continues from here`,
     details: { node: node.name, component },
   });
 }

@@ -103,7 +103,9 @@ test("an API server that crashes is named at once, and no other node is touched"
   nodes.crashing.add("kube-apiserver");
   await expect(upgrade(await open(nodes))).rejects.toMatchObject({
     code: "lifecycle/upgrade-failed",
-    message: expect.stringContaining("kube-apiserver of fortress-cp-1 does not get ready: CrashLoopBackOff"),
+    message: expect.stringContaining(
+      "kube-apiserver on fortress-cp-1 did not become ready: CrashLoopBackOff",
+    ),
   });
   expect(nodes.changes).toEqual(["fortress-cp-1 kube-apiserver v1.35.12"]);
 });

@@ -77,7 +77,7 @@ export async function upgradeKubernetes(context: UpgradeContext, step: Kubernete
   try {
     for (const { components, node: name } of groups) {
       const node = castle.nodes.find((one) => one.name === name);
-      if (node === undefined) throw new Error(`the castle has no node ${name}`);
+      if (node === undefined) throw new Error(`the cluster has no node ${name}`);
       await assertNotPaused(run.home);
       const id = `${step.id}-${components.join("-")}-${name}`;
       const title = `${name}: ${components.join(" and ")} ${step.to}`;
@@ -119,6 +119,6 @@ async function areControllersLocal({
 
 function getImage(images: NodeImages, node: string, name: ImageName): string {
   const image = images.get(node)?.[name];
-  if (image === undefined) throw new Error(`the configuration of ${node} names no image of ${name}`);
+  if (image === undefined) throw new Error(`the configuration of ${node} has no image for ${name}`);
   return image;
 }

@@ -146,12 +146,12 @@ test("a node that stays away goes back to the system in its old slot, and the up
   nodes.onCalled = (call) => call === "Rollback" && nodes.hanging.clear();
   await expect(upgrade()).rejects.toMatchObject({
     code: "lifecycle/upgrade-failed",
-    message: "fortress-cp-2 did not work with Talos v1.13.9, and runs v1.12.6 again",
+    message: "fortress-cp-2 did not work with Talos v1.13.9 and was rolled back to v1.12.6",
   });
   expect(nodes.calls).toEqual(["fortress-cp-2 Upgrade v1.13.9", "power", "fortress-cp-2 Rollback"]);
   expect(warnings).toEqual([
-    expect.stringContaining("Its power is cut"),
-    expect.stringContaining("It goes back to Talos v1.12.6, which is in its other slot"),
+    expect.stringContaining("Power-cycling the machine"),
+    expect.stringContaining("Rolling back to Talos v1.12.6 in its other boot slot"),
   ]);
   expect(nodes.cordoned.size).toBe(0);
 });
@@ -159,10 +159,10 @@ test("a node that stays away goes back to the system in its old slot, and the up
 test("a node that does not go back either is replaced, where the quorum allows it", async () => {
   const { nodes, upgrade, warnings } = await openLost();
   await expect(upgrade()).rejects.toThrow(
-    "did not come back with Talos v1.13.9, and is a new machine with v1.12.6",
+    "did not come back with Talos v1.13.9 and was replaced with a new machine running v1.12.6",
   );
   expect(nodes.calls.at(-1)).toBe("fortress-cp-2 new machine with v1.12.6");
-  expect(warnings.at(-1)).toContain("fortress-cp-2 does not go back either");
+  expect(warnings.at(-1)).toContain("fortress-cp-2 could not be rolled back");
   const refusal = new CastleError("lifecycle/quorum", { message: "Taking fortress-cp-2 out is refused" });
   await expect(upgrade({ replaceNode: () => Promise.reject(refusal) })).rejects.toMatchObject({
     code: "lifecycle/quorum",
@@ -197,7 +197,7 @@ const well = { started: true, healthy: true };
 
 it.each([
   ["two minor versions at once", { from: "v1.11.5", to: "v1.13.9", members: undefined }, "skip"],
-  ["an older minor version", { from: "v1.13.9", to: "v1.12.6", members: undefined }, "go back"],
+  ["an older minor version", { from: "v1.13.9", to: "v1.12.6", members: undefined }, "downgrade"],
   ["two members of etcd", { from: "v1.12.6", to: "v1.13.9", members: [well, well] }, "two members"],
   [
     "a sick member",

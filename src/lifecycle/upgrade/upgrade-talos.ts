@@ -57,7 +57,7 @@ export async function upgradeTalos(context: TalosContext, step: TalosStep): Prom
   for (const name of step.nodes) {
     const node = run.castle.nodes.find((one) => one.name === name);
     const image = images.get(name);
-    if (node === undefined || image === undefined) throw new Error(`the castle has no node ${name}`);
+    if (node === undefined || image === undefined) throw new Error(`the cluster has no node ${name}`);
     await assertNotPaused(run.home);
     await runStep(run.report, { id: `${step.id}-${name}`, title: `${name}: Talos ${step.to}` }, async () => {
       await withSilencedAlerts(context, node, async () => {
@@ -130,7 +130,7 @@ async function assertUpgradable(
   node: CastleNode,
   { from, to }: VersionStep,
 ): Promise<void> {
-  await assertInterruptible(run, clients, node, `Restarting ${node.name} with another Talos`);
+  await assertInterruptible(run, clients, node, `Restarting ${node.name} for a Talos upgrade`);
   const membership = node.role === "controlplane" ? await readEtcdMembership(run, clients) : undefined;
   const healthy = new Set(
     membership?.electorate.voters.flatMap((member) => (member.healthy ? [member.id] : [])) ?? [],
@@ -142,8 +142,8 @@ async function assertUpgradable(
   const refusal = explainTalosRefusal({ from, to, members });
   if (refusal === undefined) return;
   throw new CastleError("lifecycle/quorum", {
-    message: `${node.name} is not upgraded: ${refusal}`,
-    hint: "castle status; castle upgrade goes on from here",
+    message: `${node.name} cannot be upgraded: ${refusal}`,
+    hint: "castle status; castle upgrade continues from here",
   });
 }
 

@@ -80,7 +80,7 @@ test("changed extensions are installed with the version that runs, and a node wi
   };
   nodes.unbootable.add("fortress-cp-1");
   await expect(upgradeCastle(run, options)).rejects.toThrow(
-    `fortress-cp-1 runs the schematic ${old}, and castle.yaml gives it ${wanted}`,
+    `fortress-cp-1 runs the schematic ${old}, but castle.yaml requires ${wanted}`,
   );
   nodes.unbootable.clear();
   const { steps } = await upgradeCastle(run, options);
@@ -115,7 +115,7 @@ test("the last step of Talos is undone, once, and not below the Kubernetes that 
   const { nodes, run, source, tools, images, spec, start } = await open();
   await expect(undoUpgrade(run, { source, tools })).rejects.toMatchObject({
     code: "lifecycle/upgrade-order",
-    message: expect.stringContaining("No node of castle fortress has an earlier Talos"),
+    message: expect.stringContaining("No node of cluster fortress has a previous Talos"),
   });
   const upgrade = () => upgradeCastle(run, { wanted: { talos: "v1.13.9" }, source, tools });
   await upgrade();
@@ -135,7 +135,7 @@ test("the last step of Talos is undone, once, and not below the Kubernetes that 
   await upgrade();
   for (const node of run.castle.nodes) nodes.nodes.configs.set(node.name, configOf(node, "v1.36.8"));
   await expect(undoUpgrade(newer.run, options)).rejects.toThrow(
-    "Talos v1.12.6 does not run Kubernetes v1.36.8, and --undo takes back Talos alone",
+    "Talos v1.12.6 does not support Kubernetes v1.36.8, and --undo rolls back only Talos",
   );
 });
 
@@ -163,7 +163,7 @@ test("nothing is touched where something stands in the way", async () => {
     (thrown: unknown) => thrown,
   );
   expect(error).toMatchObject({ code: "lifecycle/upgrade-blocked" });
-  expect(String(error)).toContain("Pod blog/shell: no controller makes it anew");
+  expect(String(error)).toContain("Pod blog/shell: no controller recreates it");
   expect(String(error)).toContain(
     "kube-scheduler on fortress-cp-1: it is started with feature gate SizeMemory",
   );

@@ -162,7 +162,7 @@ async function completeStep(
 ): Promise<Progress> {
   const { run } = current;
   await takeStep(work, current, step);
-  const healthy = { id: `${step.id}-healthy`, title: "The castle is healthy" };
+  const healthy = { id: `${step.id}-healthy`, title: "Cluster is healthy" };
   await runStep(run.report, healthy, () => assertHealthy(work, run));
   return recordVersions(current, plan, step);
 }
@@ -206,17 +206,17 @@ async function prepare(
   const present = runWithVersions(run, plan.running);
   const { report } = run;
   const { lab } = run.infrastructure;
-  const preflight = { id: "preflight", title: "Nothing stands in the way" };
+  const preflight = { id: "preflight", title: "Preflight checks" };
   const { failing } = await runStep(report, preflight, async () => {
     const failing = await settle(run, () => tools.findFailingChecks(run, clients));
     const obstacles = await findObstacles(run, context, { steps, surge, failing });
     if (obstacles.length > 0) throw blockedError(obstacles);
-    return { failing, detail: "healthy, with room for the new images" };
+    return { failing, detail: "healthy, with enough space for the new images" };
   });
   const versions = listVersions(plan).slice(0, steps.length);
   if (lab !== undefined) await addSystems(lab, tools.buildSystem, versions);
   if (tools.backups !== undefined) await secure(present, tools.backups);
-  await runStep(report, { id: "images", title: "Images pulled ahead" }, async () => {
+  await runStep(report, { id: "images", title: "Images pre-pulled" }, async () => {
     if (steps.some(({ product }) => product === "talos")) {
       const registered = tools.registerExtensions(run);
       warnOnFailure(report, registered);
@@ -234,7 +234,7 @@ async function prepare(
 async function secure(run: CastleRun, { take, explainUnproved, prove }: BackupTools): Promise<void> {
   const { report } = run;
   await runStep(report, { id: "backup", title: "Backup" }, () => take(run));
-  const proof = { id: "proof", title: "Backup proved" };
+  const proof = { id: "proof", title: "Backup verified" };
   const reason = await explainUnproved(run);
   if (reason === undefined) await runStep(report, proof, () => prove(run));
   else report({ type: "skipped", ...proof, reason });
@@ -253,7 +253,7 @@ async function takeStep(work: UpgradeWork, { run, running }: Progress, step: Upg
     };
     await upgradeTalos({ ...context, ...machines }, step);
   }
-  const title = "The manifests that Talos installs";
+  const title = "Talos bootstrap manifests";
   await runStep(run.report, { id: `${step.id}-manifests`, title }, () => syncManifests(context));
 }
 
@@ -283,8 +283,8 @@ function blockedError(obstacles: readonly Finding[]): CastleError {
     ({ object, message, fix }) => `  ${object}: ${message}${fix === undefined ? "" : `\n    → ${fix}`}`,
   );
   return new CastleError("lifecycle/upgrade-blocked", {
-    message: `Nothing was changed, because this would stop the upgrade halfway:\n${lines.join("\n")}`,
-    hint: "remove what is named, then run the same command again",
+    message: `Nothing was changed, because these problems would stop the upgrade halfway:\n${lines.join("\n")}`,
+    hint: "fix the listed problems, then run the same command again",
     details: { findings: obstacles },
   });
 }

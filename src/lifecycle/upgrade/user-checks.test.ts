@@ -22,7 +22,7 @@ test("pages that answer and commands that end well are no findings; the others s
   expect(await findFailingUserChecks([{ url: well }, { command: "true" }], signal)).toEqual([]);
   const found = await findFailingUserChecks([{ url: sick }, { command: "echo slow >&2; exit 3" }], signal);
   expect(found.map(({ object, message }) => `${object}: ${message}`)).toEqual([
-    `${sick}: it answers 503`,
+    `${sick}: it returns HTTP 503`,
     expect.stringMatching(/^echo slow.*ended with exit code 3: slow$/),
   ]);
 });

@@ -29,11 +29,11 @@ async function checkUrl(url: string, signal: AbortSignal): Promise<string | unde
     const ended = AbortSignal.any([signal, AbortSignal.timeout(CHECK_TIMEOUT_MS)]);
     const { ok, status, body } = await fetch(url, { signal: ended });
     await body?.cancel();
-    return ok ? undefined : `it answers ${status}`;
+    return ok ? undefined : `it returns HTTP ${status}`;
   } catch (error) {
     signal.throwIfAborted();
     const { cause } = error instanceof Error ? error : {};
-    return `it does not answer: ${cause instanceof Error ? cause.message : String(error)}`;
+    return `it does not respond: ${cause instanceof Error ? cause.message : String(error)}`;
   }
 }
 

@@ -26,7 +26,7 @@ export function planDeletion(overview: Overview, name: string, only: string | un
   const folders = listFolders(volume).filter(({ node }) => node === (only ?? node));
   if (only !== undefined && folders.length === 0) {
     throw new CastleError("volume/not-found", {
-      message: `No data of ${formatClaim(claim)} was found on ${JSON.stringify(only)}`,
+      message: `No data for ${formatClaim(claim)} was found on ${JSON.stringify(only)}`,
       hint: "castle volumes shows where it is",
     });
   }
@@ -74,7 +74,7 @@ export async function deleteVolume(
       }
       // Of a run that was killed after it had deleted the claim.
       if (hold !== undefined && requested === undefined) await releaseHolds(api, [hold], signal);
-      return { detail: nodes.join(", ") || "there was none" };
+      return { detail: nodes.join(", ") || "none" };
     }),
   );
 }

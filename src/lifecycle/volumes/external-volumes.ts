@@ -58,7 +58,7 @@ export async function saveVolumesBeforeWipe(
     await writeSaved(run, { volumes });
     const detail = describeVolumes(volumes);
     if (answer !== undefined) return { detail };
-    return { detail: `the cluster does not answer; saved earlier: ${detail}`, incomplete: true };
+    return { detail: `the cluster does not respond; saved earlier: ${detail}`, incomplete: true };
   });
 }
 
@@ -139,7 +139,7 @@ async function readSaved({ store }: StoreRun): Promise<Saved> {
   if (data !== undefined) return data;
   throw new CastleError("secrets/unreadable", {
     message: `external-volumes in ${store.description} is not a list of PersistentVolumes`,
-    hint: "put its previous value back, or delete it there",
+    hint: "restore its previous value, or delete it there",
   });
 }
 

@@ -47,14 +47,14 @@ export function planMove(overview: Overview, name: string, to: string): Move {
   if (target === undefined) {
     throw new CastleError("volume/no-storage", {
       message: `${JSON.stringify(to)} is not a node with a data disk`,
-      hint: `--to takes ${nodes.join(" or ")}`,
+      hint: `--to accepts ${nodes.join(" or ")}`,
     });
   }
   const claim = formatClaim(volume.claim);
   const [source, other] = hasData ? volume.volumes : volume.replaced;
   if (source === undefined) {
     throw new CastleError("volume/not-found", {
-      message: `No disk has data of ${claim}`,
+      message: `No disk has data for ${claim}`,
       hint: "castle volumes shows its state",
     });
   }
@@ -67,7 +67,7 @@ export function planMove(overview: Overview, name: string, to: string): Move {
   const free = target.freeBytes + (volume.incoming.find(({ node }) => node === to)?.bytes ?? 0);
   const { bytes = 0 } = source;
   if (source.node !== to && bytes > free)
-    throw diskFullError(to, `has ${formatBytes(free)} free, and ${claim} needs ${formatBytes(bytes)}`);
+    throw diskFullError(to, `has ${formatBytes(free)} free, but ${claim} needs ${formatBytes(bytes)}`);
   const isInPlace = hasData && source.node === to && volume.boundNode === to;
   return { volume, source, to, nodes, stopsPods: !isInPlace || volume.hold !== undefined };
 }

@@ -38,7 +38,8 @@ export function planOneRestore(overview: Overview, source: HeldVolume): VolumeRe
   const [unreadable] = overview.unreadable;
   const [restore] = overview.disks.length === 0 ? [] : planRestore([source], overview, true);
   const disk = overview.disks.find(({ node }) => node === restore?.node);
-  if (restore === undefined || disk === undefined) throw unreadable?.error ?? new Error("storage has a disk");
+  if (restore === undefined || disk === undefined)
+    throw unreadable?.error ?? new Error("expected a data disk");
   const isBoundThere = selectByClaim(overview.bindings, restore.claim)[0]?.node === disk.node;
   // A disk that cannot be read may hold the claim's data.
   if (unreadable !== undefined && !(isBoundThere && restore.action === "replaced")) throw unreadable.error;
@@ -49,7 +50,7 @@ export function planOneRestore(overview: Overview, source: HeldVolume): VolumeRe
   if (needed > free)
     throw diskFullError(
       disk.node,
-      `has ${formatBytes(free)} free, and the backup of ${source.claim} needs ${formatBytes(needed)}`,
+      `has ${formatBytes(free)} free, but the backup of ${source.claim} needs ${formatBytes(needed)}`,
     );
   return restore;
 }
@@ -149,7 +150,7 @@ function explainFailure({ node, source }: VolumeRestore, error: unknown): unknow
   if (error.code === "command/disk-full")
     return diskFullError(
       node,
-      `has no room for the backup of ${source.claim} (${formatBytes(source.bytes)})`,
+      `does not have enough space for the backup of ${source.claim} (${formatBytes(source.bytes)})`,
     );
   if (error.code !== "backup/damaged") return error;
   return new CastleError(error.code, {

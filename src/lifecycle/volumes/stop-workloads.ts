@@ -44,7 +44,7 @@ export async function withWorkloadsStopped<T>(
     await runStep(report, { id: "volume-stop", title: "Pods stopped" }, async () => {
       await placeHolds(api, holds, signal);
       await deletePods(access, claims, Math.max(0, ...pods.map(({ graceSeconds }) => graceSeconds)));
-      return { detail: formatPods(pods) || "none was running" };
+      return { detail: formatPods(pods) || "none running" };
     });
     result = await work();
   } catch (error) {
@@ -75,7 +75,7 @@ export async function listStoppablePods(
   const bare = pods.find(({ isManaged, isTerminating }) => !isManaged && !isTerminating);
   if (bare === undefined) return pods;
   throw new CastleError("volume/in-use", {
-    message: `The pod ${bare.pod} uses ${formatClaim(bare.claim)}, and no controller would create it again`,
+    message: `The pod ${bare.pod} uses ${formatClaim(bare.claim)}, and no controller would recreate it`,
     hint: `delete it first: castle kubectl -- -n ${bare.claim.namespace} delete pod ${bare.pod}`,
   });
 }
@@ -109,7 +109,7 @@ async function deletePods(
       onTimeout: () =>
         new CastleError("volume/in-use", {
           message: `${formatPods(left)} did not stop`,
-          hint: "castle status shows whether the node is on; then run the same command again",
+          hint: "castle status shows whether the node is running; then run the same command again",
         }),
     },
   );

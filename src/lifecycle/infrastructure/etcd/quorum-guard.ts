@@ -69,13 +69,13 @@ export async function assertInterruptible(
 function quorumError(what: string, assessed: AssessedStep | undefined): CastleError {
   if (assessed === undefined) {
     return new CastleError("lifecycle/quorum", {
-      message: `${what}: no control plane reports etcd's members, so the quorum is lost or no control plane can be reached`,
-      hint: "castle status shows which machines are on; power them on, or: castle rebuild",
+      message: `${what}: no control plane reports the etcd members, so either quorum is lost or no control plane is reachable`,
+      hint: "castle status shows which machines are off; power them on, or run castle rebuild",
     });
   }
   return new CastleError("lifecycle/quorum", {
-    message: `${what} is refused, ${assessed.reason} (now ${formatQuorum(assessed.before)})`,
-    hint: "bring the control planes that do not answer back first: castle status",
+    message: `${what} is not safe: ${assessed.reason} (currently ${formatQuorum(assessed.before)})`,
+    hint: "first recover the control planes that do not respond: castle status",
     details: { step: assessed.step, before: assessed.before, during: assessed.during, after: assessed.after },
   });
 }

@@ -25,7 +25,7 @@ export async function removeMember(
   member: string,
 ): Promise<AssessedStep | undefined> {
   const assessed = await assertQuorumSafe(run, clients, {
-    what: `Taking the member ${member} out of etcd`,
+    what: `Removing member ${member} from etcd`,
     step: ({ members }) => (members.some(({ id }) => id === member) ? { kind: "remove", member } : undefined),
   });
   await waitUntilRemoved(run, clients, { member, through: controlPlanes(run.castle) });
@@ -48,7 +48,7 @@ export async function waitUntilRemoved(
   clients: NodeClients,
   { member, through }: Removal,
 ): Promise<void> {
-  let last = "no control plane answered";
+  let last = "no control plane responded";
   await poll(
     async () => {
       const members = await readMembers(run, clients);
@@ -63,8 +63,8 @@ export async function waitUntilRemoved(
       signal: run.signal,
       onTimeout: () =>
         new CastleError("lifecycle/timed-out", {
-          message: `etcd still has the member ${member} after ${REMOVAL_TIMEOUT_MS / 1000} s: ${last}`,
-          hint: "castle ghosts; then the same command again",
+          message: `etcd still lists member ${member} after ${REMOVAL_TIMEOUT_MS / 1000} s: ${last}`,
+          hint: "castle ghosts; then run the same command again",
         }),
     },
   );

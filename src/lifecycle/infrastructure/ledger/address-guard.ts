@@ -44,10 +44,11 @@ export async function assertAddressesAvailable(run: CastleRun, nodes: readonly C
   throw new CastleError("lifecycle/quarantined", {
     message: blocked
       .map(
-        ([{ name, address }, facts]) => `${address} was ${name}'s and is in quarantine: ${facts.join("; ")}`,
+        ([{ name, address }, facts]) =>
+          `${address} belonged to ${name} and is in quarantine: ${facts.join("; ")}`,
       )
       .join("\n"),
-    hint: "castle ghosts shows what is left; give the node another address in castle.yaml, or wait until it is forgotten",
+    hint: "castle ghosts shows what is left; give the node another address in castle.yaml, or wait until these entries are gone",
     details: { quarantined: blocked.map(([{ name, address }, facts]) => ({ name, address, facts })) },
   });
 }
@@ -66,11 +67,11 @@ async function assertAddressesUnchanged(run: CastleRun): Promise<void> {
   if (changed.length === 0) return;
   throw new CastleError("lifecycle/address-changed", {
     message: changed
-      .map(({ who, from, to }) => `${who} is at ${from}, but castle.yaml says ${to}`)
+      .map(({ who, from, to }) => `${who} is at ${from}, but castle.yaml specifies ${to}`)
       .join("\n"),
     hint: changed.some(({ who }) => castle.nodes.some(({ name }) => name === who))
-      ? "put the addresses back into castle.yaml: castle scale adds nodes without moving any, castle shift moves all and the VIP"
-      : "undo the edit of network.vip, because the cluster's tokens name this address; or keep it and run castle rebuild, which wipes the nodes and raises them again from Git; castle shift moves all addresses",
+      ? "restore the addresses in castle.yaml: castle scale adds nodes without moving any, castle shift moves all nodes and the VIP"
+      : "revert network.vip, because the cluster's tokens contain this address; or keep it and run castle rebuild, which wipes the nodes and recreates the cluster from Git; castle shift moves all addresses",
     details: { changed },
   });
 }
@@ -142,13 +143,13 @@ export async function findStaleReferences(
       .filter((member) => hasAddress(member, address))
       .map(
         (member) =>
-          `etcd has the member ${member.id} (${member.name === "" ? "never started" : member.name}) there`,
+          `etcd lists member ${member.id} (${member.name === "" ? "never started" : member.name}) at this address`,
       ),
     ...(discovery ?? [])
       .filter(({ spec }) => spec.addresses.includes(address))
-      .map(({ spec }) => `discovery lists ${spec.hostname} there`),
+      .map(({ spec }) => `discovery lists ${spec.hostname} at this address`),
     ...(nodes ?? [])
       .filter((node) => node.address === address)
-      .map((node) => `Kubernetes has the Node ${node.name} there`),
+      .map((node) => `Kubernetes lists Node ${node.name} at this address`),
   ];
 }

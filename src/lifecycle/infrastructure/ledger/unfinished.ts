@@ -38,7 +38,7 @@ export function resumeCommand(unfinished: UnfinishedOperation | InterruptedResto
     case "ghosts":
       return "castle ghosts --cure";
     case "restore":
-      return `castle restore ${unfinished.backup}; or, to give the backup up and raise the castle empty: castle rebuild`;
+      return `castle restore ${unfinished.backup}; or, to abandon the restore and create an empty cluster: castle rebuild`;
     default:
       return unfinished satisfies never;
   }
@@ -78,7 +78,7 @@ export async function markRestoreFinished({ store }: Pick<CastleRun, "store">): 
     await store.put({ "begun-restore": new Secret("{}") });
 }
 
-const HALF_REMOVED = "a node is half removed";
+const HALF_REMOVED = "a node is partially removed";
 
 const UNFINISHED_REASONS = {
   replace: HALF_REMOVED,
@@ -99,7 +99,7 @@ export async function assertNothingUnfinished(
   const unfinished = interrupted.find((one) => one !== undefined && !isOurs(one));
   if (unfinished === undefined) return;
   throw new CastleError("lifecycle/unfinished", {
-    message: `castle ${unfinished.verb} was interrupted on castle ${castle.name}: ${UNFINISHED_REASONS[unfinished.verb]}`,
+    message: `castle ${unfinished.verb} was interrupted on cluster ${castle.name}: ${UNFINISHED_REASONS[unfinished.verb]}`,
     hint: resumeCommand(unfinished),
     details: { unfinished },
   });

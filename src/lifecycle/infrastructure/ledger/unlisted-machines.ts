@@ -83,10 +83,10 @@ export function explainUnlisted(
   );
   const removal = keepsEtcd
     ? `to drain ${names}, delete them with their disks, and create what castle.yaml lists: castle scale --prune`
-    : "because no control plane would remain, delete the castle with its data and raise it again: castle down, then castle up";
+    : "because no control plane would remain, delete the cluster and its data and recreate it: castle down, then castle up";
   return {
-    message: `the edit of castle.yaml would destroy ${names}: ${reuses.length === 0 ? "no pool lists them" : `a node cannot change its name, its pool or its position (${reuses.join("; ")})`}`,
-    hint: `undo the edit; or, ${removal}`,
+    message: `the change to castle.yaml would destroy ${names}: ${reuses.length === 0 ? "no pool lists them" : `a node cannot change its name, its pool or its position (${reuses.join("; ")})`}`,
+    hint: `revert the change; or, ${removal}`,
   };
 }
 
@@ -101,7 +101,7 @@ function describeReuse({ nodes }: Castle, { name, vmid }: Machine): string | und
 export async function readUnlistedNodes(run: Sources): Promise<readonly CastleNode[]> {
   const { castle, infrastructure, signal } = run;
   const [model] = castle.nodes;
-  if (model === undefined) throw new Error("a castle has a node");
+  if (model === undefined) throw new Error("expected at least one node");
   const readNode = async (machine: Machine): Promise<CastleNode> => {
     const { name, vmid, host, tags } = machine;
     const options = await withProxmox(infrastructure.proxmox, (client) =>
@@ -111,7 +111,7 @@ export async function readUnlistedNodes(run: Sources): Promise<readonly CastleNo
     if (address === undefined) {
       throw new CastleError("infra/plan-refused", {
         message: `The address of ${name} is unknown: VM ${vmid} on ${host} has none in ipconfig0`,
-        hint: `put ${name} back into castle.yaml, then remove it with castle scale`,
+        hint: `add ${name} back to castle.yaml, then remove it with castle scale`,
       });
     }
     const role = tags.includes("controlplane") ? "controlplane" : "worker";

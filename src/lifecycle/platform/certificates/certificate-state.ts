@@ -97,7 +97,7 @@ function describeIssued(
   now: Date,
 ): IssuedCertificate {
   if (progress === undefined)
-    return { secret, state: "pending", message: "cert-manager does not know it yet" };
+    return { secret, state: "pending", message: "cert-manager has not processed it yet" };
   const { state, message, error, nextTry, notAfter } = progress;
   return {
     secret,

@@ -189,7 +189,7 @@ async function createObject(
   if (status === 409) return false;
   const reason = z.object({ message: z.string() }).safeParse(body).data?.message ?? `status ${status}`;
   throw new CastleError("kubernetes/rejected", {
-    message: `The Kubernetes API refuses ${object.kind} ${object.metadata.name}: ${reason}`,
+    message: `The Kubernetes API rejected ${object.kind} ${object.metadata.name}: ${reason}`,
     details: { object: `${object.kind} ${object.metadata.name}`, status },
   });
 }

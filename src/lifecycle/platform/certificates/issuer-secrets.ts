@@ -56,10 +56,10 @@ function unknownSecretError(
   variable: string,
   store: string,
 ): CastleError {
-  const what = purpose === "dns" ? "the password for its provider of DNS" : "the key of its account";
+  const what = purpose === "dns" ? "credentials for its DNS provider" : "its account key";
   return new CastleError("platform/issuer-secret-unknown", {
     message: `The issuer ${issuer} needs ${what}, and ${store} has none`,
-    hint: `${variable}=… castle up: once is enough, because the store saves it`,
+    hint: `${variable}=… castle up: needed only once, because the value is saved in the secret store`,
     details: { issuer, variable },
   });
 }

@@ -13,16 +13,10 @@ const issuerShape = z.object({
 
 /** Failures that waiting does not cure, with what does. After an answer of 4xx, cert-manager does not even retry. */
 const REFUSALS: readonly (readonly [RegExp, string])[] = [
-  [
-    /x509: /,
-    "check the host in ingress.tls.acme, and set ingress.tls.ca to the root certificate of the authority",
-  ],
-  [
-    /external ?account/i,
-    "set ingress.tls.eab to the key id from the authority, and CASTLE_EAB_KEY to its key",
-  ],
+  [/x509: /, "check the host in ingress.tls.acme, and set ingress.tls.ca to the CA's root certificate"],
+  [/external ?account/i, "set ingress.tls.eab to the key ID from the CA, and CASTLE_EAB_KEY to its key"],
   [/:(?:invalid|unsupported)Contact/, "correct ingress.tls.email"],
-  [/:rateLimited/, "wait for the end of the authority's rate limit"],
+  [/:rateLimited/, "wait for the CA's rate limit to reset"],
   [
     /\b4\d\d urn:|HTTP 4\d\d response|v1 endpoint|invalid character/,
     "check acme, email and eab in ingress.tls, and the key in CASTLE_EAB_KEY",

@@ -50,7 +50,7 @@ function assertUntouched(overrides: readonly TreeEntry[]): void {
   if (own === undefined) return;
   const [folder] = own.path.split(`/${FORMER_COMPONENT}/`);
   throw new CastleError("platform/override-left-over", {
-    message: `${own.path} changes castle's ACME controller, which cert-manager replaces, and what it adds to the cluster would be deleted`,
+    message: `${own.path} changes castle's ACME controller, which cert-manager replaces, so the objects it adds would be deleted`,
     hint: `move what you still need to ${folder}/${CERT_MANAGER}, delete ${folder}/${FORMER_COMPONENT} and push; then: castle up`,
     details: { path: own.path },
   });
@@ -65,7 +65,8 @@ async function assertNoOther(api: KubernetesApi, signal: AbortSignal): Promise<v
   const found = await readIfExists(api, { path, shape: definitionShape, signal });
   if (found === undefined || found.metadata.labels["app.kubernetes.io/part-of"] === "castle") return;
   throw new CastleError("platform/foreign-cert-manager", {
-    message: "This cluster has a cert-manager that castle did not install, and castle brings one",
-    hint: "keep yours with ingress: { tls: { certManager: external } } in castle.yaml; or uninstall it with its definitions, and castle up installs another",
+    message:
+      "This cluster already has a cert-manager that castle did not install, which conflicts with castle's own",
+    hint: "keep yours with ingress: { tls: { certManager: external } } in castle.yaml; or uninstall it and its CRDs, then run castle up",
   });
 }

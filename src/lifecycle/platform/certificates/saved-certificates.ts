@@ -122,12 +122,12 @@ export async function saveCertificates(run: CastleRun): Promise<void> {
   const issuer = siteIssuer(castle, undefined)?.name;
   if (issuer === undefined) return;
   if ((await store.get("kubeconfig")) === undefined) return;
-  await runStep(report, { id: "keep-certificates", title: "Certificates kept" }, async () => {
+  await runStep(report, { id: "keep-certificates", title: "Certificates saved" }, async () => {
     const hosts = await queryRunningCluster(run, (api, signal) =>
       saveNewCertificates({ api, store, sites, issuer, now: run.now(), roots: infrastructure.roots, signal }),
     );
-    if (hosts === undefined) return { detail: "the cluster does not answer", incomplete: true };
-    return { detail: hosts.length === 0 ? "none is new" : hosts.join(", ") };
+    if (hosts === undefined) return { detail: "the cluster does not respond", incomplete: true };
+    return { detail: hosts.length === 0 ? "no new certificates" : hosts.join(", ") };
   });
 }
 

@@ -36,7 +36,7 @@ export async function waitForCertificates(
   save: () => Promise<unknown>,
 ): Promise<{ detail: string }> {
   const hosts = (castle.sites ?? []).map(({ host }) => host);
-  let last = "cert-manager has not begun yet";
+  let last = "cert-manager has not started yet";
   let unknownSince: number | undefined;
   let savedCount = 0;
   const orders = new FailedOrders(({ site }) =>
@@ -96,7 +96,7 @@ export async function waitForCertificates(
       signal,
       onTimeout: () =>
         new CastleError("platform/certificate-failed", {
-          message: `Not every site had its certificate within ${timeout / 1000} s: ${last}`,
+          message: `Not all site certificates were issued within ${timeout / 1000} s: ${last}`,
           hint: hosts.some((host) => isProvedByDns(castle, host))
             ? "castle certs; if a DNS record does not propagate, check ingress.tls.recursiveNameservers"
             : "castle certs",
@@ -119,7 +119,7 @@ export async function orderAgain(
     type: "Issuing",
     status: "True",
     reason: "ManuallyTriggered",
-    message: "castle orders again",
+    message: "retrying the order",
     lastTransitionTime: new Date().toISOString().replace(/\.\d+/, ""),
   };
   await api.call({
@@ -141,12 +141,12 @@ const UNRESOLVED = /NXDOMAIN|no such host|no valid A/i;
 function certificateError(castle: Castle, state: CertificateState): CastleError {
   const { host, error = "", nextTry } = state;
   if (UNRESOLVED.test(error) && !isProvedByDns(castle, host)) return unresolvedError(castle, host, error);
-  const again = nextTry === undefined ? "" : `; cert-manager tries again at ${nextTry}`;
+  const again = nextTry === undefined ? "" : `; cert-manager retries at ${nextTry}`;
   const limited = isLimited(state)
-    ? "ingress.tls.acme: letsencrypt-staging or another directory orders elsewhere until then; "
+    ? "until then, set ingress.tls.acme to letsencrypt-staging or another ACME directory; "
     : "";
   return new CastleError("platform/certificate-failed", {
-    message: `${host} got no certificate: ${error}${again}`,
+    message: `No certificate was issued for ${host}: ${error}${again}`,
     hint: `${limited}castle certs; castle kubectl -- -n ${CERT_MANAGER} logs deployment/${CERT_MANAGER}`,
     details: { host, nextTry },
   });
@@ -157,7 +157,7 @@ function lookupError(castle: Castle, { host, message = "" }: CertificateState): 
   const name = /lookup ([^\s:]+)/.exec(message)?.[1] ?? host;
   if (name === host) return unresolvedError(castle, host, message);
   return new CastleError("platform/certificate-failed", {
-    message: `${host} got no certificate, because the cluster cannot resolve ${name}: ${message}`,
+    message: `No certificate was issued for ${host}, because the cluster cannot resolve ${name}: ${message}`,
     hint: "check ingress.tls and network.dns in castle.yaml; then run castle up again",
     details: { host },
   });
@@ -168,11 +168,11 @@ function unresolvedError(castle: Castle, host: string, reason: string): CastleEr
   const ingress = address ?? "the address of the ingress";
   // A public authority ignores private addresses, and would report the same error again.
   const fix = hasPublicAuthority(castle)
-    ? `give ${host} a public A record with your router's public address and forward port 80 to ${ingress}, or prove the name with ingress.tls.dns`
+    ? `give ${host} a public A record with your router's public address and forward port 80 to ${ingress}, or use DNS validation with ingress.tls.dns`
     : `give ${host} an A record with ${ingress}`;
   return new CastleError("platform/host-unreachable", {
-    message: `${host} does not resolve, so no authority can verify that it belongs to this castle: ${reason}`,
-    hint: `${fix}; castle up continues`,
+    message: `${host} does not resolve, so the CA cannot verify that it belongs to this cluster: ${reason}`,
+    hint: `${fix}; then run castle up again`,
     details: { host, address },
   });
 }

@@ -228,7 +228,7 @@ async function waitForVerdict<T>(
   watcher: FluxWatcher,
   { object, read, isPulling }: Wait<T>,
 ): Promise<T> {
-  let last = "it is not there";
+  let last = "not found";
   let waitsForImage = false;
   const failure = new FailureTimer();
   return poll(
@@ -258,7 +258,7 @@ async function waitForVerdict<T>(
       throw new CastleError("kubernetes/not-ready", {
         message: `${object} is not Ready: ${last}`,
         hint: object.startsWith("GitRepository")
-          ? `castle up gives Flux the credentials of the secret store again, and CASTLE_GIT_TOKEN=USER:TOKEN castle up those that it lacks for a private HTTPS repository; ${describeCommand(object)}`
+          ? `run castle up to reapply the credentials from the secret store, or CASTLE_GIT_TOKEN=USER:TOKEN castle up to add credentials for a private HTTPS repository; ${describeCommand(object)}`
           : (adviseOnFailure(verdict.words) ?? describeCommand(object)),
         details: { object, condition: verdict.condition },
       });
@@ -271,7 +271,7 @@ async function waitForVerdict<T>(
         new CastleError("kubernetes/timed-out", {
           message: `${object} did not reach the revision in Git within ${timeout / 1000} s: ${last}`,
           hint: waitsForImage
-            ? "the nodes are still pulling images: run the command again, or with a longer --timeout"
+            ? "the nodes are still pulling images: run the command again, or use a longer --timeout"
             : describeCommand(object),
           details: { object },
         }),

@@ -66,12 +66,16 @@ export async function findOwnControllers(
     const recorded = records.get(`${folder}/${keptFile(name)}`)?.trim();
     const inGit = findInFiles(name, manifests);
     if (cluster !== undefined) {
-      const gone = { name, deployment: undefined, reason: "found none of yours in the cluster or in Git" };
+      const gone = {
+        name,
+        deployment: undefined,
+        reason: "no other installation found in the cluster or in Git",
+      };
       return findInCluster({ name, component }, cluster) ?? inGit ?? (recorded === undefined ? [] : gone);
     }
     if (recorded !== undefined) return keep(name, `an earlier run found ${recorded}`, recorded);
     const isAdded = hasPath(`${generated}/`) && !hasPath(`${folder}/${name}.yaml`);
-    return inGit ?? (isAdded ? keep(name, "if you have one; the next castle up asks the cluster") : []);
+    return inGit ?? (isAdded ? keep(name, "if you have one; the next castle up checks the cluster") : []);
   });
 }
 
@@ -124,7 +128,7 @@ function findInCluster({ name, component }: Controller, cluster: Cluster): OwnCo
     others.find((one) => qualifyName(one) === `${FLUX_NAMESPACE}/${name}`) ??
     others.find(({ spec }) => spec.template.spec.containers.some((one) => servesCluster(one, name)));
   if (found === undefined) return undefined;
-  return keep(name, `the Deployment ${qualifyName(found)} is not castle's`, qualifyName(found));
+  return keep(name, `the Deployment ${qualifyName(found)} is not managed by castle`, qualifyName(found));
 }
 
 function qualifyName({ metadata }: { readonly metadata: z.infer<typeof metadataShape> }): string {

@@ -27,7 +27,7 @@ export async function findPendingChanges(
   objects: Promise<readonly AppObject[]>,
 ): Promise<PendingChanges> {
   const { gitops } = castle;
-  if (gitops === undefined) throw new Error("a castle without gitops has no repository");
+  if (gitops === undefined) throw new Error("expected gitops to be configured");
   const [tip, { components, sources }, before] = await Promise.all([readTip(repository), state, objects]);
   const revisions = [...components.values(), ...sources.values()].map(({ revision }) => revision);
   const [changes, entries = []] = await Promise.all([

@@ -45,7 +45,7 @@ export async function reconcile(
 ): Promise<Reconciled> {
   const { castle, signal, report } = run;
   const watcher = new FluxWatcher(api, signal, { interval: POLL_INTERVAL_MS });
-  const { affected, apps } = await runStep(report, { id: "changes", title: "What was pushed" }, async () => {
+  const { affected, apps } = await runStep(report, { id: "changes", title: "Pushed changes" }, async () => {
     const pending = await findPendingChanges(
       castle,
       repository,
@@ -101,5 +101,5 @@ async function applyNow(
 
 function describeChanges({ affected, apps }: PendingChanges): string {
   const changed = [...affected, ...(apps.hasUnfetched() ? ["applications"] : [])];
-  return changed.length === 0 ? "nothing new" : `changes for ${changed.join(", ")}`;
+  return changed.length === 0 ? "no changes" : `changes for ${changed.join(", ")}`;
 }

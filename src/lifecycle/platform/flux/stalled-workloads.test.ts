@@ -87,7 +87,7 @@ it("a pod that no node takes is reported once all nodes are ready, with what to 
   for (const now of [100_000, 110_000]) await stalls.assertProgress(now);
   await expect(stalls.assertProgress(116_000)).rejects.toMatchObject({
     code: "platform/stalled",
-    message: "No node takes Pod site-blog/web-1: 0/1 nodes are available: 1 Insufficient memory",
+    message: "Pod site-blog/web-1 cannot be scheduled: 0/1 nodes are available: 1 Insufficient memory",
     hint: "request less, or add a worker: castle scale --workers N",
   });
 });

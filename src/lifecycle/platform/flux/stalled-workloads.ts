@@ -232,7 +232,7 @@ export class StalledWorkloads {
       const { namespace, name } = pod.metadata;
       return {
         key: `Pod ${namespace}/${name}`,
-        message: `No node takes Pod ${namespace}/${name}: ${message}`,
+        message: `Pod ${namespace}/${name} cannot be scheduled: ${message}`,
         hint: fix ?? `castle kubectl -- -n ${namespace} describe pod ${name}`,
         isSure: true,
         timeout: SCHEDULER_RETRY_MS,
@@ -264,8 +264,8 @@ export class StalledWorkloads {
         return [
           {
             key: `Service ${namespace}/${name}`,
-            message: `Service ${namespace}/${name} gets no address: ${refusal.reason}: ${refusal.message}`,
-            hint: "castle kubectl -- get services -A shows what uses the pool's addresses; loadBalancer.pool in castle.yaml makes it larger",
+            message: `Service ${namespace}/${name} was not assigned an address: ${refusal.reason}: ${refusal.message}`,
+            hint: "castle kubectl -- get services -A shows what uses the pool's addresses; to add more, extend loadBalancer.pool in castle.yaml",
             isSure: true,
           },
         ];

@@ -34,6 +34,6 @@ export async function warnOfUnreadyApps(
   run.report({
     type: "warning",
     message: `Applications that are not ready yet: ${unready.join(", ")}`,
-    hint: "castle apps shows their state; castle doctor names the cause if it lasts",
+    hint: "castle apps shows their state; if this persists, run castle doctor",
   });
 }

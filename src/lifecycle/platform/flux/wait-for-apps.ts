@@ -62,7 +62,7 @@ function waitUntilClear(
   api: KubernetesApi,
   findObstacles: (all: readonly AppObject[]) => Promise<readonly Obstacle[]>,
 ): Promise<readonly AppObject[]> {
-  let last = "the Kubernetes API does not answer";
+  let last = "the Kubernetes API does not respond";
   const check = async () => {
     const all = await readAppObjects(api, signal);
     const obstacles = await findObstacles(all);
@@ -88,8 +88,8 @@ function waitUntilClear(
     signal,
     onTimeout: () =>
       new CastleError("kubernetes/timed-out", {
-        message: `Flux did not finish the applications within ${timeout / 1000} s: ${last}`,
-        hint: "castle doctor names the cause",
+        message: `Flux did not finish reconciling the applications within ${timeout / 1000} s: ${last}`,
+        hint: "castle doctor shows the cause",
       }),
   });
 }

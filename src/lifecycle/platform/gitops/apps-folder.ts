@@ -46,7 +46,7 @@ export function describeTakenFolder(gitops: GitopsSettings): StepEvent {
   const folder = appsFolder(gitops);
   return {
     type: "warning",
-    message: `${folder} already has manifests of yours, so castle does not deploy it unasked`,
+    message: `${folder} already contains your own manifests, so castle does not deploy it automatically`,
     hint: `set gitops.apps to [${appsFolderEntry(gitops)}] to deploy each folder, to [${folder}] to apply it as one tree, or to [] to leave it alone`,
   };
 }
@@ -87,7 +87,7 @@ export function assertFoldersExist(gitops: GitopsSettings, paths: Paths, running
     : ["gitops.apps does not list their folder", `add ${appsFolderEntry(gitops)} to gitops.apps`];
   throw new CastleError("platform/apps-dropped", {
     message: `Flux would delete the applications ${dropped.join(", ")}: ${cause}. They keep running`,
-    hint: `${fix}; or undo the edit of castle.yaml and remove each first: castle app remove ${dropped[0]}`,
+    hint: `${fix}; or revert the change to castle.yaml and remove each first: castle app remove ${dropped[0]}`,
     details: { apps: dropped },
   });
 }

@@ -200,8 +200,8 @@ async function requireHostKeys(url: string, signal: AbortSignal | undefined): Pr
   const { host, port } = sshServer(url);
   const ask = `ssh-keyscan ${port === undefined ? "" : `-p ${port} `}${host}`;
   throw new CastleError("gitops/untrusted", {
-    message: `The SSH host key of ${knownHostsEntry(url)} is not among this user's known hosts, so castle cannot tell the repository's server from another`,
-    hint: `compare the output of ${ask} with the server owner's information, then: ${ask} >> ~/.ssh/known_hosts`,
+    message: `The SSH host key of ${knownHostsEntry(url)} is not in your known hosts, so castle cannot verify the Git server`,
+    hint: `compare the output of ${ask} with the server's published host keys, then: ${ask} >> ~/.ssh/known_hosts`,
     details: { host: knownHostsEntry(url) },
   });
 }

@@ -31,7 +31,7 @@ export async function readGitTip(
 ): Promise<GitTip> {
   const { castle, home } = run;
   const { gitops, sites = [] } = castle;
-  if (gitops === undefined) throw new Error("a castle without gitops has no repository");
+  if (gitops === undefined) throw new Error("expected gitops to be configured");
   const endpoints = await run.infrastructure.platform();
   const access = await readGitAccess(run, endpoints);
   const ownCopy = { ...run, home: { ...home, gitops: join(home.folder, "gitops-seen") } };

@@ -74,7 +74,7 @@ export async function renderManifests(
   hasCredentials: boolean,
 ): Promise<PlatformManifests> {
   const { gitops } = castle;
-  if (gitops === undefined) throw new Error("a castle without gitops has no platform");
+  if (gitops === undefined) throw new Error("expected gitops to be configured");
   const { [CILIUM_CHART_PART]: chart, ...sources } = manifests;
   const components = platformComponents(
     castle,

@@ -79,21 +79,17 @@ export async function assertNoHandEdits(
   const { castle, platform, report } = run;
   const { gitops } = castle;
   if (platform === undefined || platform.overwrite || gitops === undefined) return;
-  await runStep(
-    report,
-    { id: "hand-edits", title: "Nothing changed by hand in castle's folder" },
-    async () => {
-      const plan = await planPlatform(run, platform).catch((error: unknown) => {
-        if (!(error instanceof CastleError) || !error.code.startsWith("gitops/")) throw error;
-        const message = `Cannot check castle's folder in Git for manual changes: ${error.message}`;
-        report({ type: "warning", message, ...(error.hint === undefined ? {} : { hint: error.hint }) });
-        return undefined;
-      });
-      if (plan === undefined) return { detail: "not known", incomplete: true };
-      if (plan.edits.length === 0) return undefined;
-      const url = gitops.repository ?? "the lab's GitOps repository";
-      const place = { url, branch: gitops.branch, folder: generatedFolder(gitops) };
-      throw handEditedError(plan, place, "the same command with --overwrite");
-    },
-  );
+  await runStep(report, { id: "hand-edits", title: "No manual changes in castle's folder" }, async () => {
+    const plan = await planPlatform(run, platform).catch((error: unknown) => {
+      if (!(error instanceof CastleError) || !error.code.startsWith("gitops/")) throw error;
+      const message = `Cannot check castle's folder in Git for manual changes: ${error.message}`;
+      report({ type: "warning", message, ...(error.hint === undefined ? {} : { hint: error.hint }) });
+      return undefined;
+    });
+    if (plan === undefined) return { detail: "unknown", incomplete: true };
+    if (plan.edits.length === 0) return undefined;
+    const url = gitops.repository ?? "the lab's GitOps repository";
+    const place = { url, branch: gitops.branch, folder: generatedFolder(gitops) };
+    throw handEditedError(plan, place, "the same command with --overwrite");
+  });
 }

@@ -34,7 +34,7 @@ export async function publishManifests(
   overwrite: boolean,
 ): Promise<PublishedManifests> {
   const outcome = await publishFolder(repository, withPreviousPath(run, folder), {
-    message: `castle ${run.castle.name}: platform as its spec says\n`,
+    message: `castle ${run.castle.name}: update the platform from castle.yaml\n`,
     overwrite,
   });
   switch (outcome.kind) {
@@ -59,7 +59,7 @@ export function handEditedError(
 ): CastleError {
   const list = edits.map(({ path, change }) => `  ${path} was ${change}`);
   return new CastleError("platform/hand-edited", {
-    message: `${folder} in ${url} (branch ${branch}) was changed by hand, and nothing was written:\n${[...list, diff].join("\n").trimEnd()}`,
+    message: `${folder} in ${url} (branch ${branch}) was changed by hand, so nothing was written:\n${[...list, diff].join("\n").trimEnd()}`,
     hint: `move the changes to ${folder.replace(/[^/]*$/, "overrides")}, or overwrite them: ${command}`,
     details: { remote: url, branch, edits },
   });

@@ -19,7 +19,7 @@ export async function saveManifests(
   if (!isLabRepository(run)) return;
   await runStep(
     report,
-    { id: "keep-manifests", title: "Your part of the GitOps repository saved" },
+    { id: "keep-manifests", title: "Your files in the GitOps repository saved" },
     async () => {
       try {
         const endpoints = await run.infrastructure.platform();
@@ -30,16 +30,16 @@ export async function saveManifests(
           await readGitAccess(run, endpoints),
         );
         const { commit } = await repository.fetchTip();
-        return { detail: commit === undefined ? "it is empty" : commit.slice(0, 8) };
+        return { detail: commit === undefined ? "empty repository" : commit.slice(0, 8) };
       } catch (error) {
         if (!isFailure(error)) throw error;
         // Without a local copy nothing was ever pushed.
-        if (!(await exists(run.home.gitops))) return { detail: "there is none" };
+        if (!(await exists(run.home.gitops))) return { detail: "no repository" };
         report({
           type: "warning",
-          message: `What was pushed since the last castle up is not saved: ${error.message}`,
+          message: `Changes pushed since the last castle up were not saved: ${error.message}`,
         });
-        return { detail: "as the last castle up saw it", incomplete: true };
+        return { detail: "as of the last castle up", incomplete: true };
       }
     },
   );
@@ -61,12 +61,16 @@ export async function restoreManifests(
   repository: Repository,
 ): Promise<void> {
   if (!isLabRepository(run)) return;
-  await restoreRepository(repository, `castle ${run.castle.name}: back after its lab was gone\n`).catch(
-    (error) => {
-      if (!(error instanceof CastleError) || error.code !== "gitops/failed") throw error;
-      run.report({ type: "warning", message: `What you pushed to the lab before is lost: ${error.message}` });
-    },
-  );
+  await restoreRepository(
+    repository,
+    `castle ${run.castle.name}: restore the repository in a new lab\n`,
+  ).catch((error) => {
+    if (!(error instanceof CastleError) || error.code !== "gitops/failed") throw error;
+    run.report({
+      type: "warning",
+      message: `Changes that you pushed to the previous lab are lost: ${error.message}`,
+    });
+  });
 }
 
 /**

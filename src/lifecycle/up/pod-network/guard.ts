@@ -9,8 +9,8 @@ export function findCniChange({ name, network }: Castle, configs: readonly strin
   const running = configs.flatMap((config) => readCni(config) ?? []);
   if (running.length === 0 || running.includes(network.cni)) return undefined;
   return {
-    message: `Castle ${name} runs with network.cni: ${running[0]}, and castle.yaml asks for ${network.cni}: the pod network of a running cluster cannot be changed`,
-    hint: `go back to ${running[0]}; or save the data of your volumes and run castle rebuild, which wipes all nodes and installs the new network and everything in Git`,
+    message: `Cluster ${name} runs with network.cni: ${running[0]}, but castle.yaml specifies ${network.cni}: the pod network of a running cluster cannot be changed`,
+    hint: `revert to ${running[0]}; or back up your volumes and run castle rebuild, which wipes all nodes and installs the new network and everything in Git`,
   };
 }
 
@@ -29,8 +29,8 @@ export function assertBackupCni({ network }: Castle, backup: string, keys: Keys)
   const saved = findSavedCni(keys);
   if (saved === undefined || saved === network.cni) return;
   throw new CastleError("lifecycle/cni-change", {
-    message: `${backup} was taken with network.cni: ${saved}, and castle.yaml asks for ${network.cni}: a backup contains its pod network`,
-    hint: `go back to ${saved} to restore it; castle rebuild starts an empty cluster with the new network`,
+    message: `${backup} was taken with network.cni: ${saved}, but castle.yaml specifies ${network.cni}: a backup contains its pod network`,
+    hint: `revert to ${saved} to restore it; castle rebuild starts an empty cluster with the new network`,
   });
 }
 

@@ -64,7 +64,7 @@ async function announceWait(run: NetworkRun, api: KubernetesApi): Promise<string
     report({
       type: "warning",
       message:
-        "castle waits for you to install a pod network: flannel is off, and network.bootstrap is not set",
+        "Waiting for you to install a pod network: flannel is disabled, and network.bootstrap is not set",
       hint: `install it now with KUBECONFIG=${home.kubeconfig}, or add its manifests or chart to network.bootstrap and run castle up again`,
     });
   }
@@ -111,14 +111,14 @@ async function waitUntil(run: NetworkRun, api: KubernetesApi, isDone: () => Prom
   const { castle, report, signal } = run;
   // The nodes pull the images first.
   const timeout = 2 * run.timeout;
-  let state = "the API does not answer";
+  let state = "the API does not respond";
   const check = async () => {
     if (await isDone()) return true;
     const pods = await listUnreadyPods(api, signal);
     const agents = pods.filter(({ owner }) => owner?.kind === "DaemonSet");
     const shown = (agents.length > 0 ? agents : pods).slice(0, MAX_SHOWN_PODS);
     const message =
-      shown.map(({ name, reason }) => `${name}: ${reason}`).join("; ") || "its pods are not there yet";
+      shown.map(({ name, reason }) => `${name}: ${reason}`).join("; ") || "its pods do not exist yet";
     if (message !== state) report({ type: "progress", id: STEP.id, message });
     state = message;
     return undefined;
@@ -130,7 +130,7 @@ async function waitUntil(run: NetworkRun, api: KubernetesApi, isDone: () => Prom
     signal,
     onTimeout: () =>
       new CastleError("lifecycle/timed-out", {
-        message: `The pod network (network.cni: ${castle.network.cni}) did not work within ${timeout / 1000} s: ${state}`,
+        message: `The pod network (network.cni: ${castle.network.cni}) was not ready within ${timeout / 1000} s: ${state}`,
         hint: adviseOnTimeout(run),
       }),
   });
@@ -141,7 +141,7 @@ function adviseOnTimeout({ castle, snapshot }: NetworkRun): string {
     return "the backup's pod network may need an image, a network card or a kernel feature that these nodes lack";
   }
   if (castle.network.cni === "cilium") {
-    return "castle kubectl -- -n kube-system logs daemonset/cilium --all-containers; correct network.cilium.values, then castle up. If Flux cannot apply them any more, delete that DaemonSet first";
+    return "castle kubectl -- -n kube-system logs daemonset/cilium --all-containers; correct network.cilium.values, then castle up. If Flux can no longer apply them, delete that DaemonSet first";
   }
   const fix = hasBootstrap(castle) ? "correct" : "add your CNI's manifests or chart to";
   return `castle kubectl -- get nodes,pods -A; ${fix} network.bootstrap, then castle up`;
