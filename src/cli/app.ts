@@ -1,4 +1,4 @@
-import { buildApplication, buildRouteMap } from "@stricli/core";
+import { buildApplication } from "@stricli/core";
 import manifest from "../../package.json" with { type: "json" };
 import { kubeconfigCommand, talosconfigCommand } from "./commands/access.ts";
 import { appRoutes, appsCommand } from "./commands/apps.ts";
@@ -35,54 +35,70 @@ import { upCommand } from "./commands/up.ts";
 import { upgradeCommand } from "./commands/upgrade.ts";
 import { validateCommand } from "./commands/validate.ts";
 import { volumesRoutes } from "./commands/volumes.ts";
-import type { CommandLine } from "./context.ts";
+import { buildGroupedRoutes, type CommandGroups } from "./help.ts";
 
-const root = buildRouteMap<string, CommandLine>({
-  docs: {
-    brief: "Raises a highly available Talos Kubernetes cluster on Proxmox from one typed file",
-  },
-  routes: {
+export const COMMAND_GROUPS: CommandGroups = {
+  "Getting started": {
     init: initCommand,
-    validate: validateCommand,
-    plan: planCommand,
     up: upCommand,
-    reconcile: reconcileCommand,
+    status: statusCommand,
     app: appRoutes,
+    down: downCommand,
+  },
+  "Applications and sites": {
     apps: appsCommand,
     open: openCommand,
-    down: downCommand,
+    publish: publishCommand,
+    releases: releasesCommand,
+    rollback: rollbackCommand,
+    reconcile: reconcileCommand,
+  },
+  Configuration: {
+    validate: validateCommand,
+    plan: planCommand,
+    render: renderCommand,
+    secrets: secretsRoutes,
+    certs: certsCommand,
+  },
+  "Cluster management": {
+    scale: scaleCommand,
+    upgrade: upgradeCommand,
+    replace: replaceCommand,
+    shift: shiftCommand,
     reset: resetCommand,
     rebuild: rebuildCommand,
-    replace: replaceCommand,
-    scale: scaleCommand,
-    shift: shiftCommand,
-    upgrade: upgradeCommand,
-    volumes: volumesRoutes,
+  },
+  "Backups and storage": {
     backup: backupCommand,
     backups: backupsCommand,
     restore: restoreCommand,
-    status: statusCommand,
+    volumes: volumesRoutes,
+  },
+  Troubleshooting: {
     dashboard: dashboardCommand,
     health: healthCommand,
     doctor: doctorCommand,
-    ghosts: ghostsCommand,
     events: eventsCommand,
-    login: loginCommand,
-    secrets: secretsRoutes,
-    certs: certsCommand,
-    kubeconfig: kubeconfigCommand,
-    talosconfig: talosconfigCommand,
+    ghosts: ghostsCommand,
+  },
+  "Cluster access": {
     kubectl: kubectlCommand,
     talosctl: talosctlCommand,
-    publish: publishCommand,
-    rollback: rollbackCommand,
-    releases: releasesCommand,
-    render: renderCommand,
+    kubeconfig: kubeconfigCommand,
+    talosconfig: talosconfigCommand,
+    login: loginCommand,
+  },
+  "Local setup": {
     lab: labRoutes,
     parts: partsRoutes,
     completion: completionCommand,
   },
-});
+};
+
+const root = buildGroupedRoutes(
+  "castle creates and manages Talos Kubernetes clusters on Proxmox or locally.",
+  COMMAND_GROUPS,
+);
 
 export const app = buildApplication(root, {
   name: "castle",

@@ -2,7 +2,7 @@ import type { Application, Command, RouteMap } from "@stricli/core";
 import type { CommandLine } from "./context.ts";
 import { fileFlag } from "./flags.ts";
 
-type Target = Application<CommandLine>["root"];
+export type Target = Application<CommandLine>["root"];
 
 interface TableEntry {
   /** castle lab power off */
@@ -28,8 +28,9 @@ export function visibleEntries(target: Target, name: string): readonly TableEntr
 
 export function listCommands(
   root: Target,
+  prefix = "castle",
 ): readonly { readonly name: string; readonly command: Command<CommandLine> }[] {
-  return visibleEntries(root, "castle").flatMap(({ name, target }) =>
+  return visibleEntries(root, prefix).flatMap(({ name, target }) =>
     isRouteMap(target) ? [] : [{ name, command: target }],
   );
 }

@@ -1,5 +1,5 @@
 import { type Application, type CommandContext, generateHelpTextForAllCommands } from "@stricli/core";
-import { app } from "./app.ts";
+import { app, COMMAND_GROUPS } from "./app.ts";
 import { listCommands } from "./command-line.ts";
 
 /** Path from the repository's root. */
@@ -9,16 +9,16 @@ const HEAD = `# Commands
 
 These flags mean the same in every command that has them:
 
-| flag | meaning |
+| Flag | Description |
 |---|---|
-| \`-f FILE\` | the castle's spec, \`castle.yaml\` by default |
-| \`-o json\` | one JSON document on standard output instead of text; each kind has a schema in [schemas/output](schemas/output) |
-| \`--yes\` | no question before something is destroyed or overwritten |
-| \`--no-color\` | plain text; \`CASTLE_NO_COLOR=1\` and \`NO_COLOR=1\` do the same |
+| \`-f FILE\` | The cluster's configuration file, \`castle.yaml\` by default |
+| \`-o json\` | Print one JSON document on standard output instead of text; each kind has a schema in [schemas/output](schemas/output) |
+| \`--yes\` | Do not ask for confirmation before deleting or overwriting |
+| \`--no-color\` | Disable colors; \`CASTLE_NO_COLOR=1\` and \`NO_COLOR=1\` do the same |
 
-Every flag is also an environment variable, \`CASTLE_\` and its name: \`CASTLE_FILE=lab.yaml castle status\` is
-\`castle status --file lab.yaml\`, \`CASTLE_YES=1 castle down\` is \`castle down --yes\`. A flag on the command line wins.
-Where castle prints a command as the next step, it repeats the \`-f FILE\` that it was given.
+You can set any flag with an environment variable prefixed with \`CASTLE_\`: \`CASTLE_FILE=lab.yaml castle status\` is
+\`castle status --file lab.yaml\`, \`CASTLE_YES=1 castle down\` is \`castle down --yes\`. A flag on the command line takes precedence.
+When castle suggests a command, it includes the \`-f FILE\` that you passed.
 
 \`castle --version\` prints the version. Exit codes are listed in [errors.md](errors.md).
 
@@ -28,6 +28,9 @@ Where castle prints a command as the next step, it repeats the \`-f FILE\` that 
 /** The page that explains a command, or all commands of a group. */
 const GUIDES = new Map([
   ["castle up", "gitops.md"],
+  ["castle app", "apps.md"],
+  ["castle apps", "apps.md"],
+  ["castle volumes", "storage.md"],
   ["castle open", "gitops.md"],
   ["castle certs", "gitops.md"],
   ["castle reconcile", "gitops.md"],
@@ -63,10 +66,13 @@ export function renderCommandsPage(): string {
   const sections = generateHelpTextForAllCommands(app as unknown as Application<CommandContext>)
     .filter(([route]) => visible.has(route))
     .map(([route, text]) => `## ${route}\n\n\`\`\`text\n${text.trimEnd()}\n\`\`\`\n`);
-  const rows = commands.map(
-    ({ name, command }) => `| ${linkTo(name)} | ${command.brief} | ${guideOf(name)} |\n`,
-  );
-  return [HEAD, `| command | what it does | more |\n|---|---|---|\n${rows.join("")}`, ...sections].join("\n");
+  const tables = Object.entries(COMMAND_GROUPS).map(([title, routes]) => {
+    const rows = Object.entries(routes)
+      .flatMap(([name, target]) => listCommands(target, `castle ${name}`))
+      .map(({ name, command }) => `| ${linkTo(name)} | ${command.brief} | ${guideOf(name)} |\n`);
+    return `### ${title}\n\n| Command | Description | Guide |\n|---|---|---|\n${rows.join("")}`;
+  });
+  return [HEAD, ...tables, ...sections].join("\n");
 }
 
 function linkTo(command: string): string {

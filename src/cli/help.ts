@@ -1,0 +1,69 @@
+import { stripVTControlCharacters } from "node:util";
+import { buildRouteMap, type RouteMap } from "@stricli/core";
+import { type Target, visibleEntries } from "./command-line.ts";
+import type { CommandLine } from "./context.ts";
+
+const COLUMNS = 80;
+
+/** Top-level commands by name, under the title of their task. */
+export type CommandGroups = Readonly<Record<string, Readonly<Record<string, Target>>>>;
+
+/** Builds the root command. stricli can neither group commands nor wrap lines, so this replaces its formatters. */
+export function buildGroupedRoutes(brief: string, groups: CommandGroups): RouteMap<CommandLine> {
+  const routes = Object.fromEntries(Object.values(groups).flatMap((group) => Object.entries(group)));
+  const root = buildRouteMap<string, CommandLine>({ docs: { brief }, routes });
+  for (const { target } of visibleEntries(root, "castle")) {
+    const format: Target["formatHelp"] =
+      target === root ? ({ ansiColor }) => formatOverview(brief, groups, ansiColor) : target.formatHelp;
+    const formatHelp: Target["formatHelp"] = (options) =>
+      format(options).split("\n").map(wrapLine).join("\n");
+    Object.assign(target, { formatHelp });
+  }
+  return root;
+}
+
+function formatOverview(brief: string, groups: CommandGroups, color: boolean): string {
+  const names = Object.values(groups).flatMap((group) => Object.keys(group));
+  const width = Math.max(...names.map((name) => name.length));
+  const heading = (title: string) => (color ? `\u001B[1m${title}:\u001B[22m` : `${title}:`);
+  return [
+    brief,
+    ...Object.entries(groups).flatMap(([title, commands]) => [
+      "",
+      heading(title),
+      ...Object.entries(commands).map(([name, command]) => `  ${name.padEnd(width)}  ${command.brief}`),
+    ]),
+    "",
+    heading("Usage"),
+    "  castle COMMAND [flags]",
+    "  castle COMMAND --help    Show a command's description and flags",
+    "  castle --version         Print the version",
+    "",
+    // The list is longer than most terminals, so its first group may have scrolled away.
+    'New to castle? Run "castle init", then "castle up".',
+    "",
+  ].join("\n");
+}
+
+function measure(text: string): number {
+  return stripVTControlCharacters(text).length;
+}
+
+/** A table row continues under its second column. Text in brackets, such as `[--file FILE]`, stays on one line. */
+function wrapLine(line: string): string {
+  const indent = /^ */.exec(line)?.[0] ?? "";
+  // The padding before a flag's default value is not a column.
+  const row = line.replace(/(?<=\S) {2,}(?=\[(?!-))/, " ");
+  const column = /^ +\S.* {2}(?=\S)/.exec(row)?.[0];
+  const head = column ?? indent;
+  const margin = column === undefined ? indent.repeat(3) : " ".repeat(measure(column));
+  const [first = "", ...words] = row.slice(head.length).match(/\[[^\]]{1,40}\]\S*|\S+/g) ?? [];
+  const lines: string[] = [];
+  let current = head + first;
+  for (const word of words) {
+    const fits = measure(`${current} ${word}`) <= COLUMNS;
+    if (!fits) lines.push(current);
+    current = fits ? `${current} ${word}` : margin + word;
+  }
+  return [...lines, current].join("\n");
+}
