@@ -1,4 +1,8 @@
 import type { Examination } from "../doctor/examination.ts";
+import type { PowerStates } from "../doctor/powered-off.ts";
+import { ignoreFailure } from "../errors/failure.ts";
+import { machinePowers } from "../infra/machine-power.ts";
+import { type ApiAccess, ProxmoxClient } from "../infra/proxmox-client.ts";
 import { homeOf } from "../lifecycle/home.ts";
 import { localKubeconfig } from "../lifecycle/infrastructure/client-config.ts";
 import { NodeClients } from "../lifecycle/infrastructure/node-clients.ts";
@@ -10,7 +14,9 @@ import type { CastleContext } from "./context.ts";
 import { requireInfrastructure } from "./infrastructure.ts";
 import { openSecretStore } from "./secret-store.ts";
 
-/** The running infrastructure, and credentials from the store: all that the state of a castle is read from. */
+const POWER_TIMEOUT_MS = 1_000;
+
+/** The running infrastructure, and credentials from the store: all that the state of a cluster is read from. */
 export async function openStatusSources(context: CastleContext): Promise<StatusSources> {
   const { castle, now, signal } = context;
   const infrastructure = await requireInfrastructure(context);
@@ -34,8 +40,8 @@ interface ExaminationOptions {
 }
 
 /**
- * Examines a castle and its backups.
- * @throws CastleError if the castle is not raised or its lab is not running
+ * Examines a cluster and its backups.
+ * @throws CastleError if the cluster is not raised or its lab is not running
  */
 export async function examineCastle(
   context: CastleContext,
@@ -54,8 +60,33 @@ export async function examineCastle(
       ),
       addStoredAccess(context, store).then(examineBackups),
     ]);
-    return { ...examination, backups };
+    return {
+      ...examination,
+      backups,
+      powers: await readPowerStates(examination, infrastructure.proxmox, signal),
+    };
   } finally {
     clients?.close();
+  }
+}
+
+/** Queries the hypervisor about the nodes that did not respond. Best effort: it may be down too. */
+export async function readPowerStates(
+  { nodes }: Examination,
+  proxmox: ApiAccess,
+  signal: AbortSignal,
+): Promise<PowerStates | undefined> {
+  const unreachable = nodes.flatMap(({ node, silent }) => (silent === undefined ? [] : [node]));
+  if (unreachable.length === 0) return undefined;
+  const client = new ProxmoxClient(proxmox);
+  const timeout = AbortSignal.timeout(POWER_TIMEOUT_MS);
+  try {
+    const powers = await machinePowers(client, unreachable, AbortSignal.any([signal, timeout]));
+    return new Map(unreachable.map(({ name, vmid }) => [name, powers.get(vmid) ?? "unknown"]));
+  } catch (error) {
+    return timeout.aborted ? undefined : ignoreFailure(error);
+  } finally {
+    // Not awaited: closing waits for connection attempts that are still pending.
+    void client.close();
   }
 }

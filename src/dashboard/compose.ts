@@ -1,3 +1,4 @@
+import { explainByPower } from "../doctor/powered-off.ts";
 import type { CastleStatus } from "../lifecycle/nodes/status.ts";
 import type { Castle } from "../spec/castle.ts";
 import { supportEnd } from "../spec/support.ts";
@@ -6,11 +7,11 @@ import type { Readings } from "./readings.ts";
 import { isNotRaised, judge } from "./verdict.ts";
 
 const SOURCES = [
-  ["spec", "the spec"],
+  ["spec", "the configuration"],
   ["machines", "the hypervisor"],
   ["status", "the nodes and Kubernetes"],
-  ["health", "the checks of castle health"],
-  ["pages", "the sites' pages"],
+  ["health", "the health checks"],
+  ["pages", "the sites"],
   ["apps", "the applications"],
   ["runs", "castle's journal"],
   ["metrics", "Prometheus"],
@@ -25,10 +26,11 @@ export function composeDashboard(
   const { status, health, runs } = readings;
   const nodes = castle.nodes.map((node) => describeNode(node, readings));
   const checks = health.isOutdated === true ? [] : (health.value?.checks ?? []);
-  const findings = checks.flatMap((check) => check.findings);
+  const powers = new Map(nodes.map(({ name, power }) => [name, power]));
+  const findings = checks.flatMap((check) => explainByPower(check, powers));
   return {
     castle: castle.name,
-    verdict: judge(castle, { nodes, findings, events }, readings),
+    verdict: replaceStatusHint(judge(castle, { nodes, findings, events }, readings), nodes),
     nodes,
     sites: (castle.sites ?? []).map((site) => describeSite(site, readings)),
     apps: readings.apps.value ?? [],
@@ -41,20 +43,28 @@ export function composeDashboard(
       })) ?? [],
     findings,
     backups: health.value?.backups ?? {
-      silent: isNotRaised(readings) ? "there is nothing to back up yet" : "not looked at yet",
+      silent: isNotRaised(readings) ? "there is nothing to back up yet" : "not checked yet",
     },
     support: describeSupport(castle, now),
     runs: runs.value ?? [],
     events,
     charts,
-    silent: describeSilence(readings),
+    silent: describeSilence(readings).map((source) => replaceStatusHint(source, nodes)),
   };
+}
+
+/** Connection errors suggest `castle status` to see which machines are on. The page shows that, so give the next step. */
+function replaceStatusHint<T extends { readonly fix?: string }>(item: T, nodes: readonly DashboardNode[]): T {
+  if (!/^[^;]*\bcastle status\b[^;]*$/.test(item.fix ?? "")) return item;
+  if (nodes.some(({ power }) => power === "stopped" || power === "missing"))
+    return { ...item, fix: "castle up" };
+  return nodes.every(({ power }) => power === "running") ? { ...item, fix: "castle doctor" } : item;
 }
 
 function describeSilence(readings: Readings): readonly DashboardSilence[] {
   return SOURCES.flatMap(([key, source]) => {
     const { failed } = readings[key];
-    // Of a castle that is not raised nothing can be read, and the verdict says so.
+    // Of a cluster that is not raised nothing can be read, and the verdict says so.
     if (failed === undefined || failed.isNotRaised === true) return [];
     const { reason, since, fix } = failed;
     return [{ source, reason, since: since.toISOString(), ...(fix === undefined ? {} : { fix }) }];

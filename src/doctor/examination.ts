@@ -7,6 +7,7 @@ import type { MachineService } from "../talos/services.ts";
 import type { ListeningSocket } from "../talos/sockets.ts";
 import type { MachineState } from "../talos/stage.ts";
 import type { ClusterObjects } from "./manifests/cluster-objects.ts";
+import type { PowerStates } from "./powered-off.ts";
 
 /** All that was seen of a castle at one moment, by queries that ran at once. Plain data: checks are pure. */
 export interface Examination {
@@ -14,6 +15,8 @@ export interface Examination {
   readonly at: Date;
   /** One a node of the spec, in its order: never by discovery, which knows the wrong nodes. */
   readonly nodes: readonly NodeExamination[];
+  /** Only for nodes that did not respond, and only if the hypervisor did. */
+  readonly powers?: PowerStates | undefined;
   readonly cluster: ClusterExamination | { readonly silent: string };
   /** The objects that diseases are found in, as the API returns them. */
   readonly objects: ClusterObjects | { readonly silent: string };

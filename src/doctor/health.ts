@@ -27,6 +27,7 @@ import { vipHolder } from "./checks/vip-holder.ts";
 import { workloads } from "./checks/workloads.ts";
 import { type Examination, reachableControlPlanes, reachableNodes } from "./examination.ts";
 import type { Finding } from "./finding.ts";
+import { explainByPower } from "./powered-off.ts";
 
 /** In the order in which a castle is built, so that the cause comes before its consequences. */
 const checks: readonly Check[] = [
@@ -81,7 +82,8 @@ export function judgeHealth(examination: Examination): Health {
     if ("unknown" in verdict) {
       return { id, title, verdict: "unknown", findings: [], unknown: verdict.unknown };
     }
-    return { id, title, verdict: verdict.length === 0 ? "healthy" : "findings", findings: verdict };
+    const findings = explainByPower({ id, findings: verdict }, examination.powers);
+    return { id, title, verdict: findings.length === 0 ? "healthy" : "findings", findings };
   });
   return { healthy: results.every(({ verdict }) => verdict === "healthy"), checks: results };
 }
