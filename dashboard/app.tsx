@@ -7,7 +7,7 @@ import { Findings } from "./findings.tsx";
 import { LastDay } from "./last-day.tsx";
 import { Card, Mark } from "./marks.tsx";
 import { Nodes } from "./nodes.tsx";
-import { Reserves } from "./reserves.tsx";
+import { BackupsAndSupport } from "./backups-and-support.tsx";
 import { PresentRun } from "./runs.tsx";
 import { Site } from "./sites.tsx";
 import { formatSeconds, secondsSince, useNow } from "./time.ts";
@@ -21,7 +21,7 @@ const MOODS = {
 } as const;
 
 function App() {
-  // In the address, so that a reload and a bookmark show the same castle.
+  // In the address, so that a reload and a bookmark show the same cluster.
   const [castle, setCastle] = useState(Number(location.hash.slice(1)) || 0);
   const { seen, lostAt } = useCastle(castle);
   const now = useNow();
@@ -31,11 +31,7 @@ function App() {
     document.title = `${isWrong ? "! " : ""}${seen.castle}`;
   }, [seen]);
   if (seen === undefined)
-    return (
-      <main class="wait">
-        {lostAt === undefined ? "Looking at the castle" : <Lost at={lostAt} now={now} />}
-      </main>
-    );
+    return <main class="wait">{lostAt === undefined ? "Loading…" : <Lost at={lostAt} now={now} />}</main>;
   const isSilent = seen.nodes.some(({ silentSince }) => silentSince !== undefined);
   const choose = (index: number) => {
     history.replaceState(null, "", `#${index}`);
@@ -46,7 +42,7 @@ function App() {
       <header>
         <h1>{seen.castle}</h1>
         {seen.castles.length > 1 && (
-          <nav aria-label="Castles">
+          <nav aria-label="Clusters">
             {seen.castles.map((name, index) => (
               <button key={index} type="button" aria-pressed={index === castle} onClick={() => choose(index)}>
                 {name}
@@ -88,7 +84,7 @@ function App() {
               </ul>
             </Card>
           )}
-          <Reserves backups={seen.backups} support={seen.support} now={now} />
+          <BackupsAndSupport backups={seen.backups} support={seen.support} now={now} />
         </div>
         {seen.events.length + seen.charts.length > 0 && (
           <LastDay events={seen.events} charts={seen.charts} now={now} />
@@ -102,8 +98,8 @@ function Lost({ at, now }: { readonly at: number; readonly now: number }) {
   return (
     // What is read aloud does not count the seconds.
     <p class="lost">
-      <span role="alert">castle dashboard does not answer</span> ({formatSeconds((now - at) / 1_000)}). If you
-      have started it again, open the address that it printed.
+      <span role="alert">castle dashboard is not responding</span> ({formatSeconds((now - at) / 1_000)}). If
+      you restarted it, open the new URL that it printed.
     </p>
   );
 }
@@ -127,7 +123,7 @@ function Verdict({ seen: { verdict }, now }: Part) {
       </div>
       {fix !== undefined && (
         <p class="fix">
-          <Hint text={fix} />
+          Fix: <Hint text={fix} />
         </p>
       )}
     </>
@@ -145,8 +141,8 @@ function Silence({ seen: { silent, verdict }, now }: Part) {
         if (first === undefined) return null;
         return (
           <div key={reason} class="silence">
-            <Mark mood="unknown" /> Nothing new from {all.map(({ source }) => source).join(", ")} for{" "}
-            {formatSeconds(secondsSince(first.since, now))}; what is shown of it is from before.
+            <Mark mood="unknown" /> No updates from {all.map(({ source }) => source).join(", ")} for{" "}
+            {formatSeconds(secondsSince(first.since, now))}. Showing the last known data.
             {reason !== verdict.text && <pre>{reason}</pre>}
             {first.fix !== undefined && first.fix !== verdict.fix && <Hint text={first.fix} />}
           </div>

@@ -5,7 +5,7 @@ import { formatClock, place, type Span } from "./time.ts";
 const TITLES: Readonly<Record<DashboardChart["kind"], string>> = {
   cpu: "CPU",
   memory: "Memory",
-  answer: "Time to a page",
+  answer: "Response time",
   requests: "Requests",
 };
 /** The least that the top of a chart stands for: calm where nothing happens. */
@@ -54,7 +54,7 @@ export function Chart({ chart, span, cursor, onCursor }: ChartProps) {
   return (
     <div class="row chart">
       <div class="reading">
-        <span title={source === "castle" ? "As castle has seen it" : "From Prometheus"}>{TITLES[kind]}</span>
+        <span title={source === "castle" ? "Measured by castle" : "From Prometheus"}>{TITLES[kind]}</span>
         <small>up to {format(kind, top)}</small>
       </div>
       <div class="track" onPointerMove={point} onPointerDown={point}>
@@ -72,8 +72,8 @@ export function Chart({ chart, span, cursor, onCursor }: ChartProps) {
       </div>
       <p class="quiet values">
         {cursor !== undefined && `${formatClock(cursor)}: `}
-        {words === "" ? "not measured" : words}
-        {told.length > NAMED && `, ${told.length - NAMED} more below`}
+        {words === "" ? "no data" : words}
+        {told.length > NAMED && `, and ${told.length - NAMED} more`}
       </p>
     </div>
   );
@@ -104,7 +104,7 @@ function draw(values: readonly (number | null)[], { begun, step, span, top }: Sc
     .join("");
 }
 
-/** Without the castle's name, which all of them begin with. */
+/** Without the cluster's name, which all of them begin with. */
 function shorten(object: string, lines: DashboardChart["lines"]): string {
   const prefix = /^.*?-/.exec(object)?.[0] ?? "";
   return lines.length > 1 && prefix !== "" && lines.every((line) => line.object.startsWith(prefix))

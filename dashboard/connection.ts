@@ -17,7 +17,7 @@ const SILENCE_MS = 40_000;
 const RETRY_DELAY_MS = 3_000;
 const UNKNOWN: Connection = { seen: undefined, lostAt: undefined };
 
-/** Follows one castle, also across a lost server and a sleep. The server sends everything first, then what changes. */
+/** Follows one cluster, also across a lost server and a sleep. The server sends everything first, then what changes. */
 export function useCastle(castle: number): Connection {
   const [connection, setConnection] = useState(UNKNOWN);
   useEffect(() => {

@@ -75,9 +75,9 @@ function describe(event: DashboardEvent, now: number): string {
 function describeLength({ at, until, ongoing, unwatched }: DashboardEvent, now: number): string {
   const begun = Date.parse(at);
   if (unwatched === true && until !== undefined) {
-    return `, at some time until ${formatClock(Date.parse(until))}: no dashboard was open`;
+    return `, at some point before ${formatClock(Date.parse(until))} (no dashboard was open)`;
   }
-  if (ongoing === true) return `, for ${formatSeconds((now - begun) / 1_000)} now`;
+  if (ongoing === true) return `, ongoing for ${formatSeconds((now - begun) / 1_000)}`;
   return until === undefined ? "" : `, ${formatSeconds((Date.parse(until) - begun) / 1_000)}`;
 }
 
@@ -101,7 +101,7 @@ export function EventList({ events, now, pointed }: EventListProps) {
       </ol>
       {events.length > FEW && (
         <button type="button" onClick={() => setWhole(!isWhole)}>
-          {isWhole ? "Show the latest" : `Show all ${events.length}`}
+          {isWhole ? "Show fewer" : `Show all ${events.length}`}
         </button>
       )}
     </>

@@ -25,12 +25,12 @@ export function Findings({ findings, isWorking }: FindingsProps) {
     </ul>
   );
   if (!isWorking) {
-    return <Card title="To mend">{list}</Card>;
+    return <Card title="Problems to fix">{list}</Card>;
   }
   return (
-    <Card title="Not as it should be at the moment">
+    <Card title="Current problems">
       <details>
-        <summary>{findings.length} findings, while castle is at work</summary>
+        <summary>{findings.length} found while a command is running</summary>
         {list}
       </details>
     </Card>

@@ -9,7 +9,7 @@ const KINDS: Readonly<Record<DashboardEventKind, string>> = {
   run: "Commands",
   release: "Releases",
   machine: "Machines",
-  leader: "etcd's leader",
+  leader: "etcd leader",
   vip: "VIP",
   finding: "Findings",
 };
@@ -45,7 +45,7 @@ export function LastDay({ events, charts, now }: LastDayProps) {
   const kinds = ALL_KINDS.filter((one) => events.some((event) => event.kind === one));
   const shown = kind === undefined ? events : events.filter((event) => event.kind === kind);
   return (
-    <Card title={hours === 24 ? "The last day" : hours === 1 ? "The last hour" : `The last ${hours} hours`}>
+    <Card title={hours === 1 ? "Last hour" : `Last ${hours} hours`}>
       {/* Pointing is a help for the eye: the list says the same. */}
       <div class="axis-rows" onPointerLeave={() => setCursor(undefined)}>
         {kinds.map((one) => (

@@ -3,11 +3,11 @@ import type { ComponentChildren } from "preact";
 export type Mood = "good" | "warning" | "bad" | "unknown" | "working" | "info";
 
 const SIGNS: Readonly<Record<Mood, readonly [sign: string, word: string]>> = {
-  good: ["✓", "well"],
+  good: ["✓", "OK"],
   warning: ["!", "warning"],
-  bad: ["✗", "fault"],
+  bad: ["✗", "error"],
   unknown: ["?", "unknown"],
-  working: ["…", "at work"],
+  working: ["…", "in progress"],
   info: ["·", "notice"],
 };
 

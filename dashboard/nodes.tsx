@@ -8,7 +8,7 @@ const ROLES = new Map([
   ["workers", "worker"],
 ]);
 
-/** The machines in a row; before a castle is raised, those that it will have. */
+/** The machines in a row; before a cluster is raised, those that it will have. */
 export function Nodes({ nodes, now }: { readonly nodes: readonly DashboardNode[]; readonly now: number }) {
   const isPlanned = nodes.every(({ power }) => power === "missing");
   return (
@@ -40,7 +40,7 @@ function Machine({ node, isPlanned, now }: MachineProps) {
       </p>
       <p>{isPlanned ? "Planned" : describe(node, now)}</p>
       <p class="badges">
-        {etcd !== undefined && <span class="badge">{etcd === "learner" ? "no vote yet" : etcd}</span>}
+        {etcd !== undefined && <span class="badge">{`etcd ${etcd}`}</span>}
         {vip && <span class="badge">holds the VIP</span>}
       </p>
       {load !== undefined && (
@@ -73,13 +73,15 @@ function moodOf({ power, stage, kubernetes, silentSince }: DashboardNode): Mood 
 function describe(node: DashboardNode, now: number): string {
   const { power, offSince, stage, kubernetes, silentSince } = node;
   if (silentSince !== undefined && power !== "stopped" && power !== "missing") {
-    const before = stage === "unknown" ? "" : `; it was ${stage}`;
-    return `Silent for ${formatSeconds(secondsSince(silentSince, now))}${before}`;
+    const before = stage === "unknown" || stage === "silent" ? "" : `; last seen ${stage}`;
+    return `No status for ${formatSeconds(secondsSince(silentSince, now))}${before}`;
   }
-  if (power === "missing") return "There is no such machine";
+  if (power === "missing") return "Machine does not exist";
   if (power === "stopped") {
     return offSince === undefined ? "Off" : `Off for ${formatSeconds(secondsSince(offSince, now))}`;
   }
-  if (stage === "running") return kubernetes === "ready" ? "Ready" : `Kubernetes calls it ${kubernetes}`;
-  return stage === "unknown" ? "Not looked at yet" : `Talos: ${stage}`;
+  if (stage === "running")
+    return kubernetes === "ready" ? "Ready" : `Kubernetes: ${kubernetes.replace("-", " ")}`;
+  if (stage === "silent") return "Not responding";
+  return stage === "unknown" ? "Not checked yet" : `Talos: ${stage}`;
 }

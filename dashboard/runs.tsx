@@ -42,15 +42,15 @@ function Progress({ run, now }: RunProps) {
         <>
           <p>
             {state === "failed"
-              ? `It failed ${formatSeconds(secondsSince(ended ?? started, now))} ago: ${error ?? "no reason given"}`
-              : "It was ended in the middle."}
+              ? `Failed ${formatSeconds(secondsSince(ended ?? started, now))} ago: ${error ?? "no reason given"}`
+              : "The command was interrupted."}
           </p>
           <p>
             {resume === undefined ? (
-              "The same command goes on where it was."
+              "Run the same command again to resume."
             ) : (
               <>
-                To go on: <Hint text={resume} />
+                To resume: <Hint text={resume} />
               </>
             )}
           </p>
@@ -88,8 +88,8 @@ function Steps({ steps, isOver, now }: StepsProps) {
 
 function describeRest(left: number): string {
   return left > 0
-    ? `About ${formatSeconds(left)} left, by the last time`
-    : "It takes longer than the last time";
+    ? `About ${formatSeconds(left)} left, based on the last run`
+    : "Taking longer than the last run";
 }
 
 function Step({ step, isOver, now }: Omit<StepsProps, "steps"> & { readonly step: DashboardStep }) {
@@ -99,7 +99,7 @@ function Step({ step, isOver, now }: Omit<StepsProps, "steps"> & { readonly step
   return (
     <li class={state}>
       <Mark mood={isCut ? "warning" : MOODS[state]} /> {title}{" "}
-      <span class="quiet">{isCut ? "not ended" : formatSeconds(seconds)}</span>
+      <span class="quiet">{isCut ? "not finished" : formatSeconds(seconds)}</span>
       {message !== "" && <div class="quiet">{message}</div>}
       {state === "running" && !isCut && total !== undefined && (
         <progress max={total} value={done ?? 0} aria-label={title} />
@@ -119,7 +119,7 @@ function Receipt({ run, now }: RunProps) {
       <p class="receipt">
         <Mark mood="good" /> Done {formatSeconds(secondsSince(ended, now))} ago, in {formatSeconds(took)}
         {expected !== undefined && describeDifference(took - expected)}: {steps.length - skipped} steps
-        {skipped > 0 && `, ${skipped} more were not needed`}
+        {skipped > 0 && `, ${skipped} skipped`}
       </p>
       {warnings.map(({ message, hint }) => (
         <p key={message}>
@@ -157,6 +157,6 @@ function groupChanges(steps: readonly DashboardStep[]): readonly Change[] {
 }
 
 function describeDifference(seconds: number): string {
-  if (Math.abs(seconds) < 1) return ", as the last time";
-  return `, ${formatSeconds(Math.abs(seconds))} ${seconds > 0 ? "more" : "less"} than the last time`;
+  if (Math.abs(seconds) < 1) return ", the same as the last run";
+  return `, ${formatSeconds(Math.abs(seconds))} ${seconds > 0 ? "slower" : "faster"} than the last run`;
 }

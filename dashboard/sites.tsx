@@ -10,7 +10,7 @@ export function Site({ site, castle }: { readonly site: DashboardSite; readonly 
     certificate === "none"
       ? undefined
       : `certificate ${certificate}${daysLeft === undefined ? "" : `, ${daysLeft} days left`}`,
-    page?.milliseconds === undefined ? undefined : `answers in ${page.milliseconds} ms`,
+    page?.milliseconds === undefined ? undefined : `responds in ${page.milliseconds} ms`,
   ];
   return (
     <li class="site">

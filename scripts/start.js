@@ -1,5 +1,5 @@
-// `npm start`: the castle of examples/lab, and on it the example blog, published from a repository of its own. Ends with
-// the address at which a browser on this machine opens it; run again, it goes on with what is missing.
+// `npm start`: creates the cluster in examples/lab, publishes the example blog on it, and prints the blog's URL.
+// Running it again only does what is missing.
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
@@ -11,7 +11,7 @@ const steps = [
   ["publish", "blog", ...spec],
 ];
 
-// Whoever stops it stops the command that runs, which ends in its own way.
+// The running command gets the signal too, so wait for it to shut down.
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => {});
 
 for (const args of steps) {

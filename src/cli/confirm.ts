@@ -11,7 +11,7 @@ export async function confirm(context: Context, yes: boolean, what: string): Pro
   if (yes || (await askYesNo(context, `This will ${what}. Continue?`))) return;
   throw new CastleError("lifecycle/needs-yes", {
     message: `This would ${what}; nothing was changed`,
-    hint: "the same command with --yes",
+    hint: "run the same command with --yes",
   });
 }
 

@@ -32,7 +32,7 @@ const values = z
   .meta({ description: "Each setting that differs, with its old and new value" });
 
 const change = z.object({
-  address: z.string().meta({ description: "Terraform's address of the resource" }),
+  address: z.string().meta({ description: "The Terraform resource address" }),
   title: z.string(),
   attributes: z.array(z.string()).meta({ description: "The provider's attributes that differ" }),
   values,
@@ -60,7 +60,7 @@ const nodeStatus = z.object({
   address: z.string(),
   host: z.string(),
   machine: z.enum(["running", "stopped", "missing", "unknown"]),
-  talos: z.string().meta({ description: "Talos' stage, or why it is unknown" }),
+  talos: z.string().meta({ description: "The Talos stage, or why it is unknown" }),
   talosVersion: z.string().optional(),
   etcd: z.enum(["leader", "voter", "learner"]).optional(),
   vip: z.boolean().meta({ description: "The node holds the VIP" }),
@@ -79,7 +79,7 @@ export const documents = {
   ...platformDocuments,
   Error: z
     .object({
-      code: z.string().meta({ description: "Stable; docs/errors.md lists all" }),
+      code: z.string().meta({ description: "A stable error code, listed in docs/errors.md" }),
       message: z.string(),
       hint: z.string().optional().meta({ description: "The next command, or the change to make" }),
       details: z.record(z.string(), z.unknown()),
@@ -88,7 +88,7 @@ export const documents = {
   SpecWritten: z.object({ file: path }).meta({ description: "castle init" }),
   Validation: z
     .object({
-      castle: z.string().optional().meta({ description: "Absent: the file has only gitops and sites" }),
+      castle: z.string().optional().meta({ description: "Absent if the file has only gitops and sites" }),
       nodes: z.array(
         z.object({
           name: z.string(),
@@ -104,7 +104,9 @@ export const documents = {
         .array(z.object({ name: z.string(), host: z.string(), image: z.string() }))
         .optional()
         .meta({ description: "For a file with only gitops and sites" }),
-      faults: z.array(z.unknown()).meta({ description: "Empty: a spec with faults ends with kind Error" }),
+      faults: z
+        .array(z.unknown())
+        .meta({ description: "Always empty: an invalid configuration results in kind Error" }),
       warnings: z.array(warning),
     })
     .meta({ description: "castle validate" }),
@@ -126,7 +128,7 @@ export const documents = {
         refusal: z.string().optional().meta({ description: "Why castle up will not do this" }),
       }),
       faults: z.array(z.object({ message: z.string(), hint: z.string() })).meta({
-        description: "Problems of the hypervisor that would stop castle up, with the commands that fix them",
+        description: "Hypervisor problems that would stop castle up, with the commands that fix them",
       }),
       nodes: z.array(
         z.object({
@@ -134,7 +136,7 @@ export const documents = {
           change: z.enum(["configure", "reconfigure", "none", "foreign", "unknown"]),
           differences: z.array(z.string()).meta({ description: "Paths in the machine configuration" }),
           values: values.optional(),
-          labelsAndTaints: values.optional().meta({ description: "Changes of its Node object" }),
+          labelsAndTaints: values.optional().meta({ description: "Changes to its Node object" }),
           restarts: z.boolean().optional().meta({ description: "With reconfigure: the node restarts" }),
           deferred: z
             .string()
@@ -148,14 +150,14 @@ export const documents = {
       podNetwork: z
         .array(z.string())
         .optional()
-        .meta({ description: "What castle up would apply of Cilium or network.bootstrap" }),
+        .meta({ description: "The Cilium or network.bootstrap changes that castle up would apply" }),
       backupSchedule: z.enum(["install", "update", "resume", "remove"]).optional(),
       platform: platformPlan.optional().meta({ description: "With gitops: the repository" }),
       warnings: z.array(warning),
       notes: z
         .array(z.string())
-        .meta({ description: "What the castle's own additions cost, and how to leave them out" }),
-      standIns: z.array(z.string()).meta({ description: "What the lab replaces by a stand-in" }),
+        .meta({ description: "The cost of the components that castle adds, and how to disable them" }),
+      standIns: z.array(z.string()).meta({ description: "What the lab only simulates" }),
     })
     .meta({ description: "castle plan" }),
   Rendered: z
@@ -174,9 +176,9 @@ export const documents = {
         api: milliseconds,
         ready: milliseconds,
         total: milliseconds.meta({
-          description: "Finished: all members of etcd vote, and nothing is left to do",
+          description: "Until all etcd members vote and the command has finished",
         }),
-        pages: milliseconds.optional().meta({ description: "Every site showed its page over HTTPS" }),
+        pages: milliseconds.optional().meta({ description: "Until every site was served over HTTPS" }),
       }),
       platform: platformRaised.optional().meta({ description: "With gitops" }),
       warnings: z.array(warning),
@@ -206,12 +208,12 @@ export const documents = {
       kubernetes: z
         .string()
         .optional()
-        .meta({ description: "The API server's version; absent: it did not answer" }),
+        .meta({ description: "The API server's version; absent if it did not respond" }),
       podNetwork: z
         .object({ ready: z.int(), wanted: z.int() })
         .optional()
         .meta({ description: "The agents of a CNI other than flannel" }),
-      platform: platformStatus.optional().meta({ description: "With gitops, where the API answers" }),
+      platform: platformStatus.optional().meta({ description: "With gitops, if the API responds" }),
     })
     .meta({ description: "castle status" }),
   Kubeconfig: z
@@ -228,7 +230,7 @@ export const documents = {
       talosconfig: path,
       answers: z.boolean().meta({ description: "The Kubernetes API accepted them" }),
     })
-    .meta({ description: "castle login: files of mode 0600, not their content" }),
+    .meta({ description: "castle login: the files (mode 0600), not their content" }),
   CastleSecrets: z
     .object({
       castle: z.string(),
@@ -241,24 +243,24 @@ export const documents = {
         }),
       ),
       sopsRecipient: z.string().optional().meta({
-        description: "The public age key with which sops encrypts your own Secrets in Git",
+        description: "The public age key for encrypting your own Secrets in Git with sops",
       }),
       ownSopsRecipients: z.array(z.string()).optional().meta({
-        description: "The public keys of your own age keys, with which Flux decrypts too",
+        description: "The public keys of your own age keys, which Flux also uses to decrypt",
       }),
       cluster: z
         .array(z.object({ namespace: z.string(), name: z.string(), created: z.string() }))
-        .meta({ description: "Secrets labelled app.kubernetes.io/managed-by: castle" }),
+        .meta({ description: "Secrets labeled app.kubernetes.io/managed-by: castle" }),
       silent: z.string().optional().meta({ description: "Why the cluster was not queried" }),
     })
     .meta({ description: "castle secrets: names and times, never values; exit code 3 if one is pending" }),
   SecretsSynced: z
     .object({ castle: z.string(), store: z.string(), written: z.array(z.string()) })
-    .meta({ description: "castle secrets sync: the names of what was written" }),
+    .meta({ description: "castle secrets sync: the names of the secrets that were written" }),
   CastleEvents: z
     .object({
       castle: z.string(),
-      silent: z.array(z.string()).meta({ description: "Nodes that did not answer" }),
+      silent: z.array(z.string()).meta({ description: "Nodes that did not respond" }),
       events: z.array(
         z.object({
           at: z.string().meta({ description: "ISO 8601, UTC; nodes report whole seconds" }),

@@ -8,7 +8,7 @@ export const fileFlag = {
   file: {
     kind: "parsed",
     parse: String,
-    brief: "The castle's spec",
+    brief: "Cluster configuration file",
     placeholder: "FILE",
     default: "castle.yaml",
   },
@@ -20,21 +20,23 @@ export const outputFlag = {
   output: {
     kind: "enum",
     values: ["text", "json"],
-    brief: "Text for people, or one JSON document on standard output",
+    brief: "Output format",
     default: "text",
   },
 } as const;
 
 export const yesFlag = {
-  yes: switchFlag("Do not ask before something is destroyed"),
+  yes: switchFlag("Do not ask for confirmation"),
 } as const;
 
 export const dryRunFlag = {
-  dryRun: switchFlag("Show what would be done, and change nothing"),
+  dryRun: switchFlag("Only show what would be done"),
 } as const;
 
 export const installToolsFlag = {
-  installTools: switchFlag("Install missing system packages, and download OpenTofu if there is no Terraform"),
+  installTools: switchFlag(
+    "Install missing system packages, and download OpenTofu if Terraform is not installed",
+  ),
 } as const;
 
 export const insecureRegistryFlag = {
@@ -58,7 +60,7 @@ export const timeoutFlag = {
   timeout: {
     kind: "parsed",
     parse: parseMilliseconds,
-    brief: "Timeout of a single wait, such as a node's boot; Kubernetes gets twice as long",
+    brief: "Timeout for each wait, such as a node's boot; doubled for Kubernetes",
     placeholder: "SECONDS",
     default: "300",
   },
@@ -85,7 +87,7 @@ export const ignoreBudgetsFlag = {
 
 function parseBudget(text: string): string {
   if (/^[a-z\d-]{1,63}\/[^\s/]{1,253}$/.test(text)) return text;
-  throw new SyntaxError("name each budget as NAMESPACE/NAME, such as shop/db-primary");
+  throw new SyntaxError("specify each budget as NAMESPACE/NAME, such as shop/db-primary");
 }
 
 export interface BudgetFlags {
@@ -97,7 +99,7 @@ export const overwriteFlag = {
   overwrite: switchFlag("Overwrite manual changes in castle's folder of the GitOps repository"),
 } as const;
 
-/** For operations that change a castle's nodes or their addresses. */
+/** For operations that change a cluster's nodes or their addresses. */
 export const nodeChangeFlags = {
   ...fileFlag,
   ...outputFlag,
@@ -111,7 +113,7 @@ export const nodeChangeFlags = {
 
 /** The argument that selects one of the file's sites. */
 export const sitePositional = {
-  brief: "The site's name; needed if the file has several",
+  brief: "The site's name; required if the file has several",
   placeholder: "SITE",
   parse: String,
   optional: true,

@@ -49,7 +49,7 @@ export function addLostVolumes(
   lost: readonly string[] | undefined,
 ): string {
   if (lost === undefined)
-    return `${what} (the cluster does not answer, so its persistent volumes are unknown)`;
+    return `${what} (the cluster does not respond, so its persistent volumes are unknown)`;
   if (lost.length === 0) return what;
   const loss = `lose the persistent volumes ${lost.join(", ")}`;
   if (yes) report({ type: "warning", message: `This will ${loss}` });

@@ -115,7 +115,7 @@ function toCastleError(thrown: unknown, signal: AbortSignal): CastleError {
   }
   return new CastleError("command/unexpected", {
     message,
-    hint: "this is a bug in castle; CASTLE_DEBUG=1 shows where",
+    hint: "this is a bug in castle; CASTLE_DEBUG=1 prints the stack trace",
     cause: thrown,
   });
 }
@@ -131,7 +131,7 @@ function formatError(error: CastleError, isDebugging: boolean): string {
 export function assertNoJsonWithFollow(output: OutputFormat): void {
   if (output !== "json") return;
   throw new CastleError("command/usage", {
-    message: "--follow does not end, and -o json prints a single document",
+    message: "--follow streams output, but -o json prints a single document",
     hint: "use only one of them",
   });
 }

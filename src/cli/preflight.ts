@@ -21,7 +21,7 @@ const MEMORY = {
   cilium: 512 * MIB,
 };
 
-/** Why this machine cannot raise the castle, apart from tools and parts. */
+/** Why this machine cannot raise the cluster, apart from tools and parts. */
 export async function findHostProblems(context: CastleContext): Promise<readonly CastleError[]> {
   const { castle } = context;
   if (castle.hypervisor.kind !== "lab") return collectProblems(() => readProxmoxToken(context));
@@ -58,7 +58,7 @@ export function assertMemory(
   );
   if (total >= wanted) return;
   throw new CastleError("parts/memory", {
-    message: `This lab needs at least ${formatBytes(wanted)} of memory, and this machine has ${formatBytes(total)}`,
+    message: `This lab needs at least ${formatBytes(wanted)} of memory, but this machine has ${formatBytes(total)}`,
     hint: "lower the counts under nodes in castle.yaml, or use a machine with more memory",
   });
 }
@@ -81,7 +81,7 @@ export function assertNoProblems(problems: readonly CastleError[]): void {
   if (problems.length === 1) throw first;
   throw new CastleError(first.code, {
     message: [
-      `This machine is not ready, for ${problems.length} reasons:`,
+      `This machine is not ready (${problems.length} problems):`,
       ...problems.map(({ message }, index) => `  ${index + 1}. ${message}`),
     ].join("\n"),
     hint: problems

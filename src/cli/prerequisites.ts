@@ -34,7 +34,7 @@ import type { Context } from "./context.ts";
 import { assertNoProblems, checkKernel, collectProblems, findHostProblems } from "./preflight.ts";
 
 /**
- * Prepares this machine to raise a castle: checks it, then downloads or builds the missing parts.
+ * Prepares this machine to raise a cluster: checks it, then downloads or builds the missing parts.
  * @returns as soon as machines can be raised; `platform` ends when the platform's parts are there as well
  * @throws CastleError that lists every problem, before anything is downloaded or built
  */

@@ -16,7 +16,7 @@ import { ensureCastleParts } from "./prerequisites.ts";
 interface ThrowawayOptions {
   /** Its hypervisor is a lab of its own. */
   readonly castle: Castle;
-  /** Its folder in the home of the castle that it is for. */
+  /** Its folder in the home of the cluster that it is for. */
   readonly folder: string;
   /** For people who find the lock taken. */
   readonly command: string;
@@ -27,7 +27,7 @@ interface ThrowawayOptions {
 }
 
 /**
- * Works on a castle that is there for this work alone, in a lab on this machine beside the running castle, and always
+ * Works on a cluster that is there for this work alone, in a lab on this machine beside the running cluster, and always
  * removes it again.
  */
 export async function withThrowawayCastle<T>(
@@ -46,7 +46,7 @@ export async function withThrowawayCastle<T>(
     try {
       return await changeCastle(throwaway, { verb, timeout }, (run) => work(run, throwaway));
     } finally {
-      await runStep(context.report, { id: "away", title: "Throwaway castle removed" }, async () => {
+      await runStep(context.report, { id: "away", title: "Temporary cluster removed" }, async () => {
         await removeThrowaway(throwaway);
         return undefined;
       });

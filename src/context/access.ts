@@ -11,7 +11,7 @@ import { requireInfrastructure } from "./infrastructure.ts";
 import { openSecretStore } from "./secret-store.ts";
 
 interface AccessOptions {
-  /** Use the addresses of the castle's network instead of those that work from this machine. */
+  /** Use the addresses of the cluster's network instead of those that work from this machine. */
   readonly lan?: boolean;
   /** An open store, so that several files need only one request. */
   readonly store?: SecretStore;
@@ -25,7 +25,7 @@ interface AccessFile {
 
 /**
  * The administrator's credentials from the secret store, with the servers' addresses as seen from this machine. Also
- * writes them to the castle's home (mode 0600), so a lost home or a second machine only needs the store.
+ * writes them to the cluster's home (mode 0600), so a lost home or a second machine only needs the store.
  * @throws CastleError lifecycle/not-raised, lab/not-running
  */
 export async function prepareAccessFile(
@@ -37,7 +37,7 @@ export async function prepareAccessFile(
   const [home, stored] = await Promise.all([castleHome(folder, castle.name), store.get(kind)]);
   if (stored === undefined) {
     throw new CastleError("lifecycle/not-raised", {
-      message: `Castle ${castle.name} is not raised: ${store.description} has no ${kind}`,
+      message: `Cluster ${castle.name} has not been created: ${store.description} has no ${kind}`,
       hint: "castle up",
     });
   }
@@ -52,7 +52,7 @@ export async function prepareAccessFile(
   return { path, content };
 }
 
-/** Opens the castle's Kubernetes API with the kubeconfig from the store. @throws CastleError lifecycle/not-raised, … */
+/** Opens the cluster's Kubernetes API with the kubeconfig from the store. @throws CastleError lifecycle/not-raised, … */
 export async function withKubernetesApi<T>(
   context: CastleContext,
   store: SecretStore,

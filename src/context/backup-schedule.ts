@@ -18,7 +18,7 @@ import { loadUserIdentity, openSecretStore } from "./secret-store.ts";
 import { parseSpecFile, readSpecText } from "./spec-file.ts";
 
 const SPEC_EDITORS: ReadonlySet<string> = new Set(["scale", "shift", "upgrade"]);
-/** They leave a running castle whose nodes, spec or secrets may have changed. A throwaway castle has another verb. */
+/** They leave a running cluster whose nodes, spec or secrets may have changed. A throwaway cluster has another verb. */
 const UPDATERS: ReadonlySet<string> = new Set([
   ...SPEC_EDITORS,
   "up",
@@ -73,7 +73,7 @@ async function updateSchedule(
     const api = requireApi(name, cluster.api);
     if (backup?.schedule === undefined) {
       if (await withApiRetry(run, () => removeSchedule(run, api)))
-        report({ type: "skipped", ...STEP, reason: "removed; the backups stay" });
+        report({ type: "skipped", ...STEP, reason: "removed; existing backups are kept" });
       return;
     }
     await runStep(report, STEP, async () => {
@@ -135,7 +135,7 @@ async function readGivenAccess(context: CastleContext): Promise<S3Access> {
   }
   await storage.list().catch((error: unknown) => {
     throw timeout.aborted
-      ? scheduleError(`${endpoint} did not answer within ${S3_TIMEOUT_MS / 1000} s`)
+      ? scheduleError(`${endpoint} did not respond within ${S3_TIMEOUT_MS / 1000} s`)
       : error;
   });
   // Node.js has ignored an unreadable file too, and the server was trusted without it.
@@ -146,7 +146,7 @@ async function readGivenAccess(context: CastleContext): Promise<S3Access> {
 
 function scheduleError(
   message: string,
-  hint = "set AWS_ENDPOINT_URL_S3 to an address that this machine and the nodes reach",
+  hint = "set AWS_ENDPOINT_URL_S3 to an address that this machine and the nodes can reach",
 ): CastleError {
   return new CastleError("backup/schedule", { message, hint });
 }

@@ -61,7 +61,7 @@ export async function findBackupFile(context: HostContext, backup: string): Prom
 }
 
 /**
- * Finds a backup by its name in the castle's storage, or as `newest`.
+ * Finds a backup by its name in the cluster's storage, or as `newest`.
  * @throws CastleError backup/place, backup/not-found
  */
 export async function findBackup(
@@ -80,8 +80,8 @@ export async function findBackup(
   const [newest] = await readBackups(storage, castle.name, 0);
   if (newest !== undefined) return found(newest.name);
   throw new CastleError("backup/not-found", {
-    message: `${storage.description} holds no backup of castle ${castle.name}`,
-    hint: "castle backup takes one; --from PLACE looks elsewhere",
+    message: `${storage.description} has no backup of cluster ${castle.name}`,
+    hint: "castle backup creates one; use --from PLACE for another location",
   });
 }
 
@@ -91,7 +91,7 @@ export async function readBackup({ storage, name }: BackupLocation): Promise<Buf
   if (content !== undefined) return content;
   throw new CastleError("backup/not-found", {
     message: `There is no ${name} in ${storage.description}`,
-    hint: "castle backups lists the existing ones; --from PLACE looks elsewhere",
+    hint: "castle backups lists the existing ones; use --from PLACE for another location",
   });
 }
 
@@ -167,7 +167,7 @@ type BackupListing =
 /** @param detailed as in `readBackups` */
 export async function listWithinTimeout(context: CastleContext, detailed?: number): Promise<BackupListing> {
   const timeout = AbortSignal.timeout(LIST_TIMEOUT_MS);
-  const silent = { silent: `their storage did not answer within ${LIST_TIMEOUT_MS / 1000} s` };
+  const silent = { silent: `the backup storage did not respond within ${LIST_TIMEOUT_MS / 1000} s` };
   const list = async (): Promise<BackupListing> => {
     const signal = AbortSignal.any([context.signal, timeout]);
     const storage = openBackupStorage({ ...context, signal });

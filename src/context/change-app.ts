@@ -22,13 +22,13 @@ export function changeApp<T>(
   const { gitops } = castle;
   if (gitops === undefined) {
     throw new CastleError("platform/not-installed", {
-      message: `Castle ${castle.name} has no gitops in its spec, so it runs no applications from Git`,
+      message: `Cluster ${castle.name} has no gitops section in castle.yaml, so it cannot run applications from Git`,
       hint: "add gitops to castle.yaml, then: castle up",
     });
   }
   if (!hasAppsFolder(gitops)) {
     throw new CastleError("app/not-enabled", {
-      message: `gitops.apps leaves out the folders in ${appsFolder(gitops)}, so Flux does not deploy them`,
+      message: `gitops.apps excludes the folders in ${appsFolder(gitops)}, so Flux does not deploy them`,
       hint: `add "${appsFolderEntry(gitops)}" to gitops.apps in castle.yaml, then: castle up`,
     });
   }

@@ -42,8 +42,8 @@ const DEFAULT_TIMEOUT_MS = 300_000;
 const NAME_DEPENDENT: ReadonlySet<string> = new Set(["up", "rebuild", "restore", "upgrade", "ghosts"]);
 
 /**
- * Runs an operation that changes a castle. It holds the castle's locks, on this machine and among all operators, and
- * records every event in a journal. Every command that changes a castle uses this function.
+ * Runs an operation that changes a cluster. It holds the cluster's locks, on this machine and among all operators, and
+ * records every event in a journal. Every command that changes a cluster uses this function.
  */
 export async function changeCastle<T>(
   context: CastleContext,
@@ -136,7 +136,7 @@ async function findPrograms(context: CastleContext): Promise<CastleRun["programs
 }
 
 interface OpenRunOptions {
-  /** Only an operation that raises the castle needs its secrets and images. */
+  /** Only an operation that raises the cluster needs its secrets and images. */
   readonly isRaising: boolean;
 }
 

@@ -35,10 +35,10 @@ export interface SpecFile {
   readonly versionNotice?: string;
 }
 
-/** All that an operation on a castle needs: built once, from the flags of the command line. */
+/** All that an operation on a cluster needs: built once, from the flags of the command line. */
 export interface CastleContext extends HostContext, SpecFile {}
 
-/** Files that belong to a user or a machine rather than to one castle (XDG base directories). */
+/** Files that belong to a user or a machine rather than to one cluster (XDG base directories). */
 interface CastlePaths {
   readonly parts: string;
   /** One folder for each lab. */
@@ -60,7 +60,7 @@ export function resolvePaths({ env, executable }: Pick<HostContext, "env" | "exe
   };
 }
 
-/** The same for the same castle only: the bundle's entry names all of its other files by their content. */
+/** The same for the same cluster only: the bundle's entry names all of its other files by their content. */
 export async function identifyProgram(context: Pick<HostContext, "env" | "executable">): Promise<string> {
   return sha256(await readFile(join(resolvePaths(context).installation, "dist", "main.js")));
 }

@@ -37,7 +37,7 @@ it("asks Prometheus for a day, then for what is new; where nothing was measured 
 it("a Prometheus that does not answer is a failure with its cure", async () => {
   stub = await StubApi.open(() => ({ status: 503, body: "no endpoints available" }));
   await expect(addNewSamples(stub.api, new Map(), { now: new Date(), signal })).rejects.toMatchObject({
-    message: "Prometheus does not answer: HTTP 503",
+    message: "Prometheus does not respond: HTTP 503",
     hint: "castle kubectl -- -n monitoring get pods",
   });
 });

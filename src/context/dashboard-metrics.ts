@@ -53,7 +53,7 @@ const responseShape = z.object({
   }),
 });
 
-/** @returns asks a castle's Prometheus for the last day, and after that for what is new; nothing without monitoring */
+/** @returns asks a cluster's Prometheus for the last day, and after that for what is new; nothing without monitoring */
 export function createMetricsReader(): (context: CastleContext, signal: AbortSignal) => Promise<Samples> {
   let samples: Samples = new Map();
   return async (context, signal) => {
@@ -108,7 +108,7 @@ async function queryRange(
   const { data } = responseShape.safeParse(body);
   if (data === undefined) {
     throw new CastleError("kubernetes/unreachable", {
-      message: `Prometheus does not answer: HTTP ${status}`,
+      message: `Prometheus does not respond: HTTP ${status}`,
       hint: "castle kubectl -- -n monitoring get pods",
     });
   }

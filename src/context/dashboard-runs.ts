@@ -17,7 +17,7 @@ const TOLERANCE_MS = 2_000;
 /** The kernel counts a process' start in hundredths of a second after the boot. */
 const TICK_MS = 10;
 
-/** Those that may still grow: a publication needs no lock of the castle's, so that two may be at work. */
+/** Those that may still grow: a publication needs no lock of the cluster's, so that two may be at work. */
 const GROWING = 2;
 
 /** @returns reads castle's runs of the last day: the same array as long as nothing changed */

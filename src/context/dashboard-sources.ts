@@ -22,7 +22,7 @@ import { loadCastle } from "./spec-file.ts";
 
 const DAY_MS = 86_400_000;
 
-/** The castle of a spec, which may be edited meanwhile. */
+/** The cluster of a spec, which may be edited meanwhile. */
 export function openDashboardSources(first: CastleContext): DashboardSources & { close(): Promise<void> } {
   let context = first;
   let hypervisor: Promise<ProxmoxClient> | undefined;
@@ -118,7 +118,7 @@ async function readBoots(context: CastleContext, signal: AbortSignal): Promise<R
 const BOOT = /^sequence (initialize|boot) start/;
 
 function describeBackups({ castle, at, backups }: Examination): DashboardBackups {
-  if (backups === undefined) return { silent: "castle.yaml has no section backup, so nobody looks for them" };
+  if (backups === undefined) return { silent: "not checked, because castle.yaml has no backup section" };
   if ("silent" in backups) return backups;
   const { place, newest, proved } = backups;
   if (newest === undefined) return { place, proved };

@@ -20,7 +20,7 @@ interface KnownPicture {
   readonly picture: Picture | undefined;
 }
 
-/** @returns visits every site of a castle, as its visitors do */
+/** @returns visits every site of a cluster, as its visitors do */
 export function createVisitor(): (
   context: CastleContext,
   signal: AbortSignal,

@@ -6,7 +6,7 @@ import { createLabInfrastructure } from "../lifecycle/infrastructure/lab.ts";
 import { Secret } from "../support/secret.ts";
 import { type CastleContext, type HostContext, labFoldersFor } from "./context.ts";
 
-/** Starts nothing: undefined if the castle's lab is not up. */
+/** Starts nothing: undefined if the cluster's lab is not up. */
 export async function findInfrastructure(context: CastleContext): Promise<Infrastructure | undefined> {
   const { castle } = context;
   const { hypervisor } = castle;
@@ -35,7 +35,7 @@ export function readProxmoxToken({ env }: Pick<HostContext, "env">): Secret {
     throw new CastleError("infra/token-missing", {
       message: "PROXMOX_VE_API_TOKEN is not set: castle needs an API token for Proxmox",
       hint: [
-        "as root on a Proxmox host, these lines create a user and a token for castle:",
+        "to create a user and a token for castle, run this as root on a Proxmox host:",
         ...OWN_USER_LINES,
         ...OWN_TOKEN_LINES,
       ].join("\n"),

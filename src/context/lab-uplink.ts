@@ -51,7 +51,7 @@ export async function isolateRestoredRack(
   context.report({
     type: "warning",
     message:
-      "The backup is from a rack. The lab only pulls images, so that it cannot write to the rack's backups or DNS",
+      "The backup is from a Proxmox cluster. The lab's internet access is limited to pulling images, so that it cannot write to that cluster's backups or DNS",
     hint: "for full access, set hypervisor.lab.internet: true and run castle up",
   });
 }

@@ -27,12 +27,12 @@ import { resolveUplink } from "./lab-uplink.ts";
 export function assertRoot({ uid }: Pick<HostContext, "uid">): void {
   if (uid === 0) return;
   throw new CastleError("lab/not-root", {
-    message: "The lab creates network namespaces and mounts, which only root may do",
-    hint: "run the same command with sudo, or raise the castle on a Proxmox rack: hypervisor: {proxmox: …}",
+    message: "The lab creates network namespaces and mounts, which requires root",
+    hint: "run the same command with sudo, or create the cluster on Proxmox: hypervisor: {proxmox: …}",
   });
 }
 
-/** The lab of a castle; starts it if it is not up. */
+/** The lab of a cluster; starts it if it is not up. */
 export async function openLab(
   context: CastleContext,
   hypervisor: LabHypervisor,
@@ -98,10 +98,10 @@ export function assertLabVersions({ talos, kubernetes }: Pick<Castle, "talos" | 
     message: differing
       .map(
         ({ what, wanted: version, releases }) =>
-          `a lab has ${what} ${releases.join(", ")}, the spec says ${version}`,
+          `the lab supports ${what} ${releases.join(", ")}, but castle.yaml specifies ${version}`,
       )
       .join("; "),
-    hint: `in castle.yaml: talos: {version: ${nearest.talos}}, kubernetes: {version: ${nearest.kubernetes}}; a rack takes any supported version`,
+    hint: `in castle.yaml: talos: {version: ${nearest.talos}}, kubernetes: {version: ${nearest.kubernetes}}; on Proxmox, any supported version works`,
   });
 }
 
@@ -176,7 +176,7 @@ export async function assertConfinedMachines(folders: LabFolders): Promise<void>
     const names = machineNames(folders, vmid);
     if ((await findInit(lab, names)) === undefined || (await confinesCilium(names.boot))) continue;
     throw new CastleError("lab/restart-needed", {
-      message: `An earlier castle started machine ${vmid} of lab ${lab}, so a pod network such as Cilium would change this host's kernel settings`,
+      message: `An older version of castle started machine ${vmid} of lab ${lab}, so a pod network such as Cilium would change this host's kernel settings`,
       hint: `castle lab down ${lab} --keep-disks, then run the command again`,
     });
   }
@@ -208,7 +208,7 @@ export async function closeEmptyLab(context: HostContext, lab: string): Promise<
 }
 
 /**
- * Why a castle's lab does not answer, with the command that brings it back: its daemon hangs or has crashed, it was taken
+ * Why a cluster's lab does not answer, with the command that brings it back: its daemon hangs or has crashed, it was taken
  * down with its disks kept, it is looked for in another folder than its own, or it never existed.
  */
 export async function labNotRunningError(context: CastleContext): Promise<CastleError> {
@@ -218,8 +218,8 @@ export async function labNotRunningError(context: CastleContext): Promise<Castle
   const owner = await readOwner(folders);
   if (owner !== undefined && owner !== folders.states) {
     return new CastleError("lab/not-running", {
-      message: `Castle ${name} does not answer: the lab ${lab} on this host has its state in ${owner}, not in ${folders.states}`,
-      hint: `if that is this castle's lab, run the same command with CASTLE_LABS=${owner}`,
+      message: `Cluster ${name} does not respond: the lab ${lab} on this host has its state in ${owner}, not in ${folders.states}`,
+      hint: `if that is this cluster's lab, run the same command with CASTLE_LABS=${owner}`,
     });
   }
   const [leftovers, machines, daemon] = await Promise.all([
@@ -230,18 +230,18 @@ export async function labNotRunningError(context: CastleContext): Promise<Castle
   const isRunning = leftovers.some(({ kind }) => kind === "process");
   if (!isRunning && machines.length === 0) {
     return new CastleError("lifecycle/not-raised", {
-      message: `Castle ${name} is not raised: its lab is not up`,
+      message: `Cluster ${name} is not running: its lab is not up`,
       hint: "castle up",
     });
   }
   const state =
     daemon !== undefined
-      ? `has a daemon that hangs: process ${daemon.process.pid}`
+      ? `has an unresponsive daemon: process ${daemon.process.pid}`
       : isRunning
-        ? "has no daemon, but some of its processes still run: it crashed"
+        ? "has no daemon (it crashed), but some of its processes are still running"
         : `is not up; the disks of ${machines.length} machines are kept`;
   return new CastleError("lab/not-running", {
-    message: `Castle ${name} does not answer: its lab ${lab} ${state}`,
-    hint: `castle lab up ${lab} brings it back with its machines`,
+    message: `Cluster ${name} does not respond: its lab ${lab} ${state}`,
+    hint: `castle lab up ${lab} starts it again with its machines`,
   });
 }

@@ -25,6 +25,6 @@ export async function warnOfLostDisks(
   run.report({
     type: "warning",
     message: `${listing.place} has backups of ${claims.toSorted().join(", ")} from data disks that no longer exist. In a new cluster, these volumes start empty`,
-    hint: "to bring one back: castle volumes restore NAME",
+    hint: "to restore one: castle volumes restore NAME",
   });
 }

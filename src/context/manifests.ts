@@ -68,7 +68,7 @@ interface CastleManifests extends ManifestsOptions {
   readonly platform: Promise<PlatformEndpoints>;
 }
 
-/** The repository of a running castle, with the credentials of its infrastructure or of its secret store. */
+/** The repository of a running cluster, with the credentials of its infrastructure or of its secret store. */
 export async function openCastleManifests(
   context: HostContext,
   { castle, gitops, store, platform, ...options }: CastleManifests,

@@ -1,7 +1,7 @@
 import type { Castle } from "../spec/castle.ts";
 import { machineArchitecture } from "../support/architecture.ts";
 
-/** The architecture of a castle's images: Proxmox runs amd64 VMs, and a lab's nodes are containers on this machine. */
+/** The architecture of a cluster's images: Proxmox runs amd64 VMs, and a lab's nodes are containers on this machine. */
 export function nodeArchitecture({ hypervisor }: Pick<Castle, "hypervisor">): "amd64" | "arm64" {
   return hypervisor.kind === "lab" ? machineArchitecture() : "amd64";
 }

@@ -50,7 +50,7 @@ export function openParts(
   return store;
 }
 
-/** The parts for a castle's versions. */
+/** The parts for a cluster's versions. */
 export function openCastleParts(
   context: Pick<HostContext, "env" | "executable">,
   castle: Pick<Castle, "talos" | "kubernetes" | "hypervisor">,
@@ -69,14 +69,14 @@ export interface PartsFlags {
 }
 
 export interface SelectedParts {
-  /** The parts for the castle's versions. */
+  /** The parts for the cluster's versions. */
   readonly store: PartsStore;
   readonly sets: readonly PartSet[];
   /** Without parts that are only ingredients of others. */
   readonly names: readonly string[];
 }
 
-/** All parts, those of a castle, or without a castle those that every lab needs. @throws CastleError spec/… */
+/** All parts, those of a cluster, or without a cluster those that every lab needs. @throws CastleError spec/… */
 export async function selectParts(context: HostContext, { file, all }: PartsFlags): Promise<SelectedParts> {
   const found =
     file ?? ((await exists(join(context.cwd, DEFAULT_SPEC_FILE))) ? DEFAULT_SPEC_FILE : undefined);

@@ -76,7 +76,7 @@ export async function resolveLabPlatformParts(castle: Castle, parts: PartsStore)
 }
 
 /**
- * Those of castle's own images that this castle needs and this machine has, with the registry that the spec names.
+ * Those of castle's own images that this cluster needs and this machine has, with the registry that the spec names.
  * @throws CastleError parts/wrong-hash, image/credentials
  */
 export async function resolveCastleImages(

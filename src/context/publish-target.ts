@@ -35,7 +35,7 @@ const PULL_AUTH_FILE_VARIABLE = "CASTLE_PULL_AUTH_FILE";
 /** Attempts to find out whether an image is public: the answer is not worth a long wait. */
 const MAX_ANONYMOUS_ATTEMPTS = 3;
 
-/** A site, and the file that names it: a castle's spec, or a file with only gitops and sites. */
+/** A site, and the file that names it: a cluster's spec, or a file with only gitops and sites. */
 export interface FoundSite extends SiteSource {
   readonly from: { readonly spec: SpecFile } | { readonly gitops: Publication["gitops"] };
 }
@@ -69,9 +69,9 @@ export function selectSite(sites: readonly Site[], wanted: string | undefined, f
       sites.length === 0
         ? `${file} has no site`
         : wanted === undefined
-          ? `${file} has several sites, and none was named: ${names}`
+          ? `${file} has several sites, and none was specified: ${names}`
           : `${file} has no site ${wanted}; it has ${names}`,
-    hint: sites.length === 0 ? "add one under sites" : "name it: castle publish SITE",
+    hint: sites.length === 0 ? "add one under sites" : "specify the site: castle publish SITE",
   });
 }
 
@@ -114,7 +114,7 @@ async function openCastleTarget(
   const { gitops, sites = [] } = castle;
   if (gitops === undefined) {
     throw new CastleError("platform/not-installed", {
-      message: `Castle ${castle.name} has no gitops in its spec, so no site runs on it`,
+      message: `Cluster ${castle.name} has no gitops section in castle.yaml, so it cannot run sites`,
       hint: "add gitops to castle.yaml, then: castle up",
     });
   }
@@ -235,12 +235,12 @@ async function findConfiguredKubeconfig({
   const path = resolve(cwd, file);
   const bytes = await readFile(path).catch((cause: unknown) => {
     throw new CastleError("kubernetes/kubeconfig", {
-      message: `KUBECONFIG names ${file}, which cannot be read`,
-      hint: "unset KUBECONFIG to end with the commit, or set it to one kubeconfig",
+      message: `KUBECONFIG points to ${file}, which cannot be read`,
+      hint: "unset KUBECONFIG to stop after the commit, or set it to a single kubeconfig",
       cause,
     });
   });
-  // Loaded on demand: the kubeconfig of a castle needs none of it.
+  // Loaded on demand: the kubeconfig of a cluster needs none of it.
   const { flattenKubeconfig } = await import("../kubernetes/flatten-kubeconfig.ts");
   return () => flattenKubeconfig(new Secret(decodeText(bytes)), { folder: dirname(path), signal });
 }

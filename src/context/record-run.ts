@@ -4,7 +4,7 @@ import { openJournal } from "../journal/journal.ts";
 import { castleHome } from "../lifecycle/home.ts";
 import type { HostContext, SpecFile } from "./context.ts";
 
-/** Does work on a castle with a context whose events are also recorded in the castle's journal. */
+/** Does work on a cluster with a context whose events are also recorded in the cluster's journal. */
 export async function recordRun<Context extends HostContext, T>(
   context: Context,
   { castle, folder }: Pick<SpecFile, "castle" | "folder">,

@@ -73,18 +73,18 @@ async function readBytes(
 ): Promise<Uint8Array | UnreadableFile> {
   try {
     const status = await stat(path);
-    if (!status.isFile()) return { problem: "is not a file", hint: "name each file in an entry of its own" };
+    if (!status.isFile()) return { problem: "is not a file", hint: "list each file as a separate entry" };
     if (status.size <= MAX_FILE_MIB * MIB && total + status.size <= MAX_TOTAL_MIB * MIB)
       return await readFile(path);
     return {
-      problem: `is too large: the limits are ${MAX_FILE_MIB} MiB for a file and ${MAX_TOTAL_MIB} MiB for all`,
+      problem: `is too large: the limits are ${MAX_FILE_MIB} MiB per file and ${MAX_TOTAL_MIB} MiB in total`,
       hint: "let Flux apply large manifests",
     };
   } catch (error) {
     const code = error instanceof Error && "code" in error ? String(error.code) : "unknown cause";
     if (code !== "ENOENT")
       return { problem: `cannot be read (${code})`, hint: `check the permissions of ${path}` };
-    const hint = `paths start at the folder of the spec: castle looked for ${path}`;
+    const hint = `paths are relative to the configuration file; castle looked for ${path}`;
     return fallback ?? { problem: "does not exist", hint };
   }
 }
@@ -135,7 +135,7 @@ const FACT_KEY = /\b(?:cni|proxy|coreDNS|dnsDomain|allowSchedulingOn\w+|patch|en
 export function warnAboutLockedFacts({ report }: HostContext, castle: Castle): void {
   for (const { bytes, message, hint } of listLocked(castle)) {
     if (!FACT_KEY.test(decodeText(bytes))) continue;
-    const effect = "What it says about the pod network or pods on control planes is left out";
+    const effect = "Its settings for the pod network and for pods on control planes are ignored";
     report({ type: "warning", message: `${message}. ${effect}`, hint });
   }
 }

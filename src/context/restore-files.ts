@@ -46,7 +46,7 @@ async function readWithoutFiles(context: HostContext, file: string): Promise<Spe
   const text = await readSpecText(
     context,
     file,
-    "without a spec, name the backup's file: castle restore FILE",
+    "without a castle.yaml, specify the backup file: castle restore FILE",
   );
   return parseSpecFile(context, { file, text }, "skip");
 }
@@ -67,7 +67,7 @@ async function findMissing({ report }: HostContext, { castle, folder }: SpecFile
       const hint = "to use the backup's copy, move the file away first";
       report({
         type: "warning",
-        message: `${name} has changed since the backup, and is used as it is now`,
+        message: `${name} has changed since the backup; the current version is used`,
         hint,
       });
     }
@@ -80,8 +80,8 @@ function assertInside({ cwd }: HostContext, { folder }: SpecFile, paths: readonl
   const outside = paths.find((path) => [cwd, folder].every((root) => relative(root, path).startsWith("../")));
   if (outside === undefined) return;
   throw new CastleError("backup/place", {
-    message: `The backup's spec needs ${outside}, which is outside this folder; nothing was changed`,
-    hint: "for a path with ../, restore the spec into a subfolder: -f cluster/castle.yaml; or put your castle.yaml here first",
+    message: `The backup's castle.yaml needs ${outside}, which is outside this folder; nothing was changed`,
+    hint: "for a path with ../, restore castle.yaml into a subfolder: -f cluster/castle.yaml; or put your castle.yaml here first",
   });
 }
 

@@ -87,7 +87,7 @@ export function loadUserIdentity(context: HostContext, locked?: string): Promise
 function warnOffline(report: Report, { message, hint }: CastleError, waiting: string): void {
   report({
     type: "warning",
-    message: `${message}. Until it answers, new secrets are kept encrypted in ${waiting}`,
+    message: `${message}. Until it responds, new secrets are stored encrypted in ${waiting}`,
     hint: hint ?? "castle secrets sync",
   });
 }
@@ -96,7 +96,7 @@ function readInfisicalLogin({ env }: HostContext): ReturnType<InfisicalSettings[
   const [clientId = "", clientSecret = ""] = [env[CLIENT_ID], env[CLIENT_SECRET]];
   if (clientId !== "" && clientSecret !== "") return { clientId, clientSecret: new Secret(clientSecret) };
   throw new CastleError("secrets/credentials", {
-    message: `${clientId === "" ? CLIENT_ID : CLIENT_SECRET} is not set: the spec keeps the castle's secrets in Infisical`,
+    message: `${clientId === "" ? CLIENT_ID : CLIENT_SECRET} is not set, but castle.yaml stores the cluster's secrets in Infisical`,
     hint: `in Infisical, create a machine identity with universal auth, then: export ${CLIENT_ID}=… ${CLIENT_SECRET}=…`,
   });
 }

@@ -8,7 +8,7 @@ import { resolveVersions } from "./raised-versions.ts";
 import type { HostContext, SpecFile } from "./context.ts";
 import { type FileFallback, parseWithFiles, warnAboutLockedFacts } from "./referenced-files.ts";
 
-/** Adds the castle of a spec to the context. @throws CastleError spec/not-found, spec/invalid */
+/** Adds the cluster of a spec to the context. @throws CastleError spec/not-found, spec/invalid */
 export async function loadCastle<Context extends HostContext>(
   context: Context,
   file: string,
@@ -27,12 +27,12 @@ export async function readSpecFile(context: HostContext, file: string): Promise<
 export async function readSpecText(
   { cwd }: HostContext,
   file: string,
-  hint = "castle init writes one; -f FILE names another",
+  hint = "castle init creates one; use -f FILE for a different file",
 ): Promise<string> {
   const bytes = await readFile(resolve(cwd, file)).catch((cause: NodeJS.ErrnoException) => {
     throw new CastleError("spec/not-found", {
       message:
-        cause.code === "ENOENT" ? `There is no ${file} here` : `${file} cannot be read: ${cause.message}`,
+        cause.code === "ENOENT" ? `${file} does not exist` : `${file} cannot be read: ${cause.message}`,
       hint,
       cause,
     });
@@ -52,7 +52,7 @@ export async function parseSpecFile(
   if ("faults" in parsed) {
     throw new CastleError("spec/invalid", {
       message: formatFaults(parsed.faults, text),
-      hint: "castle validate shows the faults again",
+      hint: "fix the file, then check it with castle validate",
       details: { faults: parsed.faults },
     });
   }
@@ -60,7 +60,7 @@ export async function parseSpecFile(
 }
 
 /**
- * A file with only gitops and sites, as in docs/ci.md. Undefined: the file describes a castle, or does not exist.
+ * A file with only gitops and sites, as in docs/ci.md. Undefined: the file describes a cluster, or does not exist.
  * @throws CastleError spec/invalid with every fault in `details.faults`
  */
 export async function readSiteFile(

@@ -11,7 +11,7 @@ import { openSecretStore } from "./secret-store.ts";
 function assertHasStorage(castle: Castle): void {
   if (listStorageNodes(castle).length > 0) return;
   throw new CastleError("volume/no-storage", {
-    message: `Castle ${castle.name} has no data disks`,
+    message: `Cluster ${castle.name} has no data disks`,
     hint: 'add "storage: { size: 100GiB }" to castle.yaml, then: castle up',
   });
 }

@@ -1,7 +1,7 @@
 import type { Readings } from "./readings.ts";
 import { findRunning } from "./runs.ts";
 
-/** Whether what was read before is out of date: a machine's power differs, a command ended, or the castle's health does. */
+/** Whether what was read before is out of date: a machine's power differs, a command ended, or the cluster's health does. */
 export function hasChanged(before: Readings, after: Readings): boolean {
   const powers = before.machines.value;
   for (const [name, { power }] of after.machines.value ?? []) {

@@ -1,4 +1,6 @@
 import { expect, it } from "vitest";
+import { healthyExamination } from "../../test/fixtures/examination/healthy.ts";
+import { judgeHealth } from "../doctor/health.ts";
 import { parseSpec } from "../spec/parse.ts";
 import { composeDashboard } from "./compose.ts";
 import { type Failure, type MachineReading, NO_READINGS, type Readings } from "./readings.ts";
@@ -29,13 +31,13 @@ function verdictWithout(...off: readonly string[]) {
 it("a lost vote is told with what the next one would cost", () => {
   expect(verdictWithout("fortress-cp-2")).toEqual({
     state: "critical",
-    text: "2 of 3 votes: fortress-cp-2 is off",
+    text: "2 of 3 control planes running: fortress-cp-2 is off",
     since: THEN.toISOString(),
-    consequence: "one more loss stops the Kubernetes API",
+    consequence: "one more failure will stop the Kubernetes API",
     fix: "castle up",
   });
   expect(verdictWithout("fortress-cp-2", "fortress-cp-3")).toMatchObject({
-    consequence: "nothing in Kubernetes can be changed",
+    consequence: "etcd has lost quorum, so Kubernetes cannot accept changes",
   });
   expect(verdictWithout("fortress-worker-1")).toMatchObject({
     state: "warning",
@@ -57,11 +59,11 @@ it("what cannot be read is named with its reason, its cure and since when, and w
 
 it("a castle that is not raised misses nothing", () => {
   const everyNode = castle.nodes.map(({ name }) => name);
-  const failed: Failure = { reason: "Castle fortress is not raised", since: THEN, isNotRaised: true };
+  const failed: Failure = { reason: "Cluster fortress is not running", since: THEN, isNotRaised: true };
   for (const readings of [{ machines: { failed }, status: { failed } }, readPower("missing", ...everyNode)]) {
     const { verdict, silent, nodes } = compose(readings);
     expect(nodes.map(({ power }) => power)).toEqual(Array(5).fill("missing"));
-    expect(verdict).toEqual({ state: "unknown", text: "fortress is not raised", fix: "castle up" });
+    expect(verdict).toEqual({ state: "unknown", text: "fortress has not been created", fix: "castle up" });
     expect(silent).toEqual([]);
   }
 });
@@ -88,4 +90,36 @@ it("a machine that has just come back is not what it was before", () => {
   const powerSince = new Map([[first?.name ?? "", NOW]]);
   const { nodes } = compose({ ...readPower("stopped"), powerSince, status: { value, begun: THEN } });
   expect(nodes.map(({ stage }) => stage)).toEqual(["booting", ...Array(4).fill("running")]);
+});
+
+const WORKER = "fortress-worker-2";
+
+function readUnreachableWorker(): Pick<Readings, "health" | "apps"> {
+  const examination = healthyExamination();
+  const nodes = examination.nodes.map((one) =>
+    one.node.name === WORKER ? { node: one.node, silent: "no route to host" } : one,
+  );
+  const { checks } = judgeHealth({ ...examination, nodes });
+  return {
+    health: { value: { checks, backups: { silent: "none" }, certificates: new Map(), releases: new Map() } },
+    apps: { failed: { reason: "timed out", fix: "castle status shows which machines are on", since: THEN } },
+  };
+}
+
+it.each([
+  ["stopped", "its machine is powered off"],
+  ["missing", "its machine does not exist"],
+] as const)("all advice about a %s machine is the command that starts it", (power, message) => {
+  const document = compose({ ...readPower(power, WORKER), ...readUnreachableWorker() });
+  expect(document.findings).toEqual([{ severity: "critical", object: WORKER, message, fix: "castle up" }]);
+  expect(document.silent).toMatchObject([{ fix: "castle up" }]);
+  expect(JSON.stringify(document)).not.toContain("castle status");
+});
+
+it("suggests checking the power only if it is unknown", () => {
+  const running = compose({ ...readPower("running"), ...readUnreachableWorker() });
+  expect(JSON.stringify(running)).not.toContain("castle status");
+  expect(running.findings[0]?.message).toContain("no route to host");
+  const { findings, silent } = compose(readUnreachableWorker());
+  for (const item of [findings[0], silent[0]]) expect(item?.fix).toContain("castle status");
 });

@@ -1,7 +1,7 @@
 import type { App } from "../apps/app.ts";
 import type { Finding } from "../doctor/finding.ts";
 
-/** All that the dashboard's page shows of one castle, and `castle dashboard -o json` prints. Times are ISO 8601. */
+/** All that the dashboard's page shows of one cluster, and `castle dashboard -o json` prints. Times are ISO 8601. */
 export interface DashboardDocument {
   readonly castle: string;
   readonly verdict: DashboardVerdict;

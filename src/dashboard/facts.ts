@@ -1,6 +1,6 @@
 import { z } from "zod";
 
-/** Something that castle saw of a castle; it holds until the next fact about the same. */
+/** Something that castle saw of a cluster; it holds until the next fact about the same. */
 export const factShape = z.object({
   /** ISO 8601 */
   at: z.string(),
@@ -36,7 +36,7 @@ export function findNewFacts(known: readonly Fact[], seen: readonly Fact[]): rea
 }
 
 /**
- * The facts of two dashboards that look at the same castle, in order of time, without those that repeat what was known,
+ * The facts of two dashboards that look at the same cluster, in order of time, without those that repeat what was known,
  * and without those that ended more than a day ago.
  */
 export function mergeFacts(one: readonly Fact[], other: readonly Fact[], now: Date): readonly Fact[] {

@@ -14,7 +14,7 @@ const fileShape = z.object({
 });
 
 /**
- * What castle saw of a castle during the last day, kept in a file. The file may be missing, broken or deleted at any time,
+ * What castle saw of a cluster during the last day, kept in a file. The file may be missing, broken or deleted at any time,
  * and several dashboards may write it: each adds what it knows to what it finds there.
  */
 export class History {
@@ -79,7 +79,7 @@ export class History {
     return present === undefined;
   }
 
-  /** Where the castle has no folder yet, nothing is written; a failure costs the history, not the page. */
+  /** Where the cluster has no folder yet, nothing is written; a failure costs the history, not the page. */
   save(): Promise<void> {
     this.#saving = this.#saving.then(() => this.#write());
     return this.#saving;

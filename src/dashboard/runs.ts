@@ -2,7 +2,7 @@ import type { JournalLine } from "../journal/journal.ts";
 import type { DashboardRun, DashboardStep } from "./document.ts";
 
 interface RunContext {
-  /** Names of the castle's nodes. */
+  /** Names of the cluster's nodes. */
   readonly nodes: readonly string[];
   readonly isAlive: (run: UnfinishedRun) => boolean;
   /** The command that goes on with what was interrupted, where castle has a note of it. */

@@ -15,11 +15,11 @@ const INTERVALS: Readonly<Record<Source, number>> = {
   health: 90_000,
   boots: 300_000,
 };
-/** Milliseconds between two looks at a castle that is not healthy: somebody waits until it is. */
+/** Milliseconds between two looks at a cluster that is not healthy: somebody waits until it is. */
 const UNHEALTHY_INTERVAL_MS = 10_000;
 /** Milliseconds at least after a failure: to find out why a lab does not answer costs more than its answer. */
 const FAILED_INTERVAL_MS = 5_000;
-/** Those that are due when the castle has changed, with the milliseconds that they rest even then: all checks are heavy. */
+/** Those that are due when the cluster has changed, with the milliseconds that they rest even then: all checks are heavy. */
 const DEPENDENT: ReadonlyMap<Source, number> = new Map([
   ["status", 0],
   ["pages", 0],
@@ -52,7 +52,7 @@ export class Schedule {
     this.#looks.set(source, look);
   }
 
-  /** What depends on the castle's state is out of date, but for the source that told of the change. */
+  /** What depends on the cluster's state is out of date, but for the source that told of the change. */
   noteChange(by: Source, now: number): void {
     for (const source of DEPENDENT.keys()) {
       if (source === by) continue;

@@ -57,7 +57,7 @@ export async function serveDashboard({
     response.setHeader("Cache-Control", "no-store");
     const url = new URL(request.url ?? "/", `http://${HOST}`);
     if (request.method !== "GET" || !isOurs(request, own.port))
-      return refuse(response, 403, "This is not for you.");
+      return refuse(response, 403, "Access denied.");
     const cookie = `castle-${own.port}`;
     if (isSame(url.searchParams.get("token"), token)) {
       offerAddress();
@@ -72,11 +72,11 @@ export async function serveDashboard({
       return refuse(
         response,
         403,
-        "This address opens the dashboard once. castle dashboard prints the next one.",
+        "Each dashboard URL works only once. Use the latest URL that castle dashboard printed.",
       );
     }
     const watcher = watchers[Number(url.searchParams.get("castle") ?? 0)];
-    if (watcher === undefined) return refuse(response, 404, "There is no such castle.");
+    if (watcher === undefined) return refuse(response, 404, "Cluster not found.");
     if (url.pathname === "/events") {
       streams.add(response);
       response.on("close", () => streams.delete(response));
@@ -86,7 +86,7 @@ export async function serveDashboard({
       url.pathname === "/picture"
         ? watcher.picture(url.searchParams.get("site") ?? "")
         : files.get(url.pathname === "/" ? "/index.html" : url.pathname);
-    if (file === undefined) return refuse(response, 404, "There is no such page.");
+    if (file === undefined) return refuse(response, 404, "Page not found.");
     response.writeHead(200, { "Content-Type": file.type });
     response.end(file.content);
     return undefined;

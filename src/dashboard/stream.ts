@@ -5,7 +5,7 @@ import type { DashboardWatcher } from "./watcher.ts";
 /** Milliseconds after which an idle connection says that it lives; dashboard/connection.ts counts on it. */
 const HEARTBEAT_MS = 15_000;
 
-/** Sends a castle's whole document first and then the fields of it that change, for as long as the browser listens. */
+/** Sends a cluster's whole document first and then the fields of it that change, for as long as the browser listens. */
 export function streamDocument(
   response: ServerResponse,
   watcher: DashboardWatcher,

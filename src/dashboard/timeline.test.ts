@@ -39,7 +39,7 @@ it("tells what changed, what lasted and how long, and not how it was at first", 
       at: at("11:01:00"),
       kind: "leader",
       object: "c-cp-2",
-      text: "leads etcd, before it c-cp-1",
+      text: "became the etcd leader (previously c-cp-1)",
       state: "info",
     },
     {

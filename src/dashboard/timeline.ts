@@ -21,8 +21,8 @@ const RUN_STATES = { done: "good", failed: "bad", killed: "warning", running: "w
 const RUN_TEXTS = {
   done: "done",
   failed: "failed",
-  killed: "ended in the middle",
-  running: "at work",
+  killed: "interrupted",
+  running: "running",
 } as const;
 const RELEASES = new Set(["publish", "rollback"]);
 
@@ -110,13 +110,13 @@ function describeFact({ kind, object, value, text = "" }: Fact, before: Fact | u
       return {
         kind,
         object: value,
-        text: `${kind === "leader" ? "leads etcd" : "holds the VIP"}, before it ${before.value}`,
+        text: `${kind === "leader" ? "became the etcd leader" : "took over the VIP"} (previously ${before.value})`,
         state: "info",
         lasts: false,
       };
     case "api":
       if (value === "answers") return undefined;
-      return { kind: "finding", object: API_OBJECT, text: "does not answer", state: "bad", lasts: true };
+      return { kind: "finding", object: API_OBJECT, text: "not responding", state: "bad", lasts: true };
     case "power":
       if (value === "running" || (before === undefined && value === "missing")) return undefined;
       if (value === "missing") {
@@ -130,7 +130,7 @@ function describeFact({ kind, object, value, text = "" }: Fact, before: Fact | u
       return {
         kind: "release",
         object,
-        text: `${value}, before it ${before.value}`,
+        text: `${value} (previously ${before.value})`,
         state: "good",
         lasts: false,
       };

@@ -53,16 +53,16 @@ it("an API that is silent is told with what still runs, and since when", () => {
   };
   expect(judge({ status: { value: { ...status, kubernetes: undefined } } }, [silent])).toMatchObject({
     state: "critical",
-    text: "The Kubernetes API does not answer",
+    text: "The Kubernetes API is not responding",
     since: SINCE,
-    consequence: `Talos runs on ${fortress.nodes.length} of ${fortress.nodes.length} nodes`,
+    consequence: `Talos is running on ${fortress.nodes.length} of ${fortress.nodes.length} nodes`,
   });
 });
 
 it("credentials that have expired are named with their cure", () => {
   const value = readStatus({ talos: "a certificate has expired, or a clock is wrong" });
   expect(judge({ status: { value } })).toMatchObject({
-    text: "The nodes do not let castle in: a certificate has expired, or a clock is wrong",
+    text: "Cannot authenticate to the nodes: a certificate has expired, or a clock is wrong",
     fix: expect.stringContaining("castle up"),
   });
 });
@@ -72,7 +72,7 @@ it("a silent hypervisor is no silent castle, and the last healthy state is none 
   const value = readStatus();
   expect(judge({ machines: { failed }, status: { value } })).toMatchObject({
     state: "warning",
-    text: "The nodes answer, but the hypervisor does not",
+    text: "The nodes respond, but the hypervisor does not",
     since: SINCE,
   });
   expect(judge({ machines: { ...machines, failed }, status: { value, failed } })).toMatchObject({

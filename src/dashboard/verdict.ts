@@ -14,9 +14,10 @@ export function judge(castle: Castle, known: Known, readings: Readings): Dashboa
   const { name } = castle;
   const run = findRunning(readings.runs.value);
   if (run !== undefined) {
-    return { state: "working", text: `castle ${run.verb} is at work`, since: run.started };
+    return { state: "working", text: `castle ${run.verb} is running`, since: run.started };
   }
-  if (isNotRaised(readings)) return { state: "unknown", text: `${name} is not raised`, fix: "castle up" };
+  if (isNotRaised(readings))
+    return { state: "unknown", text: `${name} has not been created`, fix: "castle up" };
   const off = known.nodes.filter(({ power }) => power === "stopped" || power === "missing");
   if (off.length > 0) return judgeLoss(castle, off);
   return judgeSilence(known, readings) ?? judgeFindings(known.findings) ?? judgeStatus(name, known, readings);
@@ -41,7 +42,7 @@ function judgeSilence(
   if (nodes.every(({ stage }) => stage.includes("expired"))) {
     return {
       state: "warning",
-      text: `The nodes do not let castle in: ${nodes[0]?.stage}`,
+      text: `Cannot authenticate to the nodes: ${nodes[0]?.stage}`,
       fix: "castle talosctl -- time shows the nodes' clocks; castle up writes a fresh talosconfig",
     };
   }
@@ -50,15 +51,15 @@ function judgeSilence(
     const running = nodes.filter(({ stage }) => stage === "running").length;
     return {
       state: "critical",
-      text: "The Kubernetes API does not answer",
+      text: "The Kubernetes API is not responding",
       ...(event === undefined ? {} : { since: event.at }),
-      consequence: `Talos runs on ${running} of ${nodes.length} nodes`,
+      consequence: `Talos is running on ${running} of ${nodes.length} nodes`,
       fix: "castle doctor",
     };
   }
   if (machines.failed === undefined) return undefined;
   const since = machines.failed.since.toISOString();
-  return { state: "warning", text: "The nodes answer, but the hypervisor does not", since };
+  return { state: "warning", text: "The nodes respond, but the hypervisor does not", since };
 }
 
 function describeFailure({ reason, fix }: Failure): DashboardVerdict {
@@ -74,13 +75,13 @@ function judgeFindings(findings: readonly Finding[]): DashboardVerdict | undefin
 
 function judgeStatus(name: string, { nodes }: Known, { status, health }: Readings): DashboardVerdict {
   if (status.value === undefined || status.isOutdated === true) {
-    return { state: "unknown", text: `Looking at ${name}` };
+    return { state: "unknown", text: `Checking ${name}` };
   }
   if (status.value.healthy && (health.value === undefined || health.isOutdated === true)) {
     return {
       state: "healthy",
       text: `${name} is up`,
-      consequence: "the checks of castle health have not ended",
+      consequence: "health checks are still running",
     };
   }
   if (status.value.healthy) return { state: "healthy", text: `${name} is healthy` };
@@ -89,8 +90,8 @@ function judgeStatus(name: string, { nodes }: Known, { status, health }: Reading
     state: "warning",
     text:
       late === undefined
-        ? `${name} is not as its spec says`
-        : `${late.name} is ${late.stage}, Kubernetes calls it ${late.kubernetes}`,
+        ? `${name} does not match its configuration`
+        : `${late.name} is not ready (Talos: ${late.stage === "silent" ? "not responding" : late.stage}, Kubernetes: ${late.kubernetes})`,
   };
 }
 
@@ -108,20 +109,20 @@ function judgeLoss(castle: Castle, off: readonly DashboardNode[]): DashboardVerd
   if (lost === 0) {
     return { state: "warning", text: `${names} ${verb} off`, ...since, fix: "castle up" };
   }
-  const votes = `${planes - lost} of ${planes} votes`;
+  const votes = `${planes - lost} of ${planes} control planes running`;
   if (spare < 0) {
     return {
       state: "critical",
       text: `${votes}: ${names} ${verb} off`,
       ...since,
-      consequence: "nothing in Kubernetes can be changed",
+      consequence: "etcd has lost quorum, so Kubernetes cannot accept changes",
       fix: "castle up",
     };
   }
   const consequence =
     spare === 0
-      ? "one more loss stops the Kubernetes API"
-      : `${spare} more may be lost before the Kubernetes API stops`;
+      ? "one more failure will stop the Kubernetes API"
+      : `the Kubernetes API can tolerate losing ${spare} more`;
   return {
     state: spare === 0 ? "critical" : "warning",
     text: `${votes}: ${names} ${verb} off`,

@@ -30,7 +30,7 @@ interface WatcherOptions {
   readonly file?: string;
 }
 
-/** Looks at a castle for as long as somebody wants to know. */
+/** Looks at a cluster for as long as somebody wants to know. */
 export class DashboardWatcher {
   readonly #options: WatcherOptions;
   readonly #listeners = new Set<(document: DashboardDocument) => void>();
@@ -48,7 +48,7 @@ export class DashboardWatcher {
     this.#chronicle = new Chronicle(options.history, options.now);
   }
 
-  /** The castle's. */
+  /** The cluster's. */
   get name(): string {
     return this.#castle.name;
   }

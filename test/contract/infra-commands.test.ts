@@ -66,7 +66,7 @@ it("plan shows old and new values, restarts, and the devices that are not castle
     `  ~ machine ${node}: onboot 0 → 1, without a restart`,
     `  ~ machine ${node}: cores 3 → 2, with a restart`,
   ]);
-  expect(stdout.match(/\w+(?= \(.*\) is not castle's)/g)).toEqual([
+  expect(stdout.match(/\w+(?= \(.*\) is not managed by castle)/g)).toEqual([
     "hostpci0",
     "scsi1",
     "scsi3",

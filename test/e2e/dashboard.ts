@@ -119,7 +119,7 @@ export function testDashboardOnFaults(getCastle: () => CastleCommand): void {
     for (const { name } of await nodesOf(castle)) await castle.run("lab", "power", "cut", name);
     await waitForVerdict(page, "bad", "All 5 machines are off");
     const up = castle.run("up");
-    await waitForVerdict(page, "working", "castle up is at work");
+    await waitForVerdict(page, "working", "castle up is running");
     await page.locator(".lanes .steps li").first().waitFor();
     await up;
     await page.locator(".receipt", { hasText: /Done .* ago, in \d+/ }).waitFor();

@@ -176,7 +176,7 @@ describe.skipIf(!canRunLab)("a pool", () => {
     expect(metadata.uid).not.toBe(uid);
     expect(metadata.labels).toMatchObject({ "node-role.kubernetes.io/sql": "" });
     expect(await listTaints("cellar")).toContain("reserved=sql");
-    expect(await castle.run("plan")).toContain("matches its spec");
+    expect(await castle.run("plan")).toContain("matches its configuration");
   });
 
   it("shrinks, and no other node has restarted", async () => {
@@ -197,7 +197,7 @@ describe.skipIf(!canRunLab)("a pool", () => {
     });
     await castle.run("scale", "--prune", "--yes");
     expect(await listNodes()).toBe("t-pools-cp-1");
-    expect(await castle.run("plan")).toContain("matches its spec");
+    expect(await castle.run("plan")).toContain("matches its configuration");
     expect(await bootsOf(castle, planes)).toEqual(planeBoots);
   });
 });

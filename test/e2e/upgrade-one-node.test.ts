@@ -88,7 +88,7 @@ describe.skipIf(!canRunLab)("the upgrade of one node", () => {
   });
 
   it("overrides that budget on request, and adds the guest agent after its device", async () => {
-    expect(await readPlan()).toContain(`${NODE} first gets the guest agent's device`);
+    expect(await readPlan()).toContain(`${NODE} first gets the guest agent device`);
     const output = await castle.run("upgrade", "--no-prove", "--ignore-budgets=default/db-primary");
     expect(output).toContain("despite PodDisruptionBudget default/db-primary");
     expect(await askNode("services")).toMatch(/ext-qemu-guest-agent\s+Running/);
@@ -101,7 +101,7 @@ describe.skipIf(!canRunLab)("the upgrade of one node", () => {
     await expect
       .poll(async () => (await castle.try("health")).stdout, EVENTUALLY)
       .toMatch(/booting and waits for service ext-qemu-guest-agent .*virtio-ports/);
-    await expect.poll(readPlan, EVENTUALLY).toContain(`${NODE} loses the guest agent's device`);
+    await expect.poll(readPlan, EVENTUALLY).toContain(`The guest agent device is removed from ${NODE}`);
     await castle.run("upgrade", "--no-prove");
     expect(await askNode("services")).not.toContain("qemu-guest-agent");
     expect(await askNode("list", "/dev")).not.toContain("virtio-ports");

@@ -62,7 +62,7 @@ describe.skipIf(!canRunLab)("kill -9 at every journal step, from the releases be
     expect(kills.length).toBeGreaterThanOrEqual(MIN_STEP_EVENTS);
     await allVote(VOTERS, "after upgrade");
     expect(await castle.try("upgrade", "--dry-run")).toMatchObject({ exitCode: 0 });
-    expect(await castle.run("plan")).toContain("matches its spec");
+    expect(await castle.run("plan")).toContain("matches its configuration");
   }, 7_200_000);
 });
 

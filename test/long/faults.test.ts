@@ -89,7 +89,7 @@ describe.skipIf(!canRunLab)("a castle and its faults", () => {
     for (const command of ["status", "kubeconfig"]) {
       expect(await fault(4, command)).toMatchObject({
         code: "lab/not-running",
-        message: expect.stringMatching(new RegExp(`Castle ${NAME} .*lab ${NAME} has no daemon`)),
+        message: expect.stringMatching(new RegExp(`Cluster ${NAME} .*lab ${NAME} has no daemon`)),
         hint: expect.stringContaining(`castle lab up ${NAME}`),
       });
     }

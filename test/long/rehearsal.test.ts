@@ -184,6 +184,6 @@ describe.skipIf(!canRunLab)("the rehearsal of a castle with a blog", () => {
     expect(await systemsOf(castle)).toEqual(
       Array(2).fill(`Talos (${versions.talos}), ${versions.kubernetes}`),
     );
-    expect(await castle.run("plan")).toContain("matches its spec");
+    expect(await castle.run("plan")).toContain("matches its configuration");
   });
 });

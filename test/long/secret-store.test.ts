@@ -147,7 +147,7 @@ async function serve(castle: CastleCommand, port: number) {
   let url = "";
   let project = "";
   for await (const line of createInterface({ input: process.stdout })) {
-    url = /answers at (\S+)/.exec(line)?.[1] ?? url;
+    url = /is listening at (\S+)/.exec(line)?.[1] ?? url;
     project = /project: ([^,\s]+)/.exec(line)?.[1] ?? project;
     if (line.startsWith("credentials:")) break;
   }

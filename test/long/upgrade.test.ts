@@ -92,7 +92,7 @@ describe.skipIf(!canRunLab)("a castle with the oldest Talos and Kubernetes", () 
     expect(pods.slice(0, 1)).toEqual(kept);
     // One more for each drain of its worker.
     expect(new Set(pods).size).toBe(talosReleases.length);
-    expect(await castle.run("plan")).toContain("matches its spec");
+    expect(await castle.run("plan")).toContain("matches its configuration");
     expect((await blog.publish()).digest).toBe(release.digest);
   });
 });

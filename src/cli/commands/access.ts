@@ -5,7 +5,7 @@ const parameters = {
   flags: {
     ...fileFlag,
     ...outputFlag,
-    lan: switchFlag("Use the addresses of the castle's own network"),
+    lan: switchFlag("Use the addresses on the cluster's own network"),
   },
   aliases,
 } as const;

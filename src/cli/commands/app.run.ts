@@ -78,7 +78,7 @@ async function readSource(
       message:
         image !== undefined && chart === undefined
           ? "--values needs --chart"
-          : "Give either --image or --chart",
+          : "Specify either --image or --chart",
       hint: "castle app add --help",
     });
   }
@@ -116,17 +116,15 @@ function formatAdded(
   const lines =
     url === undefined
       ? [
-          `${name} is ready after ${time}. It has no web Service to publish, so it got no Ingress`,
+          `${name} is ready after ${time}. It has no web Service to publish, so it has no Ingress`,
           ...services.map((service) => `  In the cluster: ${service}`),
         ]
       : [
-          `${name} answers at ${url} after ${time}`,
-          isLab
-            ? `  In your browser: ${localUrl}`
-            : `  Its DNS record has to lead to ${ingressAddress(castle)}`,
+          `${name} is available at ${url} after ${time}`,
+          isLab ? `  In your browser: ${localUrl}` : `  Point its DNS record to ${ingressAddress(castle)}`,
         ];
   const clone = isLab ? "; to clone it: castle lab manifests FOLDER" : "";
-  return [...lines, `  Its manifests: ${folder} in the GitOps repository${clone}`].join("\n");
+  return [...lines, `  Manifests: ${folder} in the GitOps repository${clone}`].join("\n");
 }
 
 export const remove = createCommand(async (context, flags: ChangeFlags, name: string) => {
@@ -143,14 +141,14 @@ export const remove = createCommand(async (context, flags: ChangeFlags, name: st
     );
     if (listStorageNodes(castle).length > 0 && removed.volumes.some(({ kept }) => kept))
       volumes.push(
-        "\n  Data on the data disks comes back with the application. To delete it: castle volumes delete NAME",
+        "\n  Data on the data disks is reused if you add the application again. To delete it: castle volumes delete NAME",
       );
     return {
       kind: "AppRemoved",
       data: { castle: castle.name, name, folder, dryRun, ...removed, milliseconds },
       text: dryRun
         ? `This would ${describeRemoval(folder, removed)}`
-        : `${name} is removed after ${formatElapsed(milliseconds)}${volumes.join("")}`,
+        : `${name} was removed in ${formatElapsed(milliseconds)}${volumes.join("")}`,
     } as const;
   });
 });

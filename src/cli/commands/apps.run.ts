@@ -14,7 +14,7 @@ export const showApps = createCommand(async (context, { file }: FileFlags & Outp
     data: { castle: name, apps },
     text:
       apps.length === 0
-        ? `Flux runs nothing in ${name}. It needs gitops in the spec, then: castle up`
+        ? `Flux is not running anything in ${name}. Add gitops to castle.yaml, then run castle up`
         : formatApps(apps),
     exit: apps.some(isBroken) ? 3 : 0,
   };

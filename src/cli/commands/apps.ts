@@ -15,7 +15,7 @@ import {
 
 export const appsCommand = buildCommand({
   docs: {
-    brief: "List everything that Flux runs, with version, state and address",
+    brief: "List applications with their version, state and address",
     fullDescription:
       "Lists the Kustomizations and HelmReleases of all namespaces: your applications, then the platform. Exit code 3 if one has failed or its workloads are not ready.",
   },
@@ -30,7 +30,7 @@ function textFlag(placeholder: string, brief: string) {
 function parsePort(text: string): number {
   const port = parseWholeNumber(text);
   if (port >= 1 && port <= 65_535) return port;
-  throw new Error("a port is a number from 1 to 65535");
+  throw new Error("the port must be a number from 1 to 65535");
 }
 
 const changeFlags = {
@@ -38,7 +38,7 @@ const changeFlags = {
   ...outputFlag,
   ...yesFlag,
   ...dryRunFlag,
-  timeout: { ...timeoutFlag.timeout, brief: "Timeout of a single wait" },
+  timeout: { ...timeoutFlag.timeout, brief: "Timeout for each wait" },
 } as const;
 const name = {
   parse: String,
@@ -48,9 +48,9 @@ const name = {
 
 const addCommand = buildCommand({
   docs: {
-    brief: "Deploy an image or a Helm chart, and wait until it answers over HTTPS",
+    brief: "Deploy an image or a Helm chart, and wait until it serves HTTPS",
     fullDescription:
-      "Commits plain manifests to PATH/apps/NAME in the GitOps repository, for the namespace NAME. They are yours to edit, and an edited file is never overwritten. An application without a web port is done when it is ready. Run the command again to continue after an interruption.",
+      "Commits plain manifests to PATH/apps/NAME in the GitOps repository, for the namespace NAME. You can edit them: castle never overwrites an edited file. If the application has no web port, castle only waits until it is ready. Run the command again to continue after an interruption.",
   },
   parameters: {
     flags: {
@@ -71,10 +71,10 @@ const addCommand = buildCommand({
         parse: parsePort,
       },
       volume: {
-        ...textFlag("PATH:SIZE", "Keep this folder of the container on a volume, such as /data:10GiB"),
+        ...textFlag("PATH:SIZE", "Store this folder of the container on a volume, such as /data:10GiB"),
         variadic: true,
       },
-      values: textFlag("FILE", "The chart's values"),
+      values: textFlag("FILE", "Values file for the chart"),
       allowPlainSecrets: switchFlag("Commit values that look like passwords"),
       ...insecureRegistryFlag,
       ...changeFlags,
@@ -89,7 +89,7 @@ const removeCommand = buildCommand({
   docs: {
     brief: "Remove an application with its namespace and claims",
     fullDescription:
-      "Names the volumes and asks first. Then removes PATH/apps/NAME from the GitOps repository, and waits until Helm has uninstalled its releases and its namespace is gone. Data on the data disks stays.",
+      "Lists the application's volumes and asks for confirmation. Then removes PATH/apps/NAME from the GitOps repository, and waits until Helm has uninstalled its releases and its namespace is gone. Data on the data disks is kept.",
   },
   parameters: {
     flags: changeFlags,
@@ -100,6 +100,6 @@ const removeCommand = buildCommand({
 });
 
 export const appRoutes = buildRouteMap<string, CommandLine>({
-  docs: { brief: "Add and remove your own applications" },
+  docs: { brief: "Deploy or remove an application (an image or a Helm chart)" },
   routes: { add: addCommand, remove: removeCommand },
 });

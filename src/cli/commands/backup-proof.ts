@@ -24,7 +24,7 @@ export function isProved({ difference, served, volumes }: Proof): boolean {
 }
 
 /**
- * Restores a backup into a throwaway castle, in a lab on this machine beside the running castle. A backup that comes back
+ * Restores a backup into a throwaway cluster, in a lab on this machine beside the running cluster. A backup that comes back
  * whole is marked as proved.
  */
 export async function proveInThrowawayLab(
@@ -90,14 +90,16 @@ const MAX_SHOWN_DIFFERENCES = 20;
 export function formatProof({ difference, served, volumes }: Proof, proved: boolean): readonly string[] {
   if (proved) {
     return [
-      `Proved: restored into a castle of its own, ${difference.same} of ${difference.same} objects came back byte for byte, and its API serves all ${served.kinds} kinds`,
-      ...(volumes?.same ?? []).map((claim) => `Proved: the files of volume ${claim} came back byte for byte`),
+      `Verified: ${difference.same} of ${difference.same} objects were restored byte for byte into a temporary cluster, and its API serves all ${served.kinds} kinds`,
+      ...(volumes?.same ?? []).map(
+        (claim) => `Verified: the files of volume ${claim} were restored byte for byte`,
+      ),
     ];
   }
   const lines = [
     ...(volumes?.failed ?? []).map(({ claim, reason }) => `  ✗ volume ${claim}: ${reason}`),
-    ...difference.missing.map((key) => `  - ${key} did not come back`),
-    ...difference.changed.map((key) => `  ~ ${key} came back with different content`),
+    ...difference.missing.map((key) => `  - ${key} was not restored`),
+    ...difference.changed.map((key) => `  ~ ${key} was restored with different content`),
     ...difference.added.map((key) => `  + ${key} is not in the backup`),
     ...served.refused.map((kind) => `  ✗ the API does not list ${kind}`),
     ...served.unseen.map((key) => `  ✗ the API does not show ${key}`),
@@ -106,5 +108,9 @@ export function formatProof({ difference, served, volumes }: Proof, proved: bool
     lines.length > MAX_SHOWN_DIFFERENCES
       ? [`  and ${lines.length - MAX_SHOWN_DIFFERENCES} more: -o json`]
       : [];
-  return ["Not proved; the restored castle differs:", ...lines.slice(0, MAX_SHOWN_DIFFERENCES), ...more];
+  return [
+    "Verification failed. The restored cluster differs:",
+    ...lines.slice(0, MAX_SHOWN_DIFFERENCES),
+    ...more,
+  ];
 }

@@ -50,7 +50,7 @@ export const backupCastle = createCommand(async (context, flags: BackupFlags) =>
   const { name, taken, bytes, objects, removed, volumes } = await createBackup(run);
   const held = volumes === undefined ? "" : `, and ${summarizeVolumes(volumes)}`;
   const summary = [
-    `Backup ${name} of castle ${castle.name}: ${objects} objects, ${formatBytes(bytes)}${held}, in ${storage.description}`,
+    `Backup ${name} of cluster ${castle.name}: ${objects} objects, ${formatBytes(bytes)}${held}, in ${storage.description}`,
     ...listOmitted(volumes),
   ].join("\n");
   const data = {
@@ -65,7 +65,7 @@ export const backupCastle = createCommand(async (context, flags: BackupFlags) =>
     ...(volumes === undefined ? {} : { volumes }),
   };
   if (volumes !== undefined && volumes.missing.length > 0) {
-    const next = `The backup is incomplete${flags.prove ? " and was not proved" : ""}. Fix the cause, then run the command again`;
+    const next = `The backup is incomplete${flags.prove ? " and was not verified" : ""}. Fix the cause, then run the command again`;
     return { kind: "CastleBackup", data, text: `${summary}\n${next}`, exit: 3 };
   }
   if (!flags.prove) return { kind: "CastleBackup", data, text: `${summary}\nNext: castle backup --prove` };
@@ -83,9 +83,9 @@ function listOmitted(volumes: BackupVolumes | undefined): readonly string[] {
   if (volumes === undefined) return [];
   return [
     ...volumes.foreign.map(
-      ({ claim, storageClass }) => `  - does not hold ${claim} (storage class ${storageClass || "none"})`,
+      ({ claim, storageClass }) => `  - does not include ${claim} (storage class ${storageClass || "none"})`,
     ),
-    ...volumes.missing.map((missing) => `  ✗ lacks ${describeMissing(missing)}`),
+    ...volumes.missing.map((missing) => `  ✗ missing ${describeMissing(missing)}`),
   ];
 }
 
@@ -107,7 +107,7 @@ async function previewBackup(
     text: [
       `castle backup would write ${name} to ${storage.description}`,
       ...listStorageNodes(castle).map(
-        (node) => `  + the volumes on ${node.name} would go into ${castle.name}.volumes`,
+        (node) => `  + the volumes on ${node.name} would be written to ${castle.name}.volumes`,
       ),
       ...removed.map((old) => `  - ${old} would be deleted`),
     ].join("\n"),
@@ -130,7 +130,7 @@ export const listBackups = createCommand(async (context, { file, from }: Backups
     name,
     taken.toISOString(),
     formatBytes(bytes),
-    proof?.at ?? "not proved",
+    proof?.at ?? "not verified",
     ...(hasVolumes ? [volumes === undefined ? "none" : summarizeVolumes(volumes)] : []),
   ]);
   return {
@@ -148,7 +148,7 @@ export const listBackups = createCommand(async (context, { file, from }: Backups
     },
     text:
       rows.length === 0
-        ? `${storage.description} holds no backup of castle ${castle}`
+        ? `${storage.description} has no backup of cluster ${castle}`
         : [storage.description, formatTable([header, ...rows])].join("\n"),
   };
 });

@@ -22,14 +22,14 @@ function countFlag(brief: string) {
 function parsePositive(text: string): number {
   const number = parseWholeNumber(text);
   if (number >= 1) return number;
-  throw new Error(`${text} would keep no backup`);
+  throw new Error(`${text} would not keep any backups`);
 }
 
 export const backupCommand = buildCommand({
   docs: {
-    brief: "Back up etcd, volumes, secrets and the spec, encrypted",
+    brief: "Create an encrypted backup of etcd, volumes and secrets",
     fullDescription:
-      "Reads etcd from its most advanced member, checks its hash, and writes it with the secrets, castle.yaml and all versions into one file, encrypted for this user's age identity. Volumes go into a restic repository beside it: exit code 3 if one could not be read. PLACE is a folder or s3://BUCKET/PREFIX; by default backup.to of the spec, else NAME.backups beside the spec. --keep and --keep-days delete older backups, but never the newest one or the newest proved one. --prove restores the backup into a throwaway castle in a lab on this machine and compares every object: exit code 3 if one differs.",
+      "Takes a snapshot from the most up-to-date etcd member and checks its hash. Writes it to one file, together with the secrets, castle.yaml and all versions, encrypted for your age identity. Volumes are stored in a restic repository next to that file.\n\nPLACE is a folder or s3://BUCKET/PREFIX. It defaults to backup.to in castle.yaml, or else NAME.backups next to castle.yaml. --keep and --keep-days delete older backups, but never the newest one or the newest verified one. --prove restores the backup into a temporary cluster in a lab on this machine and compares every object.\n\nExit code 3 if a volume could not be read or a restored object differs.",
   },
   parameters: {
     flags: {
@@ -38,10 +38,10 @@ export const backupCommand = buildCommand({
       ...installToolsFlag,
       ...timeoutFlag,
       to: placeFlag("Location of the backup: a folder or s3://BUCKET/PREFIX"),
-      keep: countFlag("Number of the newest backups to keep"),
+      keep: countFlag("Number of recent backups to keep"),
       keepDays: countFlag("Number of days to keep backups"),
-      prove: switchFlag("Restore the backup into a throwaway castle and compare every object"),
-      dryRun: switchFlag("Show what would be written and deleted, and change nothing"),
+      prove: switchFlag("Verify the backup by restoring it into a temporary cluster"),
+      dryRun: switchFlag("Only show what would be written and deleted"),
     },
     aliases,
   },
@@ -50,7 +50,7 @@ export const backupCommand = buildCommand({
 
 export const backupsCommand = buildCommand({
   docs: {
-    brief: "List the castle's backups, newest first, with those that were proved",
+    brief: "List backups, newest first, and show which are verified",
     fullDescription:
       "Lists the backups by their file names, so no key is needed. PLACE is a folder or s3://BUCKET/PREFIX.",
   },
@@ -58,7 +58,7 @@ export const backupsCommand = buildCommand({
     flags: {
       ...fileFlag,
       ...outputFlag,
-      from: placeFlag("Location of the backups (default: backup.to of the spec)"),
+      from: placeFlag("Location of the backups (default: backup.to in castle.yaml)"),
     },
     aliases,
   },

@@ -22,7 +22,7 @@ export const listCertificates = createCommand(async (context, { file }: FileFlag
     data: { castle: castle.name, certificates, own },
     text:
       certificates.length + own.length === 0
-        ? `Castle ${castle.name} has no certificates: its spec has no ingress.tls or no sites, and nothing in the cluster asks for one`
+        ? `Cluster ${castle.name} has no certificates: castle.yaml has no ingress.tls or no sites, and nothing in the cluster requests one`
         : formatTable([
             ["HOST", "STATE", "ISSUER", "DAYS LEFT", ""],
             ...certificates.map((one) => toRow(one.host, one)),

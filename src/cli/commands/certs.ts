@@ -3,9 +3,9 @@ import { aliases, fileFlag, outputFlag } from "../flags.ts";
 
 export const certsCommand = buildCommand({
   docs: {
-    brief: "Show all certificates: issuer, state, days left",
+    brief: "List certificates with their issuer, state and expiry",
     fullDescription:
-      "Those of the sites, and those that your own workloads have asked cert-manager for. A certificate is pending, valid or failed: a pending one shows what its order waits for, a failed one the authority's error. Exit code 3 if one failed.",
+      "Lists the certificates of the sites and those that your workloads requested from cert-manager. A certificate is pending, valid or failed. A pending certificate shows what its order is waiting for, and a failed one shows the certificate authority's error. Exit code 3 if any has failed.",
   },
   parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
   loader: async () => (await import("./certs.run.ts")).listCertificates,

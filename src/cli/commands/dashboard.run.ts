@@ -63,14 +63,14 @@ async function serveUntilInterrupted(
     (cause: NodeJS.ErrnoException) => {
       if (cause.code !== "EADDRINUSE") throw cause;
       throw new CastleError("command/usage", {
-        message: `Port ${port} is taken, perhaps by another dashboard`,
-        hint: "castle dashboard without --port takes a free one",
+        message: `Port ${port} is already in use, possibly by another dashboard`,
+        hint: "omit --port to use a free port",
         cause,
       });
     },
   );
   process.stderr.write(
-    "Until Ctrl-C. An address opens the page once; for another browser the next one is printed.\n",
+    "Press Ctrl-C to stop. Each URL works once; after you use it, a new one is printed.\n",
   );
   // The browser takes a moment to open, and then finds the first answers.
   void watchers[0]?.prepare(signal);
@@ -84,7 +84,7 @@ async function loadCastles(context: Context, paths: readonly string[]): Promise<
   return Promise.all(files.flat().map((file) => loadCastle(context, file)));
 }
 
-/** A file is taken as it is; in a folder, and in the folders there, all that names a castle is a spec. */
+/** A file is taken as it is; in a folder, and in the folders there, all that names a cluster is a spec. */
 async function findSpecs(path: string): Promise<readonly string[]> {
   const isFolder = await stat(path).then((found) => found.isDirectory(), ignoreFailure);
   if (isFolder !== true) return [path];
@@ -95,8 +95,8 @@ async function findSpecs(path: string): Promise<readonly string[]> {
   const specs = files.filter((_, index) => /^castle:/m.test(texts[index] ?? ""));
   if (specs.length > 0) return specs;
   throw new CastleError("command/usage", {
-    message: `${path} holds no spec of a castle, nor do the folders in it`,
-    hint: "castle init writes one; castle dashboard FILE … shows several",
+    message: `No cluster configuration found in ${path} or its subfolders`,
+    hint: "castle init creates one; castle dashboard FILE … shows several clusters",
   });
 }
 

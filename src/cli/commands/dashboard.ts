@@ -3,9 +3,9 @@ import { aliases, fileFlag, outputFlag, parseWholeNumber } from "../flags.ts";
 
 export const dashboardCommand = buildCommand({
   docs: {
-    brief: "Show castles in the browser, live, also when their clusters do not answer",
+    brief: "Open a live dashboard in the browser",
     fullDescription:
-      "Serves a page on this machine's loopback until Ctrl-C, and opens it. It reads the hypervisor, every node's own API, etcd, Kubernetes, Git and castle's journal, needs nothing in the cluster, and changes nothing. The printed address opens it once; another one is printed then. Several specs, or a folder of them, are shown on one page. With -o json it prints what the page would show.",
+      "Serves a read-only dashboard on 127.0.0.1 and opens it. Press Ctrl-C to stop. It queries the hypervisor, each node's Talos API, etcd, Kubernetes, Git and castle's journal. Nothing is installed in the cluster, so it also works while the cluster is down.\n\nEach printed URL works once; after you use it, a new one is printed. Pass several configuration files, or a folder of them, to show several clusters on one page. -o json prints the dashboard's data.",
   },
   parameters: {
     flags: {
@@ -14,7 +14,7 @@ export const dashboardCommand = buildCommand({
       port: {
         kind: "parsed",
         parse: parseWholeNumber,
-        brief: "The page's port on 127.0.0.1 (default: any that is free)",
+        brief: "Port on 127.0.0.1 (default: any free port)",
         placeholder: "PORT",
         default: "0",
       },
@@ -22,7 +22,11 @@ export const dashboardCommand = buildCommand({
     },
     positional: {
       kind: "array",
-      parameter: { parse: String, brief: "More specs, or folders with specs", placeholder: "SPEC" },
+      parameter: {
+        parse: String,
+        brief: "Additional configuration files, or folders that contain them",
+        placeholder: "SPEC",
+      },
     },
     aliases,
   },

@@ -3,9 +3,9 @@ import { aliases, fileFlag, outputFlag } from "../flags.ts";
 
 export const doctorCommand = buildCommand({
   docs: {
-    brief: "Find the causes of problems in a cluster or in folders of manifests",
+    brief: "Diagnose problems in a cluster or in a folder of manifests",
     fullDescription:
-      "Without PATH it examines the castle of the spec, or the cluster of --kubeconfig. With PATH it reads manifests, Helm values and the YAML inside Terraform files, and contacts no cluster. Every finding has an object, evidence and a fix. Exit code 3 if there are findings.",
+      "Without PATH it examines the cluster in castle.yaml, or the one in --kubeconfig. With PATH it reads manifests, Helm values and the YAML inside Terraform files, without contacting a cluster. Every finding has an object, evidence and a fix. Exit code 3 if there are findings.",
   },
   parameters: {
     flags: {
@@ -14,7 +14,7 @@ export const doctorCommand = buildCommand({
       kubeconfig: {
         kind: "parsed",
         parse: String,
-        brief: "Examine the cluster of this kubeconfig, which need not be a castle",
+        brief: "Examine the cluster in this kubeconfig, even if castle did not create it",
         placeholder: "FILE",
         optional: true,
       },

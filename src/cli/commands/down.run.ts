@@ -64,7 +64,7 @@ async function confirmDown(context: Context & CastleContext, flags: DownFlags, i
   // A missing --yes is reported before a hypervisor that does not answer. Either one ends the command.
   const { extraDisks, dataDisks } = await listing.catch(() => ({ extraDisks: [], dataDisks: [] }));
   const hasVolumes = dataDisks.length > 0;
-  const machines = `delete the machines of castle ${context.castle.name} with all data on their ${hasVolumes ? "system " : ""}disks`;
+  const machines = `delete the machines of cluster ${context.castle.name} with all data on their ${hasVolumes ? "system " : ""}disks`;
   const what = isDown ? [] : [machines];
   const [lost, claims = []] = await Promise.all([
     isDown ? [] : findLostVolumes(context),
@@ -89,7 +89,7 @@ async function formatResult(
 ): Promise<ResultOf<"CastleGone">> {
   const { castle, keptDisks, deletedDisks } = data;
   const { hypervisor } = context.castle;
-  const lines = [`Castle ${castle} is down${outcome}`];
+  const lines = [`Cluster ${castle} is down${outcome}`];
   if (deletedDisks.length > 0) lines.push(`Deleted: ${describeDisks(deletedDisks)}`);
   if (keptDisks.length > 0)
     lines.push(`Kept: ${describeDisks(keptDisks)}. To delete all volumes: castle down --delete-volumes`);

@@ -3,9 +3,9 @@ import { aliasesWithYes, fileFlag, outputFlag, switchFlag, yesFlag } from "../fl
 
 export const downCommand = buildCommand({
   docs: {
-    brief: "Delete the castle's machines",
+    brief: "Delete the cluster's machines",
     fullDescription:
-      "Deletes the castle's machines with their own disks, and nothing without the castle's tag. Extra disks that would be destroyed are named first. The secrets and the data disks with their volumes stay, so the next castle up raises the same castle. A lab without machines stops, and keeps its published and loaded images and its Git repositories. --delete-volumes also works on a castle that is down; it never deletes backups.",
+      "Deletes the cluster's machines and their disks. Machines without the cluster's tag are never touched. Extra disks that would be destroyed are listed first. The secrets and the data disks with their volumes are kept, so the next castle up recreates the same cluster.\n\nA lab with no machines left stops, and keeps its images and Git repositories. --delete-volumes also works on a cluster that is already down; it never deletes backups.",
   },
   parameters: {
     flags: {

@@ -61,7 +61,7 @@ export const listEvents = createCommand(async (context, { file, output, follow, 
   }
 });
 
-/** Undefined if the castle was never raised or its lab is not up: then only the journal has events. */
+/** Undefined if the cluster was never raised or its lab is not up: then only the journal has events. */
 async function openNodeClients(context: CastleContext): Promise<NodeClients | undefined> {
   const [infrastructure, talosconfig] = await Promise.all([
     findInfrastructure(context),
@@ -76,5 +76,7 @@ function eventLine({ at, from, text }: CastleEvent): string {
 }
 
 function silentNodesLine(silent: readonly string[]): readonly string[] {
-  return silent.length === 0 ? [] : [`! no events from ${silent.join(", ")}: no answer, or never raised`];
+  return silent.length === 0
+    ? []
+    : [`! no events from ${silent.join(", ")}: not responding, or not created yet`];
 }

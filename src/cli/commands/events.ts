@@ -3,9 +3,9 @@ import { aliases, fileFlag, outputFlag, parseWholeNumber, switchFlag } from "../
 
 export const eventsCommand = buildCommand({
   docs: {
-    brief: "Show the events of all nodes and of castle's own runs, in order of time",
+    brief: "Show events from the nodes and from castle commands",
     fullDescription:
-      "Merges the machine events of all nodes with the journals of castle's latest runs. A node keeps its events until it restarts. Nodes that do not answer are listed.",
+      "Merges the machine events of all nodes with the journals of recent castle commands, in chronological order. A node keeps its events until it restarts. Nodes that do not respond are listed.",
   },
   parameters: {
     flags: {

@@ -55,6 +55,6 @@ it("calls joining what needs time, with the age at which it becomes a ghost", ()
   const joining = changeReport(healthyReport(), {
     node: { name: "fortress-cp-2", etcd: preparingEtcd(12.4) },
   });
-  expect(text(joining)).toContain("… fortress-cp-2 is joining, 12 s (at 60 s a ghost, G1:");
+  expect(text(joining)).toContain("… fortress-cp-2 is joining, 12 s (counts as a ghost after 60 s, G1:");
   expect(text(joining)).toContain("No ghosts");
 });

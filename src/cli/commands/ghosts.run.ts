@@ -120,7 +120,7 @@ async function openReportSources(context: CastleContext): Promise<ReportSources>
     return { ...sources, newestBackup: () => findNewestBackup(context) };
   }
   throw new CastleError("lifecycle/not-raised", {
-    message: `Castle ${sources.castle.name} has no credentials in its secret store, so its nodes cannot be queried`,
+    message: `Cluster ${sources.castle.name} has no credentials in its secret store, so its nodes cannot be queried`,
     hint: "castle up",
   });
 }
@@ -132,7 +132,7 @@ function describeCures({ ghosts }: GhostScan): string {
     .flatMap(({ class: name, subject, cures: all }) =>
       all.map((cure) => `${formatCure(cure)} (${name} ${subject})`),
     );
-  return cures.length === 0 ? "continue an interrupted cure" : cures.join("; ");
+  return cures.length === 0 ? "resume an interrupted repair" : cures.join("; ");
 }
 
 type GhostData = ResultOf<"Ghosts">["data"]["ghosts"][number];
@@ -154,7 +154,7 @@ export function formatGhosts({ report, ghosts, quorum, waysOut, milliseconds }: 
   const isKnown = report.nodes.some(({ answer }) => answer === "trusted" || answer === "maintenance");
   const foreign = report.nodes.filter(({ answer }) => answer === "foreign");
   const alarms = report.nodes.flatMap(({ name, etcd }) =>
-    (etcd?.alarms ?? []).map((alarm) => `  etcd's alarm ${alarm} on ${name}: castle health`),
+    (etcd?.alarms ?? []).map((alarm) => `  etcd alarm ${alarm} on ${name}: castle health`),
   );
   return [
     ...ghosts.map(formatGhost),
@@ -163,11 +163,11 @@ export function formatGhosts({ report, ghosts, quorum, waysOut, milliseconds }: 
     `  etcd: ${formatEtcd(quorum)}`,
     ...explainVoteless({ report, ghosts }).map((sentence) => `  ${sentence}`),
     ...alarms,
-    ...(silent.length === 0 ? [] : [`  no answer: ${silent.map(({ name }) => name).join(", ")}`]),
+    ...(silent.length === 0 ? [] : [`  not responding: ${silent.map(({ name }) => name).join(", ")}`]),
     ...(isKnown || foreign.length === 0
       ? []
       : [
-          `  ${foreign.map(({ name }) => name).join(", ")}: they have the secrets of another castle: castle status`,
+          `  ${foreign.map(({ name }) => name).join(", ")}: configured with another cluster's secrets; see castle status`,
         ]),
     ...(ghosts.some(({ state, curable }) => state.kind === "ghost" && curable)
       ? ["Next: castle ghosts --cure"]
@@ -191,7 +191,7 @@ function formatGhost(ghost: AssessedGhost): string {
   const head =
     state.kind === "ghost"
       ? `✗ ${name} ${subject}: ${title}`
-      : `… ${subject} is joining, ${Math.round(state.seconds)} s (at ${state.ghostAt} s a ghost, ${name}: ${title})`;
+      : `… ${subject} is joining, ${Math.round(state.seconds)} s (counts as a ghost after ${state.ghostAt} s, ${name}: ${title})`;
   return [
     head,
     ...evidence.map(({ source, fact }) => `    ${source.padEnd(width)}  ${fact}`),
@@ -213,7 +213,7 @@ function formatQuorumLoss(ways: GhostScan["waysOut"]): readonly string[] {
 }
 
 function formatEtcd({ state, status }: Quorum): string {
-  if (status === undefined) return "no answer";
+  if (status === undefined) return "no response";
   const leader = { holds: "", leaderless: ", no leader at the moment", lost: ", lost", unknown: "" }[state];
   return `${formatQuorum(status)}${leader}`;
 }
@@ -225,7 +225,7 @@ function formatCureSummary(
 ): string {
   const done = cured.map(
     ({ ghost, milliseconds: took }) =>
-      `✓ ${ghost.class} ${ghost.subject}: cured after ${formatElapsed(took)}`,
+      `✓ ${ghost.class} ${ghost.subject}: repaired in ${formatElapsed(took)}`,
   );
   const rest = left.length + waiting.length;
   const verdict = rest === 0 ? "has no ghosts" : "still has problems";
@@ -233,6 +233,6 @@ function formatCureSummary(
     ...done,
     ...left.map(formatGhost),
     ...waiting.map((sentence) => `… ${sentence}`),
-    `Castle ${castle} ${verdict}${cured.length === 0 ? "" : ` (${formatElapsed(milliseconds)})`}`,
+    `Cluster ${castle} ${verdict}${cured.length === 0 ? "" : ` (${formatElapsed(milliseconds)})`}`,
   ].join("\n");
 }

@@ -3,16 +3,16 @@ import { aliasesWithYes, fileFlag, outputFlag, switchFlag, timeoutFlag, yesFlag 
 
 export const ghostsCommand = buildCommand({
   docs: {
-    brief: "Find members that only etcd, discovery or Kubernetes still believe in, and cure them",
+    brief: "Find and repair stale cluster members",
     fullDescription:
-      "Queries every node of the spec, etcd, discovery, Kubernetes and the hypervisor at once, and lists members that do not belong: classes G1 to G8 (docs/ghosts.md), with the evidence, the quorum before and after, and the cure. --cure applies the cures that the quorum allows; --cure --dry-run shows each step with its effect on the quorum. Exit codes: 0 no ghosts (a joining node is not one yet), 3 ghosts or a lost quorum, 1 a cure was refused, 4 etcd did not answer or has no leader at the moment.",
+      "A ghost is a stale member that etcd, discovery or Kubernetes still lists. Queries every node, etcd, discovery, Kubernetes and the hypervisor in parallel. Shows each ghost with its class (G1 to G8, see docs/ghosts.md), the evidence, the fix, and the quorum before and after the fix. --cure applies the fixes that are safe for the quorum; add --dry-run to preview them.\n\nExit codes: 0 no ghosts (a joining node does not count), 1 a fix was refused, 3 ghosts found or quorum lost, 4 etcd did not respond or has no leader.",
   },
   parameters: {
     flags: {
       ...fileFlag,
       ...outputFlag,
-      cure: switchFlag("Cure the ghosts one after the other, as far as the quorum allows"),
-      dryRun: switchFlag("With --cure: show each step and its effect on the quorum, and change nothing"),
+      cure: switchFlag("Repair the ghosts one at a time, if the quorum allows it"),
+      dryRun: switchFlag("With --cure: only show each step and its effect on the quorum"),
       ...yesFlag,
       ...timeoutFlag,
     },

@@ -29,7 +29,7 @@ export const checkHealth = createCommand(async (context, { file, output, watch }
     data: { castle, milliseconds, ...health, warnings },
     text: [
       ...health.checks.map(formatCheck),
-      `Castle ${castle} ${describeHealth(health)} (${health.checks.length} checks, ${(milliseconds / 1000).toFixed(1)} s)`,
+      `Cluster ${castle} ${describeHealth(health)} (${health.checks.length} checks, ${(milliseconds / 1000).toFixed(1)} s)`,
       ...formatWarnings(warnings),
     ].join("\n"),
     exit: health.healthy ? 0 : 3,

@@ -3,9 +3,9 @@ import { aliases, fileFlag, outputFlag, switchFlag } from "../flags.ts";
 
 export const healthCommand = buildCommand({
   docs: {
-    brief: "Check everything at once: nodes, etcd, VIP, Kubernetes, versions, certificates",
+    brief: "Run health checks on the nodes, etcd and Kubernetes",
     fullDescription:
-      "Queries all nodes of the spec and the API at once. Runs all checks of talosctl health and more. Exit code 3 if a check fails or gets no answer.",
+      "Checks the nodes, etcd, the VIP, Kubernetes, versions and certificates in parallel. Includes all checks of talosctl health. Exit code 3 if a check fails or gets no response.",
   },
   parameters: {
     flags: {

@@ -48,7 +48,7 @@ export async function readTrust(cwd: string, { ca, insecure }: InitFlags): Promi
   if (ca === undefined) return { kind: insecure ? "insecure" : "system" };
   if (insecure) {
     throw new CastleError("command/usage", {
-      message: "--ca and --insecure exclude each other",
+      message: "--ca and --insecure cannot be used together",
       hint: "keep --ca",
     });
   }
@@ -64,7 +64,7 @@ export async function readTrust(cwd: string, { ca, insecure }: InitFlags): Promi
     return { kind: "certificate", pem };
   } catch (cause) {
     throw new CastleError("command/usage", {
-      message: `cannot use the file of --ca: ${cause instanceof Error ? cause.message : String(cause)}`,
+      message: `cannot use the --ca file: ${cause instanceof Error ? cause.message : String(cause)}`,
       hint: "copy /etc/pve/pve-root-ca.pem from a Proxmox host, and pass its path",
       cause,
     });

@@ -27,7 +27,7 @@ const LISTING = [
 
 const UNKNOWN_SIZE: Warning = {
   message: "the token lacks Sys.Audit, so the nodes' memory and cores were not checked against the hosts",
-  hint: "check them in the spec, or as root on a Proxmox host: pveum role modify Castle --privs Sys.Audit --append 1",
+  hint: "check them in castle.yaml, or run as root on a Proxmox host: pveum role modify Castle --privs Sys.Audit --append 1",
 };
 
 /**
@@ -66,7 +66,7 @@ export async function draftRackSpec(context: Context, flags: InitFlags, endpoint
     const { castle } = parsed;
     assertNoFaults(await preflight(castle, { ...castle.hypervisor, ...access }, { client, signal }));
     const notes: readonly Warning[] = [
-      ...[...fit.omitted].map(([host, reason]) => ({ message: `${host} is left out: ${reason}` })),
+      ...[...fit.omitted].map(([host, reason]) => ({ message: `${host} was skipped: ${reason}` })),
       ...(inventory.hosts.some(({ cores }) => cores === Infinity) ? [UNKNOWN_SIZE] : []),
       ...warnings(castle),
     ];

@@ -105,7 +105,7 @@ test.each<[string, StubHost]>([
 ])("a host is left out: %s", async (reason, a) => {
   const { hypervisor, stderr } = await fit({ hosts: { a, b: {}, c: {} } });
   expect(hypervisor.hosts).toEqual(["b", "c"]);
-  expect(stderr).toMatch(new RegExp(`a is left out: .*${reason}`));
+  expect(stderr).toMatch(new RegExp(`a was skipped: .*${reason}`));
 });
 
 test("a storage that all hosts have is preferred, and a shared one holds all disks together", async () => {
@@ -172,8 +172,8 @@ test.each<[string, StubRack, string[]?]>([
   ["check --endpoint", { ...ONE, answers: { "access/permissions": "<html>" } }],
   ["no bridge vmbr7, found vmbr0", ONE, [...CA, "--bridge", "vmbr7"]],
   ["prefix length", ONE, [...CA, "--gateway", "192.0.2.0/24"]],
-  ["cannot use the file of --ca", ONE, ["--ca", "missing.pem"]],
-  ["exclude each other", ONE, [...CA, "--insecure"]],
+  ["cannot use the --ca file", ONE, ["--ca", "missing.pem"]],
+  ["cannot be used together", ONE, [...CA, "--insecure"]],
 ])("nothing is written, and the error says: %s", async (message, rack, flags) => {
   const { exit, text, stderr } = await init(rack, flags);
   expect(stderr).toContain(message);

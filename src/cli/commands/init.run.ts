@@ -55,7 +55,7 @@ export const writeSpec = createCommand(async (context, flags: InitFlags) => {
 
 function existsError(file: string): CastleError {
   return new CastleError("spec/exists", {
-    message: `${file} exists already and is not overwritten`,
-    hint: "castle validate checks it; -f FILE writes another",
+    message: `${file} already exists and was not overwritten`,
+    hint: "castle validate checks it; use -f FILE to write a different file",
   });
 }

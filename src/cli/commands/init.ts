@@ -5,16 +5,16 @@ const optionalText = { kind: "parsed", parse: String, optional: true } as const;
 
 export const initCommand = buildCommand({
   docs: {
-    brief: "Write a commented castle.yaml",
+    brief: "Create a castle.yaml that describes your cluster",
     fullDescription:
-      "Writes a commented castle.yaml for the lab, or with --proxmox for a rack. With --endpoint and the token in PROXMOX_VE_API_TOKEN, reads the hosts, storages and bridges, and writes a spec that fits them. Never overwrites a file.",
+      "Writes a commented castle.yaml for the local lab, or for Proxmox hosts with --proxmox. With --endpoint and the token in PROXMOX_VE_API_TOKEN, reads the hosts, storages and bridges, and writes a configuration that fits them. Never overwrites a file.",
   },
   parameters: {
     flags: {
       ...fileFlag,
       ...outputFlag,
-      name: { kind: "parsed", parse: String, brief: "The castle's name", default: "fortress" },
-      proxmox: switchFlag("For Proxmox hosts instead of the lab"),
+      name: { kind: "parsed", parse: String, brief: "The cluster's name", default: "fortress" },
+      proxmox: switchFlag("Target Proxmox hosts instead of the lab"),
       endpoint: {
         ...optionalText,
         placeholder: "URL",

@@ -8,7 +8,7 @@ import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 
-/** Writes both credential files from the store, and checks whether the castle accepts them. */
+/** Writes both credential files from the store, and checks whether the cluster accepts them. */
 export const login = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const castleContext = await loadCastle(context, file);
   const { name } = castleContext.castle;
@@ -25,11 +25,11 @@ export const login = createCommand(async (context, { file }: FileFlags & OutputF
       talosconfig: talosconfig.path,
       answers,
     },
-    text: `Logged in to castle ${name} with the credentials from ${store.description}\n  export KUBECONFIG=${kubeconfig.path}\n  export TALOSCONFIG=${talosconfig.path}`,
+    text: `Logged in to cluster ${name} with the credentials from ${store.description}\n  export KUBECONFIG=${kubeconfig.path}\n  export TALOSCONFIG=${talosconfig.path}`,
   };
 });
 
-/** A castle that is down keeps its credentials, so this is a warning and not an error. */
+/** A cluster that is down keeps its credentials, so this is a warning and not an error. */
 async function isApiReachable({ report, signal }: Context, kubeconfig: Secret): Promise<boolean> {
   const api = new KubernetesApi(kubeconfig);
   try {

@@ -5,7 +5,7 @@ export const loginCommand = buildCommand({
   docs: {
     brief: "Get kubeconfig and talosconfig from the secret store",
     fullDescription:
-      "Sets up another machine to operate the castle: it only needs the spec and the credentials of its secret store. Writes kubeconfig and talosconfig (mode 0600) beside the spec, and checks that the castle accepts them.",
+      "Sets up another machine to manage the cluster. You only need castle.yaml and the credentials for its secret store. Writes kubeconfig and talosconfig (mode 0600) next to castle.yaml, and checks that the cluster accepts them.",
   },
   parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
   loader: async () => (await import("./login.run.ts")).login,

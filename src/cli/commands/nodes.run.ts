@@ -102,7 +102,7 @@ export const shift = createCommand((context, flags: ShiftFlags) => {
     plan: planShift,
     describeLoss: ({ machines }, { name, nodes }) => {
       if (machines.length === 0) return undefined;
-      return `wipe all ${nodes.length} nodes of castle ${name} and raise it again at ${to}`;
+      return `wipe all ${nodes.length} nodes of cluster ${name} and recreate it at ${to}`;
     },
     operation: shiftCastle,
   });
@@ -112,14 +112,14 @@ export const resetNodes = createCommand(async (context, { file, yes, dryRun, tim
   const castleContext = await loadCastle(context, file);
   if (dryRun) return previewChange(castleContext, "reset", planReset);
   const { castle } = castleContext;
-  const what = `wipe all ${castle.nodes.length} nodes of castle ${castle.name}`;
+  const what = `wipe all ${castle.nodes.length} nodes of cluster ${castle.name}`;
   await confirm(context, yes, addLostVolumes(context, yes, what, await findLostVolumes(castleContext)));
   const outcomes = await changeCastle(castleContext, { verb: "reset", timeout }, (run) => reset(run));
   const nodes = Object.entries(outcomes).map(([name, outcome]) => ({ name, outcome }));
   return {
     kind: "CastleReset",
     data: { castle: castle.name, nodes },
-    text: `Castle ${castle.name} is empty: ${nodes.map(({ name, outcome }) => `${name} ${outcome}`).join(", ")}.\nNext: castle up`,
+    text: `Cluster ${castle.name} is empty: ${nodes.map(({ name, outcome }) => `${name} ${outcome}`).join(", ")}.\nNext: castle up`,
   };
 });
 
@@ -128,7 +128,7 @@ export const rebuildCastle = createCommand(async (context, flags: RebuildFlags) 
   if (flags.dryRun) return previewChange(castleContext, "rebuild", planRebuild);
   const { name, nodes } = castleContext.castle;
   const secrets = flags.newIdentity ? " with new secrets" : "";
-  const what = `wipe all ${nodes.length} nodes of castle ${name} and raise it again${secrets}`;
+  const what = `wipe all ${nodes.length} nodes of cluster ${name} and recreate it${secrets}`;
   await confirm(
     context,
     flags.yes,
@@ -141,7 +141,7 @@ export const rebuildCastle = createCommand(async (context, flags: RebuildFlags) 
   return formatUpResult(castleContext, raised);
 });
 
-/** An operation that changes which nodes a castle has, or their addresses. */
+/** An operation that changes which nodes a cluster has, or their addresses. */
 interface NodeChange<Target> {
   readonly verb: "replace" | "scale" | "shift" | "reset" | "rebuild";
   /** Finds out what to change, without changing it. */
@@ -248,12 +248,14 @@ function formatNodeChange(
     },
     text: done
       ? [
-          `Castle ${castle.name}: ${verb} done after ${formatElapsed(milliseconds.all)}, all nodes Ready.`,
+          `Cluster ${castle.name}: ${verb} finished in ${formatElapsed(milliseconds.all)}, all nodes Ready.`,
           ...dnsRecordLines(plan),
           "Next: castle status",
         ].join("\n")
       : [
-          nothing ? `castle ${verb} would change nothing` : `castle ${verb} would, on castle ${castle.name}:`,
+          nothing
+            ? `castle ${verb} would change nothing`
+            : `castle ${verb} would make these changes to cluster ${castle.name}:`,
           ...extraDisks.map((disk) => `  ! destroy the data disk ${describeExtraDisk(disk)}`),
           ...planLines(plan),
         ].join("\n"),
@@ -265,7 +267,7 @@ function formatNodeChange(
 function dnsRecordLines({ records }: Pick<NodeChangePlan, "records">): readonly string[] {
   return records.map(
     ({ host, address }) =>
-      `  ! ${host} has to resolve to ${address}: change its A record, or the forwarding rule of the router`,
+      `  ! ${host} must resolve to ${address}: change its A record, or the forwarding rule of the router`,
   );
 }
 
@@ -284,7 +286,7 @@ function planLines(plan: NodeChangePlan): readonly string[] {
       ...(verdict === "safe" ? [] : [`      ${reason}`]),
     ]),
     ...occupied.map(
-      ({ who, address, occupant }) => `  ✗ ${address}, meant for ${who}, is taken by ${occupant}`,
+      ({ who, address, occupant }) => `  ✗ ${address}, intended for ${who}, is in use by ${occupant}`,
     ),
     ...dnsRecordLines(plan),
     ...(edit.length === 0 ? [] : ["  castle.yaml:", ...edit.map((line) => `    ${line}`)]),

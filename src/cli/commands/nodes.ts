@@ -20,7 +20,7 @@ export const scaleCommand = buildCommand({
   docs: {
     brief: "Change the number of nodes",
     fullDescription:
-      "Edits castle.yaml, leaving everything else in it as it is, and applies the change. Scaling down removes the last nodes one after the other: drained, removed from etcd and Kubernetes, machine deleted. Scaling up adds control planes one learner after the other. The number of control planes must be odd. New nodes take their pool's spare names first.",
+      "Updates the node count in castle.yaml, leaving the rest of the file unchanged, and applies the change. Scaling down removes the last nodes one at a time: each is drained, removed from etcd and Kubernetes, and deleted. Scaling up adds control planes one at a time, as etcd learners. The number of control planes must be odd. New nodes use their pool's spare names first.",
   },
   parameters: {
     positional: {
@@ -77,9 +77,9 @@ export const scaleCommand = buildCommand({
 
 export const shiftCommand = buildCommand({
   docs: {
-    brief: "Move the whole castle to other addresses",
+    brief: "Move the cluster to different IP addresses",
     fullDescription:
-      "The first control plane gets the given address; the VIP, all other nodes and the load balancer's pool move by the same offset. Checks first that the new addresses are free, and lists the persistent volumes that will be lost. Then every node is wiped and raised again at its new address, with the same secrets and certificates. Everything in Git is restored.",
+      "The first control plane gets the given address; the VIP, all other nodes and the load balancer's pool move by the same offset. Checks first that the new addresses are free, and lists the persistent volumes that will be lost. Then every node is wiped and recreated at its new address, with the same secrets and certificates. Everything in Git is restored.",
   },
   parameters: {
     flags: {
@@ -105,9 +105,9 @@ export const shiftCommand = buildCommand({
 
 export const replaceCommand = buildCommand({
   docs: {
-    brief: "Replace one node, dead or alive, under its name and address",
+    brief: "Replace a node, keeping its name and address",
     fullDescription:
-      "Removes the node from etcd, if the quorum allows it, and from Kubernetes and discovery. Deletes its machine with the disk and creates a new one, which joins as a learner and then votes. A dead node need not answer; a running node is drained and leaves first. The data on its disk is lost.",
+      "Removes the node from etcd, if the quorum allows it, and from Kubernetes and discovery. Deletes its machine and disk, and creates a new one. A control plane joins etcd as a learner and is then promoted. A running node is drained first; a failed node does not need to respond. The data on its disk is lost.",
   },
   parameters: {
     positional: {
@@ -122,9 +122,9 @@ export const replaceCommand = buildCommand({
 
 export const resetCommand = buildCommand({
   docs: {
-    brief: "Wipe all nodes at once, and verify that they are empty",
+    brief: "Wipe all nodes and verify that they are empty",
     fullDescription:
-      "All nodes lose the content of their disks and return to maintenance mode. Machines and secrets stay, so the next castle up raises the same castle on empty disks. Data in etcd and on the nodes' volumes is lost.",
+      "Wipes the disks of all nodes and returns them to maintenance mode. Machines and secrets are kept, so the next castle up recreates the same cluster on empty disks. Data in etcd and on the nodes' volumes is lost.",
   },
   parameters: {
     flags: { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag, ...timeoutFlag },
@@ -135,9 +135,9 @@ export const resetCommand = buildCommand({
 
 export const rebuildCommand = buildCommand({
   docs: {
-    brief: "Reset, then up: the same castle on empty disks",
+    brief: "Wipe all nodes and recreate the cluster (reset, then up)",
     fullDescription:
-      "Wipes every node and raises the castle again with the secrets and certificates from its store. --new-identity creates new secrets and keeps the old ones in the store under another name: every existing kubeconfig and talosconfig stops working. Data in etcd and on the nodes' volumes is lost; everything in Git is restored.",
+      "Wipes every node and recreates the cluster with the secrets and certificates from its store. --new-identity creates new secrets and keeps the old ones in the store under another name: every existing kubeconfig and talosconfig stops working. Data in etcd and on the nodes' volumes is lost; everything in Git is restored.",
   },
   parameters: {
     flags: {

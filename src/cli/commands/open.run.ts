@@ -32,7 +32,7 @@ async function locateSite(context: CastleContext, site: Site) {
   const url = urls[sites.indexOf(site)];
   if (url === undefined) {
     throw new CastleError("command/usage", {
-      message: `${site.name} has no address: the spec has none for the ingress`,
+      message: `${site.name} has no address: castle.yaml does not specify an ingress address`,
       hint: "set gitops, and ingress.address or loadBalancer.pool, in castle.yaml, then: castle up",
     });
   }
@@ -46,7 +46,7 @@ async function locateApp(context: CastleContext, name: string | undefined) {
   const apps = await readLinkedApps(context).catch((cause: unknown) => {
     if (!isFailure(cause)) throw cause;
     throw new CastleError("command/usage", {
-      message: `${name === undefined ? "Which site? The spec has" : `The spec has no site ${name}, only`} ${sites.join(", ") || "none"}. The applications cannot be listed: ${cause.message}`,
+      message: `${name === undefined ? "Which site? castle.yaml has" : `castle.yaml has no site ${name}, only`} ${sites.join(", ") || "none"}. The applications cannot be listed: ${cause.message}`,
       hint: cause.hint ?? "castle status",
       cause,
     });

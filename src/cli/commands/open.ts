@@ -3,15 +3,15 @@ import { aliases, fileFlag, outputFlag, switchFlag } from "../flags.ts";
 
 export const openCommand = buildCommand({
   docs: {
-    brief: "Print the URL of a site or an application for a browser on this machine",
+    brief: "Print the URL of a site or an application",
     fullDescription:
-      "For a rack it is its own address. For a lab it is http://NAME.localhost:PORT/, which browsers resolve without /etc/hosts; castle verifies its certificate on the way.",
+      "On Proxmox, prints the regular URL. In a lab, prints http://NAME.localhost:PORT/, which browsers on this machine resolve without /etc/hosts; castle proxies the requests and verifies the certificate.",
   },
   parameters: {
     flags: {
       ...fileFlag,
       ...outputFlag,
-      browser: switchFlag("Also open it in the desktop's browser"),
+      browser: switchFlag("Also open it in the default browser"),
     },
     aliases,
     positional: {

@@ -35,7 +35,7 @@ export const listParts = createCommand(async (context, flags: ListFlags) => {
 export const verifyParts = createCommand(async (context, flags: ListFlags) => {
   const selected = await selectParts(context, flags);
   const { store } = selected;
-  const step = { id: "verify", title: "Every byte of every part read" };
+  const step = { id: "verify", title: "Part checksums verified" };
   const { parts } = await runStep(context.report, step, async () => {
     const parts = await store.status({ full: true });
     return {
@@ -78,7 +78,7 @@ export const pullOfficial = createCommand(async (context, flags: ListFlags) => {
   const parts = plan.downloads.map(({ name }) => name);
   const text =
     parts.length === 0
-      ? "All parts that can be downloaded are there"
+      ? "All downloadable parts are already present"
       : `Pulled ${parts.join(", ")}. Next: castle up`;
   return { kind: "PartsPulled", data: { parts }, text };
 });
@@ -153,7 +153,7 @@ function formatParts(
     ...(origin === undefined ? {} : { origin }),
     wanted: needed.has(name),
   }));
-  // Ingredients are only needed while other parts are built, and the platform's parts only for a castle with a platform.
+  // Ingredients are only needed while other parts are built, and the platform's parts only for a cluster with a platform.
   const rows = parts.map(({ name, version, set, state, origin, wanted, purpose }) => [
     name,
     version,

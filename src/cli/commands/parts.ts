@@ -7,11 +7,12 @@ const partsFlags = {
   file: {
     kind: "parsed",
     parse: String,
-    brief: "The spec whose parts are needed (default: castle.yaml if it exists, else what every lab needs)",
+    brief:
+      "Configuration to select parts for (default: castle.yaml if it exists, otherwise the parts every lab needs)",
     placeholder: "FILE",
     optional: true,
   },
-  all: switchFlag("The parts of every castle, with platform and monitoring"),
+  all: switchFlag("Select all parts, including platform and monitoring"),
 } as const;
 
 const archiveParameter = {
@@ -21,7 +22,7 @@ const archiveParameter = {
 
 const listCommand = buildCommand({
   docs: {
-    brief: "List the parts that a lab is made of, with their state",
+    brief: "List the parts and their state",
     fullDescription:
       "Only compares sizes and times of the stored files; castle parts verify reads every byte.",
   },
@@ -31,7 +32,7 @@ const listCommand = buildCommand({
 
 const verifyCommand = buildCommand({
   docs: {
-    brief: "Read every byte of every stored part and compare its hash",
+    brief: "Verify the checksum of every stored part",
     fullDescription: "Exit code 3 if a needed part is missing or any part is damaged.",
   },
   parameters: { flags: partsFlags, aliases },
@@ -42,15 +43,13 @@ const buildPartsCommand = buildCommand({
   docs: {
     brief: "Build the missing parts",
     fullDescription:
-      "Builds missing parts from pinned Go modules, in the order of their dependencies. Finished parts are kept, so an interrupted build continues where it was.",
+      "Builds missing parts from pinned Go modules, in the order of their dependencies. Finished parts are kept, so an interrupted build resumes where it stopped.",
   },
   parameters: {
     flags: {
       ...partsFlags,
       ...installToolsFlag,
-      keepCaches: switchFlag(
-        "Keep Go's caches for the next build (up to 12 GiB), even if disk space is short",
-      ),
+      keepCaches: switchFlag("Keep Go's caches for the next build (up to 12 GiB), even if disk space is low"),
     },
     aliases,
     positional: {
@@ -63,9 +62,9 @@ const buildPartsCommand = buildCommand({
 
 const pullCommand = buildCommand({
   docs: {
-    brief: "Download official images and release binaries instead of building them",
+    brief: "Download official images and release binaries",
     fullDescription:
-      "Downloads and verifies the missing parts that their makers publish, as castle up does. An interrupted download resumes. Honors HTTPS_PROXY and CASTLE_MIRROR. castle's own parts are left to castle up or castle parts build.",
+      "Downloads and verifies the missing parts that are published upstream, as castle up does. An interrupted download resumes. Honors HTTPS_PROXY and CASTLE_MIRROR. castle's own parts are built by castle up or castle parts build.",
   },
   parameters: { flags: partsFlags, aliases },
   loader: async () => (await import("./parts.run.ts")).pullOfficial,
@@ -73,7 +72,7 @@ const pullCommand = buildCommand({
 
 const exportCommand = buildCommand({
   docs: {
-    brief: "Write the parts into one file, for a machine that cannot build them",
+    brief: "Write the parts to an archive for another machine",
     fullDescription:
       "The file's extension sets the compression. The file works for the same castle version and processor architecture.",
   },
@@ -83,7 +82,7 @@ const exportCommand = buildCommand({
 
 const importCommand = buildCommand({
   docs: {
-    brief: "Import the parts of an exported file into the store",
+    brief: "Import parts from an archive",
     fullDescription: "Checks the hash of every part first.",
   },
   parameters: { flags: outputFlag, aliases: { o: "output" }, positional: archiveParameter },
@@ -94,7 +93,7 @@ const pruneCommand = buildCommand({
   docs: {
     brief: "Remove the parts of other castle versions from the store",
     fullDescription:
-      "Removes stored parts that this version of castle does not list, which are mostly those of earlier versions. Parts that labs on this machine use stay. Another castle version that shares the store has to build its parts again.",
+      "Removes stored parts that this version of castle does not list, which are mostly those of earlier versions. Parts in use by labs on this machine are kept. Another castle version that shares the store has to build its parts again.",
   },
   parameters: { flags: { ...outputFlag, ...yesFlag }, aliases: { o: "output", y: "yes" } },
   loader: async () => (await import("./parts.run.ts")).pruneParts,
@@ -102,7 +101,7 @@ const pruneCommand = buildCommand({
 
 export const partsRoutes = buildRouteMap<string, CommandLine>({
   docs: {
-    brief: "The parts of a lab: build, download, export, check",
+    brief: "Download, build and verify the lab's programs and images",
     fullDescription:
       "Parts are the programs and images that a lab consists of. All labs share them. They are stored by content hash in the user's cache (CASTLE_PARTS, or castle/parts under XDG_CACHE_HOME).",
   },

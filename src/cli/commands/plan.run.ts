@@ -42,7 +42,7 @@ export const showPlan = createCommand(async (context, { file, installTools }: Pl
       return formatPlan(castle, planNewCastle(castle, kept), true, unchecked);
     }
     const run = await omitMissingImages(opened);
-    const step = { id: "plan", title: "Spec compared with hypervisor and nodes" };
+    const step = { id: "plan", title: "Configuration compared with hypervisor and nodes" };
     const { plan } = await runStep(report, step, async () => {
       const plan = await planCastle(run);
       return { plan, detail: hasChanges(plan) ? "differs" : "no changes" };
@@ -90,7 +90,9 @@ function formatPlan(
       standIns,
     },
     text: [
-      differs ? `castle up would change castle ${castle.name}:` : `Castle ${castle.name} matches its spec`,
+      differs
+        ? `castle up would change cluster ${castle.name}:`
+        : `Cluster ${castle.name} matches its configuration`,
       ...(labMissing ? [`  + lab ${lab} is not up and would be created`] : []),
       ...machineLines(machines),
       ...faults.flatMap(faultLines),
@@ -100,7 +102,7 @@ function formatPlan(
       ...(backupSchedule === undefined ? [] : [`  ~ backup schedule: ${backupSchedule}`]),
       ...specWarnings.flatMap(warningLines),
       ...specNotes.map((note) => `  · ${note}`),
-      ...(standIns.length === 0 ? [] : ["", "What the lab simulates instead of a rack:"]),
+      ...(standIns.length === 0 ? [] : ["", "Simulated in the lab:"]),
       ...standIns.map((standIn) => `  · ${standIn}`),
     ].join("\n"),
     exit: differs ? 3 : 0,
@@ -132,7 +134,8 @@ function machineLines({
     ...(refusal === undefined ? [] : [`  ✗ castle up would refuse: ${refusal}`]),
     ...conflicts.map((conflict) => `  ! ${conflict}`),
     ...foreignDevices.map(
-      ({ node, key, value }) => `  · machine ${node}: ${key} (${value}) is not castle's and stays as it is`,
+      ({ node, key, value }) =>
+        `  · machine ${node}: ${key} (${value}) is not managed by castle and is left unchanged`,
     ),
   ];
 }
@@ -154,7 +157,7 @@ function nodeLines(node: NodePlan): readonly string[] {
     version === undefined
       ? []
       : [
-          `  ! ${name} needs castle upgrade: it runs ${product} ${version.running}, the spec says ${version.wanted}`,
+          `  ! ${name} needs castle upgrade: it runs ${product} ${version.running}, but castle.yaml specifies ${version.wanted}`,
         ],
   );
   const updates = (node.labelsAndTaints ?? []).map(
@@ -176,9 +179,9 @@ function nodeLines(node: NodePlan): readonly string[] {
           ...values.map((value) => `      ${describeChange({ values: [value] })}`),
         ];
       case "foreign":
-        return [`  ✗ ${name} would be refused: ${reason ?? "it belongs to another castle"}`];
+        return [`  ✗ ${name} would be rejected: ${reason ?? "it belongs to another cluster"}`];
       case "unknown":
-        return [`  ? ${name} does not answer: ${reason ?? "no reason is known"}`];
+        return [`  ? ${name} does not respond: ${reason ?? "reason unknown"}`];
       default:
         return change satisfies never;
     }

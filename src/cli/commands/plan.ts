@@ -3,9 +3,9 @@ import { aliases, fileFlag, insecureRegistryFlag, installToolsFlag, outputFlag }
 
 export const planCommand = buildCommand({
   docs: {
-    brief: "Show what castle up would change, without changing anything",
+    brief: "Show what castle up would change",
     fullDescription:
-      "Compares the spec with the hypervisor and the nodes: machines, machine configurations, Talos versions. Also lists what the lab simulates instead of a rack. Starts nothing: for a lab that is not up, everything would be created. Exit code 3 if anything differs.",
+      "Compares castle.yaml with the hypervisor and the nodes: machines, machine configurations and Talos versions. Also lists what the lab only simulates. Does not change or start anything; if the lab is not up, everything is shown as new. Exit code 3 if anything differs.",
   },
   parameters: {
     flags: { ...fileFlag, ...outputFlag, ...installToolsFlag, ...insecureRegistryFlag },

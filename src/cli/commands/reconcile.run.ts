@@ -23,7 +23,7 @@ export const reconcileCastle = createCommand(async (context, { file, timeout }: 
   const { name, gitops } = castleContext.castle;
   if (gitops === undefined) {
     throw new CastleError("platform/not-installed", {
-      message: `Castle ${name} has no gitops in its spec, so nothing is applied from Git`,
+      message: `Cluster ${name} has no gitops section in castle.yaml, so nothing is applied from Git`,
       hint: "add gitops to castle.yaml, then: castle up",
     });
   }
@@ -82,8 +82,8 @@ function formatReconciled(
   ];
   return [
     results.length === 0
-      ? `Castle ${name} is reconciled after ${time}; ${revision} has nothing new`
-      : `Castle ${name} runs ${revision}: ${results.join("; ")} after ${time}`,
+      ? `Cluster ${name} is reconciled after ${time}; ${revision} has nothing new`
+      : `Cluster ${name} runs ${revision}: ${results.join("; ")} after ${time}`,
     ...(applied.length > components.length
       ? [`Applied again to revert any drift: ${applied.join(", ")}`]
       : []),

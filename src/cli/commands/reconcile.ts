@@ -3,9 +3,9 @@ import { aliases, fileFlag, outputFlag, timeoutFlag } from "../flags.ts";
 
 export const reconcileCommand = buildCommand({
   docs: {
-    brief: "Make Flux apply pushed commits and revert drift now, and wait for the result",
+    brief: "Make Flux apply the latest commit and revert drift",
     fullDescription:
-      "Flux fetches the repository by itself every 20 seconds. This command makes it fetch now, for the components that the push affects, and apply the others again, which reverts manual changes in the cluster. It ends when the affected components are healthy, or all of them if nothing was pushed. After a push that only changes applications, it waits for those and their HelmReleases; other broken applications are warnings. Exit codes: 0 applied, 1 something failed, 4 no answer in time.",
+      "Flux fetches the repository every 20 seconds. This command triggers a fetch now for the components that the push affects, and reapplies the others, which reverts manual changes in the cluster. It waits until the affected components are healthy, or all of them if nothing was pushed. If a push only changes applications, it waits for those and their HelmReleases, and reports other broken applications as warnings.\n\nExit codes: 0 applied, 1 failed, 4 timed out.",
   },
   parameters: { flags: { ...fileFlag, ...outputFlag, ...timeoutFlag }, aliases },
   loader: async () => (await import("./reconcile.run.ts")).reconcileCastle,

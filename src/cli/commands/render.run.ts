@@ -66,7 +66,7 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
   return {
     kind: "Rendered",
     data: { castle: castle.name, folder, files: [...contents.keys()] },
-    text: `Wrote ${contents.size} files to ${to}, readable only by you because they contain the castle's secrets. ${join(to, "README.md")} explains how to use them`,
+    text: `Wrote ${contents.size} files to ${to}, readable only by you because they contain the cluster's secrets. ${join(to, "README.md")} explains how to use them`,
   };
 });
 
@@ -124,7 +124,7 @@ function renderReadme(castle: Castle, certificate: boolean): string {
     ({ name, address }) => `    talosctl apply-config --insecure --nodes ${address} --file ${name}.yaml`,
   );
   const network = renderBootstrap(castle).commands.map((command) => `    ${command}\n`);
-  return `# Castle ${castle.name}, rendered
+  return `# Cluster ${castle.name}, rendered
 
 The input of \`castle up\` for Terraform and the nodes. The YAML files and talosconfig contain secrets.
 

@@ -3,9 +3,9 @@ import { aliases, fileFlag, outputFlag } from "../flags.ts";
 
 export const renderCommand = buildCommand({
   docs: {
-    brief: "Write Terraform's configuration, machine configs and manifests, to read or to use yourself",
+    brief: "Export the Terraform files, machine configs and manifests",
     fullDescription:
-      "Writes main.tf.json, a machine configuration for every node, talosconfig, with gitops also the manifests, and a README into a folder with mode 0700; the configurations contain the castle's secrets. A castle without secrets gets new ones, and castle up uses them later. Raises nothing. It reads neither the cluster nor the repository, so the manifests do not account for Flux controllers that you installed or an earlier use of PATH/apps.",
+      "Writes main.tf.json, a machine configuration for every node, talosconfig, the manifests (with gitops) and a README to a folder with mode 0700. The configurations contain the cluster's secrets. If there are no secrets yet, they are generated, and castle up uses them later.\n\nDoes not create machines or read the cluster or the repository, so the manifests do not account for Flux controllers that you installed or an earlier use of PATH/apps.",
   },
   parameters: {
     flags: {

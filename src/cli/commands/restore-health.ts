@@ -48,12 +48,17 @@ export function checkRestoredCastle(
       const healthy = judgeRestored(context, failing);
       const workloads = await withApiRetry(wait, () => findMissingWorkloads(context, api, unready));
       await warnOfUnreadyApps(context, api, []);
-      return { healthy, workloads, incomplete: !healthy, detail: healthy ? "no problem" : "not healthy yet" };
+      return {
+        healthy,
+        workloads,
+        incomplete: !healthy,
+        detail: healthy ? "no problems" : "not healthy yet",
+      };
     }),
   );
 }
 
-/** Scheduled backups are never proved, and none was taken while the castle was down: neither is the restore's fault. */
+/** Scheduled backups are never proved, and none was taken while the cluster was down: neither is the restore's fault. */
 export function judgeRestored(
   { castle, report }: Pick<CastleContext, "castle" | "report">,
   failing: readonly CheckResult[],

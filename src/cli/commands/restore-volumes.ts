@@ -35,14 +35,14 @@ export async function checkVolumes(
   const warn = (message: string, hint: string) => report({ type: "warning", message, hint });
   for (const gap of missing)
     warn(
-      `This backup lacks ${describeMissing(gap)}`,
-      `if no disk has the data, run afterwards: castle volumes restore ${gap.claim ?? "NAME"}`,
+      `This backup is missing ${describeMissing(gap)}`,
+      `if no disk has the data, run this after the restore: castle volumes restore ${gap.claim ?? "NAME"}`,
     );
   for (const { message, hint } of findFullerCopies(await readBackups(storage, castle.name), name))
     warn(message, hint);
   if (held.length === 0) return undefined;
   const capacity = listStorageNodes(castle).reduce((sum, node) => sum + (node.storage?.size ?? 0) * GIB, 0);
-  const size = `${name} holds ${formatBytes(sumBytes(held))} of volumes`;
+  const size = `${name} contains ${formatBytes(sumBytes(held))} of volumes`;
   if (capacity === 0) {
     throw new CastleError("volume/no-storage", {
       message: `${size}, and castle ${castle.name} has no data disks; nothing was changed`,
@@ -51,7 +51,7 @@ export async function checkVolumes(
   }
   // Files with holes or hard links may fit all the same.
   if (sumBytes(held) > capacity)
-    warn(`${size}, and the data disks have ${formatBytes(capacity)}`, "raise storage.size first");
+    warn(`${size}, and the data disks have ${formatBytes(capacity)}`, "increase storage.size first");
   try {
     return {
       held,
@@ -73,8 +73,8 @@ export function formatVolumePlan(volumes: VolumesToRestore | undefined): readonl
   return [
     `Volumes in the backup (${formatBytes(sumBytes(volumes.held))}): ${volumes.held.map(({ claim }) => claim).join(", ")}.`,
     volumes.overwrite
-      ? "They replace the data on the disks: everything written to them since is lost."
-      : "Those that no data disk has are restored. The others keep their data, unless you add --overwrite-volumes.",
+      ? "They replace the data on the disks: everything written to them since the backup is lost."
+      : "Volumes missing from the data disks are restored. The others keep their data, unless you add --overwrite-volumes.",
   ];
 }
 

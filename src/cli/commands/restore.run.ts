@@ -39,7 +39,9 @@ interface RestoreFlags extends FileFlags, OutputFlags, YesFlags, VolumeFlags {
 export const restoreCastle = createCommand(async (context, flags: RestoreFlags, name: string) => {
   const start = performance.now();
   if (flags.overwriteVolumes && flags.skipVolumes)
-    throw new CastleError("command/usage", { message: "Give either --overwrite-volumes or --skip-volumes" });
+    throw new CastleError("command/usage", {
+      message: "Specify either --overwrite-volumes or --skip-volumes",
+    });
   const { spec, location, contents, missing } = await openRestore(context, name, flags);
   const castleContext = { ...context, ...spec };
   const { castle } = castleContext;
@@ -49,7 +51,7 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
   const lost = (await findLostVolumes(castleContext)) ?? [];
   const files = [...missing.keys()];
   const fileLines =
-    files.length === 0 ? [] : [`Missing files come back from the backup: ${files.join(", ")}.`];
+    files.length === 0 ? [] : [`Missing files are restored from the backup: ${files.join(", ")}.`];
   const { taken } = contents.manifest;
   const effects = [...fileLines, ...formatLoss(loss, taken)];
   const preview = [...effects, ...formatVolumePlan(volumes)];
@@ -73,7 +75,7 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
         volumes: volumes?.held.map(({ claim, bytes }) => ({ claim, bytes })),
       },
       text: [
-        `${location.name} is intact and belongs to castle ${castle.name}: a restore would wipe all ${castle.nodes.length} nodes and restore ${contents.manifest.etcd.objects} objects of ${taken}.`,
+        `${location.name} is intact and belongs to cluster ${castle.name}: a restore would wipe all ${castle.nodes.length} nodes and restore ${contents.manifest.etcd.objects} objects from ${taken}.`,
         ...preview,
       ].join("\n"),
     };
@@ -84,7 +86,7 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
     addLostVolumes(
       context,
       flags.yes,
-      `wipe all ${castle.nodes.length} nodes of castle ${castle.name} and restore its state of ${taken}. ${preview.join(" ")}`,
+      `wipe all ${castle.nodes.length} nodes of cluster ${castle.name} and restore its state from ${taken}. ${preview.join(" ")}`,
       lost,
     ),
   );
@@ -116,7 +118,7 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
         results.map(({ source: { claim, bytes }, node, action }) => ({ claim, bytes, node, action })),
     },
     text: [
-      `Castle ${castle.name} is restored to its state of ${taken}: ${contents.manifest.etcd.objects} objects after ${formatElapsed(milliseconds)}.`,
+      `Cluster ${castle.name} is restored to its state from ${taken}: ${contents.manifest.etcd.objects} objects in ${formatElapsed(milliseconds)}.`,
       ...effects,
       ...formatVolumeResults(results, `${common.place}/${location.name}`),
       healthy
@@ -145,7 +147,7 @@ function formatArguments(backup: string, { allowOld, overwriteVolumes, skipVolum
     .join(" ");
 }
 
-/** Verifies the whole backup, and compares it with the running castle to find out what a restore would lose. */
+/** Verifies the whole backup, and compares it with the running cluster to find out what a restore would lose. */
 async function checkBackup(
   context: CastleContext,
   location: BackupLocation,
@@ -163,7 +165,7 @@ async function checkBackup(
     ];
     if (bundle === undefined) {
       throw new CastleError("backup/damaged", {
-        message: `${location.name} holds no Talos secrets: no castle can be raised from it`,
+        message: `${location.name} contains no Talos secrets, so a cluster cannot be restored from it`,
         hint: "castle backups lists the others",
       });
     }
@@ -179,7 +181,7 @@ async function checkBackup(
     );
     assertBackupCni(castle, location.name, history.keysAt());
     const loss = await computeLoss(context, history);
-    return { loss, detail: `${history.objects} objects of ${contents.manifest.taken}` };
+    return { loss, detail: `${history.objects} objects from ${contents.manifest.taken}` };
   });
 }
 
@@ -199,9 +201,9 @@ function formatLoss(loss: DataLoss, taken: string): readonly string[] {
   }
   const { made, changed, deleted } = loss;
   const lines = [
-    ...formatKeys(made, "created since are lost"),
-    ...formatKeys(changed, "changed since are reverted"),
-    ...formatKeys(deleted, "deleted since come back"),
+    ...formatKeys(made, "created since the backup are lost"),
+    ...formatKeys(changed, "changed since the backup are reverted"),
+    ...formatKeys(deleted, "deleted since the backup are restored"),
   ];
   return lines.length === 0 ? [`Nothing was created or changed since ${taken}.`] : lines;
 }

@@ -14,9 +14,9 @@ import { placeFlag } from "./backup.ts";
 
 export const restoreCommand = buildCommand({
   docs: {
-    brief: "Restore the castle from a backup, with its Kubernetes objects and volumes",
+    brief: "Restore the cluster and its volumes from a backup",
     fullDescription:
-      "BACKUP is a file, s3://BUCKET/KEY, a name from castle backups, or newest. castle checks the backup before anything changes, and refuses one that is damaged, of another castle or other versions, or old (more than 7 days, or not the newest; --allow-old accepts it). Then every node is wiped, and the castle is raised again with the backup's etcd and secrets. Volumes that no data disk has are restored before their pods start; the others keep their data unless you add --overwrite-volumes. Only the backup and the age identity are needed: a missing castle.yaml and the files that it names come back from the backup. A workload that cannot start does not stop the restore: it is named at the end, with the command to run. Exit code 3 if the restored castle is not healthy.",
+      "BACKUP is a file, s3://BUCKET/KEY, a name from castle backups, or newest. castle checks the backup before changing anything. It rejects a backup that is damaged, belongs to another cluster, has different versions, or is old (older than 7 days, or not the newest; see --allow-old).\n\nEvery node is then wiped, and the cluster is recreated with the backup's etcd data and secrets. Volumes missing from the data disks are restored before their pods start; the others keep their data unless you add --overwrite-volumes. You only need the backup and the age identity: if castle.yaml or the files it references are missing, they are restored too.\n\nWorkloads that cannot start do not stop the restore. They are listed at the end, with the command to run. Exit code 3 if the restored cluster is not healthy.",
   },
   parameters: {
     positional: {
@@ -31,11 +31,11 @@ export const restoreCommand = buildCommand({
       ...installToolsFlag,
       ...insecureRegistryFlag,
       ...timeoutFlag,
-      from: placeFlag("Location of the backups (default: backup.to of the spec)"),
+      from: placeFlag("Location of the backups (default: backup.to in castle.yaml)"),
       allowOld: switchFlag("Accept an old backup"),
       overwriteVolumes: switchFlag("Replace the data on surviving disks with the backup's"),
       skipVolumes: switchFlag("Restore the objects only, and leave the data disks as they are"),
-      dryRun: switchFlag("Check the backup and show what would be lost, and change nothing"),
+      dryRun: switchFlag("Only check the backup and show what would be lost"),
     },
     aliases: aliasesWithYes,
   },

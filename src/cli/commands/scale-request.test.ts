@@ -13,8 +13,8 @@ test.each([
 });
 
 test.each([
-  [{ pool: ["db"] }, "exactly one number"],
-  [{ count: 2 }, "exactly one number"],
+  [{ pool: ["db"] }, "exactly one node count"],
+  [{ count: 2 }, "exactly one node count"],
   [{ pool: ["db=-1"] }, "whole number"],
   [{ pool: ["workers=1"], workers: 2 }, "twice"],
   [{ pool: ["db=1", "web=2"], names: ["oak"] }, "exactly one pool"],

@@ -24,13 +24,13 @@ export function readScaleRequest(flags: ScaleRequestFlags, argument?: number): S
     (number) => number !== undefined,
   );
   if (bare.length > 1 || bare.length !== numbers.length)
-    throw usageError("each pool needs exactly one number of nodes");
+    throw usageError("each pool needs exactly one node count");
   const entries = [
     ...Object.entries({ controlPlanes, workers: isWorkersLent ? undefined : flags.workers }),
     ...pools.map((word) => (bare.includes(word) ? ([word, numbers[0]] as const) : parsePoolCount(word))),
   ].flatMap(([pool, number]) => (number === undefined ? [] : [[pool, number] as const]));
   const counts = Object.fromEntries(entries);
-  if (Object.keys(counts).length < entries.length) throw usageError("a pool is given twice");
+  if (Object.keys(counts).length < entries.length) throw usageError("a pool is specified twice");
   if (names.length > 0 && entries.length !== 1) throw usageError("--names needs exactly one pool to scale");
   return { counts, names: new Map(entries.map(([pool]) => [pool, names])) };
 }

@@ -18,7 +18,7 @@ import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
 
-/** Errors of a castle that is down or not raised yet. */
+/** Errors of a cluster that is down or not raised yet. */
 const UNREACHABLE_CODES = new Set(["lifecycle/not-raised", "kubernetes/unreachable"]);
 
 export const listSecrets = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
@@ -43,9 +43,11 @@ export const listSecrets = createCommand(async (context, { file }: FileFlags & O
       ...(unreachable === undefined ? {} : { silent: unreachable }),
     },
     text: [
-      `The store: ${store.description}`,
-      secrets.length === 0 ? "holds nothing yet" : formatTable([["SECRET", "KEPT"], ...secrets.map(toRow)]),
-      ...(recipient === undefined ? [] : ["", `Your own, for Git: sops encrypt --age ${recipient}`]),
+      `Secret store: ${store.description}`,
+      secrets.length === 0 ? "No secrets yet" : formatTable([["SECRET", "STORED"], ...secrets.map(toRow)]),
+      ...(recipient === undefined
+        ? []
+        : ["", `To encrypt your own secrets for Git: sops encrypt --age ${recipient}`]),
       ...own.map((key) => `Flux also decrypts with your key for ${key}`),
       "",
       unreachable === undefined ? "Secrets in the cluster:" : `The cluster was not queried: ${unreachable}`,
@@ -116,7 +118,7 @@ async function saveClusterVolumes(context: CastleContext, store: SecretStore): P
   );
 }
 
-/** If the castle does not answer, the next run saves its certificates. */
+/** If the cluster does not answer, the next run saves its certificates. */
 async function saveClusterCertificates(
   context: CastleContext,
   store: SecretStore,

@@ -4,9 +4,9 @@ import { aliases, fileFlag, outputFlag } from "../flags.ts";
 
 const listCommand = buildCommand({
   docs: {
-    brief: "List the secret store, and the Secrets that castle created in the cluster",
+    brief: "List stored secrets and the Secrets castle created in the cluster",
     fullDescription:
-      "Names and times, never values. Exit code 3 if a secret is not in the store yet: castle secrets sync.",
+      "Shows names and timestamps, never values. Exit code 3 if a secret is not in the store yet; run castle secrets sync to write it.",
   },
   parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
   loader: async () => (await import("./secrets.run.ts")).listSecrets,
@@ -16,14 +16,14 @@ const syncCommand = buildCommand({
   docs: {
     brief: "Write missing secrets to the secret store",
     fullDescription:
-      "Writes secrets that were kept on this machine while the store did not answer, certificates that the cluster has renewed, and its external PersistentVolumes. If the store has lost everything of the castle, writes all that this machine has. Never overwrites secrets of another castle.",
+      "Writes secrets that were saved on this machine while the store was unreachable, certificates that the cluster has renewed, and its external PersistentVolumes. If the store has lost all of the cluster's secrets, writes everything available on this machine. Never overwrites another cluster's secrets.",
   },
   parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
   loader: async () => (await import("./secrets.run.ts")).syncSecrets,
 });
 
 export const secretsRoutes = buildRouteMap<string, CommandLine>({
-  docs: { brief: "The castle's secrets: where they are kept, and since when" },
+  docs: { brief: "List secrets and sync them to the secret store" },
   routes: { list: listCommand, sync: syncCommand },
   defaultCommand: "list",
 });

@@ -58,17 +58,17 @@ function statusText({
     node.machine,
     node.talos,
     node.etcd ?? "-",
-    node.vip ? "holds it" : "-",
+    node.vip ? "active" : "-",
     node.kubernetes,
     [node.talosVersion, node.kubeletVersion].filter((version) => version !== undefined).join(" / "),
   ]);
   return [
-    `Castle ${castle} is ${healthy ? "healthy" : "not healthy"}`,
-    `  etcd: ${etcd.voters.length} voters, leader ${etcd.leader ?? "none"}${withoutVote.length === 0 ? "" : `; without a vote: ${withoutVote.join(", ")} (castle ghosts shows why)`}`,
+    `Cluster ${castle} is ${healthy ? "healthy" : "not healthy"}`,
+    `  etcd: ${etcd.voters.length} voters, leader ${etcd.leader ?? "none"}${withoutVote.length === 0 ? "" : `; not voting: ${withoutVote.join(", ")} (castle ghosts shows why)`}`,
     vip.off
       ? `  No VIP: the API is at ${vip.address}`
       : `  VIP ${vip.address}: ${vip.holder ?? "no node holds it"}`,
-    `  Kubernetes API: ${kubernetes ?? "does not answer"}`,
+    `  Kubernetes API: ${kubernetes ?? "not responding"}`,
     ...(podNetwork === undefined
       ? []
       : [`  Pod network: ${podNetwork.ready} of ${podNetwork.wanted} agents are ready`]),
@@ -92,7 +92,7 @@ function platformSummary({
     ...((wanted ?? address) === undefined
       ? []
       : [
-          `  ingress: ${address ?? "no address"}${address === (wanted ?? address) ? "" : `, wanted ${wanted}`}`,
+          `  ingress: ${address ?? "no address"}${address === (wanted ?? address) ? "" : `, expected ${wanted}`}`,
         ]),
     ...(applications.length === 0 ? [] : [`  applications: ${ready} of ${applications.length} ready`]),
   ];

@@ -3,9 +3,9 @@ import { aliases, fileFlag, outputFlag } from "../flags.ts";
 
 export const statusCommand = buildCommand({
   docs: {
-    brief: "Show nodes, etcd, VIP, versions, Flux, ingress, sites and applications",
+    brief: "Show the status of the nodes, sites and applications",
     fullDescription:
-      "Queries hypervisor, machine API, etcd, Kubernetes and Flux at once. Exit code 3 if something differs from the spec. Applications that are not ready are listed, and do not change the exit code.",
+      "Shows the nodes, etcd, the VIP, versions, Flux, the ingress, sites and applications. Exit code 3 if anything differs from castle.yaml. Applications that are not ready are listed, but do not affect the exit code.",
   },
   parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
   loader: async () => (await import("./status.run.ts")).showStatus,

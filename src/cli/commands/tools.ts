@@ -6,15 +6,15 @@ const parameters = {
   aliases: { f: "file" },
   positional: {
     kind: "array",
-    parameter: { parse: String, brief: "Arguments of the program", placeholder: "ARG" },
+    parameter: { parse: String, brief: "Arguments to pass to the program", placeholder: "ARG" },
   },
 } as const;
 
 export const kubectlCommand = buildCommand({
   docs: {
-    brief: "Run kubectl against the castle: castle kubectl -- get nodes",
+    brief: "Run kubectl, for example: castle kubectl -- get nodes",
     fullDescription:
-      "Runs kubectl with the castle's kubeconfig and the arguments after --, and ends with its exit code.",
+      "Runs kubectl with the cluster's kubeconfig and the arguments after --, and exits with its exit code.",
   },
   parameters,
   loader: async () => (await import("./tools.run.ts")).runKubectl,
@@ -22,9 +22,9 @@ export const kubectlCommand = buildCommand({
 
 export const talosctlCommand = buildCommand({
   docs: {
-    brief: "Run talosctl against the castle: castle talosctl -- get members",
+    brief: "Run talosctl, for example: castle talosctl -- get members",
     fullDescription:
-      "Runs talosctl with the castle's talosconfig and the arguments after --, and ends with its exit code. Without -n, the first control plane is the target; node names of the spec work instead of addresses.",
+      "Runs talosctl with the cluster's talosconfig and the arguments after --, and exits with its exit code. Without -n, the first control plane is the target; you can use node names from castle.yaml instead of addresses.",
   },
   parameters,
   loader: async () => (await import("./tools.run.ts")).runTalosctl,
@@ -32,9 +32,9 @@ export const talosctlCommand = buildCommand({
 
 export const resticCommand = buildCommand({
   docs: {
-    brief: "Run restic on the backups of the volumes: castle volumes restic -- snapshots",
+    brief: "Run restic on the volume backups: castle volumes restic -- snapshots",
     fullDescription:
-      "Runs restic with the repository and its key in the environment and the arguments after --, and ends with its exit code. Needs no cluster.",
+      "Runs restic with the repository and its key in the environment and the arguments after --, and exits with its exit code. Does not need a running cluster.",
   },
   parameters: {
     ...parameters,
@@ -42,7 +42,7 @@ export const resticCommand = buildCommand({
       from: {
         kind: "parsed",
         parse: String,
-        brief: "A folder or s3://BUCKET/PREFIX, instead of the spec's",
+        brief: "A folder or s3://BUCKET/PREFIX, instead of the location in castle.yaml",
         placeholder: "PLACE",
         optional: true,
       },

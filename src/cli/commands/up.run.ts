@@ -14,7 +14,7 @@ import { collectWarnings, createCommand, formatWarnings, type ResultOf, type War
 import { ensurePrerequisites } from "../prerequisites.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
 
-/** Flags of every operation that raises a castle. */
+/** Flags of every operation that raises a cluster. */
 export interface RaiseFlags extends FileFlags, OutputFlags, RegistryFlags {
   /** Replace manual changes in castle's folder of the GitOps repository. */
   readonly overwrite: boolean;
@@ -36,7 +36,7 @@ interface RaisedCastle {
   readonly warnings: readonly Warning[];
 }
 
-/** Raises a castle after a check of everything that the run needs. @param operation `up`, or one that ends with it */
+/** Raises a cluster after a check of everything that the run needs. @param operation `up`, or one that ends with it */
 export async function runUp(
   context: Context & CastleContext,
   verb: string,
@@ -94,10 +94,10 @@ export function formatUpResult(
       milliseconds: { ...milliseconds, ...(platform === undefined ? {} : { pages: platform.pages }) },
     },
     text: [
-      `Castle ${name} is up: ${nodes.length} ${nodes.length === 1 ? "node" : "nodes"} Ready behind ${apiAddress({ network, nodes })} after ${formatElapsed(result.ready)} (API after ${formatElapsed(result.api)}).`,
+      `Cluster ${name} is up: ${nodes.length} ${nodes.length === 1 ? "node" : "nodes"} Ready behind ${apiAddress({ network, nodes })} after ${formatElapsed(result.ready)} (API after ${formatElapsed(result.api)}).`,
       ...(platform === undefined
         ? []
-        : [`Flux runs ${platform.revision}; pages after ${formatElapsed(platform.pages)}:`]),
+        : [`Flux runs ${platform.revision}; sites ready after ${formatElapsed(platform.pages)}:`]),
       ...urls.map(
         (url, index) => `  ${url}${ingress === undefined ? "" : ` (${sites[index]?.host} at ${ingress})`}`,
       ),

@@ -12,9 +12,9 @@ import {
 
 export const upCommand = buildCommand({
   docs: {
-    brief: "Raise the castle, or continue an interrupted run",
+    brief: "Create the cluster, or update it to match castle.yaml",
     fullDescription:
-      "Raises the castle of the spec: machines with Terraform, Talos, etcd, Kubernetes behind the VIP; with gitops also Flux and everything in Git, until every site serves its page over HTTPS. It checks first and only does what is missing, so it can be run again at any time; it deletes no machine. Running nodes are changed one at a time, and drained before a restart. A private GitOps repository over HTTPS needs CASTLE_GIT_TOKEN=USER:TOKEN once, and an existing SOPS key CASTLE_SOPS_AGE_KEY=FILE; the secret store keeps both. Exit codes: 0 the castle is up, 1 failed, 2 error in the spec, 3 castle's folder in Git was changed manually (--yes overwrites it), 4 something did not answer in time.",
+      "Creates the cluster in castle.yaml: the machines (with Terraform), Talos, etcd, and Kubernetes behind the VIP. With gitops, also installs Flux and everything in Git, and waits until every site is served over HTTPS.\n\nYou can run it again at any time, including after an interruption. It only does what is missing and never deletes a machine. Running nodes are changed one at a time, and drained before a restart.\n\nOn the first run, set CASTLE_GIT_TOKEN=USER:TOKEN for a private GitOps repository over HTTPS, and CASTLE_SOPS_AGE_KEY=FILE to use an existing SOPS key. Both are saved in the secret store.\n\nExit codes: 0 the cluster is up, 1 failed, 2 invalid configuration, 3 castle's folder in Git was changed manually (--yes overwrites it), 4 timed out.",
   },
   parameters: {
     flags: {

@@ -23,7 +23,7 @@ test("a machine that cannot prove the backup says what it lacks", async () => {
     };
     return explainUnprovable({ ...context, castle: { ...castle, ...versions } });
   };
-  expect(await explain(1000)).toContain("only root may start");
+  expect(await explain(1000)).toContain("only root can start");
   expect(await explain(0, "v1.10.9")).toContain("v1.10.9");
   expect(await explain(0)).toContain("castle backup --prove builds them");
 });

@@ -30,7 +30,7 @@ export function createBackupTools(
     explainUnproved: async ({ castle }) =>
       noProve ? "--no-prove" : explainUnprovable({ ...context, castle }),
     prove: async ({ castle, report, signal }) => {
-      if (location === undefined) throw new Error("a backup is taken before it is proved");
+      if (location === undefined) throw new Error("a backup is taken before it is verified");
       const proving = { ...context, castle, report: asSubsteps("proof", report), signal };
       return proveWhole(proving, location, timeout);
     },
@@ -52,8 +52,8 @@ export async function takeBackup(context: CastleContext, run: CastleRun): Promis
   });
   if (volumes === undefined || volumes.missing.length === 0) return { storage, name };
   throw new CastleError("lifecycle/upgrade-blocked", {
-    message: `Nothing was changed, because the backup ${name} lacks ${volumes.missing.map(describeMissing).join("; ")}`,
-    hint: "fix the cause until castle backup succeeds, then run the command again",
+    message: `Nothing was changed, because the backup ${name} is missing ${volumes.missing.map(describeMissing).join("; ")}`,
+    hint: "fix the cause, check it with castle backup, then run the command again",
   });
 }
 
@@ -65,27 +65,27 @@ async function proveWhole(
 ): Promise<{ detail: string }> {
   const proof = await proveInThrowawayLab(context, { installTools: false, timeout }, location);
   const { same, missing, changed } = proof.difference;
-  if (isProved(proof)) return { detail: `${same} of ${same} objects came back` };
+  if (isProved(proof)) return { detail: `${same} of ${same} objects restored` };
   const volumes = (proof.volumes?.failed ?? []).map(({ claim, reason }) => `; volume ${claim}: ${reason}`);
   throw new CastleError("lifecycle/upgrade-blocked", {
-    message: `Nothing was changed, because the backup ${location.name} does not come back whole: ${missing.length} objects are missing and ${changed.length} differ${volumes.join("")}`,
-    hint: "castle backup --prove takes another one and names the objects; --no-prove upgrades without a proof",
+    message: `Nothing was changed, because the backup ${location.name} could not be fully restored: ${missing.length} objects are missing and ${changed.length} differ${volumes.join("")}`,
+    hint: "castle backup --prove takes a new backup and lists the objects; --no-prove upgrades without verification",
   });
 }
 
-/** Why this machine cannot restore a backup into a throwaway castle; undefined: it can. */
+/** Why this machine cannot restore a backup into a throwaway cluster; undefined: it can. */
 export async function explainUnprovable(context: CastleContext): Promise<string | undefined> {
-  if (context.uid !== 0) return "that needs a lab on this machine, which only root may start";
+  if (context.uid !== 0) return "verification needs a lab on this machine, which only root can start";
   const castle = createThrowawaySpec(context.castle);
   try {
     assertLabVersions(castle);
     assertBootable(castle.talos.version, () => "upgrade with --no-prove");
   } catch (error) {
-    if (isFailure(error)) return `that needs a lab on this machine: ${error.message}`;
+    if (isFailure(error)) return `verification needs a lab on this machine: ${error.message}`;
     throw error;
   }
   const store = openCastleParts(context, castle);
   const parts = listRequiredParts(context, castle, []).filter((name) => !isOptional(store.part(name)));
   if ((await store.missing(parts)).length === 0) return undefined;
-  return "that needs a lab on this machine, whose parts are not built; castle backup --prove builds them";
+  return "verification needs a lab on this machine, whose parts are not built; castle backup --prove builds them";
 }

@@ -45,21 +45,23 @@ export function formatPlan(
     },
     text:
       steps.length === 0
-        ? `Castle ${castle} runs ${formatVersions(plan)}: nothing to upgrade`
+        ? `Cluster ${castle} runs ${formatVersions(plan)}: nothing to upgrade`
         : [
-            `castle upgrade would take castle ${castle} to ${formatVersions(plan)}, in about ${minutes} minutes:`,
+            `castle upgrade would upgrade cluster ${castle} to ${formatVersions(plan)}, in about ${minutes} minutes:`,
             ...steps.flatMap(stepLines),
             ...agentDevices.add.map(
-              (node) => `${node} first gets the guest agent's device if it has none, with one more restart.`,
+              (node) =>
+                `${node} first gets the guest agent device if it is missing, which takes an extra restart.`,
             ),
             ...agentDevices.remove.map(
-              (node) => `${node} loses the guest agent's device afterwards, with one more restart.`,
+              (node) =>
+                `The guest agent device is removed from ${node} afterward, which takes an extra restart.`,
             ),
-            ...(spare === undefined ? [] : [`${spare.name}, a spare worker, is there meanwhile.`]),
+            ...(spare === undefined ? [] : [`A spare worker, ${spare.name}, is added during the upgrade.`]),
             unproved === undefined
-              ? "The backup before it is proved in a throwaway castle on this machine."
-              : `The backup before it is not proved: ${unproved}.`,
-            ...(obstacles.length === 0 ? [] : ["It would not start, because of:"]),
+              ? "The pre-upgrade backup will be verified in a temporary cluster on this machine."
+              : `The pre-upgrade backup will not be verified: ${unproved}.`,
+            ...(obstacles.length === 0 ? [] : ["The upgrade is blocked by:"]),
             ...obstacles.flatMap(obstacleLines),
           ].join("\n"),
     exit: steps.length === 0 ? 0 : 3,
@@ -106,13 +108,15 @@ export function formatRehearsal(
     data: { ...formatPlan(castle, plan, preparation).data, ...describeRehearsal(rehearsal), warnings },
     text: [
       isClean
-        ? `The twin of castle ${castle} came through to ${formatVersions(plan)}: ${objects} objects are as before, and every workload is ready again.`
-        : `The upgrade of castle ${castle} to ${formatVersions(plan)} would not go well. On its twin:`,
+        ? `The twin of cluster ${castle} was upgraded to ${formatVersions(plan)}: ${objects} objects are unchanged, and every workload is ready again.`
+        : `The upgrade of cluster ${castle} to ${formatVersions(plan)} caused problems on its twin:`,
       ...findings.flatMap(obstacleLines),
-      ...(untried.length === 0 ? [] : ["Not tried, because it did not run on the twin either before:"]),
+      ...(untried.length === 0
+        ? []
+        : ["Not tested, because these were not running on the twin before the upgrade:"]),
       ...untried.map((line) => `  ${line}`),
-      `Castle ${castle} itself is as it was.`,
-      isClean ? "Next: castle upgrade" : "Next: mend what is named, then castle upgrade --rehearse again",
+      `Cluster ${castle} itself was not changed.`,
+      isClean ? "Next: castle upgrade" : "Next: fix these problems, then run castle upgrade --rehearse again",
       ...formatWarnings(warnings),
     ].join("\n"),
     exit: isClean ? 0 : 3,

@@ -34,7 +34,7 @@ interface RehearsalOptions {
 }
 
 /**
- * Takes a fresh backup, and a twin made from it the whole way. The castle itself is only read.
+ * Takes a fresh backup, and a twin made from it the whole way. The cluster itself is only read.
  * @throws CastleError lab/not-root, lab/kernel-too-old, parts/…
  */
 export async function rehearseOnTwin(
@@ -50,7 +50,7 @@ export async function rehearseOnTwin(
     const report = reportTwin(context.report);
     const own = { ...context, report };
     const { location, images, source } = await inspectCastle(own, {}, async (run) => {
-      if (run === undefined) throw new Error("the castle answered a moment ago");
+      if (run === undefined) throw new Error("the cluster answered a moment ago");
       return withClusterAccess(run, async (access) => ({
         location: await takeBackup(own, runWithVersions(run, plan.running)),
         images: await listImages(requireApi(castle.name, access.api), signal),
@@ -98,14 +98,14 @@ export async function rehearseOnTwin(
   });
 }
 
-/** The twin's warnings are not the castle's. */
+/** The twin's warnings are not the cluster's. */
 function reportTwin(report: Report): Report {
   const substeps = asSubsteps("rehearsal", report);
   return (event) =>
     substeps(event.type === "warning" ? { ...event, message: `On the twin: ${event.message}` } : event);
 }
 
-/** Where the castle's nodes pull from: a lab serves its own, loaded and public images as a mirror. */
+/** Where the cluster's nodes pull from: a lab serves its own, loaded and public images as a mirror. */
 function chooseSource(
   { castle, env: environment, signal }: CastleContext,
   infrastructure: Infrastructure,

@@ -83,7 +83,7 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
       const { text: lines, ...result } = formatPlan(castle.name, plan, await state(found));
       return {
         ...result,
-        text: plan.steps.length === 0 ? lines : `${lines}\nNo twin was raised: mend this first.`,
+        text: plan.steps.length === 0 ? lines : `${lines}\nNo twin was created. Fix these problems first.`,
       };
     }
     rehearsal = await rehearseOnTwin(castleContext, {
@@ -120,8 +120,8 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
     data: { ...data, done: true, ...describeRehearsal(rehearsal), warnings },
     text: [
       plan.steps.length === 0
-        ? `Castle ${castle.name} runs ${formatVersions(plan)}: there was nothing to upgrade`
-        : `Castle ${castle.name} is upgraded after ${formatElapsed(Math.round(performance.now() - start))}${until === undefined ? ` to ${formatVersions(plan)}` : `, until ${until}`}.`,
+        ? `Cluster ${castle.name} runs ${formatVersions(plan)}: there was nothing to upgrade`
+        : `Cluster ${castle.name} was upgraded in ${formatElapsed(Math.round(performance.now() - start))}${until === undefined ? ` to ${formatVersions(plan)}` : `, up to step ${until}`}.`,
       "Next: castle health",
       ...formatWarnings(warnings),
     ].join("\n"),
@@ -154,7 +154,7 @@ async function inspectUpgrade(
       const steps = plan.steps.map(({ step }) => step);
       const readFailing = async () =>
         steps.length === 0 ? [] : findFailingChecks(run, access.clients, context.env);
-      // A rehearsal waits for a castle that is still getting well, as the upgrade itself does.
+      // A rehearsal waits for a cluster that is still getting well, as the upgrade itself does.
       const failing = await (dryRun ? readFailing() : settle(run, readFailing));
       const isDraining = steps.some(({ product }) => product === "talos");
       const spare =
@@ -179,11 +179,11 @@ async function pauseUpgrade({ castle, folder }: CastleContext): Promise<ResultOf
   return {
     kind: "CastleUpgradePaused",
     data: { castle: castle.name },
-    text: `The upgrade of castle ${castle.name} stops before the next node.\nNext: castle upgrade, to go on`,
+    text: `The upgrade of cluster ${castle.name} will pause before the next node.\nNext: castle upgrade to resume`,
   };
 }
 
-const EARLIER_EXTENSIONS = ", with its earlier extensions";
+const EARLIER_EXTENSIONS = ", with its previous extensions";
 
 /** @throws CastleError command/usage, lifecycle/upgrade-order */
 async function undoLastStep(
@@ -197,7 +197,7 @@ async function undoLastStep(
   ) {
     throw new CastleError("command/usage", {
       message:
-        "--undo goes back to the Talos that each node ran before, so it takes no version, no step and no --surge",
+        "--undo returns each node to its previous Talos version, so it cannot be used with a version, a step or --surge",
       hint: "castle upgrade --undo --dry-run shows the nodes and their versions",
     });
   }
@@ -210,12 +210,12 @@ async function undoLastStep(
       kind: "CastleUpgradeUndone",
       data: { castle: castle.name, done: false, nodes, warnings: [] },
       text: [
-        `castle upgrade --undo would restart these nodes of castle ${castle.name}, one after the other:`,
+        `castle upgrade --undo would restart these nodes of cluster ${castle.name}, one at a time:`,
         ...nodes.map(
           ({ name, from, to, extensions }) =>
             `  ${name}: Talos ${from} → ${to}${extensions ? EARLIER_EXTENSIONS : ""}`,
         ),
-        "Kubernetes stays as it is.",
+        "The Kubernetes version is unchanged.",
       ].join("\n"),
       exit: 3,
     };
@@ -237,7 +237,7 @@ async function undoLastStep(
         ({ name, to, extensions }) =>
           `${name} runs Talos ${to} again${extensions ? EARLIER_EXTENSIONS : ""}.`,
       ),
-      "Kubernetes stays as it is.",
+      "The Kubernetes version is unchanged.",
       "Next: castle health",
       ...formatWarnings(warnings),
     ].join("\n"),

@@ -22,9 +22,9 @@ const versionFlag = (brief: string) =>
 
 export const upgradeCommand = buildCommand({
   docs: {
-    brief: "Upgrade Talos and Kubernetes, one node after the other",
+    brief: "Upgrade Talos and Kubernetes, one node at a time",
     fullDescription:
-      "Takes the castle to the newest versions, or to those of castle.yaml if they are newer than what runs: one minor version at a time, Talos before the Kubernetes that needs it. Checks first for everything that would stop it halfway, takes a backup, proves it where this machine can start a lab, and pulls all images ahead. castle.yaml is edited after each step that holds. The same command goes on after an interruption. --rehearse raises a twin from a fresh backup, upgrades it instead of the castle, and compares every object and workload. --dry-run shows the steps with their nodes, a rough estimate of their minutes, what they are known to break, and what stands in the way. Exit code 3: something stands in the way, the rehearsal found something, or with --dry-run there is something to upgrade.",
+      "Upgrades to the newest versions, or to those in castle.yaml if they are newer than the running ones. Moves one minor version at a time, and upgrades Talos first if Kubernetes requires it.\n\nBefore it starts, castle runs preflight checks, takes a backup, verifies it if this machine can run a lab, and pulls all images. castle.yaml is updated after each successful step. Run the command again to resume after an interruption.\n\n--rehearse creates a twin (a temporary copy of the cluster) from a fresh backup, upgrades the twin instead, and compares every object and workload. --dry-run shows the steps with their nodes, estimated duration, known breaking changes and blockers.\n\nExit code 3 if the upgrade is blocked, the rehearsal found problems, or --dry-run found something to upgrade.",
   },
   parameters: {
     flags: {
@@ -36,11 +36,11 @@ export const upgradeCommand = buildCommand({
       until: {
         kind: "parsed",
         parse: String,
-        brief: "The last step to take, such as kubernetes-1.35",
+        brief: "Stop after this step, such as kubernetes-1.35",
         placeholder: "STEP",
         optional: true,
       },
-      surge: switchFlag("Add a worker before nodes are drained for Talos, and take it away at the end"),
+      surge: switchFlag("Add a temporary worker while nodes are drained for a Talos upgrade"),
       surgePool: {
         kind: "parsed",
         parse: String,
@@ -48,15 +48,11 @@ export const upgradeCommand = buildCommand({
         placeholder: "NAME",
         optional: true,
       },
-      pause: switchFlag("Have the upgrade that runs on this machine stop before the next node"),
-      undo: switchFlag(
-        "Take the nodes that the last step of Talos has changed back to the Talos before; Kubernetes stays",
-      ),
-      rehearse: switchFlag(
-        "Take a twin of the castle, in a lab on this machine, the whole way first, and report what went wrong",
-      ),
-      yes: switchFlag("With --rehearse: upgrade the castle itself if nothing went wrong on the twin"),
-      noProve: switchFlag("Do not restore the backup into a throwaway castle first, which takes minutes"),
+      pause: switchFlag("Pause the upgrade running on this machine before the next node"),
+      undo: switchFlag("Roll back the last Talos upgrade step; Kubernetes is not rolled back"),
+      rehearse: switchFlag("Test the whole upgrade on a twin of the cluster in a local lab"),
+      yes: switchFlag("With --rehearse: upgrade the real cluster if the rehearsal succeeds"),
+      noProve: switchFlag("Skip verifying the backup in a temporary cluster, which takes minutes"),
       ...ignoreBudgetsFlag,
       ...timeoutFlag,
     },

@@ -14,7 +14,7 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
       kind: "Validation",
       data: { nodes: [], sites, faults: [], warnings: [] },
       text: [
-        `${file} is valid: sites to publish, without a castle`,
+        `${file} is valid: sites to publish, without a cluster`,
         ...sites.map(({ name, host, image }) => `  ${name}  ${host}  ${image}`),
       ].join("\n"),
     };
@@ -35,7 +35,7 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
     kind: "Validation",
     data: { castle: castle.name, nodes, faults: [], warnings: specWarnings },
     text: [
-      `${file} is valid: castle ${castle.name}, ${castle.network.vip === undefined ? "API" : "VIP"} ${apiAddress(castle)}`,
+      `${file} is valid: cluster ${castle.name}, ${castle.network.vip === undefined ? "API" : "VIP"} ${apiAddress(castle)}`,
       ...nodes.map(
         ({ name, pool, address, host }) =>
           `  ${name}  ${address}  on ${host}${BUILT_IN_POOLS.includes(pool) ? "" : `  in pool ${pool}`}`,

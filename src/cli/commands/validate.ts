@@ -3,9 +3,9 @@ import { aliases, fileFlag, outputFlag } from "../flags.ts";
 
 export const validateCommand = buildCommand({
   docs: {
-    brief: "Check a castle.yaml, and show all errors at once",
+    brief: "Check castle.yaml for errors",
     fullDescription:
-      "Checks a castle.yaml, or a file with only gitops and sites for castle publish. Shows all errors at once, with line and column. If talosctl is installed, also checks the machine configurations and their patches with it.",
+      "Checks a castle.yaml, or a file with only gitops and sites for castle publish. Shows all errors, with line and column. If talosctl is installed, also checks the machine configurations and their patches with it. Otherwise, patches are only checked for unknown keys and wrong types.",
   },
   parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
   loader: async () => (await import("./validate.run.ts")).validate,

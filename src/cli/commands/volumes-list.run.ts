@@ -25,7 +25,7 @@ export const showVolumes = createCommand(async (context, { file }: FileFlags & O
     ...volumes.flatMap((volume) => findProblem(volume) ?? []),
   ];
   const warnings =
-    "silent" in stored ? [...problems, { message: `The backups are unknown: ${stored.silent}` }] : problems;
+    "silent" in stored ? [...problems, { message: `Cannot list the backups: ${stored.silent}` }] : problems;
   const data = {
     castle: castleContext.castle.name,
     volumes: volumes.flatMap((volume) => buildRows(volume, "silent" in stored ? [] : stored.backups)),
@@ -92,7 +92,7 @@ function formatListing({ castle, volumes, disks }: Listing, noBackup: string): s
   ]);
   return [
     rows.length === 0
-      ? `Castle ${castle} has no volumes. Add one: castle app add NAME --image REF --volume PATH:SIZE`
+      ? `Cluster ${castle} has no volumes. Add one: castle app add NAME --image REF --volume PATH:SIZE`
       : formatTable([["CLAIM", "NODE", "STATE", "USED", "REQUESTED", "NEWEST BACKUP"], ...rows]),
     "",
     ...disks.map(
@@ -100,7 +100,9 @@ function formatListing({ castle, volumes, disks }: Listing, noBackup: string): s
         `${node}: ${formatBytes(freeBytes)} of ${formatBytes(sizeBytes)} free`,
     ),
     ...(volumes.some(({ state }) => state === "no-claim")
-      ? ["Data without a claim waits for a claim of its name. To delete it: castle volumes delete NAME"]
+      ? [
+          "Data without a claim is kept for a future claim with the same name. To delete it: castle volumes delete NAME",
+        ]
       : []),
   ].join("\n");
 }

@@ -16,8 +16,8 @@ export const runRestic = createCommand(
     const key = await store.get("volumes-key");
     if (key === undefined) {
       throw new CastleError("backup/not-found", {
-        message: `${store.description} has no key for backups of volumes`,
-        hint: "castle backup creates it, or takes it from an earlier backup",
+        message: `${store.description} has no key for volume backups`,
+        hint: "castle backup creates it, or recovers it from an earlier backup",
       });
     }
     const variables = Object.entries(resticEnvironment({ storage, castle: castleContext.castle.name, key }));

@@ -86,7 +86,7 @@ export const restoreVolume = createCommand(
         pods,
         warnings,
       },
-      text: dryRun ? `This would ${what}` : `${claim} on ${node} is restored from ${state}`,
+      text: dryRun ? `This would ${what}` : `${claim} on ${node} was restored from ${state}`,
     };
   },
 );
@@ -147,7 +147,7 @@ function selectHeld<T extends HeldVolume>(
   if (found !== undefined) return found;
   const others = [...new Set(claims.map(formatClaim))].join(", ");
   throw new CastleError("volume/not-found", {
-    message: `${place} holds no volume ${JSON.stringify(name)}${others === "" ? "" : `, only ${others}`}`,
+    message: `${place} contains no volume ${JSON.stringify(name)}${others === "" ? "" : `, only ${others}`}`,
     hint: "castle backups lists the backups; --from takes a name from that list, a file or s3://BUCKET/KEY",
   });
 }

@@ -5,7 +5,7 @@ export const volumesRestoreCommand = buildCommand({
   docs: {
     brief: "Restore one volume from a backup",
     fullDescription:
-      "Writes the backup's data beside the current data, stops the volume's pods, exchanges the two, and lets the pods start again. Asks before it replaces data, and deletes that data last. Run the command again to continue after an interruption.",
+      "Writes the backup's data next to the current data, stops the volume's pods, swaps the two, and restarts the pods. Asks for confirmation before replacing data, and deletes the old data last. Run the command again to resume after an interruption.",
   },
   parameters: {
     flags: {

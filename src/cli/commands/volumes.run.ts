@@ -17,7 +17,7 @@ interface ChangeFlags extends FileFlags, OutputFlags, YesFlags {
   readonly dryRun: boolean;
 }
 
-/** Reads the volumes again under the castle's lock: they may have changed while the user was asked. */
+/** Reads the volumes again under the cluster's lock: they may have changed while the user was asked. */
 function changeVolumes(
   context: CastleContext,
   verb: string,
@@ -68,7 +68,7 @@ export const move = createCommand(
     const pods = stopsPods ? volume.pods : [];
     const route =
       from === to ? `keep ${claim} on ${to}` : `move ${claim} (${formatBytes(bytes)}) from ${from} to ${to}`;
-    const what = pods.length === 0 ? route : `${route}, and stop ${pods.join(", ")} meanwhile`;
+    const what = pods.length === 0 ? route : `${route}, and stop ${pods.join(", ")} during the move`;
     if (!dryRun) {
       if (pods.length > 0) await confirm(context, yes, what);
       await changeVolumes(castleContext, "volumes move", (access, overview, folder) =>

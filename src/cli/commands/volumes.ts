@@ -25,7 +25,7 @@ const listCommand = buildCommand({
 const deleteCommand = buildCommand({
   docs: {
     brief: "Delete a volume's data and its claim",
-    fullDescription: "Asks first, and refuses while a pod uses the data. Backups keep their copies.",
+    fullDescription: "Asks for confirmation, and fails if a pod is using the data. Backups are not affected.",
   },
   parameters: {
     flags: { node: { ...node, brief: "Delete only the copy on this node", optional: true }, ...changeFlags },
@@ -39,7 +39,7 @@ const moveCommand = buildCommand({
   docs: {
     brief: "Move a volume to another node",
     fullDescription:
-      "Stops the volume's pods, copies the data through this machine, verifies it, and lets the pods start on the other node. Run the command again to continue after an interruption.",
+      "Stops the volume's pods, copies the data through this machine, verifies it, and starts the pods on the other node. Run the command again to continue after an interruption.",
   },
   parameters: {
     flags: { to: { ...node, brief: "A node with a data disk" }, ...changeFlags },
@@ -50,7 +50,7 @@ const moveCommand = buildCommand({
 });
 
 export const volumesRoutes = buildRouteMap<string, CommandLine>({
-  docs: { brief: "List, move, restore and delete the data of your applications" },
+  docs: { brief: "List, move, restore and delete persistent volumes" },
   routes: {
     list: listCommand,
     move: moveCommand,

@@ -4,7 +4,7 @@ import { appShape } from "../../apps/app.ts";
 const change = z.object({
   castle: z.string(),
   name: z.string(),
-  folder: z.string().describe("From the root of the GitOps repository"),
+  folder: z.string().describe("Relative to the root of the GitOps repository"),
   dryRun: z.boolean(),
   commit: z.string().optional(),
   milliseconds: z.int().min(0),
@@ -18,7 +18,7 @@ export const appDocuments = {
       version: z.string().optional(),
       url: z.string().optional().describe("Absent if the application has no web page"),
       localUrl: z.string().optional().describe("For a browser on this machine"),
-      status: z.int().optional().describe("The HTTP status of its answer"),
+      status: z.int().optional().describe("The HTTP status of its response"),
       services: z.array(z.string()).optional().describe("HOST:PORT inside the cluster"),
     })
     .describe("castle app add"),
@@ -28,9 +28,9 @@ export const appDocuments = {
       volumes: z.array(
         z.object({
           namespace: z.string(),
-          name: z.string().describe("Of the PersistentVolumeClaim"),
+          name: z.string().describe("Name of the PersistentVolumeClaim"),
           size: z.string(),
-          kept: z.boolean().describe("The data stays, because the reclaim policy is Retain"),
+          kept: z.boolean().describe("The data is kept because the reclaim policy is Retain"),
         }),
       ),
     })

@@ -24,7 +24,7 @@ export const backupDocuments = {
       castle: z.string(),
       place,
       name,
-      dryRun: z.boolean().meta({ description: "Nothing was done" }),
+      dryRun: z.boolean().meta({ description: "Nothing was changed" }),
       taken: taken.optional(),
       bytes: z.int().optional(),
       objects: z.int().optional().meta({ description: "Kubernetes objects in it" }),
@@ -33,7 +33,7 @@ export const backupDocuments = {
       proof: z
         .object({
           proved: z.boolean(),
-          same: z.int().meta({ description: "Objects that came back byte for byte" }),
+          same: z.int().meta({ description: "Objects that were restored byte for byte" }),
           missing: keys,
           changed: keys,
           added: keys,
@@ -42,7 +42,7 @@ export const backupDocuments = {
           unseen: keys.meta({ description: "Keys in its etcd that the API does not return" }),
           volumes: z
             .object({
-              same: keys.meta({ description: "Claims whose files came back byte for byte" }),
+              same: keys.meta({ description: "Claims whose files were restored byte for byte" }),
               failed: z.array(z.object({ claim: z.string(), reason: z.string() })),
             })
             .optional(),
@@ -61,7 +61,10 @@ export const backupDocuments = {
             taken,
             bytes: z.int(),
             volumes: volumesShape.optional(),
-            proved: z.string().optional().meta({ description: "When it was proved; absent: never" }),
+            proved: z
+              .string()
+              .optional()
+              .meta({ description: "When it was verified; absent if it never was" }),
           }),
         )
         .meta({ description: "Newest first" }),
@@ -73,12 +76,12 @@ export const backupDocuments = {
       place,
       name,
       taken,
-      dryRun: z.boolean().meta({ description: "Nothing was done" }),
+      dryRun: z.boolean().meta({ description: "Nothing was changed" }),
       loss,
       files: z
         .array(z.string())
         .optional()
-        .meta({ description: "Missing files of the spec that come back from the backup" }),
+        .meta({ description: "Missing configuration files that are restored from the backup" }),
       volumes: z
         .array(
           z.object({
@@ -88,22 +91,22 @@ export const backupDocuments = {
             action: z
               .enum(["restored", "kept", "replaced"])
               .optional()
-              .meta({ description: "kept, replaced: a disk still had data of the claim" }),
+              .meta({ description: "kept, replaced: a disk still had data for the claim" }),
           }),
         )
         .optional()
         .meta({ description: "The backup's volumes; a dry run has neither node nor action" }),
-      healthy: z.boolean().optional().meta({ description: "The result of castle health afterwards" }),
+      healthy: z.boolean().optional().meta({ description: "The result of castle health after the restore" }),
       workloads: z
         .array(z.object({ object: z.string(), message: z.string(), command: z.string() }))
         .optional()
         .meta({
-          description: "The workloads that did not come back, each with the cause and the command to run",
+          description: "The workloads that did not start, each with the cause and the command to run",
         }),
       warnings: z.array(z.object({ message: z.string(), hint: z.string().optional() })),
       milliseconds: z.int().min(0).optional(),
     })
-    .meta({ description: "castle restore; exit code 3 if the restored castle is not healthy" }),
+    .meta({ description: "castle restore; exit code 3 if the restored cluster is not healthy" }),
   VolumeRestored: z
     .object({
       castle: z.string(),
@@ -112,8 +115,8 @@ export const backupDocuments = {
       bytes: z.int(),
       backup: name,
       taken,
-      dryRun: z.boolean().meta({ description: "Nothing was done" }),
-      replaced: z.boolean().meta({ description: "The disk had data of the claim" }),
+      dryRun: z.boolean().meta({ description: "Nothing was changed" }),
+      replaced: z.boolean().meta({ description: "The disk had data for the claim" }),
       pods: keys.meta({ description: "Stopped for the restore" }),
       warnings: z.array(z.object({ message: z.string(), hint: z.string().optional() })),
     })

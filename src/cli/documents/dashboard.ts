@@ -12,7 +12,7 @@ const step = z.object({
   state: z.enum(["running", "done", "failed", "skipped"]),
   started: time,
   milliseconds: z.number().optional().meta({ description: "Milliseconds" }),
-  message: z.string().optional().meta({ description: "What it waits for, or what came of it" }),
+  message: z.string().optional().meta({ description: "What the step is waiting for, or its result" }),
   done: z.number().optional(),
   total: z.number().optional(),
   node: z.string().optional().meta({ description: "The node that it works on" }),
@@ -36,10 +36,8 @@ const castle = z.object({
       host: z.string(),
       power: z.enum(["running", "stopped", "missing", "unknown"]),
       offSince: time.optional(),
-      silentSince: time
-        .optional()
-        .meta({ description: "Since when nothing new is known of what runs on it" }),
-      stage: z.string().meta({ description: "Talos' stage, or why it is unknown" }),
+      silentSince: time.optional().meta({ description: "When the node's status became unavailable" }),
+      stage: z.string().meta({ description: "The Talos stage, or why it is unknown" }),
       etcd: z.enum(["leader", "voter", "learner"]).optional(),
       vip: z.boolean(),
       kubernetes: z.enum(["ready", "not-ready", "missing", "unknown"]),
@@ -48,7 +46,7 @@ const castle = z.object({
       dataDisk: z.object({ size: z.number(), free: z.number() }).optional().meta({ description: "Bytes" }),
       load: z
         .object({
-          processors: z.number().meta({ description: "Busy share of the machine's processors" }),
+          processors: z.number().meta({ description: "CPU utilization as a fraction" }),
           memory: z.number().meta({ description: "Bytes" }),
           totalMemory: z.number().meta({ description: "Bytes" }),
         })
@@ -63,7 +61,7 @@ const castle = z.object({
         .object({
           title: z.string().optional(),
           milliseconds: z.number().optional(),
-          failed: z.string().optional().meta({ description: "Why there is no page" }),
+          failed: z.string().optional().meta({ description: "Why the page could not be loaded" }),
           picture: z
             .string()
             .optional()
@@ -74,7 +72,7 @@ const castle = z.object({
   ),
   apps: z.array(
     appShape.extend({
-      links: z.record(z.string(), z.string()).describe("What a browser on this machine opens, by address"),
+      links: z.record(z.string(), z.string()).describe("The URL for a browser on this machine, by address"),
     }),
   ),
   components: z.array(z.object({ name: z.string(), ready: z.boolean(), message: z.string() })),
@@ -93,7 +91,7 @@ const castle = z.object({
     z.object({
       product: z.enum(["Talos", "Kubernetes"]),
       version: z.string(),
-      ends: z.string().optional().meta({ description: "The last day of upstream's support" }),
+      ends: z.string().optional().meta({ description: "The last day of upstream support" }),
       daysLeft: z.int().optional(),
     }),
   ),
@@ -104,8 +102,11 @@ const castle = z.object({
       state: z.enum(["running", "killed", "done", "failed"]),
       ended: time.optional(),
       error: z.string().optional(),
-      expected: z.number().optional().meta({ description: "Seconds, by the last run of the same command" }),
-      resume: z.string().optional().meta({ description: "Of a killed run: the command that goes on" }),
+      expected: z
+        .number()
+        .optional()
+        .meta({ description: "Expected duration in seconds, based on the last run of the same command" }),
+      resume: z.string().optional().meta({ description: "The command that resumes an interrupted run" }),
       warnings: z.array(z.object({ message: z.string(), hint: z.string().optional() })).optional(),
       steps: z.array(step),
     }),
@@ -114,24 +115,24 @@ const castle = z.object({
     .array(
       z.object({
         at: time,
-        until: time.optional().meta({ description: "Absent: it took no time, or goes on" }),
+        until: time.optional().meta({ description: "Absent if the event was instantaneous or is ongoing" }),
         ongoing: z.literal(true).optional(),
-        unwatched: z
-          .literal(true)
-          .optional()
-          .meta({ description: "It happened at some moment in between, while no dashboard was open" }),
+        unwatched: z.literal(true).optional().meta({
+          description: "The event happened at an unknown time in this interval, while no dashboard was open",
+        }),
         kind: z.enum(["run", "release", "machine", "leader", "vip", "finding"]),
-        object: z.string().meta({ description: "A command, a node, a site" }),
+        object: z.string().meta({ description: "A command, node or site" }),
         text: z.string(),
         state: z.enum(["good", "warning", "bad", "working", "info"]),
       }),
     )
-    .meta({ description: "What happened during the last day, the newest first" }),
+    .meta({ description: "Events of the last 24 hours, newest first" }),
   charts: z
     .array(
       z.object({
         kind: z.enum(["cpu", "memory", "answer", "requests"]).meta({
-          description: "Shares that nodes use; seconds until a site's page; requests a second at the ingress",
+          description:
+            "Node utilization as a fraction, site response time in seconds, or ingress requests per second",
         }),
         source: z.enum(["castle", "prometheus"]),
         from: time,
@@ -139,18 +140,18 @@ const castle = z.object({
         lines: z.array(z.object({ object: z.string(), values: z.array(z.number().nullable()) })),
       }),
     )
-    .meta({ description: "What was measured during the last day" }),
+    .meta({ description: "Metrics of the last 24 hours" }),
   silent: z
     .array(z.object({ source: z.string(), reason: z.string(), since: time, fix: z.string().optional() }))
-    .meta({ description: "What cannot be read at the moment; what is shown of it is from before" }),
+    .meta({ description: "Sources that are currently unavailable; their last known data is shown" }),
   file: z
     .string()
     .optional()
-    .meta({ description: "The spec's path; absent: commands find it by themselves" }),
+    .meta({ description: "Path of the configuration file; absent if it is the default" }),
 });
 
 export const dashboardDocuments = {
   Dashboard: z
     .object({ castles: z.array(castle) })
-    .meta({ description: "castle dashboard -o json: what its page would show" }),
+    .meta({ description: "castle dashboard -o json: the dashboard's data" }),
 } as const;

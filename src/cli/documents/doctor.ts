@@ -2,10 +2,10 @@ import { z } from "zod";
 
 export const finding = z.object({
   severity: z.enum(["critical", "warning"]),
-  object: z.string().meta({ description: "What it is about, for example a node" }),
+  object: z.string().meta({ description: "The affected object, for example a node" }),
   message: z.string(),
   fix: z.string().optional().meta({ description: "The next command, or the change to make" }),
-  application: z.string().optional().meta({ description: "The application that it is about, if any" }),
+  application: z.string().optional().meta({ description: "The affected application, if any" }),
 });
 
 /** JSON documents of health and doctor. */
@@ -18,14 +18,14 @@ export const doctorDocuments = {
       checks: z.array(
         z.object({
           id: z.string().meta({ description: "Stable" }),
-          title: z.string().meta({ description: "What is true when nothing is found" }),
+          title: z.string().meta({ description: "The condition that is checked" }),
           verdict: z.enum(["healthy", "findings", "unknown"]),
           findings: z.array(finding),
           unknown: z.string().optional().meta({ description: "Why the result is unknown" }),
         }),
       ),
       warnings: z.array(z.object({ message: z.string(), hint: z.string() })).meta({
-        description: "Running versions that upstream no longer supports; no reason for exit code 3",
+        description: "Running versions that upstream no longer supports; does not cause exit code 3",
       }),
     })
     .meta({ description: "castle health" }),
@@ -40,12 +40,15 @@ export const doctorDocuments = {
             .string()
             .optional()
             .meta({ description: "The command that fixes it, or that leads to the fix" }),
-          symptoms: z.array(z.string()).optional().meta({ description: "Objects that suffer from it" }),
+          symptoms: z
+            .array(z.string())
+            .optional()
+            .meta({ description: "Other objects that the problem affects" }),
         }),
       ),
       unknown: z
         .array(z.object({ disease: z.string(), reason: z.string() }))
-        .meta({ description: "What could not be checked, and why; exit code 3 as well" }),
+        .meta({ description: "What could not be checked, and why; also causes exit code 3" }),
       blindSpots: z
         .array(z.string())
         .meta({ description: "What cannot be checked from this machine; does not cause exit code 3" }),

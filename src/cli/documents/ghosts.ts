@@ -5,8 +5,10 @@ const milliseconds = z.int().min(0).meta({ description: "Milliseconds" });
 const quorumStatus = z.object({
   voters: z.int(),
   healthy: z.int(),
-  quorum: z.int().meta({ description: "Votes that a decision needs" }),
-  tolerance: z.int().meta({ description: "Healthy voters that may be lost; negative: so many are missing" }),
+  quorum: z.int().meta({ description: "Votes needed for a majority" }),
+  tolerance: z
+    .int()
+    .meta({ description: "Number of healthy voters that can fail; if negative, the number missing" }),
 });
 
 const ghost = z.object({
@@ -39,7 +41,7 @@ const ghost = z.object({
       }),
     )
     .meta({
-      description: "The effect of each step of the cure on etcd's quorum, as if this were the only ghost",
+      description: "The effect of each step of the fix on etcd's quorum, as if this were the only ghost",
     }),
   curable: z.boolean().meta({ description: "Quorum allows every step" }),
 });
@@ -55,14 +57,16 @@ export const ghostDocuments = {
         standing: quorumStatus.optional(),
       }),
       ghosts: z.array(ghost),
-      silent: z.array(z.string()).meta({ description: "Nodes that did not answer" }),
+      silent: z.array(z.string()).meta({ description: "Nodes that did not respond" }),
       voteless: z.array(z.string()).meta({
-        description: "Control planes that do not vote although no ghost is known to keep them from it",
+        description: "Control planes that are not voting, although no known ghost prevents it",
       }),
-      alarms: z.array(z.object({ node: z.string(), alarm: z.string() })).meta({ description: "etcd's own" }),
+      alarms: z
+        .array(z.object({ node: z.string(), alarm: z.string() }))
+        .meta({ description: "Active etcd alarms" }),
       waysOut: z
         .array(z.object({ command: z.string(), loses: z.string() }))
-        .meta({ description: "If quorum is lost: the commands that restore the castle" }),
+        .meta({ description: "If quorum is lost: the commands that restore the cluster" }),
     })
     .meta({ description: "castle ghosts; exit code 3 if there are ghosts or quorum is lost" }),
   GhostsCured: z
@@ -70,10 +74,10 @@ export const ghostDocuments = {
       castle: z.string(),
       milliseconds: z.object({
         verdict: milliseconds,
-        cure: milliseconds.meta({ description: "Until every control plane that answers votes again" }),
+        cure: milliseconds.meta({ description: "Until every control plane that responds votes again" }),
       }),
       cured: z.array(z.object({ class: z.string(), subject: z.string(), milliseconds })),
-      left: z.array(ghost).meta({ description: "Ghosts that castle cannot cure; exit code 3" }),
+      left: z.array(ghost).meta({ description: "Ghosts that castle cannot repair; exit code 3" }),
       waiting: z.array(z.string()).meta({ description: "Control planes that do not vote yet; exit code 3" }),
     })
     .meta({ description: "castle ghosts --cure" }),

@@ -37,7 +37,9 @@ export const labDocuments = {
       network: z.object({ cidr: z.string(), gateway: z.string() }).optional(),
       hosts: z.array(z.string()),
       machines: z.array(labMachine),
-      memory: z.number().meta({ description: "Bytes: the machines' cgroups less inactive file cache" }),
+      memory: z
+        .number()
+        .meta({ description: "Bytes used by the machines' cgroups, excluding inactive file cache" }),
       forwards: z.array(z.object({ name: z.string(), port: z.int() })),
       internet: z.union([z.boolean(), z.literal("images")]).optional(),
       imageCache: z.object({ folder: z.string(), bytes: z.number() }).optional(),
@@ -62,8 +64,8 @@ export const labDocuments = {
       folder: path.meta({ description: "Absolute path of the work tree" }),
       remote: z.string(),
       commit: z.string(),
-      made: z.boolean().meta({ description: "False: the repository existed already and was not changed" }),
-      pushed: z.boolean().meta({ description: "False: the lab's Git server already had the branch" }),
+      made: z.boolean().meta({ description: "False if the repository already existed and was not changed" }),
+      pushed: z.boolean().meta({ description: "False if the lab's Git server already had the branch" }),
     })
     .meta({ description: "castle lab source" }),
   LabManifests: z
@@ -71,7 +73,7 @@ export const labDocuments = {
       castle: z.string(),
       folder: path.meta({ description: "Absolute path of the work tree" }),
       remote: z.string(),
-      made: z.boolean().meta({ description: "False: the clone existed already and was not changed" }),
+      made: z.boolean().meta({ description: "False if the clone already existed and was not changed" }),
     })
     .meta({ description: "castle lab manifests" }),
   LabLog: z

@@ -2,7 +2,7 @@ import { z } from "zod";
 
 const quorumStatus = z
   .object({ voters: z.int(), healthy: z.int(), quorum: z.int(), tolerance: z.int() })
-  .meta({ description: "Votes in etcd; a tolerance below 0: so many are missing" });
+  .meta({ description: "Votes in etcd; a negative tolerance is the number of missing votes" });
 
 /** JSON documents of `castle replace`, `scale` and `shift`, and of `reset` and `rebuild` with --dry-run. */
 export const extraDisks = z
@@ -20,7 +20,7 @@ export const nodeChangeDocuments = {
     .object({
       castle: z.string(),
       verb: z.enum(["replace", "scale", "shift", "reset", "rebuild"]),
-      done: z.boolean().meta({ description: "False: with --dry-run, nothing was changed" }),
+      done: z.boolean().meta({ description: "False with --dry-run" }),
       allowed: z.boolean().meta({ description: "Quorum and network allow it" }),
       edit: z
         .array(z.string())
@@ -53,7 +53,9 @@ export const nodeChangeDocuments = {
       notes: z.array(z.string()),
       milliseconds: z
         .object({
-          ready: z.int().meta({ description: "All nodes Ready, from the start of the last raise" }),
+          ready: z
+            .int()
+            .meta({ description: "Until all nodes were Ready, from the start of the final up phase" }),
           all: z.int(),
         })
         .optional(),

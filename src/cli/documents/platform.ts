@@ -32,21 +32,21 @@ export const platformStatus = z.object({
     .string()
     .optional()
     .meta({ description: "The revision that Flux fetched last, BRANCH@sha1:COMMIT" }),
-  source: z.string().meta({ description: "Flux' message about the repository" }),
+  source: z.string().meta({ description: "The message from Flux about the repository" }),
   components: z.array(
     z.object({
       name: z.string(),
       ready: z.boolean(),
       applying: z
         .boolean()
-        .meta({ description: "Flux is applying a new revision; the castle stays healthy" }),
+        .meta({ description: "Flux is applying a new revision; the cluster stays healthy" }),
       revision: z.string().optional(),
       message: z.string(),
     }),
   ),
   ingress: z.object({ wanted: z.string().optional(), address: z.string().optional() }),
   sites: z.array(siteStatus),
-  applications: z.array(appShape).optional().meta({ description: "They do not count for `healthy`" }),
+  applications: z.array(appShape).optional().meta({ description: "Not included in `healthy`" }),
 });
 
 const issuedCertificate = {
@@ -59,7 +59,7 @@ const issuedCertificate = {
   error: z
     .string()
     .optional()
-    .meta({ description: "The error of the last order, with that of its challenge" }),
+    .meta({ description: "The error of the last order, including its challenge's error" }),
   nextTry: z.string().optional(),
 };
 
@@ -70,7 +70,7 @@ export const platformDocuments = {
       certificates: z.array(z.object({ site: z.string(), host: z.string(), ...issuedCertificate })),
       own: z
         .array(z.object({ hosts: z.array(z.string()), ...issuedCertificate }))
-        .meta({ description: "Those that other workloads have asked cert-manager for" }),
+        .meta({ description: "Certificates that other workloads requested from cert-manager" }),
     })
     .meta({ description: "castle certs; exit code 3 if one failed" }),
   SiteOpened: z
@@ -86,7 +86,7 @@ export const platformDocuments = {
       revision,
       components: z.array(z.string()).meta({
         description:
-          "The Kustomizations of the components and applications that the push affects; they run it",
+          "The Kustomizations of the components and applications that the push affects; they are at this revision",
       }),
       unconcerned: z
         .array(z.string())

@@ -16,23 +16,23 @@ export const publishDocuments = {
         .meta({ description: "committed: there was no cluster to check" }),
       at: z.string().meta({ description: "ISO 8601, UTC" }),
       image: z.string(),
-      commit: z.string().meta({ description: "Of the site's repository" }),
+      commit: z.string().meta({ description: "The commit in the site's repository" }),
       tag: z.string(),
       digest,
       registry: z
         .object({
-          written: z.boolean().meta({ description: "False: the registry already had the release" }),
+          written: z.boolean().meta({ description: "False if the registry already had the release" }),
           uploaded: pushedBlobs,
           mounted: z.int(),
           present: z.int(),
         })
         .optional()
-        .meta({ description: "Absent: nothing was built" }),
+        .meta({ description: "Absent if nothing was built" }),
       manifests: z.object({
         commit: z.string(),
         file: z.string(),
         previous: z.string().optional().meta({ description: "The previous release: TAG@DIGEST" }),
-        pushed: z.boolean().meta({ description: "False: the manifests already named the release" }),
+        pushed: z.boolean().meta({ description: "False if the manifests already referenced the release" }),
       }),
       pods: z.array(
         z.object({
@@ -60,7 +60,7 @@ export const publishDocuments = {
         }),
       ),
     })
-    .meta({ description: "castle publish and castle rollback: the receipt" }),
+    .meta({ description: "castle publish and castle rollback" }),
   PublishPlan: z
     .object({
       site: z.string(),
@@ -97,7 +97,10 @@ export const publishDocuments = {
           tag: z.string(),
           commit: z.string(),
           digest: digest.optional(),
-          at: z.string().optional().meta({ description: "When the manifests first named it; absent: never" }),
+          at: z
+            .string()
+            .optional()
+            .meta({ description: "When the manifests first referenced it; absent if they never did" }),
           live: z.boolean(),
           registry: z.enum(["there", "gone", "changed"]),
         }),

@@ -8,7 +8,7 @@ export const upgradeDocuments = {
   CastleUpgradeUndone: z
     .object({
       castle: z.string(),
-      done: z.boolean().meta({ description: "False: with --dry-run, nothing was changed" }),
+      done: z.boolean().meta({ description: "False with --dry-run" }),
       nodes: z
         .array(
           z.object({
@@ -18,17 +18,19 @@ export const upgradeDocuments = {
             extensions: z
               .literal(true)
               .optional()
-              .meta({ description: "The node gets its earlier extensions back" }),
+              .meta({ description: "The node's previous extensions are restored" }),
           }),
         )
-        .meta({ description: "The nodes that go back, in order, with their Talos before and afterwards" }),
+        .meta({
+          description: "The nodes to roll back, in order, with their Talos versions before and after",
+        }),
       warnings: z.array(z.object({ message: z.string(), hint: z.string().optional() })),
     })
-    .meta({ description: "castle upgrade --undo: the last step of Talos is taken back" }),
+    .meta({ description: "castle upgrade --undo: rolls back the last Talos upgrade step" }),
   CastleUpgrade: z
     .object({
       castle: z.string(),
-      done: z.boolean().meta({ description: "False: with --dry-run, nothing was changed" }),
+      done: z.boolean().meta({ description: "False with --dry-run" }),
       targets: z.object({ talos: z.string(), kubernetes: z.string() }),
       steps: z.array(
         z.object({
@@ -36,36 +38,33 @@ export const upgradeDocuments = {
           product: z.enum(["talos", "kubernetes"]),
           from: z
             .array(z.string())
-            .meta({ description: "The versions that run; several after an interruption" }),
+            .meta({ description: "The running versions; several after an interruption" }),
           to: z.string(),
           nodes: z.array(z.string()).meta({ description: "In the order in which they are upgraded" }),
           minutes: z.int().meta({ description: "A rough estimate" }),
-          breakages: z.array(z.string()).meta({ description: "What this step is known to break" }),
+          breakages: z.array(z.string()).meta({ description: "Known breaking changes of this step" }),
         }),
       ),
       agentDevices: z.object({ add: z.array(z.string()), remove: z.array(z.string()) }).meta({
         description: "The nodes that need the guest agent's device first, and those that lose it afterwards",
       }),
       obstacles: z.array(finding).meta({
-        description: "With --dry-run: what would stop the upgrade halfway, so that it does not start",
+        description: "With --dry-run: problems that block the upgrade",
       }),
-      spare: z
-        .string()
-        .optional()
-        .meta({ description: "With --surge and --dry-run: the worker that is there meanwhile" }),
+      spare: z.string().optional().meta({ description: "With --surge and --dry-run: the temporary worker" }),
       backup: z
         .object({
           proved: z.boolean(),
-          reason: z.string().optional().meta({ description: "Why it is not proved" }),
+          reason: z.string().optional().meta({ description: "Why it is not verified" }),
         })
         .optional()
         .meta({ description: "Whether the backup before the first step is restored elsewhere and compared" }),
       rehearsal: z
         .object({
-          findings: z.array(finding).meta({ description: "What went wrong on the twin; empty: nothing" }),
+          findings: z.array(finding).meta({ description: "Problems found on the twin" }),
           untried: z
             .array(z.string())
-            .meta({ description: "Workloads that did not run on the twin before the upgrade either" }),
+            .meta({ description: "Workloads that were not running on the twin before the upgrade" }),
           objects: z.int().meta({ description: "How many objects were compared" }),
         })
         .optional()

@@ -14,13 +14,13 @@ export const volumeDocuments = {
           state: z
             .enum(["in-use", "unused", "no-claim", "pending", "unfinished", "missing", "unknown"])
             .describe("See docs/storage.md"),
-          bytes: z.int().optional().describe("Space taken on the disk"),
+          bytes: z.int().optional().describe("Space used on the disk"),
           requested: z.string().optional().describe("The claim's size; absent without a claim"),
           pods: z.array(z.string()),
           backup: z
             .object({ name: z.string(), taken: z.string().describe("ISO 8601, UTC") })
             .optional()
-            .describe("The newest backup that holds it"),
+            .describe("The newest backup that contains it"),
         }),
       ),
       disks: z.array(z.object({ node: z.string(), sizeBytes: z.int(), freeBytes: z.int() })),

@@ -2,36 +2,36 @@ import type { CatalogueEntry } from "../exit-code.ts";
 
 /** From the exported commit to the packed image. Nothing has left the machine yet. */
 export const buildErrors = {
-  "build/hugo-missing": { exit: 20, meaning: "There is no Hugo of the version that castle.lock names." },
-  "build/failed": { exit: 20, meaning: "The site's program ended with an error." },
-  "build/timed-out": { exit: 20, meaning: "The site's program did not finish in its time." },
-  "build/no-pages": { exit: 20, meaning: "The site's program left no page." },
+  "build/hugo-missing": { exit: 20, meaning: "The Hugo version in castle.lock is not installed." },
+  "build/failed": { exit: 20, meaning: "The site's build command failed." },
+  "build/timed-out": { exit: 20, meaning: "The site's build command timed out." },
+  "build/no-pages": { exit: 20, meaning: "The build produced no pages." },
   "build/pages-halved": {
     exit: 20,
-    meaning: "The site would have half of the pages that are live, or less.",
+    meaning: "The release has at most half as many pages as the live site.",
   },
   "build/base-url": {
     exit: 20,
-    meaning: "The site's pages lead to another address than the one that serves it.",
+    meaning: "The site's pages link to a different address than the one it is served from.",
   },
-  "build/unpublished-page": { exit: 20, meaning: "A draft, a future or an expired page is in the output." },
-  "build/secret": { exit: 20, meaning: "A file that would be published holds or is a secret." },
-  "build/hidden-file": { exit: 20, meaning: "A page has the name of a hidden file, which no server shows." },
+  "build/unpublished-page": { exit: 20, meaning: "The output contains a draft, future or expired page." },
+  "build/secret": { exit: 20, meaning: "A file that would be published contains a secret." },
+  "build/hidden-file": { exit: 20, meaning: "A page has a hidden file name, so it would not be served." },
   "build/unsafe-file": {
     exit: 20,
-    meaning: "A link that leaves the site, a device or a setuid file would be published.",
+    meaning: "The output contains a symlink that points outside the site, a device or a setuid file.",
   },
   "build/case-collision": {
     exit: 20,
-    meaning: "Two files that would be published differ in upper and lower case only.",
+    meaning: "Two file names in the output differ only in case.",
   },
   "build/machine-path": {
     exit: 20,
-    meaning: "The output names a folder of this machine, so it would differ on every other.",
+    meaning: "The output contains a local path, so it would differ on other machines.",
   },
   "build/dockerfile-exists": {
     exit: 20,
-    meaning: "castle does not write over a Dockerfile or .dockerignore that it did not make.",
+    meaning: "A Dockerfile or .dockerignore that castle did not create already exists.",
   },
-  "build/base": { exit: 20, meaning: "The base image is not one that castle can put a site on." },
+  "build/base": { exit: 20, meaning: "The base image is not supported." },
 } as const satisfies Record<string, CatalogueEntry>;

@@ -3,7 +3,7 @@ import type { CatalogueEntry } from "../exit-code.ts";
 export const downloadErrors = {
   "download/unreachable": {
     exit: 4,
-    meaning: "A download server does not answer, or answers with an error.",
+    meaning: "A download server is unreachable or returned an error.",
   },
   "download/not-found": {
     exit: 1,

@@ -1,10 +1,10 @@
 import type { CatalogueEntry } from "../exit-code.ts";
 
 export const imageErrors = {
-  "image/changed-while-read": { exit: 1, meaning: "A file changed while it was being put into an archive." },
+  "image/changed-while-read": { exit: 1, meaning: "A file changed while it was being archived." },
   "image/unsupported-file": {
     exit: 1,
-    meaning: "A device, socket or pipe lies where an archive is made from.",
+    meaning: "A folder to be archived contains a device, socket or pipe.",
   },
   "image/layout-broken": {
     exit: 1,
@@ -15,15 +15,15 @@ export const imageErrors = {
     meaning: "An image archive is damaged or too large, or the lab cannot use an image in it.",
   },
   "image/reference-invalid": { exit: 2, meaning: "An image reference is not registry/repository:tag." },
-  "image/registry-unreachable": { exit: 4, meaning: "An image registry does not answer." },
-  "image/registry-refused": { exit: 1, meaning: "An image registry answered with an error." },
+  "image/registry-unreachable": { exit: 4, meaning: "An image registry does not respond." },
+  "image/registry-refused": { exit: 1, meaning: "An image registry returned an error." },
   "image/registry-busy": {
     exit: 4,
-    meaning: "An image registry is too busy, or fails by itself, again and again.",
+    meaning: "An image registry is overloaded or keeps returning server errors.",
   },
   "image/credentials": {
     exit: 1,
-    meaning: "A login file for registries, or a credential helper, is broken.",
+    meaning: "A registry credentials file or credential helper is broken.",
   },
   "image/not-found": { exit: 1, meaning: "The registry does not have that image." },
   "image/digest-mismatch": {

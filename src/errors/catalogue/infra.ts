@@ -4,26 +4,27 @@ export const infraErrors = {
   "infra/terraform-missing": { exit: 1, meaning: "Neither terraform nor tofu is on PATH." },
   "infra/terraform-failed": {
     exit: 1,
-    meaning: "Terraform reported an error that castle has no better name for.",
+    meaning: "Terraform reported an error that castle does not recognize.",
   },
   "infra/provider-unavailable": {
     exit: 1,
     meaning: "Terraform could not install the pinned Proxmox provider, or it differs from the lock file.",
   },
-  "infra/state-locked": { exit: 1, meaning: "Another Terraform run holds the castle's state." },
+  "infra/state-locked": { exit: 1, meaning: "Another Terraform run has locked the cluster's state." },
   "infra/state-unreadable": { exit: 1, meaning: "The Terraform state file is damaged." },
   "infra/token-missing": {
     exit: 2,
-    meaning: "No Proxmox API token was given: PROXMOX_VE_API_TOKEN is not set.",
+    meaning: "PROXMOX_VE_API_TOKEN is not set.",
   },
   "infra/token-rejected": { exit: 1, meaning: "Proxmox does not accept the API token." },
   "infra/permission-denied": { exit: 1, meaning: "The API token lacks a privilege." },
-  "infra/endpoint-unreachable": { exit: 4, meaning: "The Proxmox API does not answer." },
+  "infra/endpoint-unreachable": { exit: 4, meaning: "The Proxmox API does not respond." },
   "infra/certificate-untrusted": { exit: 1, meaning: "The certificate of the Proxmox API is not trusted." },
-  "infra/vm-id-taken": { exit: 1, meaning: "A VM id that the castle needs belongs to another machine." },
+  "infra/vm-id-taken": { exit: 1, meaning: "A VM id that the cluster needs belongs to another machine." },
   "infra/image-rejected": {
     exit: 1,
-    meaning: "Proxmox could not download or store the Talos image, or the storage does not hold `import`.",
+    meaning:
+      "Proxmox could not download or store the Talos image, or the storage does not allow `import` content.",
   },
   "infra/image-factory": {
     exit: 1,
@@ -31,11 +32,12 @@ export const infraErrors = {
   },
   "infra/host-offline": {
     exit: 1,
-    meaning: "A Proxmox host that carries machines of the castle is off, or cut off from its cluster.",
+    meaning:
+      "A Proxmox host with some of the cluster's machines is off, or disconnected from the other hosts.",
   },
   "infra/machine-unfinished": {
     exit: 4,
-    meaning: "Proxmox does not finish making one of the castle's machines.",
+    meaning: "Proxmox did not finish creating a machine.",
   },
   "infra/machine-running": { exit: 1, meaning: "A machine was started while castle was changing it." },
   "infra/extra-disks": {
@@ -46,10 +48,10 @@ export const infraErrors = {
     exit: 1,
     meaning: "A data disk was not attached or deleted, because a machine uses it.",
   },
-  "infra/api-failed": { exit: 1, meaning: "The Proxmox API answered with an error." },
+  "infra/api-failed": { exit: 1, meaning: "The Proxmox API returned an error." },
   "infra/foreign-machine": {
     exit: 1,
-    meaning: "A machine that would be changed or deleted does not carry the castle's tag.",
+    meaning: "A machine that would be changed or deleted does not carry the cluster's tag.",
   },
   "infra/plan-refused": {
     exit: 1,
@@ -57,6 +59,6 @@ export const infraErrors = {
   },
   "infra/preflight": {
     exit: 1,
-    meaning: "The hypervisor is not ready for the castle; each fault is listed.",
+    meaning: "The hypervisor failed the preflight checks.",
   },
 } as const satisfies Record<string, CatalogueEntry>;

@@ -7,10 +7,10 @@ export const lanErrors = {
   },
   "lan/kernel-feature-missing": {
     exit: 1,
-    meaning: "The kernel lacks something that the lab's machines need, and it could not be loaded.",
+    meaning: "A kernel feature that the lab needs is missing and could not be loaded.",
   },
-  "lan/agent-unreachable": { exit: 4, meaning: "The agent inside the lab's LAN does not answer." },
+  "lan/agent-unreachable": { exit: 4, meaning: "The agent inside the lab's LAN does not respond." },
   "lan/unreachable": { exit: 4, meaning: "No machine on the lab's LAN accepted the connection." },
-  "lan/service-failed": { exit: 1, meaning: "A service of the lab's LAN ended or never became ready." },
-  "lan/image-broken": { exit: 1, meaning: "An OCI layout lacks a blob or holds one that does not fit." },
+  "lan/service-failed": { exit: 1, meaning: "A service on the lab's LAN exited or never became ready." },
+  "lan/image-broken": { exit: 1, meaning: "An OCI layout has a missing or corrupt blob." },
 } as const satisfies Record<string, CatalogueEntry>;

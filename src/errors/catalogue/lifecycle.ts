@@ -1,43 +1,46 @@
 import type { CatalogueEntry } from "../exit-code.ts";
 
 export const lifecycleErrors = {
-  "lifecycle/timed-out": { exit: 4, meaning: "A step did not reach its goal in its time." },
-  "lifecycle/locked": { exit: 1, meaning: "Another castle command is changing this castle." },
+  "lifecycle/timed-out": { exit: 4, meaning: "A step timed out." },
+  "lifecycle/locked": { exit: 1, meaning: "Another castle command is changing this cluster." },
   "lifecycle/lock-lost": {
     exit: 1,
-    meaning: "Another operator took the castle's lock over during the work.",
+    meaning: "Another operator took over the cluster's lock while the command was running.",
   },
   "lifecycle/foreign-node": {
     exit: 1,
-    meaning: "A node belongs to another castle, or keeps an old castle's disk.",
+    meaning: "A node belongs to another cluster, or still has an old cluster's disk.",
   },
   "lifecycle/address-taken": {
     exit: 1,
-    meaning: "Something already answers on an address that the castle needs.",
+    meaning: "An address that the cluster needs is already in use.",
   },
-  "lifecycle/not-raised": { exit: 1, meaning: "The castle has not been raised from here." },
+  "lifecycle/not-raised": { exit: 1, meaning: "The cluster has not been created from this machine." },
   "lifecycle/needs-yes": { exit: 2, meaning: "The command would destroy something and needs --yes." },
   "lifecycle/quorum": { exit: 1, meaning: "etcd would lose its quorum, or has lost it." },
   "lifecycle/unfinished": {
     exit: 1,
     meaning: "An earlier operation was interrupted and has to be finished first.",
   },
-  "lifecycle/cni-change": { exit: 2, meaning: "castle.yaml has another CNI than the cluster or the backup." },
+  "lifecycle/cni-change": {
+    exit: 2,
+    meaning: "The CNI in castle.yaml differs from that of the cluster or the backup.",
+  },
   "lifecycle/upgrade-order": {
     exit: 2,
-    meaning: "castle.yaml has other versions than the castle runs, or there is no way to the wanted ones.",
+    meaning: "The versions in castle.yaml differ from the running ones, or there is no upgrade path to them.",
   },
   "lifecycle/upgrade-blocked": {
     exit: 3,
-    meaning: "Something would stop the upgrade halfway, so it did not start.",
+    meaning: "The upgrade did not start because a preflight check failed.",
   },
   "lifecycle/drain-blocked": {
     exit: 4,
-    meaning: "Pods did not leave a cordoned node, so it was not restarted.",
+    meaning: "Pods could not be evicted from a node, so it was not restarted.",
   },
   "lifecycle/upgrade-failed": {
     exit: 4,
-    meaning: "After an upgrade, a component or a node does not get ready.",
+    meaning: "A component or node did not become ready after an upgrade.",
   },
   "lifecycle/not-applied": {
     exit: 1,
@@ -45,16 +48,16 @@ export const lifecycleErrors = {
   },
   "lifecycle/quarantined": {
     exit: 1,
-    meaning: "An address belonged to a node that was removed, and other systems still remember that node.",
+    meaning: "An address belonged to a removed node that other systems still reference.",
   },
   "lifecycle/address-changed": {
     exit: 2,
-    meaning: "castle.yaml gives an existing node, or the VIP, another address.",
+    meaning: "castle.yaml changes the address of an existing node or the VIP.",
   },
-  "lifecycle/no-such-node": { exit: 2, meaning: "The castle has no node of that name." },
-  "lifecycle/no-room": { exit: 2, meaning: "The network has no free addresses for what was asked." },
+  "lifecycle/no-such-node": { exit: 2, meaning: "The cluster has no node with that name." },
+  "lifecycle/no-room": { exit: 2, meaning: "The network does not have enough free addresses." },
   "lifecycle/secrets-lost": {
     exit: 1,
-    meaning: "Machines exist, but the secrets that they were made with are gone.",
+    meaning: "Machines exist, but the secrets they were created with are missing.",
   },
 } as const satisfies Record<string, CatalogueEntry>;

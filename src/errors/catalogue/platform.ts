@@ -13,7 +13,7 @@ export const platformErrors = {
   "platform/stalled": {
     exit: 1,
     meaning:
-      "Something in the cluster cannot go on by itself: a pod without its image or a node, a Service without an address.",
+      "An object is stuck, such as a pod that cannot pull its image or be scheduled, or a Service without an address.",
   },
   "platform/certificate-failed": {
     exit: 1,
@@ -21,17 +21,16 @@ export const platformErrors = {
   },
   "platform/host-unreachable": {
     exit: 1,
-    meaning: "A site's host does not lead to the castle's ingress.",
+    meaning: "A site's host name does not point to the cluster's ingress.",
   },
-  "platform/page-failed": { exit: 4, meaning: "A site was not served over HTTPS as it should be." },
+  "platform/page-failed": { exit: 4, meaning: "A site was not served correctly over HTTPS." },
   "platform/webhook-unknown": {
     exit: 2,
-    meaning: "The spec leaves the address for alerts to the secret store, which has none.",
+    meaning: "The alert webhook URL is in neither castle.yaml nor the secret store.",
   },
   "platform/issuer-secret-unknown": {
     exit: 2,
-    meaning:
-      "An issuer of certificates needs a secret that neither the environment nor the secret store has.",
+    meaning: "A certificate issuer needs a secret that is in neither the environment nor the secret store.",
   },
   "platform/foreign-cert-manager": {
     exit: 2,
@@ -39,11 +38,10 @@ export const platformErrors = {
   },
   "platform/override-left-over": {
     exit: 3,
-    meaning:
-      "An override changes a component that castle does not install any more, and nothing was written.",
+    meaning: "An override changes a component that castle no longer installs. Nothing was written.",
   },
   "platform/not-installed": {
     exit: 1,
-    meaning: "The castle has no platform: its spec has no gitops, or it is not up.",
+    meaning: "The platform is not installed: castle.yaml has no gitops section, or the cluster is not up.",
   },
 } as const satisfies Record<string, CatalogueEntry>;

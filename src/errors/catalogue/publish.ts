@@ -4,39 +4,39 @@ import type { CatalogueEntry } from "../exit-code.ts";
 export const publishErrors = {
   "publish/no-site": {
     exit: 2,
-    meaning: "The spec has no site of that name, or several and none was named.",
+    meaning: "The site is not in castle.yaml, or there are several sites and none was specified.",
   },
-  "publish/ancestor": { exit: 10, meaning: "The commit comes before the live one: that is a rollback." },
+  "publish/ancestor": { exit: 10, meaning: "The commit is an ancestor of the live release." },
   "publish/diverged": { exit: 10, meaning: "The live release is not contained in the commit." },
   "publish/flux": {
     exit: 10,
-    meaning: "Flux does not follow the GitOps repository, is suspended or says that it fails.",
+    meaning: "Flux does not sync the GitOps repository, is suspended, or reports a failure.",
   },
   "publish/unknown-release": {
     exit: 10,
-    meaning: "The GitOps repository's history has no such release of the site.",
+    meaning: "The release is not in the GitOps repository's history.",
   },
   "publish/tag-taken": {
     exit: 30,
-    meaning: "The registry has another image under the release's tag, which is never overwritten.",
+    meaning: "The registry has a different image under the release's tag. Tags are never overwritten.",
   },
   "publish/digest-changed": {
     exit: 30,
-    meaning: "The registry's image is not the one that the GitOps repository's history names.",
+    meaning: "The image in the registry differs from the one recorded in the GitOps repository.",
   },
-  "publish/static-tag": { exit: 40, meaning: "A manifest names the image by a tag that moves." },
+  "publish/static-tag": { exit: 40, meaning: "A manifest references the image by a mutable tag." },
   "publish/superseded": { exit: 50, meaning: "Another release was committed after this one." },
-  "publish/rollout": { exit: 50, meaning: "The cluster does not roll the release out, and says why." },
+  "publish/rollout": { exit: 50, meaning: "The rollout failed." },
   "publish/unverified": {
     exit: 50,
-    meaning: "The release is committed, and the cluster could not be asked about it.",
+    meaning: "The release is committed, but the cluster could not be queried to verify it.",
   },
   "publish/no-answer": {
     exit: 60,
-    meaning: "Every pod serves the release, but the site's own address does not answer.",
+    meaning: "Every pod serves the release, but the site's own address does not respond.",
   },
   "publish/wrong-bytes": {
     exit: 60,
-    meaning: "A pod, or the way to it, serves something else than the release.",
+    meaning: "The content served by a pod or the site's address differs from the release.",
   },
 } as const satisfies Record<string, CatalogueEntry>;

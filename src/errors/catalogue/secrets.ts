@@ -1,20 +1,20 @@
 import type { CatalogueEntry } from "../exit-code.ts";
 
 export const secretsErrors = {
-  "secrets/identity": { exit: 1, meaning: "The age identity that opens the secrets cannot be used." },
-  "secrets/unreadable": { exit: 1, meaning: "The encrypted secrets cannot be opened with this identity." },
+  "secrets/identity": { exit: 1, meaning: "The age identity that decrypts the secrets cannot be used." },
+  "secrets/unreadable": { exit: 1, meaning: "The secrets cannot be decrypted with this identity." },
   "secrets/credentials": { exit: 1, meaning: "The secret store's credentials are not set." },
-  "secrets/refused": { exit: 1, meaning: "The secret store refuses the request." },
+  "secrets/refused": { exit: 1, meaning: "The secret store rejected the request." },
   "secrets/unreachable": {
     exit: 4,
-    meaning: "The secret store does not answer, or cannot serve the request now.",
+    meaning: "The secret store is unreachable or temporarily unavailable.",
   },
   "secrets/missing": {
     exit: 1,
-    meaning: "The secret store holds nothing of a castle whose secrets are on this machine.",
+    meaning: "The cluster's secrets are on this machine, but not in the secret store.",
   },
   "secrets/conflict": {
     exit: 1,
-    meaning: "The secret store holds another castle's secrets under this castle's name.",
+    meaning: "The secret store holds another cluster's secrets under this cluster's name.",
   },
 } as const satisfies Record<string, CatalogueEntry>;

@@ -1,12 +1,12 @@
 import type { CatalogueEntry } from "../exit-code.ts";
 
 export const specErrors = {
-  "spec/not-found": { exit: 2, meaning: "The spec file does not exist." },
-  "spec/invalid": { exit: 2, meaning: "The spec has faults; each is listed with its place." },
+  "spec/not-found": { exit: 2, meaning: "The configuration file does not exist." },
+  "spec/invalid": { exit: 2, meaning: "The configuration has errors, each listed with its location." },
   "spec/not-editable": {
     exit: 1,
-    meaning: "castle.yaml is written in a way that castle does not edit.",
+    meaning: "castle.yaml uses syntax that castle cannot edit.",
   },
-  "spec/changed": { exit: 1, meaning: "castle.yaml was changed by others while castle worked." },
-  "spec/exists": { exit: 1, meaning: "castle init does not overwrite a file." },
+  "spec/changed": { exit: 1, meaning: "castle.yaml was modified while the command was running." },
+  "spec/exists": { exit: 1, meaning: "The file that castle init would write already exists." },
 } as const satisfies Record<string, CatalogueEntry>;

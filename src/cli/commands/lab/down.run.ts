@@ -18,7 +18,7 @@ export const removeLab = createCommand(async (context, flags: DownFlags, name?: 
   const { file, keepDisks, deleteVolumes, yes } = flags;
   if (keepDisks && deleteVolumes) {
     throw new CastleError("command/usage", {
-      message: "--keep-disks and --delete-volumes contradict each other",
+      message: "--keep-disks and --delete-volumes cannot be used together",
       hint: "pass only one of them",
     });
   }
@@ -28,7 +28,7 @@ export const removeLab = createCommand(async (context, flags: DownFlags, name?: 
     return {
       kind: "LabDown",
       data: { lab, kept: false, keptVolumes: false },
-      text: `Lab ${lab} is down already`,
+      text: `Lab ${lab} is already down`,
     };
   }
   assertRoot(context);
@@ -48,6 +48,6 @@ export const removeLab = createCommand(async (context, flags: DownFlags, name?: 
     return { detail: keptVolumes ? "data disks kept" : "nothing left" };
   });
   const volumes = keptVolumes ? `; castle lab down ${lab} --delete-volumes deletes its data disks` : "";
-  const next = keepDisks ? `; castle lab up ${lab} starts the machines that were on` : volumes;
+  const next = keepDisks ? `; castle lab up ${lab} starts the machines that were running` : volumes;
   return { kind: "LabDown", data: { lab, kept: keepDisks, keptVolumes }, text: `Lab ${lab} is down${next}` };
 });

@@ -20,7 +20,7 @@ export async function serveInfisicalStandIn(this: CommandLine, { port }: Infisic
     `export ${CLIENT_ID}=${server.clientId}\nexport ${CLIENT_SECRET}=${server.clientSecret}\n`,
   );
   this.process.stdout.write(
-    `A stand-in for Infisical answers at ${server.url}\ncastle.yaml:  secrets: { infisical: { project: ${server.project}, environment: dev, url: ${server.url} } }\ncredentials:  . ${environment}\nrights, token lifetime, lockout and faults, read again for each request: ${server.settings}\n`,
+    `A mock Infisical server is listening at ${server.url}\ncastle.yaml:  secrets: { infisical: { project: ${server.project}, environment: dev, url: ${server.url} } }\ncredentials:  . ${environment}\npermissions, token lifetime, lockout and faults (reloaded on each request): ${server.settings}\n`,
   );
   if (!this.signal.aborted) await once(this.signal, "abort");
   await server.close();

@@ -3,16 +3,16 @@ import { parseWholeNumber } from "../../flags.ts";
 
 export const labInfisicalCommand = buildCommand({
   docs: {
-    brief: "Serve a stand-in for Infisical on this machine, until interrupted",
+    brief: "Run a mock Infisical server until interrupted",
     fullDescription:
-      "Serves the part of Infisical's API that castle uses on 127.0.0.1, for a spec with secrets: {infisical: …} and no real Infisical. It belongs to no lab, because the secrets must outlive the castle: they are in castle's state folder (mode 0600), and available again after a restart.",
+      "Serves the subset of the Infisical API that castle uses on 127.0.0.1, so that you can try secrets: {infisical: …} without a real Infisical. It is independent of any lab, because secrets must outlive the cluster. They are stored in castle's state folder (mode 0600) and survive a restart.",
   },
   parameters: {
     flags: {
       port: {
         kind: "parsed",
         parse: parseWholeNumber,
-        brief: "Port on 127.0.0.1; 0 takes a free one",
+        brief: "Port on 127.0.0.1; 0 selects a free port",
         default: "8480",
       },
     },

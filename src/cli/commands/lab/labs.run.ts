@@ -52,7 +52,7 @@ export const startLabByName = createCommand(
       text: [
         `Lab ${folders.lab} is up: a Proxmox VE API at ${endpoint}, ${machines.length} machines`,
         `For Terraform and other clients: set -a; . ${files.environment}; set +a`,
-        "It sets PROXMOX_VE_ENDPOINT, PROXMOX_VE_API_TOKEN and SSL_CERT_FILE; only root may read it.",
+        "It sets PROXMOX_VE_ENDPOINT, PROXMOX_VE_API_TOKEN and SSL_CERT_FILE; only root can read it.",
         "Next: castle up, castle lab status",
       ].join("\n"),
     };
@@ -141,9 +141,9 @@ export const showLab = createCommand(async (context, { file }: FileFlags & Outpu
     text: [
       `Lab ${folders.lab} is up: process ${pid}, Proxmox VE API at ${descriptor.api.endpoint}`,
       `  network ${descriptor.network.cidr} behind ${descriptor.network.gateway}, hosts ${descriptor.hosts.join(", ")}`,
-      `  memory of its machines: ${formatBytes(memory)}`,
+      `  machine memory: ${formatBytes(memory)}`,
       ...uplink.lines,
-      ...forwards.map(({ name, port }) => `  127.0.0.1:${port} leads to ${name}`),
+      ...forwards.map(({ name, port }) => `  127.0.0.1:${port} forwards to ${name}`),
       "",
       formatTable([["MACHINE", "VMID", "HOST", "STATE", "ADDRESS"], ...rows]),
     ].join("\n"),
@@ -155,7 +155,7 @@ async function describeUplink(folders: LabFolders) {
   if (uplink === undefined) {
     return {
       data: { internet: false },
-      lines: ["  internet: false, because an older castle started the lab; castle up turns it on"],
+      lines: ["  internet: false, because an older version of castle started the lab; castle up turns it on"],
     };
   }
   const { internet, upstreams, cache: folder } = uplink;
@@ -220,7 +220,7 @@ export async function resolveLabFolders(context: Context, file: string, lab?: st
   if (lab !== undefined) {
     if (!/^[a-z][a-z0-9-]{0,30}$/.test(lab)) {
       throw new CastleError("lan/name-invalid", {
-        message: `${lab} cannot be a lab's name: lower-case letters, digits and hyphens, a letter first`,
+        message: `${lab} is not a valid lab name: use lowercase letters, digits and hyphens, and start with a letter`,
       });
     }
     return labFoldersFor(context, lab);
@@ -233,7 +233,7 @@ export async function resolveLabFolders(context: Context, file: string, lab?: st
 function requireLabHypervisor({ hypervisor }: Castle, file: string): LabHypervisor {
   if (hypervisor.kind === "lab") return hypervisor;
   throw new CastleError("lab/none", {
-    message: `${file} describes a castle on a rack, which has no lab`,
-    hint: "castle init -f lab.yaml writes a spec for a lab; -f FILE names another",
+    message: `${file} describes a cluster on Proxmox, which has no lab`,
+    hint: "castle init -f lab.yaml creates a lab configuration; select it with -f FILE",
   });
 }

@@ -14,7 +14,7 @@ const labParameter = {
   parameters: [
     {
       parse: String,
-      brief: "The lab's name (default: that of the spec)",
+      brief: "The lab's name (default: from castle.yaml)",
       placeholder: "LAB",
       optional: true,
     },
@@ -23,9 +23,9 @@ const labParameter = {
 
 export const labUpCommand = buildCommand({
   docs: {
-    brief: "Start a lab: an empty hypervisor, or an existing one with its machines",
+    brief: "Start a new lab, or an existing one with its machines",
     fullDescription:
-      "Starts the lab's daemon. After a restart of the host, or after lab down --keep-disks, it starts the machines that were on, with their disks. Endpoint and token for other clients of the Proxmox API are in a file that only root can read.",
+      "Starts the lab's daemon. After a restart of the host, or after lab down --keep-disks, it starts the machines that were running, with their disks. The endpoint and token for other clients of the Proxmox API are in a file that only root can read.",
   },
   parameters: {
     flags: { ...fileFlag, ...outputFlag, ...installToolsFlag },
@@ -39,7 +39,7 @@ export const labDownCommand = buildCommand({
   docs: {
     brief: "Remove a lab with its daemon, machines and network",
     fullDescription:
-      "Ends the daemon and leaves nothing on this host: no process, namespace, mount, cgroup or file. Only data disks stay, unless you pass --delete-volumes. Also works for a crashed lab. If the lab has machines or data, castle asks first or needs --yes; --keep-disks keeps them for the next lab up.",
+      "Stops the daemon and removes all of the lab's processes, namespaces, mounts, cgroups and files. Data disks are kept unless you pass --delete-volumes. Also works for a crashed lab. If the lab has machines or data, castle asks for confirmation unless you pass --yes; --keep-disks keeps them for the next lab up.",
   },
   parameters: {
     flags: {
@@ -57,7 +57,7 @@ export const labDownCommand = buildCommand({
 
 export const labStatusCommand = buildCommand({
   docs: {
-    brief: "Show a lab's endpoint, machines, memory and forwards",
+    brief: "Show a lab's endpoint, machines, memory and forwarded ports",
     fullDescription: "Exit code 3 if the lab is not up.",
   },
   parameters: { flags: { ...fileFlag, ...outputFlag }, aliases, positional: labParameter },

@@ -26,7 +26,7 @@ export const loadArchive = createCommand(
       throw settings === undefined
         ? new CastleError("lab/not-running", { message: `Lab ${lab} does not exist`, hint: "castle up" })
         : new CastleError("lab/refused", {
-            message: `Lab ${lab} was started by an older castle, which cannot load images`,
+            message: `Lab ${lab} was started by an older version of castle, which cannot load images`,
             hint: "castle up starts a new daemon; the machines keep running",
           });
     }
@@ -50,5 +50,5 @@ function formatImages(images: readonly LoadedImage[], dryRun: boolean): string {
   const table = formatTable([["IMAGE", "CHANGE", "DIGEST"], ...rows]);
   if (dryRun) return `${table}\nNothing was loaded (--dry-run).`;
   if (images.every(({ change }) => change !== "replaced")) return table;
-  return `${table}\nNodes keep a tag that they have pulled. Use IMAGE@DIGEST, or set imagePullPolicy: Always and restart the pods.`;
+  return `${table}\nNodes cache the tags they have pulled. Use IMAGE@DIGEST, or set imagePullPolicy: Always and restart the pods.`;
 }

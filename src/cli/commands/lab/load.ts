@@ -3,9 +3,9 @@ import { aliases, dryRunFlag, fileFlag, outputFlag } from "../../flags.ts";
 
 export const labLoadCommand = buildCommand({
   docs: {
-    brief: "Load images from an OCI or docker save archive into the lab",
+    brief: "Load images from an OCI or docker save archive",
     fullDescription:
-      "Pods can then use the images under the names in the archive, also without internet access. The images stay until the lab is removed. The archive may be compressed with gzip.",
+      "Pods can then use the images under the names in the archive, even without internet access. The images stay until the lab is removed. The archive may be compressed with gzip.",
   },
   parameters: {
     positional: {

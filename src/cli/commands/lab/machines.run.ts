@@ -130,7 +130,7 @@ async function buildRuncExec({ process }: Context, folders: LabFolders): Promise
   return [settings.parts.runc, "--root", runcRoot(folders.lab), "exec", ...terminal];
 }
 
-const POWER_RESULTS = { on: "is on", off: "has shut down", cut: "lost its power" } as const;
+const POWER_RESULTS = { on: "is on", off: "has shut down", cut: "lost power" } as const;
 
 export const powerOn = switchPower("on");
 export const powerOff = switchPower("off");

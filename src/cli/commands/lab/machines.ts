@@ -26,12 +26,12 @@ export const labExecCommand = buildCommand({
   docs: {
     brief: "Run a program inside a machine: castle lab exec NODE -- CMD",
     fullDescription:
-      "A Talos node has no shell, only its own programs. With --network, a program of this host runs in the machine's network: castle lab exec --network NODE -- ip address. castle ends with the program's exit code.",
+      "A Talos node has no shell, only its own programs. With --network, a program from this host runs in the machine's network: castle lab exec --network NODE -- ip address. castle exits with the program's exit code.",
   },
   parameters: {
     flags: {
       ...fileFlag,
-      network: switchFlag("Run a program of this host in the machine's network"),
+      network: switchFlag("Run a program from this host in the machine's network"),
     },
     aliases: { f: "file" },
     positional: {
@@ -52,13 +52,13 @@ const powerOnCommand = buildCommand({
 });
 
 const powerOffCommand = buildCommand({
-  docs: { brief: "Shut a machine down; after 60 s its power is cut" },
+  docs: { brief: "Shut down a machine, and cut its power after 60 s" },
   parameters: power,
   loader: async () => (await import("./machines.run.ts")).powerOff,
 });
 
 const cutPowerCommand = buildCommand({
-  docs: { brief: "Cut a machine's power at once; its disks stay" },
+  docs: { brief: "Cut a machine's power immediately; its disks are kept" },
   parameters: power,
   loader: async () => (await import("./machines.run.ts")).cutPower,
 });

@@ -15,13 +15,13 @@ export const cloneManifests = createCommand(async (context, { file }: ManifestsF
   const { gitops, name } = castleContext.castle;
   if (gitops === undefined) {
     throw new CastleError("platform/not-installed", {
-      message: `Castle ${name} has no gitops in its spec, so it has no repository`,
+      message: `Cluster ${name} has no gitops section in castle.yaml, so it has no repository`,
       hint: "add gitops to castle.yaml, then: castle up",
     });
   }
   if (gitops.repository !== undefined) {
     throw new CastleError("command/usage", {
-      message: `The GitOps repository of castle ${name} is on your own server, where castle creates no logins`,
+      message: `The GitOps repository of cluster ${name} is on your own server, so castle cannot create a login for it`,
       hint: `git clone ${gitops.repository}`,
     });
   }

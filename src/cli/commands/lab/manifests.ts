@@ -3,9 +3,9 @@ import { aliases, fileFlag, outputFlag } from "../../flags.ts";
 
 export const labManifestsCommand = buildCommand({
   docs: {
-    brief: "Clone the castle's GitOps repository from the lab's Git server",
+    brief: "Clone the GitOps repository from the lab's Git server",
     fullDescription:
-      "Clones the repository that Flux follows, with its login, so that git pull and git push work. Put your changes into the overrides; castle reconcile applies them at once. An existing clone keeps its content, and gets the new address of a lab that was raised again.",
+      "Clones the repository that Flux syncs from and sets up credentials, so that git pull and git push work. Put your changes in the overrides folder; castle reconcile applies them immediately. An existing clone keeps its content, and its remote is updated if the lab was recreated.",
   },
   parameters: {
     positional: {

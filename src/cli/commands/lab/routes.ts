@@ -10,9 +10,9 @@ import { labSourceCommand } from "./source.ts";
 
 export const labRoutes = buildRouteMap<string, CommandLine>({
   docs: {
-    brief: "The lab: a hypervisor on this machine that speaks the Proxmox API",
+    brief: "Manage the lab, a local hypervisor with a Proxmox API",
     fullDescription:
-      "A lab's machines are real Talos nodes in network namespaces of this machine. Every lab has a name (hypervisor.lab.name of the spec, else the castle's), its own network and its own state; several labs can run side by side.",
+      "A lab's machines are real Talos nodes in network namespaces on this machine. Every lab has a name (hypervisor.lab.name in castle.yaml, or else the cluster's name), its own network and its own state; several labs can run side by side.",
     hideRoute: { serve: true, agent: true },
   },
   routes: {

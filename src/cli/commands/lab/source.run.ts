@@ -24,7 +24,7 @@ export const createSource = createCommand(async (context, { file, from }: Source
   const site = selectSite(castle.sites ?? [], name, file);
   if (castle.hypervisor.kind !== "lab") {
     throw new CastleError("command/usage", {
-      message: `Castle ${castle.name} runs on a rack, where castle has no Git server`,
+      message: `Cluster ${castle.name} runs on Proxmox, where castle does not provide a Git server`,
       hint: `make ${site.source} a repository with your own remote, then: castle publish ${site.name}`,
     });
   }

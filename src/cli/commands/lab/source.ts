@@ -3,9 +3,9 @@ import { aliases, fileFlag, outputFlag, sitePositional } from "../../flags.ts";
 
 export const labSourceCommand = buildCommand({
   docs: {
-    brief: "Create a site's repository from a folder, with the lab's Git server as its remote",
+    brief: "Create a site's repository on the lab's Git server",
     fullDescription:
-      "Copies the folder to the source folder that the spec names for the site, pins base image and Hugo in castle.lock, commits, and pushes to SITE-src on the lab's Git server, with a login that the cluster does not have. Then use it like any repository: edit, commit, push, castle publish. An existing repository keeps its content; if the lab has lost it, it is pushed again.",
+      "Copies the folder to the site's source folder in castle.yaml, pins the base image and Hugo in castle.lock, commits, and pushes to SITE-src on the lab's Git server, with a login that the cluster does not have. Then use it like any repository: edit, commit, push, castle publish. An existing repository keeps its content; if the lab has lost it, it is pushed again.",
   },
   parameters: {
     positional: {
@@ -18,7 +18,7 @@ export const labSourceCommand = buildCommand({
       from: {
         kind: "parsed",
         parse: String,
-        brief: "Folder with the first content of the repository",
+        brief: "Folder with the initial content of the repository",
         placeholder: "FOLDER",
       },
     },

@@ -3,16 +3,16 @@ import { Hint } from "./commands.tsx";
 import { Card, Mark } from "./marks.tsx";
 import { formatSeconds, secondsSince } from "./time.ts";
 
-interface ReservesProps {
+interface BackupsAndSupportProps {
   readonly backups: DashboardBackups;
   readonly support: readonly DashboardSupport[];
   readonly now: number;
 }
 
-export function Reserves({ backups, support, now }: ReservesProps) {
+export function BackupsAndSupport({ backups, support, now }: BackupsAndSupportProps) {
   const { schedule } = backups;
   return (
-    <Card title="Reserves">
+    <Card title="Backups and support">
       <Backups backups={backups} now={now} />
       {schedule !== undefined && (
         <p class="line">
@@ -27,7 +27,7 @@ export function Reserves({ backups, support, now }: ReservesProps) {
   );
 }
 
-function Backups({ backups, now }: Pick<ReservesProps, "backups" | "now">) {
+function Backups({ backups, now }: Pick<BackupsAndSupportProps, "backups" | "now">) {
   if ("silent" in backups) return <p>Backups: {backups.silent}</p>;
   const { newest, proved, place, late } = backups;
   if (newest === undefined) {
@@ -39,8 +39,9 @@ function Backups({ backups, now }: Pick<ReservesProps, "backups" | "now">) {
   }
   return (
     <p class="line">
-      <Mark mood={proved && late !== true ? "good" : "warning"} /> Newest backup{" "}
-      {formatSeconds(secondsSince(newest, now))} old, {proved ? "and one was proved" : "none was ever proved"}
+      <Mark mood={proved && late !== true ? "good" : "warning"} /> The latest backup is{" "}
+      {formatSeconds(secondsSince(newest, now))} old;{" "}
+      {proved ? "a backup has been verified" : "no backup has been verified"}
     </p>
   );
 }
@@ -51,14 +52,14 @@ function Support({ support }: { readonly support: DashboardSupport }) {
   if (ends === undefined || daysLeft === undefined) {
     return (
       <p class="line">
-        <Mark mood="good" /> {product} {version} is upstream's newest
+        <Mark mood="good" /> {product} {version} is the latest release
       </p>
     );
   }
   return (
     <p class="line">
       <Mark mood={daysLeft > 60 ? "good" : daysLeft > 0 ? "warning" : "bad"} /> {product} {version}:{" "}
-      {daysLeft > 0 ? `fixes for ${daysLeft} more days` : `no fixes since ${ends}`}{" "}
+      {daysLeft > 0 ? `supported for ${daysLeft} more days` : `support ended on ${ends}`}{" "}
       {daysLeft <= 60 && <Hint text="castle upgrade --dry-run" />}
     </p>
   );
