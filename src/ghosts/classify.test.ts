@@ -20,7 +20,7 @@ const verdicts = (membership: MembershipReport) =>
 const silentNode = (name: string) =>
   changeReport(healthyReport(), { node: { name, machine: "stopped", answer: "silent" } });
 
-/** fortress-cp-2's machine is gone, and what stands on its address wants to join. */
+/** fortress-cp-2's machine is gone, and a new machine at its address is trying to join. */
 function joiner(...words: Parameters<typeof preparingEtcd>): MembershipReport {
   return changeReport(healthyReport(), { node: { name: "fortress-cp-2", etcd: preparingEtcd(...words) } });
 }

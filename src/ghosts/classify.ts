@@ -13,7 +13,7 @@ import type { Cure, Ghost, AssessedGhost, AssessedMemberStep, MemberStep } from 
 import type { MembershipReport } from "./membership-report.ts";
 import { findExpectedByAddress, isJoining, listEtcdMembers } from "./report-queries.ts";
 
-/** In the order of the report: what stops the castle comes first. */
+/** In report order: the most disruptive class comes first. */
 const classes = [
   findForeignDisks,
   findRemovedData,
@@ -25,7 +25,7 @@ const classes = [
   findLingeringNodes,
 ] as const;
 
-/** Every ghost in a report, one a subject, each with the arithmetic of its cure as if it were the only one. */
+/** Finds all ghosts in a report, one per subject. The effect of each cure on quorum is assessed in isolation. */
 export function classify(membership: MembershipReport): AssessedGhost[] {
   const votingMembers = countVotingMembers(membership);
   const seen = new Set<string>();
@@ -35,7 +35,7 @@ export function classify(membership: MembershipReport): AssessedGhost[] {
     .map((ghost) => assessGhost(ghost, membership, votingMembers));
 }
 
-/** The voting members by this report: a member is healthy if the node that owns it says so. */
+/** The voting members in this report. A member is healthy if its own node reports it as healthy. */
 export function countVotingMembers(membership: MembershipReport): VotingMembers {
   const healthy = new Set(
     membership.nodes.flatMap(({ etcd }) =>
@@ -67,7 +67,7 @@ function assessGhost(
 function membershipSteps({ cures }: Ghost, membership: MembershipReport): MemberStep[] {
   const steps = cures.flatMap((cure) => membershipStep(cure, membership));
   const removed = new Set(steps.map(({ member }) => member));
-  // A node that waits to join does so by itself once no other member blocks it.
+  // A waiting node joins automatically once no other member blocks it.
   const waiting = membership.nodes.filter(
     ({ name, etcd }) => isJoining(etcd) && !steps.some(({ member }) => member === name),
   );

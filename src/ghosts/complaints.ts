@@ -10,7 +10,7 @@ const COMPLAINT_PATTERNS: readonly (readonly [Complaint, RegExp])[] = [
   ["other-cluster", /cluster ID mismatch/],
 ];
 
-/** What Talos' own log says of etcd since it last started the service. */
+/** The etcd errors in the Talos log since the service last started. */
 export function parseTalosComplaints(lines: Iterable<string>): Complaint[] {
   const found = new Set<Complaint>();
   for (const line of lines) {
@@ -21,8 +21,8 @@ export function parseTalosComplaints(lines: Iterable<string>): Complaint[] {
 }
 
 /**
- * What etcd's log, a JSON object a line, says since that moment of its own clock.
- * @param since undefined: all of it counts
+ * The errors in the etcd log (one JSON object per line) since the given time on etcd's clock.
+ * @param since undefined: the whole log
  */
 export function parseEtcdComplaints(lines: Iterable<string>, since: Date | undefined): Complaint[] {
   const found = new Set<Complaint>();
@@ -41,8 +41,8 @@ function matchComplaints(line: string): Complaint[] {
 }
 
 /**
- * Seconds since a member was added, by the log of a member that was running then; a lower bound if the log does not
- * reach back so far. Undefined: the log has no time at all.
+ * Seconds since a member was added, according to the log of a member that was running then; a lower bound if the log
+ * does not go back that far. Undefined: the log has no timestamps.
  */
 export function secondsSinceAdded(lines: Iterable<string>, id: string, now: Date): number | undefined {
   let oldest: Date | undefined;

@@ -1,6 +1,6 @@
 import type { Cure } from "./ghost.ts";
 
-/** What a cure does, as a sentence without its full stop. */
+/** Describes a cure, without a final period. */
 export function formatCure(cure: Cure): string {
   switch (cure.kind) {
     case "wait":

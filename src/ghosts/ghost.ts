@@ -10,32 +10,32 @@ export interface Evidence {
   readonly fact: string;
 }
 
-/** What ends a ghost, and which program does it. */
+/** An action that removes a ghost. */
 export type Cure =
-  /** Talos does it by itself within `seconds`; castle only looks. */
+  /** Talos resolves it within `seconds`; castle only waits. */
   | { readonly kind: "wait"; readonly seconds: number }
   | { readonly kind: "remove-member"; readonly member: string }
-  /** The node forgets its etcd (its EPHEMERAL disk) and joins anew. */
+  /** The node's etcd data (its EPHEMERAL partition) is wiped, and the node rejoins. */
   | { readonly kind: "wipe-etcd"; readonly node: string }
-  /** The machine is made new. */
+  /** The machine is recreated. */
   | { readonly kind: "reprovision"; readonly node: string }
   | { readonly kind: "delete-node"; readonly node: string }
-  /** Discovery forgets what is not renewed; its time to live is 30 minutes. */
+  /** Discovery entries expire after 30 minutes unless they are renewed. */
   | { readonly kind: "expire"; readonly node: string }
-  /** Nothing can be cured on the running cluster; upgrading is what must not be done. */
+  /** This cannot be repaired on the running cluster; the upgrade must not continue. */
   | { readonly kind: "block-upgrade"; readonly until: string };
 
 export interface Ghost {
   readonly class: GhostClass;
   readonly title: string;
-  /** The node's name, or the member's id where nothing has a name. */
+  /** The node's name, or the member's id if there is no name. */
   readonly subject: string;
-  /** `joining` is normal until `ghostAt` seconds; then the same picture is a ghost. */
+  /** `joining` is normal until `ghostAt` seconds; after that, the same state counts as a ghost. */
   readonly state:
     | { readonly kind: "ghost" }
     | { readonly kind: "joining"; readonly seconds: number; readonly ghostAt: number };
   readonly evidence: readonly Evidence[];
-  /** In the order in which they are done. */
+  /** In execution order. */
   readonly cures: readonly Cure[];
 }
 
@@ -46,9 +46,9 @@ export interface AssessedMemberStep extends AssessedStep {
   readonly step: MemberStep;
 }
 
-/** A ghost with the arithmetic of its cure. */
+/** A ghost with the effect of its cure on quorum. */
 export interface AssessedGhost extends Ghost {
-  /** One a step of the cure that touches etcd's membership. */
+  /** One entry for each step of the cure that changes etcd membership. */
   readonly quorum: readonly AssessedMemberStep[];
   readonly curable: boolean;
 }

@@ -1,18 +1,18 @@
 import type { Role } from "../spec/castle.ts";
 
 /**
- * What the nodes, etcd, discovery and Kubernetes say about the castle's members. Collected at one moment, and plain
- * data, so that a recorded report is classified like a live one. All times are seconds.
+ * A snapshot of cluster membership as reported by the nodes, etcd, discovery and Kubernetes. It is plain data, so a
+ * recorded report is classified like a live one. All times are in seconds.
  */
 export interface MembershipReport {
   readonly spec: readonly ExpectedNode[];
-  /** One a node of the spec, in its order. */
+  /** One per node, in spec order. */
   readonly nodes: readonly NodeReport[];
   /** Undefined: no control plane reported its etcd's members. */
   readonly etcd: EtcdReport | undefined;
-  /** What discovery says, by the nodes that answered; undefined: none did, or discovery is off. */
+  /** The discovery members that the nodes reported; undefined: no node responded, or discovery is disabled. */
   readonly discovery: readonly Affiliate[] | undefined;
-  /** Undefined: the API did not answer. */
+  /** Undefined: the API did not respond. */
   readonly kubernetes: readonly RegisteredNode[] | undefined;
 }
 
@@ -24,38 +24,38 @@ export interface ExpectedNode {
 
 export interface NodeReport {
   readonly name: string;
-  /** What the hypervisor says of its machine. */
+  /** The machine's state according to the hypervisor. */
   readonly machine: "running" | "stopped" | "missing" | "unknown";
-  /** How its machine API answers to this castle's credentials. */
+  /** How its machine API responds to this cluster's credentials. */
   readonly answer: "trusted" | "maintenance" | "foreign" | "silent";
   /**
-   * The castle that its kubelet belongs to, queried if the machine runs and its machine API is silent; undefined:
-   * unknown.
+   * The cluster that its kubelet belongs to, queried if the machine is running but its machine API does not respond;
+   * undefined: unknown.
    */
   readonly kubelet?: "trusted" | "foreign";
-  /** What the node calls itself, in etcd too; undefined: unknown. */
+  /** The node's hostname, which is also its etcd member name; undefined: unknown. */
   readonly hostname?: string;
   /** Its etcd; undefined on workers and if the machine API did not report it. */
   readonly etcd?: EtcdService;
 }
 
 export interface EtcdService {
-  /** Talos' word: Preparing, Waiting, Starting, Running, Failed, Finished … */
+  /** The Talos service state: Preparing, Waiting, Starting, Running, Failed, Finished … */
   readonly state: string;
   /** How long it has been in that state; undefined: unknown. */
   readonly seconds: number | undefined;
-  /** Its own member id, while its etcd answers. */
+  /** Its own member id, while its etcd responds. */
   readonly member?: string;
-  /** A voter that follows a leader, and whose data is the others'. */
+  /** A voter that follows a leader and has consistent data. */
   readonly healthy: boolean;
   readonly version?: string;
-  /** Which of the complaints below its log or console has since it last started. */
+  /** The known errors in its log or console since it last started. */
   readonly complaints: readonly Complaint[];
-  /** Its own alarms, by etcd's names: NOSPACE, CORRUPT. */
+  /** Its own alarms, as etcd names them: NOSPACE, CORRUPT. */
   readonly alarms?: readonly string[];
 }
 
-/** Log messages of etcd and Talos v1.11 with which a node reports a fault of its own membership. */
+/** Log messages of etcd and Talos v1.11 that indicate a problem with a node's own membership. */
 export type Complaint =
   /** "etcd is waiting to join the cluster": it has no data and wants to become a member. Normal while it joins. */
   | "waits-to-join"
@@ -71,7 +71,7 @@ export type Complaint =
   | "other-cluster";
 
 export interface EtcdReport {
-  /** With quorum behind it, or one member's own belief. */
+  /** Whether the list is backed by quorum, rather than being one member's local view. */
   readonly agreed: boolean;
   readonly members: readonly Member[];
   /** Lists of members that contradict the one above, by the node that reports them: ids only. */
@@ -86,7 +86,7 @@ export interface Member {
   /** Hosts of its peer URLs. */
   readonly peers: readonly string[];
   readonly learner: boolean;
-  /** Since it was added, by the leader's log or by castle's own record; undefined: unknown. */
+  /** Since it was added, according to the leader's log or castle's own record; undefined: unknown. */
   readonly seconds: number | undefined;
   /** Its own machine API says that it follows a leader. Queried only for members that no node of the spec owns. */
   readonly healthy?: boolean;

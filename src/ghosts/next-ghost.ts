@@ -1,9 +1,9 @@
 import type { AssessedGhost } from "./ghost.ts";
 
 /**
- * The ghost to cure next. A node that is made anew has to join, and etcd admits no new member while one that was added
+ * The ghost to cure next. A node that is recreated has to join, and etcd admits no new member while one that was added
  * before has not started: such members go first, and one that may still start is waited for.
- * @param ghosts all that were found, those that still join among them
+ * @param ghosts all that were found, including nodes that are still joining
  * @param isCurable whether castle can and may still cure it
  */
 export function nextCurable(
@@ -15,7 +15,7 @@ export function nextCurable(
   return ready.find((ghost) => !endsWithJoin(ghost)) ?? (somebodyJoins ? undefined : ready[0]);
 }
 
-/** Whether its cure ends with a node that joins anew. */
+/** Whether its cure ends with a node that rejoins. */
 export function endsWithJoin({ cures }: Pick<AssessedGhost, "cures">): boolean {
   return cures.some(({ kind }) => kind === "wipe-etcd" || kind === "reprovision");
 }

@@ -3,7 +3,7 @@ import { changeReport, healthyReport } from "../../test/fixtures/membership-repo
 import type { NodeReport, MembershipReport } from "./membership-report.ts";
 import { findSilentNodes } from "./non-voters.ts";
 
-/** The castle with its second control plane's machine and machine API in the given state, and no report of its etcd. */
+/** The cluster with its second control plane's machine and machine API in the given state, and no report of its etcd. */
 function withSilence(changes: Pick<NodeReport, "answer"> & Partial<NodeReport>): MembershipReport {
   const membership = healthyReport();
   const nodes = membership.nodes.map((node) =>

@@ -2,8 +2,8 @@ import type { MembershipReport } from "./membership-report.ts";
 import { listEtcdMembers, formatEtcdService } from "./report-queries.ts";
 
 /**
- * Which control planes answer and do not vote, in sentences; none: all that can vote do.
- * @param except names of those that wait for something else than time
+ * Describes the control planes that respond but are not voters.
+ * @param except names of the nodes for which waiting does not help
  */
 export function findNonVoters(membership: MembershipReport, except: ReadonlySet<string>): readonly string[] {
   const voters = new Set(
@@ -19,8 +19,8 @@ export function findNonVoters(membership: MembershipReport, except: ReadonlySet<
 }
 
 /**
- * Sentences about nodes that are on by their hypervisor and have not reported their state, or control planes that have
- * not reported their etcd's. On a busy machine a response may come too late for one look and in time for the next.
+ * Describes the nodes that are powered on but did not report their state, and the control planes that did not report
+ * their etcd status. On a busy machine, a response may miss one scan and arrive in time for the next.
  */
 export function findSilentNodes({ spec, nodes }: MembershipReport): readonly string[] {
   return nodes.flatMap(({ name, machine, answer, kubelet, etcd }) => {

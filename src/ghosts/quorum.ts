@@ -2,11 +2,11 @@ import { type QuorumStatus, hasQuorum, majority, getQuorumStatus } from "../quor
 import { countVotingMembers } from "./classify.ts";
 import type { MembershipReport } from "./membership-report.ts";
 
-/** Whether etcd can decide anything, as far as is known. */
+/** Whether etcd has quorum, as far as is known. */
 export interface Quorum {
   /**
-   * `leaderless`: there is no leader just now, and enough members to elect one. `lost`: too few of them are left.
-   * `unknown`: no node reported an etcd, as before its first member.
+   * `leaderless`: there is no leader at the moment, but enough members to elect one. `lost`: too few of them are left.
+   * `unknown`: no node reported on etcd, for example before bootstrap.
    */
   readonly state: "holds" | "leaderless" | "lost" | "unknown";
   /** Without a leader there is no list of members: the control planes of the spec count as voters. */

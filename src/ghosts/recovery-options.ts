@@ -1,15 +1,15 @@
 import type { Quorum } from "./quorum.ts";
 import type { MembershipReport } from "./membership-report.ts";
 
-/** What brings a castle back whose etcd has no quorum, and what is lost by it. */
+/** A command that recovers a cluster after quorum loss, and the data that it loses. */
 export interface RecoveryOption {
   readonly command: string;
   readonly loses: string;
 }
 
 /**
- * The ways out of a lost quorum, the cheapest first; none where quorum holds.
- * @param backup the arguments of `castle restore` that name the newest; undefined: there is none
+ * The options for recovering from quorum loss, least destructive first; none if etcd has quorum.
+ * @param backup the `castle restore` arguments that select the latest backup; undefined: there is none
  */
 export function findRecoveryOptions(
   membership: MembershipReport,
@@ -23,7 +23,8 @@ export function findRecoveryOptions(
       membership.spec.some((node) => node.name === name && node.role === "controlplane"),
   );
   const enough = status.tolerance + off.length >= 0;
-  // Both begin with a reset, which a machine has to take: one that hangs, or is another castle's, is deleted first.
+  // Both start with a reset. A machine that hangs or belongs to another cluster cannot be reset, so it is deleted
+  // first.
   const isUnresponsive = membership.nodes.some(
     ({ machine, answer }) => machine === "running" && (answer === "silent" || answer === "foreign"),
   );

@@ -28,7 +28,7 @@ export function listEtcdMembers({ etcd }: MembershipReport): readonly Member[] {
   return etcd?.members ?? [];
 }
 
-/** Talos' complaints while it asks the other members to admit its etcd, which it does only without data. */
+/** The messages that Talos logs while it tries to join etcd, which it does only if it has no data. */
 const JOIN_COMPLAINTS: ReadonlySet<Complaint> = new Set([
   "waits-to-join",
   "peer-exists",
@@ -37,8 +37,8 @@ const JOIN_COMPLAINTS: ReadonlySet<Complaint> = new Set([
 ]);
 
 /**
- * etcd on that node has no data, wants to be a member and is none yet. Talos calls it Preparing until it has joined;
- * one that restarts with its data is Preparing for a moment too, without these messages.
+ * Whether the node's etcd has no data and is trying to join. Talos reports Preparing until it has joined. A member that
+ * restarts with its data is also briefly Preparing, but without these messages.
  */
 export function isJoining(etcd: EtcdService | undefined): etcd is EtcdService {
   return (

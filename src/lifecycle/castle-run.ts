@@ -8,7 +8,7 @@ import type { Secret } from "../support/secret.ts";
 import type { Infrastructure } from "./infrastructure.ts";
 import type { CastleHome } from "./home.ts";
 
-/** Everything that an operation on a castle needs; created once, by the command line. */
+/** Everything that an operation on a cluster needs; created once, by the command line. */
 export interface CastleRun {
   readonly castle: Castle;
   readonly home: CastleHome;
@@ -21,15 +21,15 @@ export interface CastleRun {
   };
   /** For a pod network that Helm installs. */
   readonly charts?: ChartSources;
-  /** Inputs for the platform; only if the spec has gitops and the run may change the castle. */
+  /** Inputs for the platform; only if the spec has gitops and the run may change the cluster. */
   readonly platform?: PlatformInputs | undefined;
-  /** Only if the spec names a registry for them and the run may change the castle. */
+  /** Only if the spec names a registry for them and the run may change the cluster. */
   readonly ownImages?: OwnImages | undefined;
   /** Undefined: all of castle's own images are available. */
   readonly imageSources?: ImageSources | undefined;
   /** An etcd snapshot to start from instead of an empty etcd; only for a restore. */
   readonly snapshot?: Uint8Array | undefined;
-  /** Puts volumes on the data disks. `up` calls it once the movers run, and binds claims to their data afterwards. */
+  /** Puts volumes on the data disks. `up` calls it once the movers run, and binds claims to their data afterward. */
   readonly restoreVolumes?: ((api: KubernetesApi) => Promise<void>) | undefined;
   /** NAMESPACE/NAME of the PodDisruptionBudgets that a drain may override. */
   readonly ignoredBudgets?: readonly string[] | undefined;
@@ -39,7 +39,7 @@ export interface CastleRun {
   readonly isRestore?: boolean;
   readonly report: Report;
   /**
-   * Milliseconds that one wait for the castle may take: for a machine to boot and answer, for etcd to have its voters,
+   * Milliseconds that one wait for the cluster may take: for a machine to boot and answer, for etcd to have its voters,
    * for all nodes to be Ready.
    */
   readonly timeout: number;
@@ -48,7 +48,7 @@ export interface CastleRun {
 }
 
 interface ChartSources {
-  /** The spec's folder, where the path of a local chart starts. */
+  /** The spec's folder, against which local chart paths are resolved. */
   readonly folder: string;
   readonly insecureRegistries: readonly string[];
   /** These return a path, and download what is missing. */

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { openScratch } from "../support/scratch-folder.ts";
 
 /**
- * The castle's local files: `.castle/NAME/` beside the spec, mode 0700. They are a cache of the secret store and the
+ * The cluster's local files: `.castle/NAME/` next to the spec, mode 0700. They are a cache of the secret store and the
  * machines, and can be deleted without loss.
  */
 export interface CastleHome {
@@ -18,7 +18,7 @@ export interface CastleHome {
   readonly kubeconfig: string;
   readonly talosconfig: string;
   readonly lock: string;
-  /** The present and former names, addresses, MACs and VM ids of the nodes. */
+  /** The current and former names, addresses, MACs and VM ids of the nodes. */
   readonly ledger: string;
   /** Encrypted: the last known content of a remote secret store. */
   readonly secretsCopy: string;
@@ -54,7 +54,7 @@ export function homeOf(specFolder: string, name: string): CastleHome {
 const STATE = ["terraform.tfstate", ".terraform.lock.hcl"] as const;
 
 /**
- * Runs read-only work in a temporary home: a copy of Terraform's present state, a link to its provider, and a separate
+ * Runs read-only work in a temporary home: a copy of Terraform's current state, a link to its provider, and a separate
  * copy of the GitOps repository. So the work needs no lock and does not wait for other commands.
  */
 export async function withScratchHome<T>(

@@ -27,69 +27,69 @@ export interface PlatformEndpoints {
     readonly certificate: string;
     /** PEM of its root certificates. */
     readonly roots: string;
-    /** ADDRESS:PORT of a name server that takes updates, for names that are proved by DNS. */
+    /** ADDRESS:PORT of a name server that accepts updates, for DNS-01 challenges. */
     readonly nameServer: string;
     /** Adds the roots of an earlier authority. @returns PEM of all roots */
     readonly addRoots: (roots: string) => Promise<string>;
   };
 }
 
-/** What a castle runs on: a rack of Proxmox hosts or a lab. This is the only place where the two differ. */
+/** What a cluster runs on: a rack of Proxmox hosts or a lab. This is the only place where the two differ. */
 export interface Infrastructure {
   readonly kind: "lab" | "rack";
   readonly proxmox: ProxmoxConnection;
-  /** The lab's daemon, for what a Proxmox API does not have; undefined on a rack. */
+  /** The lab's daemon, for operations that the Proxmox API lacks; undefined on a rack. */
   readonly lab?: LabControl;
-  /** Path of a Terraform CLI configuration; a lab's names a mirror with the provider. */
+  /** Path of a Terraform CLI configuration; in a lab, it specifies a mirror with the provider. */
   readonly terraformConfig?: string;
   /** What the nodes' configurations need to know about it. */
   readonly nodes: NodeEnvironment;
-  /** The endpoint on this machine for an address and port in the castle's network. */
+  /** The endpoint on this machine for an address and port in the cluster's network. */
   reach(address: string, port: number): Promise<Endpoint>;
   /**
-   * Opens a TCP connection on the castle's network.
+   * Opens a TCP connection on the cluster's network.
    * @throws Error whose message says why the connection failed
    */
   dial(address: string, port: number, signal: AbortSignal): Promise<Socket>;
   /**
    * The MAC addresses that answer ARP for each address, in upper case. Addresses with an unknown holder are left out.
-   * Undefined if this machine is not on the castle's network.
+   * Undefined if this machine is not on the cluster's network.
    */
   holders(
     addresses: readonly string[],
     signal: AbortSignal,
   ): Promise<ReadonlyMap<string, readonly string[]> | undefined>;
   /**
-   * If several hosts answer for one address, `holders` reports only one, because the kernel's table has one entry for
+   * If several hosts respond for one address, `holders` reports only one, because the kernel's table has one entry for
    * each address.
    */
   readonly oneHolder?: true;
-  /** PEM of the roots that a visitor of the castle's sites has to trust besides the public ones; undefined: none. */
+  /** PEM of the roots that a visitor of the cluster's sites has to trust besides the public ones; undefined: none. */
   readonly roots?: string;
   /**
    * Endpoints of the Kubernetes API, the preferred one first: the VIP, then every control plane. In a lab they are
-   * forwarded ports, and the first one leads to a control plane itself if the VIP does not accept.
+   * forwarded ports, and the first one falls back to a control plane if the VIP does not accept connections.
    */
   api(): Promise<readonly [Endpoint, ...Endpoint[]]>;
   /** How `occupant` probes, for messages, because it cannot see every host. */
   readonly probes: string;
   /**
-   * Describes the host that answers at an address of the castle's network, for messages ("BC:24:11:…"); undefined:
+   * Describes the host that responds at an address of the cluster's network, for messages ("BC:24:11:…"); undefined:
    * none.
    */
   occupant(address: string): Promise<string | undefined>;
   /** Adds records to the network's name server; undefined if castle does not run it, and the user has to add them. */
   readonly announce?: (names: Readonly<Record<string, string>>) => Promise<void>;
-  /** The platform's endpoints, for a castle with gitops. A lab starts them on demand. */
+  /** The platform's endpoints, for a cluster with gitops. A lab starts them on demand. */
   platform(): Promise<PlatformEndpoints>;
   /**
    * The address of each site for a browser on this machine, in the given order.
-   * @param ingress the ingress address in the castle's network
+   * @param ingress the ingress address in the cluster's network
    */
   siteUrls(sites: readonly Site[], ingress: string | undefined): Promise<readonly string[]>;
   /** The same infrastructure for an edited spec, with other addresses or another number of nodes. */
   of(castle: Castle): Infrastructure;
-  /** What this infrastructure simulates instead of a rack, and therefore does not prove. */
+  /** The aspects of a rack that this infrastructure only simulates, and therefore does not test. */
   readonly standIns: readonly string[];
 }
 
@@ -101,7 +101,7 @@ export async function reachFromPods({ lab }: Pick<Infrastructure, "lab">, endpoi
   return lab === undefined ? endpoint : (await lab.call("relay", { endpoint })).endpoint;
 }
 
-/** The GitOps repository in the spec, on a server of the user's. */
+/** The GitOps repository in the spec, on the user's own server. */
 export function repositoryFromSpec(gitops: Castle["gitops"]): PlatformEndpoints["repository"] {
   const { repository = "", ca } = gitops ?? {};
   return {

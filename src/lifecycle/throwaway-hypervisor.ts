@@ -1,15 +1,15 @@
 import type { Castle, LabHypervisor } from "../spec/castle.ts";
 
-/** A lab's name becomes part of names that the kernel keeps short. */
+/** A lab's name is used in kernel names that have a length limit. */
 const MAX_NAME_LENGTH = 24;
 
 interface Throwaway {
-  /** The end of the lab's name. */
+  /** The suffix of the lab's name. */
   readonly purpose: string;
   readonly hosts: readonly string[];
 }
 
-/** The hypervisor of a castle that lives as long as one command, in a lab of its own on this machine. */
+/** The hypervisor for a temporary cluster that exists for one command, in a separate lab on this machine. */
 export function throwawayHypervisor(
   { name, hypervisor }: Pick<Castle, "name" | "hypervisor">,
   { purpose, hosts }: Throwaway,

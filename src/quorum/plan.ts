@@ -10,9 +10,9 @@ import { type Step, simulateStep } from "./step.ts";
 export type Verdict =
   /** Quorum holds before, during and after. */
   | "safe"
-  /** A single control plane: nothing is lost, but nothing is decided until it is back. */
+  /** A single control plane: no data is lost, but etcd is unavailable until it is back. */
   | "outage"
-  /** The cluster is given up with all its data; only commands with that purpose go on. */
+  /** The cluster and all its data are destroyed; only commands meant to do that may proceed. */
   | "end"
   /** Must not be done: quorum would be lost, or is lost already. */
   | "refused";
@@ -24,20 +24,20 @@ export interface AssessedStep {
   readonly during: QuorumStatus;
   readonly after: QuorumStatus;
   readonly verdict: Verdict;
-  /** The arithmetic in a sentence. */
+  /** A one-line explanation with the quorum counts. */
   readonly reason: string;
 }
 
 export interface QuorumPlan {
   readonly steps: readonly AssessedStep[];
-  /** Every step may be done, in this order, each after the one before it is finished. */
+  /** All steps are allowed if they run one at a time, in this order. */
   readonly allowed: boolean;
 }
 
-/** etcd takes one learner at a time (its default, --max-learners 1). */
+/** etcd allows one learner at a time (its default, --max-learners 1). */
 const MAX_LEARNERS = 1;
 
-/** Assesses one step that changes a control plane. Every such step of castle passes here. */
+/** Assesses one step that changes a control plane. Every such step goes through this function. */
 export function assessStep(members: VotingMembers, step: Step): AssessedStep {
   const { during, after } = simulateStep(members, step);
   const statuses = {
@@ -68,7 +68,7 @@ function decideVerdict(
   const known = step.kind !== "end" && [...voters, ...learners].some(({ id }) => id === step.member);
   switch (step.kind) {
     case "interrupt":
-      // A list of voters has a quorum behind it: if fewer of them responded, a silent one may vote all the same.
+      // A member list implies quorum. If fewer voters than that responded, an unresponsive one may still be voting.
       if (hasQuorum(before) && !voters.some(({ id, healthy }) => id === step.member && healthy)) {
         return safe(`it does not count toward quorum: ${formatQuorum(before)}`);
       }

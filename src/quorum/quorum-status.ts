@@ -1,24 +1,24 @@
 /** One member of etcd as the planner counts it. */
 export interface Voter {
-  /** Whatever names it for good: etcd's member id, 16 hexadecimal digits. */
+  /** A stable identifier: the etcd member ID, 16 hexadecimal digits. */
   readonly id: string;
   /** Takes part in votes now: started, reachable, and following the leader. */
   readonly healthy: boolean;
 }
 
-/** The members that vote, and the learners that wait for a vote. */
+/** The voters, and the learners that are waiting for promotion. */
 export interface VotingMembers {
   readonly voters: readonly Voter[];
   readonly learners: readonly Voter[];
 }
 
-/** The arithmetic of the voting members, all of it counts of voters. */
+/** The quorum calculation. All values are numbers of voters. */
 export interface QuorumStatus {
   readonly voters: number;
   readonly healthy: number;
   /** Votes that a decision needs: (voters / 2) + 1, rounded down. */
   readonly quorum: number;
-  /** Healthy voters that may be lost before quorum is; negative: so many are missing. */
+  /** How many healthy voters can fail without losing quorum; if negative, how many are missing. */
   readonly tolerance: number;
 }
 
@@ -33,12 +33,12 @@ export function getQuorumStatus({ voters }: VotingMembers): QuorumStatus {
   return { voters: voters.length, healthy, quorum, tolerance: healthy - quorum };
 }
 
-/** Whether the voting members can decide anything now. */
+/** Whether enough voters are healthy for quorum. */
 export function hasQuorum({ tolerance }: QuorumStatus): boolean {
   return tolerance >= 0;
 }
 
-/** For people: "3 voters, 2 healthy, quorum 2, tolerance 0". */
+/** For display: "3 voters, 2 healthy, quorum 2, tolerance 0". */
 export function formatQuorum({ voters, healthy, quorum, tolerance }: QuorumStatus): string {
   const rest = tolerance < 0 ? `${-tolerance} short of quorum` : `tolerance ${tolerance}`;
   return `${voters} ${voters === 1 ? "voter" : "voters"}, ${healthy} healthy, quorum ${quorum}, ${rest}`;

@@ -1,14 +1,14 @@
 import type { VotingMembers, Voter } from "./quorum-status.ts";
 
-/** What may be done to a control plane, as far as etcd's votes are concerned. */
+/** An operation on a control plane, in terms of its effect on the etcd voters. */
 export type Step =
-  /** Away for a while and back with its data: restart, configuration, move of the VIP, upgrade. */
+  /** The member is temporarily down and keeps its data: restart, reconfiguration, VIP move, upgrade. */
   | { readonly kind: "interrupt"; readonly member: string }
-  /** Out of the membership for good: leave, or removal by id. */
+  /** The member leaves permanently, or is removed by ID. */
   | { readonly kind: "remove"; readonly member: string }
   /** A new member joins as a learner and is promoted once it is in sync. */
   | { readonly kind: "add"; readonly member: string }
-  /** The whole etcd with all that it holds: every member is wiped at once. */
+  /** All members are wiped at the same time, which destroys etcd and its data. */
   | { readonly kind: "end" };
 
 /** The voting members at the worst moment of the step, and after it. */

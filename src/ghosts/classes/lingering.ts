@@ -2,18 +2,18 @@ import type { Ghost } from "../ghost.ts";
 import type { MembershipReport } from "../membership-report.ts";
 import { findExpectedByName, listEtcdMembers } from "../report-queries.ts";
 
-/** G7: known to discovery or Kubernetes only. Nothing breaks, but both list a node too many. */
+/** G7: known to discovery or Kubernetes only. Nothing breaks, but both list an extra node. */
 export function findLingeringNodes(membership: MembershipReport): Ghost[] {
   const { discovery, kubernetes } = membership;
   const names = new Set([...(discovery ?? []), ...(kubernetes ?? [])].map(({ name }) => name));
   return [...names].sort().flatMap((name): Ghost[] => {
     if (findExpectedByName(membership, name) !== undefined) return [];
-    // A machine of the spec that calls itself otherwise lives.
+    // The node is running under a different hostname.
     if (membership.nodes.some(({ hostname }) => hostname === name)) return [];
-    // A member of etcd by that name is the greater ghost, and a class of its own.
+    // A stale etcd member with that name is more serious, and has its own class.
     if (listEtcdMembers(membership).some((member) => member.name === name)) return [];
     const registered = kubernetes?.find((node) => node.name === name);
-    // Its kubelet lives: a machine that the spec does not know, but no ghost.
+    // Its kubelet is running, so it is an unlisted machine rather than a ghost.
     if (registered?.ready === true) return [];
     const affiliate = discovery?.find((node) => node.name === name);
     return [

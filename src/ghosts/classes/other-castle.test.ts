@@ -12,7 +12,7 @@ import type { MembershipReport } from "../membership-report.ts";
 const verdicts = (membership: MembershipReport) =>
   classify(membership).map(({ class: name, subject, state }) => `${name} ${subject} ${state.kind}`);
 
-/** A worker whose machine API is silent. */
+/** A worker whose machine API does not respond. */
 const silent = (kubelet: "trusted" | "foreign") =>
   changeReport(healthyReport(), { node: { name: "fortress-worker-1", answer: "silent", kubelet } });
 

@@ -2,15 +2,15 @@ import type { Evidence, Ghost } from "../ghost.ts";
 import type { Member, NodeReport, MembershipReport } from "../membership-report.ts";
 import { findExpectedByName, formatMember, listEtcdMembers, formatEtcdService } from "../report-queries.ts";
 
-/** G8: a machine of the spec that carries another castle's disk: another CA, or another etcd cluster. */
+/** G8: a machine that has a disk from another cluster, with a different CA or etcd cluster ID. */
 export function findForeignDisks(membership: MembershipReport): Ghost[] {
-  // If no node trusts this castle's credentials, the credentials are the ones that belong to another castle.
+  // If no node trusts this cluster's credentials, the credentials are the ones that belong to another cluster.
   const ours = membership.nodes.some(({ answer }) => answer === "trusted");
   return membership.nodes.flatMap((node): Ghost[] => {
     const fact = ours ? findForeignEvidence(node, listEtcdMembers(membership)) : undefined;
     if (fact === undefined) return [];
     const expected = findExpectedByName(membership, node.name);
-    // Its own data went with its own disk: what it was votes no more.
+    // Its data was lost with its original disk, so its former member no longer votes.
     const members = listEtcdMembers(membership);
     const was =
       members.find(({ name }) => name === node.name) ??
@@ -48,14 +48,14 @@ function findForeignEvidence(
   if (answer === "foreign") {
     return { source: "machine", fact: `${name} presents a certificate from another CA` };
   }
-  // A worker has its machine API's certificate from its own control planes, which are not here.
+  // A worker gets its machine API certificate from its own control planes, which are not reachable here.
   if (answer === "silent" && kubelet === "foreign") {
     return {
       source: "machine",
       fact: `${name}: its Talos API does not respond, and its kubelet does not trust this cluster's CA`,
     };
   }
-  // Members complain about every peer with another cluster's id; the foreign one is the peer that is no member.
+  // Both sides log a cluster ID mismatch; the foreign node is the one that is not a member.
   if (members.some(({ id }) => id === etcd?.member)) return undefined;
   if (etcd?.complaints.includes("other-cluster") === true) {
     return { source: "machine", fact: `${name}: ${formatEtcdService(etcd)}` };

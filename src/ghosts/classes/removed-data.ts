@@ -2,14 +2,14 @@ import type { Ghost } from "../ghost.ts";
 import type { MembershipReport } from "../membership-report.ts";
 import { formatMember, listEtcdMembers, formatEtcdService } from "../report-queries.ts";
 
-/** G5: a node of the spec boots with the data of a member that was removed; its etcd ends at once, for ever. */
+/** G5: a node boots with the data of a removed member, so its etcd exits immediately on every start. */
 export function findRemovedData(membership: MembershipReport): Ghost[] {
   return membership.nodes.flatMap(({ name, answer, etcd }): Ghost[] => {
     if (answer !== "trusted" || !(etcd?.complaints.includes("removed") === true)) return [];
     const members = listEtcdMembers(membership);
-    // Between two of its crashes it answers for a moment, with the id that the others have removed.
+    // Between crashes it responds briefly, with the ID of the removed member.
     if (members.some(({ id }) => id === etcd.member)) return [];
-    // What it was after the removal and before the old data came back.
+    // The member that it ran as after the removal, before the old data came back.
     const later = members.find((member) => member.name === name);
     return [
       {

@@ -9,10 +9,10 @@ import {
   findNodeReport,
 } from "../report-queries.ts";
 
-/** Seconds that Talos may take to put its old member out and join again; it needs quorum for it. */
+/** Seconds that Talos may take to remove its old member and rejoin, which requires quorum. */
 export const SAME_NAME_TIMEOUT_S = 60;
 
-/** G1: a machine came back with an empty disk under its old name; etcd still lists what it was. */
+/** G1: a machine came back with an empty disk under its old name; etcd still lists its old member. */
 export function findSameName(membership: MembershipReport): Ghost[] {
   return listEtcdMembers(membership).flatMap((member): Ghost[] => {
     const expected = findExpectedByName(membership, member.name);
@@ -20,7 +20,7 @@ export function findSameName(membership: MembershipReport): Ghost[] {
     if (expected === undefined || !member.peers.includes(expected.address)) return [];
     if (node?.answer !== "trusted" || !isJoining(node.etcd)) return [];
     if (node.etcd.complaints.includes("removed")) return [];
-    // Under another name Talos does not see itself in the list.
+    // With a different hostname, Talos does not recognize the member as its own.
     if (node.hostname !== undefined && node.hostname !== member.name) return [];
     const seconds = node.etcd.seconds ?? 0;
     const waiting = seconds < SAME_NAME_TIMEOUT_S;

@@ -12,8 +12,8 @@ import {
 const UNSTARTED_TIMEOUT_S = 30;
 
 /**
- * G2: a member under another name holds the peer address of a node that wants to join. Talos removes only members with
- * the node's own name, so this state never ends by itself.
+ * G2: a member with a different name uses the peer address of a node that wants to join. Talos removes only members
+ * with the node's own name, so this state never resolves on its own.
  */
 export function findSamePeer(membership: MembershipReport): Ghost[] {
   return listEtcdMembers(membership).flatMap((member): Ghost[] => {
@@ -21,10 +21,10 @@ export function findSamePeer(membership: MembershipReport): Ghost[] {
     const unstarted = member.name === "";
     if (expected === undefined || (unstarted && member.learner)) return [];
     const node = findNodeReport(membership, expected.name);
-    // What the node calls itself counts, because Talos goes by it; one that runs this very member is no ghost.
+    // Talos matches members by hostname. If the node runs this very member, it is not a ghost.
     const caller = node?.hostname ?? expected.name;
     if (member.name === caller || node?.etcd?.member === member.id) return [];
-    // The machine that was this member has another castle's disk now: a ghost of its own class.
+    // This member's machine now has a disk from another cluster, which is a separate class.
     if (node?.answer === "foreign") return [];
     return [
       {

@@ -11,7 +11,7 @@ import {
 /** Seconds after which a learner that never started is a ghost: healthy ones take up to 20. */
 export const UNSTARTED_TIMEOUT_S = 30;
 
-/** G4: a learner that was added and never started. etcd takes one learner at a time, so it blocks every join. */
+/** G4: a learner that was added and never started. etcd allows one learner at a time, so it blocks every join. */
 export function findStuckLearners(membership: MembershipReport): Ghost[] {
   return listEtcdMembers(membership).flatMap((member): Ghost[] => {
     if (!member.learner || member.name !== "") return [];

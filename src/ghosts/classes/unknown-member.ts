@@ -7,13 +7,13 @@ import {
   listEtcdMembers,
 } from "../report-queries.ts";
 
-/** G3: a member that the spec knows neither by name nor by address. It only makes the tolerance lower. */
+/** G3: a member whose name and address are both missing from the spec. It only reduces fault tolerance. */
 export function findUnknownMembers(membership: MembershipReport): Ghost[] {
   return listEtcdMembers(membership).flatMap((member): Ghost[] => {
     const known =
       findExpectedByName(membership, member.name) !== undefined ||
       findExpectedByAddress(membership, member.peers) !== undefined;
-    // A learner without a name is a class of its own.
+    // A learner without a name has its own class.
     if (known || (member.name === "" && member.learner)) return [];
     return [
       {

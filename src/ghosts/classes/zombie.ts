@@ -2,14 +2,17 @@ import type { Ghost } from "../ghost.ts";
 import type { NodeReport, MembershipReport } from "../membership-report.ts";
 import { findExpectedByName, formatMember, listEtcdMembers, findNodeReport } from "../report-queries.ts";
 
-/** The first 3.5 that puts removed members out of the store that 3.6 reads. Source: etcd.io/blog/2025/zombie_members_upgrade */
+/**
+ * The first 3.5 release that deletes removed members from the store that 3.6 reads. Source:
+ * etcd.io/blog/2025/zombie_members_upgrade
+ */
 const REPAIRED = "3.5.26";
 
 const TITLE = "A removed member reappeared after the upgrade from etcd 3.5 to 3.6";
 
 /**
- * G6: members that were removed under etcd 3.5 are back, because 3.6 reads another store than 3.5 did. While both are
- * there, the lists contradict each other; after the upgrade all agree, and a node that runs one member has another too.
+ * G6: members that were removed under etcd 3.5 reappear, because 3.6 reads a different store. While both versions run,
+ * their member lists differ; after the upgrade they agree, and one node is listed as two members.
  */
 export function findZombies(membership: MembershipReport): Ghost[] {
   const old = membership.nodes.filter(({ etcd }) => etcd?.version?.startsWith("3.5.") === true);
@@ -49,7 +52,7 @@ function findContradicted(membership: MembershipReport, old: readonly NodeReport
   );
 }
 
-/** A node that runs as one voter, and is listed as a second one besides. */
+/** A node that runs as one voter and is also listed as a second one. */
 function findDuplicated(membership: MembershipReport): Ghost[] {
   const members = listEtcdMembers(membership);
   return members.flatMap((member): Ghost[] => {

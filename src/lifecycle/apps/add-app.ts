@@ -56,7 +56,7 @@ export interface AddedApp {
 }
 
 /**
- * Commits an application's manifests and waits until it answers. A second run continues where the first one stopped.
+ * Commits an application's manifests and waits until it responds. A second run continues where the first one stopped.
  * @throws CastleError app/…, gitops/…, kubernetes/…
  */
 export async function addApp(run: AppRun, request: ChartRequest | ImageRequest): Promise<AddedApp> {
@@ -148,7 +148,7 @@ function planIngress(
   return renderIngress(name, host, backend, selectIssuer(castle, host));
 }
 
-/** Commits what only the installed release shows: the chart's version, and the Service for an Ingress. */
+/** Commits the values that are known only after installation: the chart's version, and the Service for an Ingress. */
 async function completeChart(run: AppRun, request: ChartRequest, objects: ClusterObjects) {
   const { name, folder } = run;
   const [before, pin] = await Promise.all([readFolder(run), readResolvedVersion(run, request.chart)]);

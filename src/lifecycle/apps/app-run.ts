@@ -5,7 +5,7 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { poll } from "../../support/poll.ts";
 
-/** What adding or removing an application works with. */
+/** The context for adding or removing an application. */
 export interface AppRun
   extends Pick<CastleRun, "castle" | "infrastructure" | "store" | "report" | "now" | "timeout" | "signal"> {
   readonly name: string;
@@ -20,7 +20,7 @@ export interface AppRun
 
 /**
  * Runs a step that repeats a check until it has a result.
- * @param check returns a text while it waits, which says what for
+ * @param check returns a progress message until it is done
  * @throws CastleError app/timed-out
  */
 export function waitInStep<T extends StepResult>(

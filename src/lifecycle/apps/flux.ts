@@ -50,7 +50,7 @@ export async function requestFetch({ api, now, signal }: AppRun): Promise<void> 
   await annotateReconcile(api, SOURCE, now().toISOString(), signal);
 }
 
-/** @returns a function that takes Flux' present failure, and throws app/failed once it has lasted */
+/** @returns a function that takes the current Flux failure, and throws app/failed if it persists */
 export function watchFailure(): (failure: string | undefined) => void {
   const timer = new FailureTimer();
   return (failure) => {
@@ -61,7 +61,7 @@ export function watchFailure(): (failure: string | undefined) => void {
   };
 }
 
-/** Has Flux fetch now, and waits until it has applied the folder at this commit or a later one. */
+/** Triggers a fetch and waits until Flux has applied the folder at this commit or a later one. */
 export async function applyCommit(run: AppRun, commit: string, id: string): Promise<void> {
   const { api, name, repository, signal } = run;
   const path = fluxObjectPath("Kustomization", { namespace: FLUX_NAMESPACE, name: appKustomization(name) });
@@ -95,7 +95,7 @@ function sourcePath(namespace: string, source: string): string {
   return `/apis/source.toolkit.fluxcd.io/v1/namespaces/${namespace}/${source}`;
 }
 
-/** Has Flux fetch a chart now: after failures it pauses for minutes, and a repository's index may lack a new version. */
+/** Triggers a chart fetch: after failures Flux backs off for minutes, and a repository's index may lack a new version. */
 export async function refetchChart(
   { api, name, now, signal }: AppRun,
   { kind }: ChartReference,

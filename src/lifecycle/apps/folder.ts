@@ -11,7 +11,7 @@ function checksum(body: string): string {
   return sha256(body).slice(0, 8);
 }
 
-/** The checksum shows later what was asked for, and whether the file was edited. */
+/** The checksum identifies the generated content, and shows whether the file was edited. */
 function addHeader(body: string): string {
   return `# Created by castle (checksum ${checksum(body)}). This file is yours: edit it and push.\n${body}`;
 }
@@ -64,7 +64,7 @@ export async function readFolder({ repository, folder }: Folder, at?: Tip): Prom
 }
 
 /**
- * Commits files, or with undefined their removal, unless the folder has changed since it was read.
+ * Commits files (undefined deletes a file), unless the folder has changed since it was read.
  * @returns the commit that has them
  * @throws CastleError app/edited, gitops/…
  */

@@ -4,7 +4,7 @@ import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import type { ChartReference } from "./chart-reference.ts";
 import type { AppVolume } from "./volumes.ts";
 
-/** Texts by their path in an application's folder. */
+/** File contents by path in an application's folder. */
 export type Files = Readonly<Record<string, string>>;
 
 export const INGRESS_FILE = "ingress.yaml";

@@ -17,7 +17,7 @@ import { findOwned, objectShape, REMOVAL_ANNOTATION } from "./ownership.ts";
 
 export const PRUNE = "kustomize.toolkit.fluxcd.io/prune";
 
-/** What goes with an application's folder. */
+/** The objects that are deleted with an application's folder. */
 export interface Removal {
   /** The folder's Kustomization first. */
   readonly deployers: readonly Deployer[];

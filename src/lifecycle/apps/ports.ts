@@ -27,7 +27,7 @@ export function selectPort(ports: readonly number[]): number | undefined {
   );
 }
 
-/** The other ports of a database are no web pages either. */
+/** The other ports of a database do not serve web pages either. */
 function isDatabasePort(port: number): boolean {
   return port > 1024 && isInternalPort(port);
 }

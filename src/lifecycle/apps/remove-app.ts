@@ -78,7 +78,7 @@ async function waitForUninstall(run: AppRun, { deployers, namespaces }: Removal)
   const noteFailure = watchFailure();
   await waitInStep(run, { id: "app-uninstall", title: "Removed by Flux" }, async () => {
     const { releases, kustomizations } = await readClusterObjects(run.api, run.signal);
-    // The folder's Kustomization marks all that it prunes before it goes.
+    // The folder's Kustomization marks all its objects for deletion before it is deleted itself.
     const left = [...releases, ...kustomizations].find((one) =>
       one.metadata.deletionTimestamp === undefined
         ? identify(one) === own[0]

@@ -7,7 +7,7 @@ import { sha256 } from "../../support/sha256.ts";
 import type { AppRun } from "./app-run.ts";
 
 export interface AppVolume {
-  /** Of the claim. It depends on the path alone, so the same path finds its data again whatever the other flags are. */
+  /** The claim's name. It depends on the path alone, so the same path finds its data again whatever the other flags are. */
   readonly name: string;
   readonly path: string;
   /** A Kubernetes quantity. */

@@ -14,7 +14,7 @@ import type { Backend } from "./manifests.ts";
 
 /** The time for Traefik to serve a ready application that waits for no certificate. */
 const ROUTE_TIMEOUT_MS = 30_000;
-/** Each replica of Traefik learns of a route by itself, so one answer is not enough. */
+/** Each Traefik replica picks up a route independently, so one response is not enough. */
 const REQUESTS = 4;
 const MAX_PAGE_BYTES = 32 * 1024 * 1024;
 
@@ -24,7 +24,7 @@ type Run = Pick<AppRun, "castle" | "name" | "folder" | "report" | "timeout" | "s
 };
 
 /**
- * Requests the URL at the ingress until the application itself answers, with a valid certificate.
+ * Requests the URL at the ingress until the application itself responds, with a valid certificate.
  * @returns the HTTP status
  * @throws CastleError app/failed, app/timed-out
  */
@@ -46,7 +46,7 @@ export async function waitForAnswer(
     keepAlive: false,
     maxBytes: MAX_PAGE_BYTES,
   });
-  // Traefik's 404 is that of Go's library, which many applications send as well.
+  // Traefik's 404 page is Go's default, which many applications send as well.
   const sendsSame404 = async () => {
     if (backend === undefined) return false;
     const path = `/api/v1/namespaces/${name}/services/${backend.secure ? "https:" : ""}${backend.service}:${backend.port}/proxy${pathname}`;

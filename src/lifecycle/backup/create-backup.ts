@@ -28,7 +28,7 @@ export interface BackupRun
   extends Pick<CastleRun, "castle" | "infrastructure" | "store" | "report" | "now" | "signal"> {
   /** castle.yaml, as its author wrote it. */
   readonly spec: string;
-  /** The age identity that opens the backup again. */
+  /** The age identity that decrypts the backup. */
   readonly identity: Secret;
   readonly storage: BackupStorage;
   readonly retention: Retention;
@@ -40,8 +40,8 @@ export interface CreatedBackup extends WrittenBackup {
 }
 
 /**
- * Writes etcd, secrets, spec and versions into one encrypted file, and the volumes into the repository beside it. Then the
- * retention rules delete older backups.
+ * Writes etcd, secrets, spec and versions into one encrypted file, and the volumes into the repository next to it. Then
+ * the retention rules delete older backups.
  * @throws CastleError lifecycle/not-raised, lifecycle/unfinished, talos/…, backup/…
  */
 export async function createBackup(run: BackupRun): Promise<CreatedBackup> {

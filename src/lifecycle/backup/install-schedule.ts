@@ -40,7 +40,7 @@ const SECRET = {
 };
 const SECRET_PATH = `/api/v1/namespaces/${STORAGE_NAMESPACE}/secrets/${SCHEDULE_NAME}`;
 const MAX_SECRET_BYTES = 1024 ** 2;
-/** Annotations of the Secret. Its content differs each time that it is made, so it is compared by its inputs. */
+/** Annotations of the Secret. Its content differs each time it is generated, so it is compared by its inputs. */
 const [INPUTS, MACHINES] = ["castle.dev/inputs", "castle.dev/machine-ids"];
 
 /** Installs or updates the CronJob, and allows it to run on the cluster's current nodes. */
@@ -56,7 +56,7 @@ export async function installSchedule(
   await store.put({ "backup-credentials": new Secret(JSON.stringify(inputs.access)) });
   const settings = await buildSettings(run, api, inputs, bundle);
   const installed = await readAnnotations(api, signal);
-  // A restored etcd has the Jobs of another time, including the unfinished one that took the backup.
+  // A restored etcd contains old Jobs, including the unfinished one that took the backup.
   if (installed !== undefined && !settings.machineIds.some((id) => installed[MACHINES]?.includes(id))) {
     await changeIfExists(api, { method: "DELETE", path: CRON_JOB_PATH, signal });
   }
@@ -72,7 +72,7 @@ export async function removeSchedule(
   { castle, store, signal }: CastleRun,
   api: KubernetesApi,
 ): Promise<boolean> {
-  // A store cannot delete.
+  // Secret stores do not support deletion.
   await store.put({ "backup-credentials": new Secret("{}") });
   await changeIfExists(api, { method: "DELETE", path: CRON_JOB_PATH, signal });
   if ((await readAnnotations(api, signal)) === undefined) return false;

@@ -26,7 +26,7 @@ interface RestoredCastle {
   readonly signal: AbortSignal;
 }
 
-/** Names the sites that lost their release and the workloads that cannot start, each with the next command. */
+/** Lists the sites that lost their release and the workloads that cannot start, each with the next command. */
 export async function findMissingWorkloads(
   restored: RestoredCastle,
   api: Pick<KubernetesApi, "call">,

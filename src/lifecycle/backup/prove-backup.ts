@@ -31,7 +31,7 @@ export interface Proof {
 }
 
 /**
- * Restores a backup into the run's throwaway castle, from nothing but the backup itself, and compares the two. The
+ * Restores a backup into the run's throwaway cluster, from nothing but the backup itself, and compares the two. The
  * nodes need not be Ready for that, because the API server alone serves the objects.
  */
 export async function proveBackup(original: CastleRun, backup: BackupContents): Promise<Proof> {
@@ -108,9 +108,9 @@ export function toSecretValues(secrets: BackupContents["secrets"]): SecretValues
 }
 
 /**
- * The castle that a backup is proved on: one control plane in a lab of its own, with the addresses of the original
- * castle, because certificates and endpoints contain them. One is enough: a restore also puts the snapshot on one
- * control plane, and the others join it afterwards.
+ * The cluster on which a backup is verified: one control plane in a separate lab. It uses the original addresses,
+ * because certificates and endpoints contain them. One node is enough: a real restore also recovers the snapshot on one
+ * control plane, and the others join afterward.
  */
 export function createThrowawaySpec(castle: Castle): Castle {
   const hypervisor = throwawayHypervisor(castle, { purpose: "proof", hosts: LAB_HOSTS });

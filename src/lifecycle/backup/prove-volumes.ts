@@ -14,7 +14,7 @@ import { buildRestoreArguments } from "../../volumes/restore-source.ts";
 import type { CastleRun } from "../castle-run.ts";
 
 export interface VolumesProof {
-  /** The claims that came back whole. */
+  /** The claims that were restored intact. */
   readonly same: readonly string[];
   readonly failed: readonly { readonly claim: string; readonly reason: string }[];
 }

@@ -21,7 +21,7 @@ export interface EtcdReading {
 /**
  * Reads etcd from the member with the highest Raft index, which works without quorum too. If the transfer breaks off,
  * the next member is tried.
- * @throws CastleError talos/unreachable if no member answers, backup/damaged if none sent a complete snapshot
+ * @throws CastleError talos/unreachable if no member responds, backup/damaged if none sent a complete snapshot
  */
 export function readEtcd(castle: Castle, clients: NodeClients, signal: AbortSignal): Promise<EtcdReading> {
   return readEtcdFrom(castle.name, controlPlanes(castle), clients, signal);

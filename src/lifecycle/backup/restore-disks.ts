@@ -20,7 +20,7 @@ export interface VolumesToRestore {
   readonly overwrite: boolean;
 }
 
-/** Brings a backup's volumes to the data disks of the cluster that was restored from it. */
+/** Restores a backup's volumes to the data disks of the cluster that was restored from it. */
 export async function restoreDisks(
   run: CastleRun,
   api: KubernetesApi,
@@ -38,7 +38,7 @@ export async function restoreDisks(
     return plan;
   } catch (error) {
     if (!isFailure(error)) throw error;
-    // The usual advice for a full disk includes castle up, which refuses now.
+    // The usual advice for a full disk includes castle up, which cannot run during a restore.
     const fix = error.code === "volume/disk-full" ? "increase storage.size" : (error.hint ?? "fix the cause");
     throw new CastleError(error.code, {
       message: error.message,

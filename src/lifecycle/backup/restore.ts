@@ -20,10 +20,10 @@ import { readEtcd } from "./read-etcd.ts";
 import { restoreDisks, type VolumesToRestore } from "./restore-disks.ts";
 
 /**
- * Brings the castle back to the state of a backup: restores the secrets, wipes every node, and raises them with etcd
- * from the snapshot. An interrupted restore starts over with the wipe, so that no half-restored node is used. Until
- * etcd and the disks have their data, a note in the secret store keeps `castle up` from starting empty. The caller
- * has checked that the backup is complete and fits the castle.
+ * Restores the cluster from a backup: restores the secrets, wipes every node, and starts them with etcd from the
+ * snapshot. An interrupted restore starts over with the wipe, so that no half-restored node is used. Until etcd and the
+ * disks have their data, a marker in the secret store keeps `castle up` from starting empty. The caller has checked
+ * that the backup is complete and fits the cluster.
  * @param backup the arguments of `castle restore` that repeat this restore
  */
 export async function restore(
@@ -41,7 +41,7 @@ export async function restore(
   await runStep(report, { id: "secrets", title: "Secrets from the backup" }, async () => {
     const lost = await findLostSecrets(run, secrets);
     const names = Object.keys(lost);
-    // In one call: the store of another castle refuses the Talos secrets, and then takes none of the others either.
+    // A single call, so that a store that belongs to another cluster rejects all secrets along with the Talos secrets.
     await store.put(lost);
     return {
       detail: names.length === 0 ? `${store.description} already has them` : `${names.length} restored`,
@@ -51,7 +51,7 @@ export async function restore(
   await markRestoreStarted(run, backup, volumes && { volumes: true });
   await reset(run);
   let results: readonly VolumeRestore[] = [];
-  // If another step of `up` fails, the transfers must not outlive the castle's lock.
+  // If another step of `up` fails, the transfers must not outlive the cluster's lock.
   const ended = new AbortController();
   const signal = AbortSignal.any([run.signal, ended.signal]);
   const restoreVolumes =
@@ -65,8 +65,8 @@ export async function restore(
 }
 
 /**
- * The secrets that the store lacks. What it has is at least as new as the backup's, such as a certificate that was
- * renewed since.
+ * The secrets that the store lacks. Those that it has are at least as new as the backup's, such as a certificate that
+ * was renewed since.
  */
 async function findLostSecrets(
   { store }: Pick<CastleRun, "store">,
@@ -82,20 +82,20 @@ async function findLostSecrets(
   return Object.fromEntries(lost.flat());
 }
 
-/** What a restore loses, object by object where the castle's etcd can still be read. */
+/** What a restore loses, object by object if the cluster's etcd can still be read. */
 export type DataLoss =
   | {
       readonly kind: "counted";
-      /** Made since the backup: gone. */
+      /** Created since the backup; the restore deletes them. */
       readonly made: readonly string[];
-      /** Changed since: as they were. */
+      /** Changed since the backup; the restore reverts them. */
       readonly changed: readonly string[];
-      /** Deleted since: back again. */
+      /** Deleted since the backup; the restore recreates them. */
       readonly deleted: readonly string[];
     }
   | { readonly kind: "unknown"; readonly reason: string };
 
-/** Milliseconds for reading the etcd of a castle that may be dead. */
+/** Milliseconds for reading the etcd of a cluster that may be dead. */
 const READ_TIMEOUT_MS = 20_000;
 
 /** @throws CastleError command/interrupted */

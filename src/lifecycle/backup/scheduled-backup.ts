@@ -59,7 +59,7 @@ async function readNodeInfo({ api, signal }: ScheduledRun, node: string) {
     .nodeInfo;
 }
 
-/** A pod on a dead node stays Terminating. Its Job would not end, and no further one would start. */
+/** A pod on a dead node stays Terminating. Its Job would not finish, and no new one would start. */
 async function deleteLostPods(api: KubernetesApi, signal: AbortSignal): Promise<void> {
   const pod = z.object({
     metadata: z.object({ name: z.string(), deletionTimestamp: z.string().optional() }),

@@ -11,7 +11,7 @@ import type { Secret } from "../../support/secret.ts";
 export interface ServedObjects {
   readonly kinds: number;
   readonly objects: number;
-  /** Kinds that it fails to list, with its answer: it cannot read them from etcd. */
+  /** Kinds that it fails to list, with its response: it cannot read them from etcd. */
   readonly refused: readonly string[];
   /** Keys in etcd that are missing from the lists of their kind. */
   readonly unseen: readonly string[];

@@ -15,7 +15,7 @@ const nodeShape = z.object({
     .prefault({}),
 });
 
-/** Keeps new pods away from a node, until `uncordonNode`. */
+/** Marks a node unschedulable until `uncordonNode`. */
 export async function cordonNode(
   api: KubernetesApi,
   name: string,
@@ -37,7 +37,7 @@ export async function listCordoned(api: KubernetesApi, signal: AbortSignal): Pro
   );
 }
 
-/** Lets pods onto a node again, if castle itself has cordoned it. */
+/** Uncordons a node, but only if castle cordoned it. */
 export async function uncordonNode(api: KubernetesApi, name: string, signal: AbortSignal): Promise<void> {
   if ((await listCordoned(api, signal)).includes(name))
     await patchNode(api, name, { annotations: { [MARK]: null }, spec: { unschedulable: null } }, signal);

@@ -61,8 +61,8 @@ interface Drains {
 }
 
 /**
- * castle's own budgets that a drain cannot keep, because no other node takes their pods. Other budgets cannot be judged
- * in advance: an operator may release them when the node is cordoned.
+ * castle's own budgets that a drain cannot satisfy, because no other node can run their pods. Other budgets cannot be
+ * assessed in advance: an operator may release them when the node is cordoned.
  */
 export async function findBlockingBudgets(
   api: Pick<KubernetesApi, "call">,
@@ -99,9 +99,9 @@ export interface NodeBudget {
   readonly id: string;
   readonly pods: readonly string[];
   readonly state: string;
-  /** It is Longhorn's, whose pods serve the volumes of other pods. */
+  /** It belongs to Longhorn, whose pods serve the volumes of other pods. */
   readonly isStorage: boolean;
-  /** It is castle's own, and waiting does not help: no other node takes its pods, or none of them is healthy. */
+  /** It is castle's own, and waiting does not help: no other node can run its pods, or none of them is healthy. */
   readonly isFutile: boolean;
   /** None of its pods is healthy, on any node. */
   readonly isDown: boolean;
@@ -186,10 +186,10 @@ function covers({ metadata, spec: { selector } }: Budget, { metadata: { namespac
   );
 }
 
-/** Kubernetes' own taints tell a node's state at the moment, such as a drain that was interrupted. */
+/** Built-in taints reflect a temporary node state, such as an interrupted drain. */
 const PASSING_TAINT = /^node\.kubernetes\.io\//;
 
-/** By taints and nodeSelector alone: what else the scheduler weighs, a rehearsal finds. */
+/** Considers only taints and nodeSelector; a rehearsal covers the other scheduling constraints. */
 function fits({ spec: { nodeSelector, tolerations } }: Pod, { metadata, spec }: Node): boolean {
   const barring = spec.taints.filter(
     ({ key, effect }) => effect !== "PreferNoSchedule" && !PASSING_TAINT.test(key),
@@ -207,7 +207,7 @@ function fits({ spec: { nodeSelector, tolerations } }: Pod, { metadata, spec }: 
   );
 }
 
-/** Its labels are not known before it is there, but for its name. */
+/** Except for its name, the spare node's labels are unknown until it exists. */
 function fitsSpare({ spec }: Pod): boolean {
   return !("kubernetes.io/hostname" in spec.nodeSelector);
 }

@@ -39,8 +39,8 @@ export async function withDrainedNode(
 
 /**
  * A budget that allows no eviction now may allow one later. CloudNativePG moves its primary away from a cordoned node.
- * Longhorn deletes its budget when the node is cordoned and the pods that use its volumes have ended. On a single
- * node no budget can be kept, so the drain only stops the pods in order.
+ * Longhorn deletes its budget when the node is cordoned and the pods that use its volumes have terminated. On a single
+ * node no budget can be satisfied, so the drain only stops the pods gracefully.
  */
 async function drainNode(run: DrainRun, api: KubernetesApi, name: string): Promise<void> {
   const { signal, timeout, report, ignoredBudgets = [], healthyBudgets = new Set() } = run;

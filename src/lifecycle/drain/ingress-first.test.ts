@@ -5,7 +5,7 @@ import { drainIngressFirst } from "./ingress-first.ts";
 const web = { metadata: { name: "web", namespace: "blog" } };
 const traefik = { metadata: { name: "traefik", namespace: "traefik" } };
 
-/** @param looks what the node runs at each look; an eviction is noted by its pod's name */
+/** @param looks the node's pods at each poll; evictions are recorded by pod name */
 async function drainWith(looks: object[][], timeout: number) {
   const calls: string[] = [];
   const stub = await StubApi.open((method, path) => {

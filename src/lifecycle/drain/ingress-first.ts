@@ -3,9 +3,9 @@ import { drain, type DrainOptions } from "../../kubernetes/node-removal.ts";
 import { TRAEFIK_NAMESPACE } from "../../platform/traefik.ts";
 
 /**
- * Drains a node, its ingress before the other pods: a Traefik that is ending no longer learns which pods have gone, and
- * would send its last visitors to them. The timeout holds for each of the two.
- * @returns namespace/name of the pods that stayed
+ * Drains a node, evicting the ingress first: a terminating Traefik no longer receives endpoint updates, and would send
+ * its last requests to deleted pods. The timeout applies to each phase.
+ * @returns namespace/name of the remaining pods
  */
 export async function drainIngressFirst(
   api: KubernetesApi,

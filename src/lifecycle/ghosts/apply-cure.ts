@@ -90,7 +90,8 @@ async function applyCureStep(
 }
 
 /**
- * If the discovery service is unreachable, its entry expires by itself. The result says so, and the cure does not fail.
+ * If the discovery service is unreachable, its entry expires on its own. The result says so, and the cure does not
+ * fail.
  */
 async function forgetNode(
   run: CastleRun,
@@ -148,8 +149,7 @@ async function wipe(
   if (members?.some(({ name, learner }) => name === node.name && !learner) === true) {
     return { detail: "already a voter" };
   }
-  // It has no vote, so etcd does not notice. The guard is asked all the same, as before every change to a control
-  // plane.
+  // It is not a voter, so etcd is not affected. The guard still runs, as before every change to a control plane.
   await assertQuorumSafe(run, clients, {
     what: `Wiping ${node.name}`,
     step: () => ({ kind: "interrupt", member: node.name }),
@@ -163,7 +163,7 @@ async function wipe(
 }
 
 /**
- * Resumes the operation that left a node half removed. A `castle scale` cannot be resumed here, because only that
+ * Resumes the operation that left a node partially removed. A `castle scale` cannot be resumed here, because only that
  * command knows which nodes are to stay.
  * @throws CastleError lifecycle/unfinished
  */

@@ -15,7 +15,7 @@ import type { ReportSources } from "./membership-report.ts";
 
 export interface CuredGhost {
   readonly ghost: AssessedGhost;
-  /** Until it was gone. A recreated machine comes later, together with all others. */
+  /** Time until the ghost was removed. Machines are recreated later, all together. */
   readonly milliseconds: number;
 }
 
@@ -23,23 +23,23 @@ export interface GhostCure {
   readonly cured: readonly CuredGhost[];
   /** The ghosts of the last scan, which castle cannot cure. */
   readonly left: readonly AssessedGhost[];
-  /** Control planes that answer but do not vote, in sentences. */
+  /** Descriptions of the control planes that respond but are not voters. */
   readonly waiting: readonly string[];
 }
 
-/** Milliseconds between two scans while a node joins. */
+/** Milliseconds between scans while a node joins. */
 const POLL_INTERVAL_MS = 500;
-/** Milliseconds for a running node to answer: one that hangs must not delay the cure of the others. */
+/** Milliseconds for a running node to respond: one that hangs must not delay the cure of the others. */
 const RESPONSE_TIMEOUT_MS = 15_000;
 /** Milliseconds for etcd to elect a leader, without which nothing can be cured. */
 const ELECTION_TIMEOUT_MS = 10_000;
-/** How often the same ghost is cured. One that returns a second time has a cause that castle does not know. */
+/** How many times the same ghost is cured. If it returns a second time, the cause is unknown to castle. */
 const ATTEMPTS = 2;
 
 /**
- * Cures one ghost at a time and scans again after each, then waits until every control plane that answers has a vote.
+ * Cures one ghost at a time and scans again after each, then waits until every control plane that responds is a voter.
  * An interrupted cure needs no record of its own: the next run finds what is left by scanning.
- * @throws CastleError lifecycle/quorum with the arithmetic if only refused cures are left; lifecycle/unfinished
+ * @throws CastleError lifecycle/quorum with the quorum counts if only refused cures are left; lifecycle/unfinished
  */
 export async function cureGhosts(run: CastleRun, sources: ReportSources): Promise<GhostCure> {
   return withClusterAccess(run, async (access) => {
@@ -111,7 +111,7 @@ function describeWaiting({ ghosts, report, quorum }: GhostScan): readonly string
     state.kind === "joining" ? [`${subject} is joining, ${Math.round(state.seconds)} s`] : [],
   );
   const stuck = new Set(ghosts.map(({ subject }) => subject));
-  // Without an answer from etcd nothing is known about its members.
+  // Without a response from etcd nothing is known about its members.
   const silence = quorum.state === "unknown" ? ["no control plane reports the etcd members"] : [];
   return [...silence, ...joining, ...findNonVoters(report, stuck)];
 }

@@ -34,8 +34,8 @@ export interface ReportSources
 }
 
 /**
- * Asks all sources at once which nodes belong to the castle: the machine API and etcd of every node in the spec,
- * discovery, Kubernetes and the hypervisor. Any of them may fail to answer.
+ * Queries all sources of cluster membership in parallel: the machine API and etcd of every node in the spec, discovery,
+ * Kubernetes and the hypervisor. Any of them may fail to respond.
  */
 export async function collectReport(sources: ReportSources): Promise<MembershipReport> {
   const { castle, signal } = sources;
@@ -80,7 +80,7 @@ async function queryNodes({ castle, infrastructure, credentials }: ReportSources
   }
 }
 
-/** The affiliates that every answering node knows, because changes reach the nodes one after the other. */
+/** The affiliates that every responding node knows, because changes reach the nodes one after the other. */
 function commonAffiliates(answers: readonly NodeAnswers[]): readonly Affiliate[] | undefined {
   const [first, ...others] = answers.flatMap(({ discovery }) => (discovery === undefined ? [] : [discovery]));
   return first?.filter(({ name }) => others.every((list) => list.some((one) => one.name === name)));
@@ -113,8 +113,8 @@ const KUBELET_PORT = 10_250;
 const KUBELET_TIMEOUT_MS = 1_000;
 
 /**
- * Asks the kubelets of running machines whose machine API does not answer. A worker gets the certificate for its
- * machine API from the control planes, and has none if those belong to another castle.
+ * Asks the kubelets of running machines whose machine API does not respond. A worker gets the certificate for its
+ * machine API from the control planes, and has none if those belong to another cluster.
  */
 export async function addKubeletTrust(
   { castle, infrastructure, kubeconfig }: ReportSources,
@@ -138,16 +138,15 @@ export async function addKubeletTrust(
   );
 }
 
-/** How to ask further about members. */
+/** The context for follow-up queries about members. */
 interface QueryContext {
   readonly clients: NodeClients;
   readonly budget: TimeBudget;
 }
 
 /**
- * Merges the member lists of all nodes into one. etcd answers this query only with a quorum behind it. What the list
- * does not contain is read from a member's log and from the unknown members themselves. Undefined: no node returned a
- * list.
+ * Merges the member lists of all nodes into one. etcd answers this query only if it has quorum. Details that the list
+ * lacks are read from a member's log and from the unknown members themselves. Undefined: no node returned a list.
  */
 export async function buildEtcdReport(
   { clients, budget }: QueryContext,
@@ -200,7 +199,7 @@ interface MemberList {
 }
 
 /**
- * The minor version as a number. etcd 3.6 reads another store than 3.5, and if both versions run, the older one is
+ * The minor version as a number. etcd 3.6 reads a different store than 3.5, and if both versions run, the older one is
  * right.
  */
 function minorVersion(version: string): number {

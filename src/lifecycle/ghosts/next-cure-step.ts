@@ -6,7 +6,7 @@ import { type Ledger, type UnfinishedOperation, findInterrupted } from "../infra
 /** The next step of a cure. */
 export type CureStep =
   | { readonly kind: "treat"; readonly ghost: AssessedGhost }
-  /** An earlier run left a node half removed. */
+  /** An earlier run left a node partially removed. */
   | { readonly kind: "go-on"; readonly unfinished: UnfinishedOperation }
   /** Removed nodes are still missing, and nothing is left that would stop `up`. */
   | { readonly kind: "raise" }
@@ -16,7 +16,7 @@ export type CureStep =
 export interface CureState {
   readonly ledger: Ledger;
   readonly castle: Pick<Castle, "nodes">;
-  /** Every running node has answered, or was given enough time: a silent node may be the next one to remove. */
+  /** Every running node has responded, or was given enough time: an unresponsive node may be the next one to remove. */
   readonly allResponded: boolean;
 }
 
@@ -39,7 +39,7 @@ export function nextCureStep(
   const unfinished = findInterrupted(ledger, castle);
   const ghost = nextCurable(unfinished === undefined ? ghosts : ghosts.map(onlyRemovals), isTreatable);
   if (ghost !== undefined) return { kind: "treat", ghost };
-  // A joining node finishes by itself or becomes a ghost. It may be the very node that an earlier run wiped.
+  // A joining node finishes on its own or becomes a ghost. It may be the very node that an earlier run wiped.
   if (ghosts.some(({ state }) => state.kind === "joining")) return { kind: "look" };
   if (unfinished !== undefined) return { kind: "go-on", unfinished };
   const missing = castle.nodes.some(({ name }) => ledger.missing.includes(name));

@@ -16,16 +16,16 @@ import { queryOwnership } from "../../talos/node-ownership.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import type { TimeBudget } from "./time-budget.ts";
 
-/** Milliseconds for a node's first answer: a dead node must leave time to query the others. */
+/** Milliseconds for a node's first response: a dead node must leave time to query the others. */
 const FIRST_ANSWER_TIMEOUT_MS = 2_400;
 /** Milliseconds for queries that a member answers only while it has a leader. */
 const LEADER_QUERY_TIMEOUT_MS = 1_500;
 /** Lines of a log that usually reach back to the start of the service. */
 const LOG_TAIL_LINES = 4_000;
-/** Milliseconds within which a healthy etcd answers. */
+/** Milliseconds within which a healthy etcd responds. */
 const HEALTHY_ANSWER_TIMEOUT_MS = 300;
 
-/** A node's answers about itself and about the others. */
+/** A node's responses about itself and about the others. */
 export interface NodeAnswers {
   readonly node: CastleNode;
   readonly report: Omit<NodeReport, "machine">;
@@ -34,7 +34,7 @@ export interface NodeAnswers {
   readonly discovery?: readonly Affiliate[] | undefined;
 }
 
-/** Asks one node for its own state and for its view of the castle. */
+/** Asks one node for its own state and for its view of the cluster. */
 export async function queryNode(
   clients: NodeClients,
   node: CastleNode,
@@ -122,8 +122,8 @@ async function queryEtcd(client: TalosClient, budget: TimeBudget): Promise<EtcdA
     running ? budget.waitFor(etcdAlarms(client, budget.settings(LEADER_QUERY_TIMEOUT_MS))) : undefined,
   ]);
   const vote = answers.then(([status, members, alarms]) => assessMember(status, members, alarms));
-  // A healthy member's log holds only complaints about others. An etcd that keeps crashing never answers, and its log
-  // is long, so the log is read while the answer is awaited.
+  // A healthy member's log holds only complaints about others. An etcd that keeps crashing never responds, and its log
+  // is long, so the log is read while the response is awaited.
   const early = await Promise.race([vote, delay(HEALTHY_ANSWER_TIMEOUT_MS, undefined, { ref: false })]);
   const complaints = early?.healthy === true ? [] : readComplaints(client, started, budget);
   const [[status, members], { healthy, alarms }, words] = await Promise.all([answers, vote, complaints]);
@@ -141,7 +141,7 @@ async function queryEtcd(client: TalosClient, budget: TimeBudget): Promise<EtcdA
   };
 }
 
-/** Whether a member reports that it votes with sound data, and the alarms that it raised itself. */
+/** Whether a member reports that it is a voter with consistent data, and the alarms that it raised itself. */
 function assessMember(
   status: EtcdStatus | undefined,
   members: readonly EtcdMember[] | undefined,

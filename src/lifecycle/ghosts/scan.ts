@@ -17,12 +17,12 @@ export interface GhostScan {
   readonly milliseconds: number;
 }
 
-/** Milliseconds for several elections: scanning a castle whose leader crashed takes half of them. */
+/** Long enough for several elections: scanning a cluster whose leader crashed takes half of this time. */
 const ELECTION_TIMEOUT_MS = 3_000;
 
 /**
- * Queries all sources and looks for ghosts in their answers. Changes nothing.
- * @param elections milliseconds for which a castle without a leader is scanned again
+ * Queries all sources and looks for ghosts in their responses. Changes nothing.
+ * @param elections milliseconds for which a cluster without a leader is scanned again
  */
 export async function scanForGhosts(
   sources: ReportSources,

@@ -1,12 +1,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { CastleError } from "../../errors/castle-error.ts";
 
-/** Milliseconds for all queries of one scan together, so that the result is there within five seconds. */
+/** Milliseconds for all queries of one scan together, so that the result is available within five seconds. */
 const SCAN_TIMEOUT_MS = 3_700;
 /** Milliseconds that every call gets at least, however late it starts. */
 const MIN_CALL_TIMEOUT_MS = 300;
 
-/** The time budget of one scan. Not answering within it counts as silence, which is a result too. */
+/** The time budget of one scan. A source that does not respond within it is reported as unresponsive. */
 export class TimeBudget {
   readonly signal: AbortSignal;
   readonly #end = performance.now() + SCAN_TIMEOUT_MS;
@@ -27,7 +27,7 @@ export class TimeBudget {
   }
 
   /**
-   * Undefined: there was no answer in time, however long the work itself would wait.
+   * Undefined: there was no response in time, however long the work itself would wait.
    * @throws CastleError command/interrupted if the whole scan is interrupted
    */
   async waitFor<T>(work: Promise<T>): Promise<T | undefined> {

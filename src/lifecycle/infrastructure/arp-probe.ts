@@ -8,7 +8,7 @@ import { APID_PORT } from "./client-config.ts";
 
 /** Ports that a Talos node, a Kubernetes API, a hypervisor, a router or a common host listens on. */
 const PROBED_PORTS = [APID_PORT, API_PORT, 22, 80, 443, 8006] as const;
-/** Milliseconds for a host on the same network to answer. */
+/** Milliseconds for a host on the same network to respond. */
 const PROBE_TIMEOUT_MS = 700;
 
 /** A network card of this machine. */
@@ -21,7 +21,7 @@ export interface NetworkCard {
 /** The result of trying to connect to an address. */
 export interface ProbeResult {
   readonly address: string;
-  /** The port that accepted or refused the connection: either way there is a host. Undefined: no port answered. */
+  /** The port that accepted or refused the connection: either way there is a host. Undefined: no port responded. */
   readonly port: number | undefined;
   /** The kernel's ARP table before and after; undefined: this system does not show it. */
   readonly before: readonly NeighborEntry[] | undefined;
@@ -39,7 +39,7 @@ export async function probeAddresses(addresses: readonly string[]): Promise<read
   return addresses.map((address, index) => ({ address, port: ports[index], before, after }));
 }
 
-/** The cards of this machine that speak ARP. */
+/** The local network interfaces that use ARP. */
 export function listNetworkCards(): readonly NetworkCard[] {
   return Object.values(networkInterfaces()).flatMap((card = []) =>
     card.flatMap(({ cidr, family, internal, mac }) =>
@@ -60,8 +60,8 @@ export function isOnLocalNetwork(cards: readonly NetworkCard[], address: string)
 }
 
 /**
- * The MAC address of the host that has an address, or none; undefined: unknown. An entry that existed before, without
- * an answer now, may belong to a former host.
+ * The MAC address of the host that has an address, or none; undefined: unknown. An entry that existed before, without a
+ * response now, may belong to a former host.
  */
 export function findHolder(
   cards: readonly NetworkCard[],

@@ -8,7 +8,8 @@ import { withTargets } from "../../talos/talosconfig.ts";
 import type { Infrastructure } from "../infrastructure.ts";
 
 /**
- * The kubeconfig for this machine: on a rack it names the VIP, for a lab a forwarded port on the loopback interface.
+ * The kubeconfig for this machine: on a rack it points to the VIP, in a lab to a forwarded port on the loopback
+ * interface.
  */
 export async function localKubeconfig(run: Pick<CastleRun, "infrastructure">, lan: Secret): Promise<Secret> {
   const [first, ...others] = await run.infrastructure.api();
@@ -31,8 +32,8 @@ export function lanTalosconfig(castle: Castle, talosconfig: Secret): Secret {
 }
 
 /**
- * The talosconfig for this machine: on a rack it names the control planes, for a lab forwarded ports on the loopback
- * interface.
+ * The talosconfig for this machine: on a rack it points to the control planes, in a lab to forwarded ports on the
+ * loopback interface.
  */
 export async function localTalosconfig(
   castle: Castle,

@@ -8,10 +8,10 @@ import { localKubeconfig } from "./client-config.ts";
 import { NodeClients } from "./node-clients.ts";
 import { PowerControl } from "./power-control.ts";
 
-/** Clients for everything that runs in a castle. */
+/** Clients for everything that runs in a cluster. */
 export interface ClusterAccess {
   readonly clients: NodeClients;
-  /** Undefined: the castle has no kubeconfig yet. */
+  /** Undefined: the cluster has no kubeconfig yet. */
   readonly api: KubernetesApi | undefined;
   readonly power: PowerControl;
 }
@@ -45,7 +45,7 @@ export async function withClusterAccess<T>(
 /** Milliseconds for a cluster that may be gone. */
 const QUERY_TIMEOUT_MS = 8_000;
 
-/** Queries the cluster of an earlier run. Undefined: there was none, or it does not answer in time. */
+/** Queries the cluster of an earlier run. Undefined: there was none, or it does not respond in time. */
 export async function queryRunningCluster<T>(
   run: Pick<CastleRun, "infrastructure" | "store" | "signal">,
   query: (api: KubernetesApi, signal: AbortSignal) => Promise<T>,
@@ -68,7 +68,7 @@ export async function queryRunningCluster<T>(
 const RETRY_DELAY_MS = 500;
 
 /**
- * Repeats work that fails because the API server is new. Such a server is interrupted while etcd gets its members, and
+ * Retries work that fails because the API server is new. Such a server is interrupted while members join etcd, and
  * learns about a new resource definition some time after that is reported as Established.
  */
 export async function withApiRetry<T>(

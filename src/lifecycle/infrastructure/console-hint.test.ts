@@ -11,7 +11,7 @@ it.each([
   expect(castle.nodes.map((node) => describeConsole(castle, node))).toContain(hint);
 });
 
-/** Code that only runs for a lab, or checks for one before it names a command of the lab. */
+/** Code that only runs for a lab, or checks for one before it mentions a lab command. */
 const LAB_ONLY = [
   /^lab\//,
   /^cli\/(?:commands|documents)\/lab\b/,

@@ -4,7 +4,10 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { API_PORT, controlPlanes } from "../../spec/control-planes.ts";
 import type { CastleRun } from "../castle-run.ts";
 
-/** The API through the control planes that stay while this node restarts; through the node if there is no other. */
+/**
+ * A client that connects through the other control planes while this node restarts, or through the node if it is the
+ * only one.
+ */
 export function openApiWithout(
   run: CastleRun,
   { name }: CastleNode,
@@ -15,8 +18,8 @@ export function openApiWithout(
 }
 
 /**
- * The API through these control planes' own addresses, the first that accepts: never through the VIP, whose holder may
- * be another node. The caller closes it.
+ * A client that connects to the first reachable one of these control planes. It never uses the VIP, which another node
+ * may hold. The caller closes it.
  */
 export async function openDirectApi(
   { infrastructure, store }: Pick<CastleRun, "infrastructure" | "store">,

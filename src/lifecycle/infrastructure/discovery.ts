@@ -11,13 +11,13 @@ import { type DiscoveryTarget, forgetAffiliate, forgetAll, knownAffiliates } fro
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "./node-clients.ts";
 
-/** Talos' public service, used if neither the castle nor its infrastructure names one. */
+/** The Talos public service, used if neither the cluster nor its infrastructure names one. */
 const DEFAULT_DISCOVERY_URL = "https://discovery.talos.dev/";
 
-/** Milliseconds for one node to answer. */
+/** Milliseconds for one node to respond. */
 const QUERY_TIMEOUT_MS = 3_000;
 
-/** Removes a node from discovery whose machine is gone. */
+/** Removes a node from discovery after its machine was deleted. */
 export function forgetInDiscovery(
   run: CastleRun,
   clients: NodeClients,
@@ -37,7 +37,7 @@ export function forgetInDiscovery(
 }
 
 /**
- * Removes the whole castle from discovery when its nodes are empty or gone. New nodes with the same secrets would
+ * Removes the whole cluster from discovery when its nodes are empty or gone. New nodes with the same secrets would
  * otherwise look for etcd at the old addresses, for half a minute each.
  */
 export function forgetCastle(run: CastleRun): Promise<StepResult> {
@@ -49,7 +49,7 @@ export function forgetCastle(run: CastleRun): Promise<StepResult> {
 
 /**
  * Configures a node and waits until discovery lists one more than before, which is this node if no other is new. Best
- * effort: if discovery does not answer, there is no wait.
+ * effort: if discovery does not respond, there is no wait.
  * @param timeout milliseconds
  */
 export async function waitUntilDiscovered<T>(
@@ -69,7 +69,7 @@ export async function waitUntilDiscovered<T>(
   return result;
 }
 
-/** Best effort: discovery forgets nodes by itself after 30 minutes, so an error is only part of the result. */
+/** Best effort: discovery entries expire after 30 minutes, so an error is only part of the result. */
 async function tryForget(
   run: CastleRun,
   forget: (target: DiscoveryTarget) => Promise<string>,
@@ -103,7 +103,7 @@ async function discoveryPlace({
 
 type KnownMember = Resource<{ nodeId: string; hostname: string; addresses: string[] }>;
 
-/** The members that discovery reports to the first node that answers. The node itself is not asked. */
+/** The members that discovery reports to the first node that responds. The node itself is not asked. */
 export async function readDiscoveryMembers(
   { castle, signal }: Pick<CastleRun, "castle" | "signal">,
   clients: NodeClients,

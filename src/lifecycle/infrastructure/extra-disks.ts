@@ -9,7 +9,7 @@ type Sources = Pick<CastleRun, "castle" | "infrastructure" | "report" | "signal"
 
 /**
  * The data disks that would be destroyed with the machines.
- * @param nodes undefined: all machines with the castle's tag
+ * @param nodes undefined: all machines with the cluster's tag
  */
 export function findExtraDisks(run: Sources, nodes?: readonly CastleNode[]): Promise<readonly ExtraDisk[]> {
   const { castle, infrastructure, signal } = run;
@@ -26,7 +26,7 @@ export function findExtraDisks(run: Sources, nodes?: readonly CastleNode[]): Pro
 }
 
 /**
- * Guards the deletion of a machine about whose disks the user was not asked.
+ * Prevents deleting a machine with extra disks unless the user has confirmed it.
  * @param command deletes the machine after asking
  * @param isSpare the upgrade created the machine, so the disks of its spec are as temporary as its system disk
  * @throws CastleError infra/extra-disks

@@ -9,7 +9,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { NAME_UPDATES_PORT } from "../../lab/lan/zone.ts";
 import type { StoreImage } from "../../parts/store.ts";
 
-/** Parts on this machine that the lab needs to change a castle, and not only to look at it. */
+/** Parts on this machine that the lab needs to change a cluster rather than just inspect it. */
 export interface LabInfrastructureParts {
   /** Path of a Terraform CLI configuration that names a mirror with the provider. */
   readonly terraformConfig?: string | undefined;
@@ -17,7 +17,7 @@ export interface LabInfrastructureParts {
   readonly platform?: () => Promise<LabPlatformParts>;
 }
 
-/** The infrastructure of a castle in a running lab. */
+/** The infrastructure of a cluster in a running lab. */
 export function createLabInfrastructure(
   castle: Castle,
   hypervisor: LabHypervisor,
@@ -66,7 +66,7 @@ export function createLabInfrastructure(
     announce: async (names) => {
       await control.call("hosts", { records: { ...names } }).catch((error: unknown) => {
         if (!(error instanceof CastleError) || error.code !== "lan/name-invalid") throw error;
-        // A lab that an earlier castle has started knows no wildcards.
+        // A lab started by an older castle release does not support wildcards.
         const single = Object.entries(names).filter(([name]) => !name.startsWith("*."));
         return control.call("hosts", { records: Object.fromEntries(single) });
       });
@@ -141,10 +141,10 @@ export async function startLabPlatform(
   };
 }
 
-/** The lab's registry answers there on its gateway, whatever host an image names. */
+/** The lab's registry listens on this port of the gateway, regardless of the host in an image reference. */
 export const REGISTRY_PORT = 5000;
 
-/** What a lab simulates instead of a rack. A castle in a lab proves nothing about these points. */
+/** The aspects of a rack that a lab only simulates, and therefore does not test. */
 export const LAB_DIFFERENCES = [
   "all hosts are the same machine, so a host failure does not behave as it would on real hardware",
   "machines are containers in network namespaces: they share the host's kernel and have no firmware, boot loader or Talos installer",

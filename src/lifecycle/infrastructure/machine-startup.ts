@@ -5,8 +5,8 @@ import type { CastleNode } from "../../spec/castle.ts";
 type NodeState = "made" | "booting" | "configured";
 
 /**
- * Tracks from when on each node can be expected to answer: its machine may first have to wait for an image that takes
- * an hour to download. Reports in the step `configure` which nodes it waits for, and why.
+ * Tracks when each node can be expected to respond: its machine may first have to wait for an image that takes an hour
+ * to download. Reports in the step `configure` which nodes it waits for, and why.
  */
 export class MachineStartup {
   readonly #states = new Map<string, NodeState>();

@@ -49,7 +49,7 @@ export function createTerraform(
 /**
  * Creates missing machines, starts stopped ones, and makes the changes that interrupt no running machine. Obstacles are
  * found first. `rollChanges` applies the rest, one node at a time.
- * @param secrets resolves once the castle's secrets are saved: nothing is created or changed before
+ * @param secrets resolves once the cluster's secrets are saved: nothing is created or changed before
  * @param startup records which machines run; undefined: no other step waits for them
  */
 export async function ensureMachines(
@@ -64,7 +64,7 @@ export async function ensureMachines(
     if (!late.has(address)) startup?.onApplied(address);
   });
   const checks = checkHypervisor(run);
-  // Both are slow and independent. What the hypervisor lacks explains why Terraform cannot plan.
+  // Both are slow and independent. A preflight error explains why Terraform cannot plan.
   const planned = terraform.plan({ signal }).catch(async (error: unknown) => {
     await checks;
     throw error;
@@ -86,11 +86,11 @@ export async function ensureMachines(
 }
 
 interface ChangeOptions {
-  /** Whether the machine is to have the guest agent's device; by default as the spec says. */
+  /** Whether the machine should have the guest agent device; defaults to the spec. */
   readonly guestAgent?: boolean | undefined;
 }
 
-/** The change that the node's machine still needs and for which it has to be off. */
+/** The pending change that requires the node's machine to be powered off. */
 export async function planMachineChange(
   run: CastleRun,
   node: CastleNode,
@@ -152,14 +152,14 @@ function specifyMachine(
 }
 
 /**
- * Gives the hosts the Talos image of the castle's version, from which new machines are made. No machine is touched, and
- * those that run do not need it: a failure is a warning.
+ * Downloads the Talos image for new machines to the hosts. Existing machines are not changed and do not need it, so a
+ * failure is only a warning.
  */
 export async function updateImage(run: CastleRun): Promise<void> {
   const { castle, report, signal } = run;
   try {
     await runStep(report, { id: "machines", title: "Talos image for new machines" }, async () => {
-      // The state may have images of schematics that no node has any more.
+      // The state may have images of schematics that no node has anymore.
       const addresses = [...listImages(castle), ...(await readState(run.home.terraform))].map(
         ({ address }) => address,
       );
@@ -218,7 +218,7 @@ async function checkHypervisor(run: CastleRun): Promise<void> {
 }
 
 /**
- * Checks that no host answers at the addresses of missing machines, or at the VIP of a castle without control planes.
+ * Checks that no host responds at the addresses of missing machines, or at the VIP of a cluster without control planes.
  */
 async function assertAddressesFree(
   { castle, infrastructure }: CastleRun,

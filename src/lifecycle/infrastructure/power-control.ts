@@ -29,7 +29,7 @@ export class PowerControl {
     await powerOn(this.#client, node, this.#run.signal);
   }
 
-  /** Shuts a machine down in order. @returns false if its power had to be cut */
+  /** Shuts a machine down gracefully. @returns false if its power had to be cut */
   async off(node: CastleNode, options: Omit<ShutdownOptions, "signal">): Promise<boolean> {
     return await shutDown(this.#client, node, { ...options, signal: this.#run.signal });
   }

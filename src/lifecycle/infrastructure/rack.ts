@@ -16,7 +16,7 @@ const API_TIMEOUT_MS = 700;
 const ATTEMPT_DELAY_MS = 200;
 
 /**
- * The infrastructure of a castle on real Proxmox hosts, in the network of this machine.
+ * The infrastructure of a cluster on real Proxmox hosts, in the network of this machine.
  * @param token is called only for requests to the hypervisor: commands that talk to the cluster alone need none
  */
 export function createRackInfrastructure(
@@ -81,7 +81,7 @@ function trustOf({ ca, insecure }: ProxmoxHypervisor): EndpointTrust {
   return insecure ? { kind: "insecure" } : { kind: "system" };
 }
 
-/** Puts an endpoint first that accepts connections now, the VIP if it does, because kubectl uses the first server. */
+/** Puts a reachable endpoint first, preferably the VIP, because kubectl uses the first server. */
 async function sortByReachability(hosts: readonly string[]): Promise<readonly [Endpoint, ...Endpoint[]]> {
   const connection = await connectFirst(hosts, (host, signal) => dial(host, API_PORT, signal), {
     attemptDelay: ATTEMPT_DELAY_MS,

@@ -53,7 +53,7 @@ interface Pair {
 }
 
 let folder: string;
-/** By the algorithm of its key: Talos' own authority signs with Ed25519, Kubernetes' with ECDSA, older ones with RSA. */
+/** By key algorithm: the Talos CA uses Ed25519, the Kubernetes CA uses ECDSA, and older ones use RSA. */
 const made = new Map<string, { readonly authority: Pair; readonly client: Pair }>();
 
 beforeAll(async () => {
@@ -160,7 +160,7 @@ describe.each([
       before.validFrom,
     ]);
     expect(after.serialNumber).not.toBe(before.serialNumber);
-    // Another reader than the one that wrote it.
+    // Verify it with a different implementation from the one that wrote it.
     await writeFile(join(folder, "after.crt"), after.toString());
     const root = join(folder, `${name === "talosconfig" ? os : k8s}-ca.crt`);
     const at = String(Math.round(later(360).getTime() / 1000));
@@ -173,7 +173,7 @@ describe.each([
       join(folder, "after.crt"),
     ]);
     expect(verified.stdout).toContain("OK");
-    // The next `up` keeps a new one, and nothing was written meanwhile.
+    // The next `up` saves a new one, and nothing was written meanwhile.
     expect(
       isStillValid(parseClientCertificate(name, renewed), parseClientCertificate(name, renewed), later(500)),
     ).toBe(false);

@@ -39,7 +39,7 @@ export function parseClientCertificate(name: CredentialName, saved: Secret): Cli
 
 /**
  * Saves a credential for later logins. Nodes issue a new one each time, so the saved one stays until half of its
- * lifetime is over, or until the castle's authority or addresses change.
+ * lifetime is over, or until the cluster's authority or addresses change.
  */
 export async function saveCredential(
   { store, now }: Pick<CastleRun, "store" | "now">,
@@ -68,19 +68,19 @@ export function isStillValid(saved: ClientCertificate, fresh: ClientCertificate,
 }
 
 const DAY_MS = 24 * 3_600_000;
-/** The same lifetime as Talos' own certificates. */
+/** The same lifetime as the Talos certificates. */
 const LIFE_MS = 365 * DAY_MS;
 /** Credentials are renewed this early, so that they last until the end of the run. */
 const MARGIN_MS = DAY_MS;
 
 const keyShape = z.object({ key: z.string() });
 const bundleShape = z.object({ certs: z.object({ os: keyShape, k8s: keyShape }) });
-/** The certificate authority for each credential, as Talos' secrets name them. */
+/** The certificate authority for each credential, as the Talos secrets name them. */
 const AUTHORITIES = { talosconfig: "os", kubeconfig: "k8s" } as const;
 
 /**
- * Wraps the store so that an expired talosconfig or kubeconfig is signed again with the castle's own secrets when it is
- * read. Nothing is written: the next `castle up` saves new ones.
+ * Wraps the store so that an expired talosconfig or kubeconfig is signed again with the cluster's own secrets when it
+ * is read. Nothing is written: the next `castle up` saves new ones.
  */
 export function withRenewedCredentials(store: SecretStore, now: () => Date): SecretStore {
   return {

@@ -11,7 +11,7 @@ const REQUEST_TIMEOUT_MS = 10_000;
 
 /**
  * Stops the pods and flushes the data disks of machines that are about to be deleted, because deleting cuts the power.
- * A node that does not answer is only reported.
+ * A node that does not respond is only reported.
  */
 export async function shutDownStorageNodes(run: CastleRun, nodes: readonly CastleNode[]): Promise<void> {
   const withDisk = nodes.filter(({ storage }) => storage !== undefined);
@@ -32,12 +32,12 @@ async function shutDownNode(
   const call = { signal, deadline: REQUEST_TIMEOUT_MS };
   const askGuest = async () => shutdown(await clients.trusted(node), call);
   const stop = async () => {
-    // Talos in a container refuses the request, but obeys the power button.
+    // Talos in a container rejects the request, but responds to the power button.
     if (run.infrastructure.kind === "lab") {
       await machineState(await clients.trusted(node), call);
       return power.off(node, { askGuest, timeout });
     }
-    // Unlike the power button of a VM ID, this request reaches only a node of this castle.
+    // Unlike the power button of a VM ID, this request reaches only a node of this cluster.
     await askGuest();
     return tryPoll(isOff, { interval: 500, timeout, signal });
   };

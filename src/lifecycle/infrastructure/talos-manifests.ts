@@ -8,13 +8,12 @@ import { listResources } from "../../talos/resources.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "./node-clients.ts";
 
-/** Talos' own name among the field managers, and the inventory that Talos 1.13 and newer keep of their objects. */
+/** The field manager name that Talos uses, and the object inventory of Talos 1.13 and newer. */
 const FIELD_MANAGER = "talos";
 const INVENTORY = { "config.k8s.io/owning-inventory": "talos-bootstrap-manifests-inventory" };
 
 /**
- * Applies Talos' manifests under Talos' own name. Objects that are there are brought to that state, which Talos itself
- * does not do.
+ * Applies the Talos manifests with the Talos field manager. Unlike Talos itself, this also updates existing objects.
  * @throws CastleError kubernetes/…
  */
 export async function applyTalosManifests(
@@ -45,7 +44,7 @@ export interface TalosManifests {
 const OWN_ID = /^[01]\d-[\w-]+$/;
 
 /**
- * What Talos installs in the cluster, as its nodes render it at present.
+ * The manifests that Talos installs in the cluster, as the nodes currently render them.
  * @throws CastleError talos/unreachable
  */
 export async function readTalosManifests(

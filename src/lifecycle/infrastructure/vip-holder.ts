@@ -10,14 +10,14 @@ import { holdsAddress } from "../../talos/vip.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "./node-clients.ts";
 
-/** Milliseconds for one node's answer. */
+/** Milliseconds for one node's response. */
 const ANSWER_TIMEOUT_MS = 3_000;
 /** Milliseconds for another control plane to take the VIP; it wins as soon as the holder resigns. */
 const TAKEOVER_TIMEOUT_MS = 5_000;
 
 type VipContext = Pick<CastleRun, "castle" | "signal">;
 
-/** The control plane that has the VIP now; undefined: none that answers. */
+/** The control plane that holds the VIP; undefined: none of those that respond. */
 export async function findVipHolder(
   { castle, signal }: VipContext,
   clients: NodeClients,
@@ -44,8 +44,8 @@ export function interruptionOrder<Node extends Pick<CastleNode, "name" | "role">
 }
 
 /**
- * Makes a control plane give up the VIP while its etcd still runs. After it has left etcd, it can no longer resign, and
- * the VIP is unreachable until its lease expires. Best effort: if this fails, the castle waits for that minute.
+ * Makes a control plane release the VIP while its etcd still runs. After it has left etcd, it can no longer resign, and
+ * the VIP is unreachable until its lease expires. Best effort: if this fails, the VIP is down for up to a minute.
  */
 export async function handOverVip(
   run: VipContext,

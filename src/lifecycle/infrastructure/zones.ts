@@ -4,12 +4,13 @@ import { ZONE_LABEL } from "../../spec/node-labels.ts";
 import type { CastleRun } from "../castle-run.ts";
 
 /**
- * The run with each node's zone set to the host that has its machine. That differs from the spec after a migration or an
- * edit of the hosts, and CSI drivers attach volumes by zone. A zone that is not the spec's host is the user's, and stays.
+ * The run with each node's zone set to the host that has its machine. That differs from the spec after a migration or
+ * an edit of the hosts, and CSI drivers attach volumes by zone. A zone that differs from the host in the spec was set
+ * by the user and is not changed.
  */
 export async function resolveZones(run: CastleRun): Promise<CastleRun> {
   const { castle, infrastructure, signal } = run;
-  // The operation itself reports a hypervisor that does not answer.
+  // The operation itself reports a hypervisor that does not respond.
   const machines = await withProxmox(infrastructure.proxmox, (client) => client.machines(signal)).catch(
     ignoreFailure,
   );

@@ -21,10 +21,10 @@ export interface LockedRun {
 }
 
 /**
- * Runs the work while this process alone may change the castle, among all operators. The spec alone determines where
- * the lock is, so that all operators use the same places: the GitOps repository that it names, and then the hypervisor,
- * which every operator who changes machines can reach. A lab's own repository does not count, because it is deleted
- * with the lab.
+ * Runs the work while holding the cluster lock, which excludes all other operators. Only the spec determines where the
+ * lock is stored, so that all operators use the same places: its GitOps repository, and then the hypervisor, which
+ * every operator who changes machines can reach. A lab's own repository does not count, because it is deleted with the
+ * lab.
  * @throws CastleError lifecycle/locked, lifecycle/lock-lost
  */
 export async function withCastleLock<T>(

@@ -2,8 +2,8 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { type LockHolder, withProcessLock } from "../../support/process-lock.ts";
 
 /**
- * Runs the work while this process alone may change the castle, among those on this machine. The lock of a dead process
- * is taken over.
+ * Runs the work while holding the lock that excludes other processes on this machine. The lock of a dead process is
+ * taken over.
  * @throws CastleError lifecycle/locked with the holder
  */
 export async function withLocalLock<T>(path: string, verb: string, work: () => Promise<T>): Promise<T> {

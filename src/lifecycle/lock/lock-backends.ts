@@ -2,16 +2,14 @@ import { NamedRef, type NamedRefOptions } from "../../gitops/named-ref.ts";
 import type { ProxmoxConnection } from "../../infra/connection.ts";
 import { ProxmoxClient } from "../../infra/proxmox-client.ts";
 
-/** A lock in a place that all operators of a castle can reach. */
+/** A lock in a place that all operators of a cluster can reach. */
 export interface HeldLock {
   readonly text: string;
   /** Identifies exactly this state, for compare-and-swap. */
   readonly version: string;
 }
 
-/**
- * A place for locks that changes by compare-and-swap alone: if two processes change the same state, only one succeeds.
- */
+/** Lock storage that is updated only by compare-and-swap: if two processes change the same state, only one succeeds. */
 export interface LockBackend {
   /** For messages: the Git ref or the hypervisor. */
   readonly description: string;
@@ -22,14 +20,14 @@ export interface LockBackend {
    * @returns the version of the new state; undefined: another process was faster
    */
   take(text: string, seen: HeldLock | undefined): Promise<string | undefined>;
-  /** Replaces the text of the own lock. @returns like `take`; undefined: the lock belongs to another process now */
+  /** Replaces the text of this process's lock. @returns like `take`; undefined: the lock belongs to another process now */
   renew(text: string, own: HeldLock): Promise<string | undefined>;
   /** Does nothing if the lock belongs to another process now. */
   release(own: HeldLock): Promise<void>;
   close(): Promise<void>;
 }
 
-/** A ref in the GitOps repository, which every operator of the castle can push to. */
+/** A ref in the GitOps repository, which every operator of the cluster can push to. */
 export async function openGitBackend(
   castle: string,
   options: Omit<NamedRefOptions, "ref">,

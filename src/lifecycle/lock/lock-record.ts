@@ -17,24 +17,24 @@ const recordShape = z.object({
   mark: z.string(),
 });
 
-/** The content of the lock while an operator changes a castle. */
+/** The content of the lock while an operator changes a cluster. */
 export type LockRecord = Readonly<z.infer<typeof recordShape>>;
 
-/** Undefined: not a valid lock of castle's, so it counts as free. */
+/** Undefined: not a valid lock record, so it counts as free. */
 export function parseLockRecord(text: string): LockRecord | undefined {
   return recordShape.safeParse(parseJson(text)).data;
 }
 
-/** Milliseconds between two renewals, by default. */
+/** Milliseconds between renewals, by default. */
 export const HEARTBEAT_MS = 15_000;
-/** The number of missed heartbeats after which a holder counts as silent. */
+/** The number of missed heartbeats after which a holder counts as unresponsive. */
 const MISSED_HEARTBEATS = 4;
 
 export type HolderState =
   | "alive"
   /** Certain: its process ran on this machine since its last boot, and is gone. */
   | "dead"
-  /** Judged by clocks that may differ, so the lock is watched for longer before it is taken over. */
+  /** Based on clocks that may differ, so the lock is watched for longer before it is taken over. */
   | "silent";
 
 /** The process that checks a lock, and when. */

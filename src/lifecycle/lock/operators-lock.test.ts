@@ -52,7 +52,7 @@ test("one failed call of Git's lets no second operator in", async () => {
   expect(events).toEqual([
     expect.objectContaining({ message: expect.stringContaining("Only the pool can lock others out") }),
   ]);
-  // Both were given back, and a castle is changed without Git too.
+  // Both locks were released, and a cluster can also be changed without Git.
   expect(await Promise.all([git.read(), hypervisor.read()])).toEqual([undefined, undefined]);
   expect(await take([away, hypervisor], async () => "in")).toBe("in");
 });

@@ -13,13 +13,13 @@ import {
 
 export interface OperatorsLock {
   /**
-   * The lock is taken in all of these, in the same order for all operators. An operator who cannot reach one of them
-   * meets the others in the next.
+   * The lock is taken in all of these, in the same order for all operators. An operator who cannot reach one of them is
+   * still excluded by the next.
    */
   readonly backends: readonly LockBackend[];
-  /** The own record; `renewed` is updated here. */
+  /** This process's record; `renewed` is updated here. */
   readonly record: LockRecord;
-  /** Milliseconds between two renewals, the same for all operators; 15 000 by default. */
+  /** Milliseconds between renewals, the same for all operators; 15 000 by default. */
   readonly heartbeat?: number;
   readonly report: Report;
   readonly now: () => Date;
@@ -30,8 +30,8 @@ export interface OperatorsLock {
 const ATTEMPTS = 4;
 
 /**
- * Runs the work while this process alone may change the castle, among all operators on all machines. The signal also
- * fires if the lock is lost, which happens if it was not renewed for too long.
+ * Runs the work while holding the lock that excludes all other operators, on any machine. The signal also fires if the
+ * lock is lost, which happens if it was not renewed for too long.
  * @throws CastleError lifecycle/locked with the holder, lifecycle/lock-lost
  */
 export async function withOperatorsLock<T>(
@@ -70,7 +70,7 @@ async function acquireFrom<T>(
   } finally {
     ended.abort();
     await heartbeats;
-    // The backend may be gone by now, like a lab that was deleted. A lock that remains is recognized as dead.
+    // The backend may be gone by now, like a lab that was deleted. A lock that remains is recognized as stale.
     await backend.release(own).catch(() => undefined);
   }
 }
@@ -80,9 +80,9 @@ interface BackendLock extends OperatorsLock {
 }
 
 /**
- * Returns undefined, with a warning, if a backend cannot be locked. Git may be down on the day of a restore, its
- * credentials may not exist before the first `up`, and a token may lack a privilege. None of that may keep the castle
- * from being changed.
+ * Returns undefined, with a warning, if a backend cannot be locked. Git may be down during a restore, its credentials
+ * may not exist before the first `up`, and a token may lack a privilege. None of that may keep the cluster from being
+ * changed.
  */
 async function tryAcquire(lock: BackendLock): Promise<HeldLock | undefined> {
   const { backend, backends, report } = lock;
@@ -185,7 +185,7 @@ async function sendHeartbeats(
     try {
       const version = await backend.renew(text, own());
       const current = version === undefined ? await backend.read() : { text, version };
-      // If only the answer to a renewal was lost, the lock still has this holder.
+      // If only the response to a renewal was lost, the lock still has this holder.
       if (current === undefined || parseLockRecord(current.text)?.mark !== record.mark) {
         lost.abort(new CastleError("command/interrupted", { message: "the operators' lock was lost" }));
         return;

@@ -25,7 +25,7 @@ export interface PlannedMachine {
   readonly name: string;
   readonly address: string;
   readonly change: "made" | "deleted" | "made anew" | "moved" | "wiped" | "empty already";
-  /** Its present address, if it moves. */
+  /** Its current address, if it moves. */
   readonly from?: string;
 }
 
@@ -40,13 +40,13 @@ export interface NodeChangePlan {
   /** Lines of castle.yaml that are removed and added. */
   readonly edit: readonly string[];
   readonly machines: readonly PlannedMachine[];
-  /** The steps that change etcd's votes, each judged after the ones before it. */
+  /** The steps that change the etcd voters, each assessed after the previous ones. */
   readonly votes: readonly PlannedVote[];
   /** Persistent volumes whose data is lost. */
   readonly lost: readonly string[];
-  /** New addresses at which another host answers. */
+  /** New addresses at which another host responds. */
   readonly occupied: readonly OccupiedAddress[];
-  /** DNS records that the user has to change afterwards, because castle runs no name server there. */
+  /** DNS records that the user has to change afterward, because castle runs no name server there. */
   readonly records: readonly ChangedRecord[];
   readonly notes: readonly string[];
   readonly allowed: boolean;
@@ -86,7 +86,7 @@ function planMachine(change: PlannedMachine["change"]) {
   return ({ name, address }: CastleNode): PlannedMachine => ({ name, address, change });
 }
 
-/** If the API does not answer, a note says that the volumes are unknown. */
+/** If the API does not respond, a note says that the volumes are unknown. */
 export async function planShift(run: CastleRun, edit: SpecEdit): Promise<NodeChangePlan> {
   const { castle } = run;
   const moves = changesNodeAddresses(run, edit);
@@ -123,7 +123,7 @@ export async function planReset(run: CastleRun): Promise<NodeChangePlan> {
   });
 }
 
-/** The plan of `castle rebuild`. A castle that was never raised has nothing to lose. */
+/** The plan of `castle rebuild`. A cluster that was never created has nothing to lose. */
 export async function planRebuild(run: CastleRun): Promise<NodeChangePlan> {
   const losses = (await hasCredentials(run))
     ? await withClusterAccess(run, (access) => planWipeLosses(run, access))

@@ -13,7 +13,7 @@ import { changeLedger, readLedger, setUnfinished } from "../infrastructure/ledge
 
 /**
  * Checks that the data disks of leaving nodes hold no volumes.
- * @returns the nodes whose disks go with them
+ * @returns the nodes whose disks are deleted with them
  * @throws CastleError volume/node-has-data, volume/unreachable
  */
 export async function checkLeavingDisks(

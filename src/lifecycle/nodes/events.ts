@@ -6,7 +6,7 @@ import { eventTime } from "../../talos/event-time.ts";
 import { type EventSettings, type MachineEvent, watchEvents } from "../../talos/events.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 
-/** An event of a castle, reported by a node or by a run of castle itself. */
+/** An event of a cluster, reported by a node or by a run of castle itself. */
 export interface CastleEvent {
   /** ISO 8601, UTC; nodes report whole seconds. */
   readonly at: string;
@@ -20,7 +20,7 @@ export interface CastleEvent {
 const IDLE_TIMEOUT_MS = 700;
 /** Milliseconds for a node to send its first event. */
 const FIRST_EVENT_TIMEOUT_MS = 5_000;
-/** Milliseconds between two attempts to reach a node again. */
+/** Milliseconds between attempts to reach a node again. */
 const RETRY_DELAY_MS = 1_000;
 
 export interface NodeEvents {
@@ -29,7 +29,7 @@ export interface NodeEvents {
   readonly last: string | undefined;
 }
 
-/** The last events of one node, oldest first; undefined if it does not answer. */
+/** The last events of one node, oldest first; undefined if it does not respond. */
 export async function nodeEvents(
   clients: NodeClients,
   node: CastleNode,

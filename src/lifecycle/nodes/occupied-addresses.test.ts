@@ -15,7 +15,7 @@ function shifted(to: string, pool?: string): Castle {
   return smallestEdit({ text, former: [] }, "castle.yaml", shiftLayout(castle, to, pool)).castle;
 }
 
-/** The addresses that a shift finds occupied on a network where these answer, with or without their ARP entries. */
+/** The addresses that a shift finds occupied on a network where these hosts respond, with or without their ARP entries. */
 async function taken(edited: Castle, there: Readonly<Record<string, string>>, arp = true) {
   const found = await findOccupiedAddresses(
     {

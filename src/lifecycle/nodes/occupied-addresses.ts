@@ -5,7 +5,7 @@ import type { Castle } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { Infrastructure } from "../infrastructure.ts";
 
-/** What the probes need. */
+/** The context for address probes. */
 interface ProbeContext {
   readonly castle: Castle;
   readonly infrastructure: Pick<Infrastructure, "holders" | "occupant">;
@@ -18,7 +18,7 @@ export interface OccupiedAddress {
   readonly occupant: string;
 }
 
-/** The new addresses at which other hosts answer, including those of the load balancers. */
+/** The new addresses at which other hosts respond, including those of the load balancers. */
 export async function findOccupiedAddresses(
   run: ProbeContext,
   edited: Castle,
@@ -55,7 +55,7 @@ export async function assertAddressesFree(run: CastleRun, edited: Castle): Promi
   });
 }
 
-/** Present addresses of nodes and VIP are skipped, because they will be free, and so is an unchanged pool. */
+/** Current addresses of nodes and VIP are skipped, because they will be free, and so is an unchanged pool. */
 function newAddresses(castle: Castle, edited: Castle): readonly Omit<OccupiedAddress, "occupant">[] {
   const own = new Set([castle.network.vip, ...castle.nodes.map(({ address }) => address)]);
   const pool = new Set(poolAddresses(castle.loadBalancer?.pool));
@@ -69,7 +69,7 @@ function newAddresses(castle: Castle, edited: Castle): readonly Omit<OccupiedAdd
 }
 
 /**
- * Addresses of the present pool at which a node of the castle answers. They belong to its Services and will be free
+ * Addresses of the current pool at which a node of the cluster responds. They belong to its Services and will be free
  * too.
  */
 async function findOwnServices(
@@ -81,6 +81,6 @@ async function findOwnServices(
   if (pooled.length === 0) return new Set();
   const cards = new Set(castle.nodes.map(({ mac }) => mac));
   const holders = await infrastructure.holders(pooled, signal);
-  // If the MAC addresses are unknown, the spec decides: the pool belongs to the castle.
+  // If the MAC addresses are unknown, the spec decides: the pool belongs to the cluster.
   return new Set(pooled.filter((address) => (holders?.get(address) ?? []).every((mac) => cards.has(mac))));
 }

@@ -25,13 +25,13 @@ const LEAVE_TIMEOUT_MS = 20_000;
 
 /**
  * Removes a node and every record of it: its pods and the VIP move, its etcd member, its Node and its machine with the
- * disk are deleted, and discovery forgets it. The node itself need not answer. Finished steps are skipped, so that the
- * next run resumes an interrupted removal.
+ * disk are deleted, and it is removed from discovery. The node itself need not respond. Finished steps are skipped, so
+ * that the next run resumes an interrupted removal.
  * @throws CastleError lifecycle/quorum before anything is touched
  */
 export async function removeNode(run: CastleRun, access: ClusterAccess, node: CastleNode): Promise<void> {
   const { name } = node;
-  // Only a node that accepts this castle's credentials is asked to cooperate.
+  // Only a node that accepts this cluster's credentials is asked to cooperate.
   const isAlive = (await queryNode(run, access, node)) === "ours";
   if (node.role === "controlplane") {
     // First of all: if etcd does not allow the removal, the node is not even drained.
@@ -76,7 +76,7 @@ export function removalStep(node: CastleNode): (membership: EtcdMembership) => S
   };
 }
 
-/** How a node responds to this castle's credentials; "off": its machine does not run. */
+/** How a node responds to this cluster's credentials; "off": its machine does not run. */
 export async function queryNode(
   { signal }: Pick<CastleRun, "signal">,
   { clients, power }: Pick<ClusterAccess, "clients" | "power">,
@@ -118,13 +118,13 @@ async function removeFromEtcd(
   if (assessed?.step.kind !== "remove") return { detail: "not a member" };
   const { member } = assessed.step;
   const hasLeft = isAlive && (await leaveEtcd(run, clients, node));
-  // Not through the node itself, which is leaving or does not answer.
+  // Not through the node itself, which is leaving or does not respond.
   const through = controlPlanes(run.castle).filter(({ name: other }) => other !== name);
   await waitUntilRemoved(run, clients, { member, through });
   return { detail: `${hasLeft ? "left" : "removed"}: ${assessed.reason}` };
 }
 
-/** Not left to Talos' Reset, because here the result is visible. */
+/** Done explicitly rather than by a Talos reset, so that the result can be checked. */
 async function leaveEtcd(
   run: CastleRun,
   clients: ClusterAccess["clients"],

@@ -19,7 +19,8 @@ export function getNode({ castle }: Pick<CastleRun, "castle">, name: string): Ca
 }
 
 /**
- * Recreates one node with its name and address, dead or alive: it is removed, and `up` creates what is missing.
+ * Recreates one node with its name and address, whether or not it is running: it is removed, and `up` creates what is
+ * missing.
  * @throws CastleError lifecycle/quorum, lifecycle/unfinished, lifecycle/upgrade-order, lifecycle/foreign-node
  */
 export async function replaceNode(run: CastleRun, node: CastleNode): Promise<UpResult> {
@@ -32,8 +33,8 @@ export async function replaceNode(run: CastleRun, node: CastleNode): Promise<UpR
 }
 
 /**
- * The first half: removes the node. The ledger records it as half removed meanwhile and as missing afterwards, so that
- * the next run completes the removal after an interruption, and then creates the node.
+ * The first half: removes the node. The ledger records it as partially removed meanwhile and as missing afterward, so
+ * that the next run completes the removal after an interruption, and then creates the node.
  * @throws CastleError lifecycle/quorum, lifecycle/upgrade-order, lifecycle/foreign-node
  */
 export async function removeForReplacement(
@@ -49,7 +50,7 @@ export async function removeForReplacement(
 }
 
 /**
- * Whether an earlier run removed the node, and its new machine is still missing or answers. One that hangs is replaced
+ * Whether an earlier run removed the node, and its new machine is still missing or responds. One that hangs is replaced
  * again.
  */
 async function isReplacementPending(

@@ -43,7 +43,7 @@ function subtractNodes(nodes: readonly CastleNode[], others: readonly CastleNode
   return nodes.filter((node) => !others.some((other) => isSameMachine(node, other)));
 }
 
-/** The run for the castle as it stands: with the nodes to be pruned, and without those that will take their place. */
+/** The run for the existing cluster: with the nodes to be pruned, and without those that will take their place. */
 export function includePruned(run: CastleRun, { pruned = [] }: SpecEdit): CastleRun {
   if (pruned.length === 0) return run;
   const others = run.castle.nodes.filter((node) =>
@@ -93,7 +93,7 @@ export async function scaleCastle(listed: CastleRun, edit: SpecEdit): Promise<Up
         }
       });
     });
-    // As in a replacement, a renamed node gets its address back at once.
+    // As in a replacement, a renamed node gets its address back immediately.
     const vacated = leaving.filter(({ address }) =>
       edit.castle.nodes.every((node) => node.address !== address),
     );
@@ -101,12 +101,12 @@ export async function scaleCastle(listed: CastleRun, edit: SpecEdit): Promise<Up
       quarantineNodes(releaseLeases(ledger, leaving), vacated, now().toISOString()),
     );
   } else if (edit.before !== edit.text) {
-    // castle.yaml is left as it is if there is no place for the new nodes.
+    // castle.yaml is not changed if the hypervisor cannot host the new nodes.
     await assertHypervisorReady(run, [], edit.castle.nodes);
   }
   await runStep(report, { id: "spec", title: "castle.yaml" }, async () => {
     await writeSpec(run, edit);
-    // No node is half removed anymore. If `up` fails, ghosts can be cured and nodes replaced before the rest is
+    // No node is partially removed anymore. If `up` fails, ghosts can be cured and nodes replaced before the rest is
     // created.
     await changeLedger(home, (ledger) => setUnfinished(ledger, undefined));
     return { detail: edit.before === edit.text ? "unchanged" : "edited" };

@@ -14,10 +14,10 @@ import { assertAddressesFree } from "./occupied-addresses.ts";
 import { type SpecEdit, runForCastle, writeSpec } from "./spec-edit.ts";
 
 /**
- * Moves the castle to other addresses: every node is wiped at its old address and verified to be empty, its machine is
- * recreated at the new one, and the castle is raised there with its former secrets and certificates. castle.yaml is
- * edited once nothing is left at the old addresses. Interrupted before, the same command resumes with the old ones;
- * interrupted after, it and `up` do the same.
+ * Moves the cluster to other addresses: every node is wiped at its old address and verified to be empty, its machine is
+ * recreated at the new one, and the cluster is created there with its former secrets and certificates. castle.yaml is
+ * edited once nothing is left at the old addresses. If it is interrupted before the edit, the same command resumes at
+ * the old addresses; after the edit, it is equivalent to `up`.
  * @throws CastleError lifecycle/address-taken, lifecycle/unfinished
  */
 export async function shiftCastle(run: CastleRun, edit: SpecEdit): Promise<UpResult> {

@@ -24,7 +24,7 @@ export interface ScaleRequest extends Pick<Layout, "names"> {
 
 /**
  * The edit for a new number of nodes. New nodes get addresses that are not in quarantine and at which no other host
- * answers.
+ * responds.
  * @throws CastleError spec/invalid, command/usage, lifecycle/no-room
  */
 export async function planScaleEdit(
@@ -76,7 +76,7 @@ function assertNamesUsed({ castle }: SpecEdit, names: readonly string[]): void {
   });
 }
 
-/** The edit that moves the whole castle. @throws CastleError spec/invalid */
+/** The edit that moves the whole cluster. @throws CastleError spec/invalid */
 export function planShiftEdit(
   run: Pick<CastleRun, "castle" | "home">,
   source: SpecSource,
@@ -101,7 +101,7 @@ export interface SpecEdit extends EditedSpec {
   readonly path: string;
   /** The text that the edit is based on. */
   readonly before: string;
-  /** Nodes to remove that this text has already lost. */
+  /** Nodes to remove that are already missing from this text. */
   readonly pruned?: readonly CastleNode[];
 }
 
@@ -129,7 +129,7 @@ export function specChangedError(path: string): CastleError {
   });
 }
 
-/** The same run for the castle of an edited spec, on the same infrastructure. */
+/** The same run for the cluster of an edited spec, on the same infrastructure. */
 export function runForCastle(run: CastleRun, { castle }: Pick<EditedSpec, "castle">): CastleRun {
   return { ...run, castle, infrastructure: run.infrastructure.of(castle) };
 }

@@ -28,7 +28,7 @@ export interface NodeStatus {
   readonly address: string;
   readonly host: string;
   readonly machine: "running" | "stopped" | "missing" | "unknown";
-  /** Talos' stage, or why it is unknown. */
+  /** The Talos stage, or why it is unknown. */
   readonly talos: string;
   readonly talosVersion: string | undefined;
   readonly etcd: "leader" | "voter" | "learner" | undefined;
@@ -39,16 +39,16 @@ export interface NodeStatus {
 
 export interface CastleStatus {
   readonly castle: string;
-  /** Everything is healthy and as the spec says. */
+  /** Everything is healthy and matches the spec. */
   readonly healthy: boolean;
   readonly nodes: readonly NodeStatus[];
   readonly etcd: { readonly voters: readonly string[]; readonly leader: string | undefined };
   readonly vip: { readonly address: string; readonly holder: string | undefined; readonly off?: true };
-  /** Undefined: the API does not answer. */
+  /** Undefined: the API does not respond. */
   readonly kubernetes: string | undefined;
   /** The agents of a CNI other than flannel. Nodes stay Ready without them. */
   readonly podNetwork?: AgentCount;
-  /** With gitops, and where the API answers. */
+  /** Only with gitops, and if the API responds. */
   readonly platform?: PlatformStatus;
 }
 
@@ -62,7 +62,7 @@ export interface StatusSources {
   readonly signal: AbortSignal;
 }
 
-/** The present state of the castle, from all sources at once. Those that do not answer are reported as silent. */
+/** The current state of the cluster, from all sources in parallel. Those that do not respond are reported as silent. */
 export async function readCastleStatus(sources: StatusSources): Promise<CastleStatus> {
   const { castle } = sources;
   const [machines, talos, cluster, podNetwork, platform] = await Promise.all([

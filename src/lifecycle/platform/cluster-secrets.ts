@@ -39,7 +39,7 @@ export function buildCiliumSecrets({ castle }: Pick<CastleRun, "castle">): reado
 
 const savedShape = z.object({ scope: z.string(), username: z.string(), password: z.string() });
 
-/** Saves the credentials for a site's image, so that `castle up` can show the site again without its author. */
+/** Saves the credentials for a site's image, so that `castle up` can redeploy the site without its author's login. */
 export async function savePullLogin(
   store: SecretStore,
   site: string,

@@ -3,8 +3,8 @@ import type { Castle } from "../../spec/castle.ts";
 import type { Infrastructure } from "../infrastructure.ts";
 
 /**
- * The DNS records that the castle needs: its nodes, and at the ingress address its sites, the hosts of its Gateway, and
- * whatever else its users call NAME.CASTLE.lan.
+ * The DNS records for the nodes, plus those that point to the ingress: sites, Gateway hosts, and any other
+ * NAME.CASTLE.lan.
  */
 export function buildDnsRecords(castle: Castle): Readonly<Record<string, string>> {
   const ingress = castle.gitops === undefined ? undefined : ingressAddress(castle);

@@ -29,7 +29,7 @@ import { waitForExternalAddress } from "./wait-for-address.ts";
 export interface PlatformResult {
   /** Flux runs all components at this revision. */
   readonly revision: string;
-  /** Every site shows its page. */
+  /** Every site serves its page. */
   readonly pages: number;
   /** The address of each site for a browser on this machine, in the spec's order. */
   readonly urls: readonly string[];
@@ -81,7 +81,7 @@ export async function installPlatform(
         await fetchDueSources(run, watcher, manifests.components, { ...publication, isRestored: isRestore });
       return { detail: await waitForSources(run, watcher, manifests.components, undefined) };
     }).catch(async (error: unknown) => {
-      // So that Flux goes on by itself once the cause is mended.
+      // This lets Flux continue automatically once the cause is fixed.
       await startComponents().catch(() => undefined);
       throw error;
     });
@@ -104,7 +104,7 @@ export async function installPlatform(
   }
 }
 
-/** The cluster may not have answered before the push, and another branch may have fewer applications. */
+/** The cluster may not have responded before the push, and another branch may have fewer applications. */
 async function checkAppsFollow(
   { castle: { gitops }, signal }: CastleRun,
   api: KubernetesApi,
@@ -189,7 +189,7 @@ const podsShape = z.object({
   ),
 });
 
-/** Warns if Grafana does not run. The castle does not wait for it, because its image may be unavailable. */
+/** Warns if Grafana does not run. The cluster does not wait for it, because its image may be unavailable. */
 export async function reportOptionalWorkload(
   { castle, report, signal }: Pick<CastleRun, "castle" | "report" | "signal">,
   api: Pick<KubernetesApi, "call">,

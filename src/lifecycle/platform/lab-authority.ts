@@ -34,7 +34,7 @@ export async function announceHosts(
 }
 
 /**
- * A lab's certificate authority forgets its accounts when it restarts. cert-manager registers its key again if the
+ * A lab's certificate authority loses its accounts when it restarts. cert-manager registers its key again if the
  * issuer's status has no account; an account that still exists stays the same.
  */
 export async function renewLabAccounts(

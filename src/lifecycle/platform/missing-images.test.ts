@@ -13,7 +13,7 @@ import { omitMissingImages } from "./missing-images.ts";
 
 const { castle: spec, infrastructure } = parseRack("registry.lan/tazlab", "monitoring: { prometheus: true }");
 
-/** @param status the registry's answer for an image */
+/** @param status the registry's response for an image */
 async function omit({ castle = spec, hasParts = false, status = 404, cluster = "new", isPushing = true }) {
   const { url, requests } = await serveOnLoopback((_, response) => {
     response.writeHead(status, { "docker-content-digest": "sha256:0" }).end();

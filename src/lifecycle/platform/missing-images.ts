@@ -24,9 +24,9 @@ const WARNINGS = {
 type Workload = keyof typeof WARNINGS;
 
 /**
- * The run for the same castle without the VIP warden and the exporter, if their images are neither on this machine, nor
- * in the registry, nor running in the cluster. Warns about each.
- * @throws CastleError image/… if the run pushes images, and neither the registry nor the cluster answers
+ * The run for the same cluster without the VIP warden and the exporter, if their images are neither on this machine,
+ * nor in the registry, nor running in the cluster. Warns about each.
+ * @throws CastleError image/… if the run pushes images, and neither the registry nor the cluster responds
  */
 export async function omitMissingImages<Run extends ImageRun>(run: Run): Promise<Run> {
   let { castle } = run;
@@ -83,7 +83,7 @@ const podsShape = z.object({
   ),
 });
 
-/** Undefined if the cluster does not answer. */
+/** Undefined if the cluster does not respond. */
 function listPods(run: ImageRun, workload: Workload, image: string) {
   const path = `/api/v1/pods?labelSelector=${encodeURIComponent(`app.kubernetes.io/name=${workload}`)}`;
   return queryRunningCluster(run, async (api, signal) => {

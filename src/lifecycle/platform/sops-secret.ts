@@ -26,7 +26,7 @@ export async function buildSopsSecret(store: CastleRun["store"]): Promise<Kubern
   });
   const metadata = {
     ...place,
-    // Flux tries a new key at once.
+    // Flux tries a new key immediately.
     labels: { ...OWN_LABELS, "reconcile.fluxcd.io/watch": "Enabled" },
     // Many Flux trees contain a Secret of this name, which must not replace or delete these keys.
     annotations: {
@@ -37,7 +37,7 @@ export async function buildSopsSecret(store: CastleRun["store"]): Promise<Kubern
   return { ...secret, metadata };
 }
 
-/** The age identity that decrypts files in Git; created once for each castle. */
+/** The age identity that decrypts files in Git; created once for each cluster. */
 async function ensureSopsIdentity(store: CastleRun["store"]): Promise<Secret> {
   const saved = await store.get(SOPS_KEY);
   if (saved !== undefined) return saved;

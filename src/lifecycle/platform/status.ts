@@ -16,10 +16,10 @@ export interface ComponentStatus {
   readonly name: string;
   /** Flux has applied the latest revision, and everything in it is healthy. */
   readonly ready: boolean;
-  /** Not ready yet, because Flux is applying a new revision. This does not make the castle unhealthy. */
+  /** Not ready yet, because Flux is applying a new revision. This does not make the cluster unhealthy. */
   readonly applying: boolean;
   readonly revision?: string;
-  /** Flux' own message. */
+  /** Flux's own message. */
   readonly message: string;
 }
 
@@ -34,7 +34,7 @@ export interface PlatformStatus {
   readonly healthy: boolean;
   /** The revision that Flux fetched last, BRANCH@sha1:COMMIT. */
   readonly revision?: string;
-  /** Flux' message about the repository. */
+  /** Flux's message about the repository. */
   readonly source: string;
   readonly components: readonly ComponentStatus[];
   readonly ingress: { readonly wanted?: string; readonly address?: string };
@@ -43,7 +43,7 @@ export interface PlatformStatus {
   readonly applications?: readonly App[];
 }
 
-/** The present state of Flux, the ingress and the certificates. @throws CastleError kubernetes/… */
+/** The current state of Flux, the ingress and the certificates. @throws CastleError kubernetes/… */
 export async function readPlatformStatus(
   castle: Castle,
   kubeconfig: Secret,

@@ -7,7 +7,7 @@ const castle = parseCastle(
   "castle: home\nhypervisor: lab\ngitops: {}\nloadBalancer: { provider: external }\ningress: { address: 10.9.0.1 }",
 );
 
-/** @param answers the Service's addresses at each look; the last stays */
+/** @param answers the Service's addresses at each poll; the last entry repeats */
 async function wait(timeout: number, ...answers: (readonly string[])[]) {
   const stub = await StubApi.open((_, path) => {
     if (!path.endsWith("/services/traefik")) return { body: { items: [] } };

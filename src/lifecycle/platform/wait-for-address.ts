@@ -13,7 +13,7 @@ const DISCOVERY_MS = 30_000;
 
 /**
  * Waits until the user's own load balancer, which may be among the applications, has given the ingress its address.
- * Without applications nothing will bring one, and the step ends incomplete.
+ * Without applications no load balancer can appear, and the step ends incomplete.
  * @throws CastleError platform/stalled
  */
 export function waitForExternalAddress(

@@ -21,7 +21,7 @@ import type { AcmeAuthority } from "./certificates/saved-certificates.ts";
 import type { FluxWatcher } from "./flux/flux-wait.ts";
 import { componentNames } from "../../platform/components.ts";
 
-/** Milliseconds between two requests, and between two looks at the pods. */
+/** Milliseconds between requests, and between checks of the pods. */
 const POLL_INTERVAL_MS = 200;
 const PODS_INTERVAL_MS = 2_000;
 /** Milliseconds for Traefik to serve an existing certificate, and for one response. */
@@ -39,7 +39,7 @@ type PageContext = Pick<CastleRun, "castle" | "timeout" | "signal"> & {
 type PathWatcher = Pick<FluxWatcher, "latest"> & { readonly api: Pick<KubernetesApi, "call"> };
 
 interface PageTiming {
-  /** Resolves once every node is at work: what Flux and Kubernetes say before may be from before a power cut. */
+  /** Resolves once every node is running. Until then, the status in Flux and Kubernetes may predate a power cut. */
   readonly nodes: Promise<unknown>;
   /** Milliseconds for each page once the components in front of it and their pods are healthy. */
   readonly pageTimeout?: number;
@@ -57,7 +57,7 @@ const podsShape = z.object({
 });
 
 /**
- * Requests every site's page by HTTPS at the ingress address, like a visitor on the castle's network, and accepts only
+ * Requests every site's page by HTTPS at the ingress address, like a visitor on the cluster's network, and accepts only
  * a certificate that the authority issued for that host.
  * @throws CastleError platform/page-failed, platform/stalled
  */
@@ -117,7 +117,7 @@ async function waitForPage({ host }: Site, wait: PageWait): Promise<void> {
   );
 }
 
-/** What stands between a visitor and the pages. */
+/** The components that a request passes through to reach a page. */
 class PathToPages {
   readonly #watcher: PathWatcher;
   readonly #components: readonly string[];
@@ -133,14 +133,14 @@ class PathToPages {
     const ofSites = (castle.sites ?? []).map(({ name }) => siteNamespace(name));
     this.#namespaces = new Set([METALLB_NAMESPACE, TRAEFIK_NAMESPACE, ...ofSites]);
     this.#signal = signal;
-    // If a node does not come, its own wait reports that, and ends the one for the pages by the signal.
+    // If a node does not become Ready, its own wait reports that and aborts this one through the signal.
     nodes.then(
       () => (this.#areNodesReady = true),
       () => undefined,
     );
   }
 
-  /** Milliseconds for which all of it has been ready without a break. */
+  /** Milliseconds for which all components have been continuously ready. */
   async readyFor(): Promise<number> {
     const now = performance.now();
     if (now - this.#examinedAt >= PODS_INTERVAL_MS) {

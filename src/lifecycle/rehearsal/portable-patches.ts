@@ -5,7 +5,7 @@ import { isJsonPatch } from "../../spec/user-patches.ts";
 const SECTIONS = [
   "cluster",
   "machine.kubelet",
-  // The name of the API may be known only from here.
+  // The API host name may be resolvable only through these entries.
   "machine.network.extraHostEntries",
   "machine.nodeAnnotations",
   "machine.nodeLabels",
@@ -16,7 +16,7 @@ const SECTIONS = [
 /** The documents that replace these sections. */
 const KINDS = /^Kube(?!Span|StaticPod)|^StaticHostConfig$/;
 
-/** What patches say of Kubernetes; the rest is for disks, cards and kernels that a lab does not have. */
+/** The Kubernetes settings of the patches. The rest is for disks, network cards and kernels that a lab does not have. */
 export function selectPortable(patches: readonly UserPatch[]): readonly UserPatch[] {
   return patches
     .map((patch) => ({ ...patch, content: selectContent(patch.content) }))

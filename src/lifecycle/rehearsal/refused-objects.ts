@@ -7,7 +7,7 @@ import { mapLimit } from "../../support/map-limit.ts";
 import type { ClusterContent } from "./cluster-objects.ts";
 
 const PARALLEL_CALLS = 4;
-/** Codes of an API server that has understood the object, and does not take it. */
+/** Status codes with which the API server rejects an object that it could parse. */
 const REFUSALS: ReadonlySet<string> = new Set([
   "kubernetes/rejected",
   "kubernetes/conflict",
@@ -15,9 +15,9 @@ const REFUSALS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Applies every object once more, as Flux does at its next turn, without changing anything.
- * @param before the result before the upgrade; a webhook that answered then has to answer again
- * @returns the reasons of the API server, by the names of the objects that it refuses
+ * Applies every object as a dry run, as Flux would at its next reconciliation.
+ * @param before the result before the upgrade; a webhook that responded then has to respond again
+ * @returns the reasons of the API server, by the names of the objects that it rejects
  */
 export async function findRefused(
   api: KubernetesApi,
@@ -45,7 +45,7 @@ export async function findRefused(
   return new Map(answers.flat());
 }
 
-/** The webhooks that did not answer for these objects. */
+/** The webhooks that did not respond for these objects. */
 export function listDeadWebhooks(refused: ReadonlyMap<string, string>): readonly string[] {
   return [...new Set([...refused.values()].flatMap((message) => findDeadWebhook(message) ?? []))];
 }
@@ -54,7 +54,7 @@ function findDeadWebhook(message: string): string | undefined {
   return /(?<=failed calling )webhook "[^"]+"|conversion webhook for [^/]+/.exec(message)?.[0];
 }
 
-/** Objects whose manifests name a version of an API that is no longer there: Flux cannot apply them again. */
+/** Objects whose manifests use an API version that is no longer served: Flux cannot apply them again. */
 export async function findUnservedVersions(
   api: KubernetesApi,
   { objects, writtenAs }: ClusterContent,

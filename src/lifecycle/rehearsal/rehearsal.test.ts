@@ -20,7 +20,7 @@ interface Budget {
   readonly metadata?: object;
 }
 
-/** An API server that knows budgets, in the version that it prefers, and of config maps that there are any. */
+/** An API server that serves disruption budgets in its preferred version, and also lists ConfigMaps as a resource. */
 async function open(
   budgets: readonly Budget[],
   { version = "v1", refuse = "" }: { readonly version?: string; readonly refuse?: string } = {},

@@ -26,7 +26,7 @@ export interface RehearsalOptions {
 }
 
 export interface Rehearsal {
-  /** What the castle itself would meet, too. */
+  /** The problems that the real cluster would have too. */
   readonly findings: readonly Finding[];
   /** What could not be tried on the twin, with its reason. */
   readonly untried: readonly string[];
@@ -40,9 +40,8 @@ interface ClusterState {
 }
 
 /**
- * Raises a twin of the castle from its backup, takes it the whole way to the newer versions, and compares the cluster
- * before and afterwards.
- * @param run of the twin, which is thrown away afterwards
+ * Creates a twin of the cluster from its backup, runs the whole upgrade on it, and compares its state before and after.
+ * @param run the run of the twin, which is deleted afterward
  */
 export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions): Promise<Rehearsal> {
   const { backup, targets, until, tools } = options;
@@ -104,12 +103,12 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
   }
 }
 
-/** @returns why the twin did not come to the end of its way */
+/** @returns why the twin's upgrade did not finish */
 async function takeWay(
   run: CastleRun,
   { targets, until, tools }: Omit<RehearsalOptions, "backup">,
 ): Promise<readonly Finding[]> {
-  // As if castle.yaml named the targets already: then it is not edited.
+  // Pretend that castle.yaml already specifies the targets, so that it is not edited.
   const edited = runWithVersions(run, targets);
   const source = { path: "", text: "", file: "" };
   try {
@@ -122,8 +121,8 @@ async function takeWay(
 }
 
 /**
- * What the failure of the twin's upgrade says about the castle.
- * @throws the error, if it says nothing: parts that this machine could not make are no fault of the castle
+ * Converts a failure of the twin's upgrade into findings about the cluster.
+ * @throws the error if it is unrelated to the cluster, such as a part that this machine could not build
  */
 export function toFindings(error: unknown): readonly Finding[] {
   if (!isFailure(error) || error.code.startsWith("parts/")) throw error;

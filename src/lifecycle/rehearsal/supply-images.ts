@@ -41,14 +41,14 @@ export async function listImages(api: KubernetesApi, signal: AbortSignal): Promi
   return [...new Set(used.map(({ image }) => image))].toSorted();
 }
 
-/** The registry that a castle pulls an image from. */
+/** The registry that a cluster pulls an image from. */
 export type OpenRegistry = (image: ImageName) => Promise<RegistryClient>;
 
 const PARALLEL_PULLS = 2;
 
 /**
- * Puts these images into the registry of the run's lab, where they are not there already.
- * @returns those that no node can pull any more. What this machine alone cannot have is left out.
+ * Copies the missing images to the lab's registry.
+ * @returns the images that no node can pull anymore, excluding those that only this machine cannot pull
  */
 export async function supplyImages(
   run: Pick<CastleRun, "home" | "infrastructure" | "signal">,
@@ -95,10 +95,10 @@ async function supplyImage(
     folder: layout,
     signal,
   });
-  // Nodes that ask by the digest of an index of several platforms need the index itself, too.
+  // Nodes that pull by the digest of a multi-platform index need the index too.
   if (digest !== undefined && digest !== pulled.digest)
     await addIndex(layout, await registry.manifest(repository, digest));
-  // The lab takes the first part of a name for its host.
+  // The lab treats the first segment of a name as the registry host.
   await infrastructure.lab?.call("images", {
     images: [{ repository: `${name.registry}/${repository}`, tag, layout }],
   });

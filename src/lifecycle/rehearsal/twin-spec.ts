@@ -6,7 +6,7 @@ import type { Versions } from "../../spec/versions.ts";
 import { selectPortable } from "./portable-patches.ts";
 
 /**
- * The same castle in a lab of its own: the same nodes under the same names and addresses, so that every object of its
+ * The same cluster in a separate lab: the same nodes under the same names and addresses, so that every object of its
  * backup fits. The pod network and what Flux installs are in the backup, and are not installed again.
  */
 export function createTwinSpec(castle: Castle, running: Versions): Castle {

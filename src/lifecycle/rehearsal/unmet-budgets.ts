@@ -13,10 +13,10 @@ const budgetsShape = z.object({
 });
 
 /**
- * Deletes the disruption budgets of workloads that do not run on a twin, for want of an image or of something outside. They
- * would keep its nodes from being drained, which says nothing about the castle.
- * @param twin the API of the twin, never that of the castle
- * @returns what is not tried for that, with the reason
+ * Deletes the disruption budgets of workloads that do not run on a twin because an image or an external service is
+ * missing. They would keep its nodes from being drained, which says nothing about the cluster.
+ * @param twin the API of the twin, never that of the cluster
+ * @returns what remains untested as a result, with the reason
  */
 export async function dropUnmetBudgets(
   twin: KubernetesApi,
@@ -29,7 +29,7 @@ export async function dropUnmetBudgets(
     shape: budgetsShape,
     signal,
   });
-  // The status alone may be a moment behind pods that have just got ready.
+  // The status may lag behind pods that have just become ready.
   const unmet = items.filter(
     ({ metadata, status }) =>
       status.currentHealthy < status.expectedPods &&

@@ -48,20 +48,20 @@ export function lacksImage({ trouble = "" }: Workload): boolean {
   return IMAGE_TROUBLE.test(trouble);
 }
 
-/** Milliseconds without progress after which what is not ready will not be. */
+/** Milliseconds without progress after which unready workloads count as stuck. */
 const QUIET_MS = 60_000;
-/** Milliseconds for which a container that has restarted must stay ready: one that crashes is so for a moment, too. */
+/** Milliseconds for which a container that has restarted must stay ready: a crashing container is briefly ready too. */
 const PROBATION_MS = 20_000;
 
 interface Settling {
-  /** Names of the workloads that have to be there. */
+  /** Names of the workloads that must exist. */
   readonly expected?: Iterable<string>;
   readonly signal: AbortSignal;
   /** Milliseconds. */
   readonly timeout: number;
 }
 
-/** Waits until all workloads are ready, or nothing moves any more. */
+/** Waits until all workloads are ready, or there is no more progress. */
 export async function settleWorkloads(
   api: KubernetesApi,
   { expected = [], signal, timeout }: Settling,
@@ -100,7 +100,7 @@ async function readWorkloads(
   return workloads;
 }
 
-/** Undefined for what runs once, such as jobs, and for the pods of the control plane. */
+/** Undefined for one-off pods, such as those of Jobs, and for the pods of the control plane. */
 function ownerName({ metadata: { namespace, ownerReferences } }: Pod): string | undefined {
   const [owner] = ownerReferences;
   if (owner?.kind === "ReplicaSet") return `Deployment ${namespace}/${owner.name.replace(/-[^-]+$/, "")}`;
@@ -126,7 +126,7 @@ function describeTrouble({ status }: Pod): string | undefined {
   return status.phase === "Pending" ? "its pod is waiting for a node or a volume" : "its pod is not ready";
 }
 
-/** Has every pod start anew, except those of the control plane and of Talos. */
+/** Restarts every pod, except those of the control plane and of Talos. */
 export async function restartPods(api: KubernetesApi, signal: AbortSignal): Promise<void> {
   const shape = z.object({ items: z.array(z.object({ metadata: z.object({ name: z.string() }) })) });
   const { items } = await readResource(api, { path: "/api/v1/namespaces", shape, signal });
@@ -136,7 +136,7 @@ export async function restartPods(api: KubernetesApi, signal: AbortSignal): Prom
   }
 }
 
-/** What was ready before, and is not now. */
+/** The workloads that were ready before and no longer are. */
 export function findBrokenWorkloads(
   before: ReadonlyMap<string, Workload>,
   after: ReadonlyMap<string, Workload>,

@@ -11,8 +11,8 @@ import { shutDownStorageNodes } from "../infrastructure/shut-down.ts";
 import { saveVolumesBeforeWipe } from "../volumes/external-volumes.ts";
 
 /**
- * Deletes the castle's machines, which are those with its tag. Secrets and data disks stay, so that the next `up`
- * raises the same castle. A second run changes nothing.
+ * Deletes the cluster's machines, which are those with its tag. Secrets and data disks stay, so that the next `up`
+ * creates the same cluster. A second run changes nothing.
  * @param environment for Git: PATH, HOME, proxies
  * @returns the names of the deleted machines
  */
@@ -43,7 +43,7 @@ export async function down(
   return deleted;
 }
 
-/** Deletes the data disks of a castle that has no machines. @returns the deleted disks */
+/** Deletes the data disks of a cluster that has no machines. @returns the deleted disks */
 export async function deleteVolumes(run: CastleRun): ReturnType<typeof deleteDataDisks> {
   const { disks } = await runStep(run.report, { id: "data-disks", title: "Data disks deleted" }, async () => {
     const disks = await deleteDataDisks(run);

@@ -12,8 +12,8 @@ import { lanTalosconfig } from "../infrastructure/client-config.ts";
 import { reset } from "./reset.ts";
 
 /**
- * Resets the castle and raises it again on empty disks, with its former secrets or with new ones. An interrupted run
- * resumes when it is repeated: it wipes the nodes that are not empty yet. A castle without credentials has nothing to
+ * Resets the cluster and recreates it on empty disks, with its former secrets or with new ones. An interrupted run
+ * resumes when it is repeated: it wipes the nodes that are not empty yet. A cluster without credentials has nothing to
  * wipe. An interrupted restore is abandoned.
  */
 export async function rebuild(
@@ -31,7 +31,7 @@ export async function rebuild(
 }
 
 /**
- * Gives the castle new authorities, tokens and keys under the same name. The old ones stay in the store under another
+ * Gives the cluster new authorities, tokens and keys under the same name. The old ones stay in the store under another
  * name. The talosconfig changes in the same call, so that the next run after an interruption can reach the new nodes.
  * Only for empty nodes.
  */

@@ -19,8 +19,8 @@ export type ResetOutcome = Readonly<Record<string, (typeof OUTCOMES)[NodeContent
 const OUTCOMES = { ours: "wiped", empty: "was empty", "no machine": "no machine" } as const;
 
 /**
- * Wipes all nodes at once and verifies that they are empty. Machines and secrets stay, so that the next `up` raises the
- * same castle on them. Empty nodes are skipped, so that the next run resumes an interrupted reset.
+ * Wipes all nodes in parallel and verifies that they are empty. Machines and secrets stay, so that the next `up`
+ * creates the same cluster on them. Empty nodes are skipped, so that the next run resumes an interrupted reset.
  * @throws CastleError lifecycle/foreign-node, lifecycle/not-raised, lifecycle/timed-out
  */
 export async function reset(original: CastleRun): Promise<ResetOutcome> {

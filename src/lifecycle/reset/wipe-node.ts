@@ -18,12 +18,12 @@ export interface WipeContext {
 }
 
 /**
- * The partitions with a castle's data. The boot partitions stay, so that a rack's machine boots into maintenance mode.
+ * The partitions with a cluster's data. The boot partitions stay, so that a rack's machine boots into maintenance mode.
  * Talos wipes in this order. STATE is last, because a node without it counts as empty.
  */
 const PARTITIONS = ["EPHEMERAL", "STATE"] as const;
 
-/** Folders of EPHEMERAL, unless a VolumeConfig gives them partitions of their own (since Talos 1.14). */
+/** Folders of EPHEMERAL, unless a VolumeConfig gives them separate partitions (since Talos 1.14). */
 const SEPARABLE_VOLUMES: ReadonlySet<string> = new Set(["ETCD", "CRI", "KUBELET", "LOG"]);
 
 /** The state of a node before its reset. */
@@ -32,7 +32,7 @@ export type NodeContent = "ours" | "empty" | "no machine";
 /**
  * Waits until a node reports its state. A machine that is off is powered on first, because a disk that was never wiped
  * becomes a ghost. The caller does this for all nodes before it wipes the first: a booting worker needs a control plane
- * to sign the certificate of its machine API, and would otherwise never answer again.
+ * to sign the certificate of its machine API, and would otherwise never respond again.
  * @throws CastleError lifecycle/foreign-node, talos/unreachable
  */
 export async function waitForNode(
@@ -125,7 +125,7 @@ function unreachableError(
   });
 }
 
-/** Milliseconds between two checks. */
+/** Milliseconds between checks. */
 const POLL_INTERVAL_MS = 200;
 
 /**

@@ -15,7 +15,7 @@ interface Etcd {
   readonly data: boolean;
 }
 
-/** Three control planes; each tells one state after the other of its etcd, and the last for good. */
+/** Three control planes. Each reports the given etcd states in turn, and then repeats the last one. */
 async function planes(...etcds: readonly Etcd[]) {
   const bootstrapped: string[] = [];
   const castle = await raised(({ name, role }) => {

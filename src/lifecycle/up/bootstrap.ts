@@ -15,7 +15,7 @@ const STARTUP_ERRORS = new Set(["talos/not-ready", "talos/unreachable", "talos/r
 
 /** Records whether the control planes were new before the first of them was configured. */
 export class FoundControlPlanes {
-  /** Resolves to false as soon as one of them is already configured for this castle. */
+  /** Resolves to false as soon as one of them is already configured for this cluster. */
   readonly areAllNew: Promise<boolean>;
   readonly #missing: Set<string>;
   #settle: (areAllNew: boolean) => void = () => {};
@@ -36,9 +36,9 @@ export class FoundControlPlanes {
 }
 
 /**
- * Bootstraps etcd on the first control plane, once in a castle's life. It never does so if etcd has data on any control
- * plane, because a second bootstrap would create a second cluster. It always uses the same node, because Talos accepts
- * a repeated bootstrap until etcd has data.
+ * Bootstraps etcd on the first control plane, once in a cluster's life. It never does so if etcd has data on any
+ * control plane, because a second bootstrap would create a second cluster. It always uses the same node, because Talos
+ * accepts a repeated bootstrap until etcd has data.
  * @throws CastleError lifecycle/unfinished if a restore was interrupted, which needs its backup's data
  * @param fresh whether this run found all control planes new, so that none can have data
  */
@@ -68,7 +68,7 @@ export async function bootstrapOnce(
   );
 }
 
-/** Happens only if another operator raised the castle during the restore. */
+/** Happens only if another operator created the cluster during the restore. */
 function etcdHasDataError({ castle }: CastleRun): CastleError {
   return new CastleError("lifecycle/foreign-node", {
     message: `Cannot restore the backup: etcd of cluster ${castle.name} already has data`,
@@ -80,7 +80,7 @@ function etcdHasDataError({ castle }: CastleRun): CastleError {
  * Waits until one control plane reports that its etcd has data, or all of them that it has none. The service's state
  * alone is not enough: an etcd without data stays in Preparing until it is bootstrapped or joins, and one with data
  * passes through Preparing too.
- * @throws CastleError lifecycle/timed-out if one does not answer and no other has data: it might
+ * @throws CastleError lifecycle/timed-out if one does not respond and no other has data: it might
  */
 async function anyMemberRuns(
   run: CastleRun,

@@ -88,7 +88,7 @@ async function guardQuorum(
   hadQuorum: boolean,
 ): Promise<string | undefined> {
   if (!hadQuorum && node.role === "controlplane") {
-    // Silence is no proof: the node itself has to report that its etcd does not work.
+    // A missing response proves nothing: the node itself must report that its etcd is down.
     const etcd = await getService(await clients.trusted(node), "etcd", { signal: run.signal });
     if (etcd?.health !== "healthy") return undefined;
   }
@@ -136,8 +136,8 @@ export async function uncordonLeftovers(
 }
 
 /**
- * Never in Talos' mode AUTO, in which it reboots by itself before 1.14. A staged configuration is not active until the
- * node has booted, so the run after an interrupted one still sees that the restart is due.
+ * Never in the Talos mode AUTO, in which it reboots by itself before 1.14. A staged configuration is not active until
+ * the node has booted, so the run after an interrupted one still sees that the restart is due.
  */
 async function sendConfig(
   { run: { report, signal }, clients }: ChangeContext,
@@ -150,7 +150,7 @@ async function sendConfig(
   for (const message of warnings) report({ type: "warning", message: `${node.name}: ${message}` });
 }
 
-/** Talos shuts down first, which gives up the VIP and stops etcd. */
+/** Talos shuts down first, which releases the VIP and stops etcd. */
 async function restartMachine(
   { run, clients }: ChangeContext,
   node: CastleNode,

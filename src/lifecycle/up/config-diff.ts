@@ -28,7 +28,7 @@ export function compareConfigs(
   wanted: string,
   secrets: readonly string[] = [],
 ): readonly ConfigDifference[] {
-  // Talos returns a configuration as it was applied, and to read one takes longer than to fetch it.
+  // Talos returns a configuration as it was applied, and parsing one takes longer than fetching it.
   if (active === wanted) return [];
   const [before, after] = [parseDocuments(active), parseDocuments(wanted)];
   return [...new Set([...before.keys(), ...after.keys()])]
@@ -59,7 +59,7 @@ function compare(before: unknown, after: unknown, path: string): readonly Change
 }
 
 function describe({ path, before, after }: Change, secrets: readonly string[]): ConfigDifference {
-  // A value that goes away may have come from an encrypted patch too.
+  // A removed value may have come from an encrypted patch too.
   const isSecret = secrets.some(
     (secret) => after === undefined || JSON.stringify(after).includes(JSON.stringify(secret).slice(1, -1)),
   );
@@ -79,7 +79,7 @@ const PUBLIC = [
   /^(Link|Resolver|Sysctl|Sysfs|TimeSync|WatchdogTimer)Config\b/,
   /^Kube(APIServer|FlannelCNI|Network|Prism|Proxy|TalosAPIAccess)Config\b/,
 ];
-/** Hides a value all the same: by its name, or as a URL with a login or a query. */
+/** Hides a value even there: if its name is sensitive, or it is a URL with a login or a query. */
 const SENSITIVE = /secret|token|passw|key|auth|header|credential|\.env\.|"env"|psk|:\/\/[^"]*[@?]/i;
 const MAX_VALUE_LENGTH = 200;
 
@@ -109,7 +109,7 @@ const APPLIED_LIVE = [
 /** containerd reads logins when it starts. From Talos 1.14 on, it is restarted for them. */
 const REGISTRY_ACCESS = /^(machine\.registries|Registry(Auth|TLS)Config)\b/;
 
-/** True for every setting that is not known to take effect at once. @param talos the version that the node runs */
+/** True for every setting that is not known to take effect immediately. @param talos the version that the node runs */
 export function needsReboot(path: string, talos: string): boolean {
   if (APPLIED_LIVE.some((pattern) => pattern.test(path))) return false;
   return !REGISTRY_ACCESS.test(path) || minorOf(talos) < 14;

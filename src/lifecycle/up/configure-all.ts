@@ -23,7 +23,7 @@ interface Configuration {
 
 /**
  * Configures new nodes and updates the others, before anything waits for health. Control planes do not wait for
- * workers: a worker's API answers only after a working control plane has signed its certificate.
+ * workers: a worker's API responds only after a working control plane has signed its certificate.
  */
 export function configureAll(
   run: CastleRun,
@@ -31,7 +31,7 @@ export function configureAll(
   clients: Promise<NodeClients>,
   { startup, roll, ...hooks }: Hooks,
 ): Configuration {
-  // In a lab all of them share the processors, and would ask etcd for membership in the same moment.
+  // In a lab all of them share the processors, and would try to join etcd at the same time.
   const isStaggered = run.infrastructure.lab !== undefined;
   const queue = clients.then((opened) => new JoinQueue(run, opened, { isStaggered }));
   const configureRole = async (role: CastleNode["role"], before?: Promise<unknown>) => {

@@ -16,18 +16,18 @@ export interface ConfigureContext {
   readonly run: Pick<CastleRun, "castle" | "signal" | "timeout">;
   readonly clients: NodeClients;
   readonly joinQueue: JoinQueue;
-  /** Called once for each answering node, before it is configured. */
+  /** Called once for each responding node, before it is configured. */
   readonly onFound?: (node: CastleNode, found: "ours" | "new") => void;
   /** Runs before an empty node gets its configuration, and may restart its machine. */
   readonly prepareEmpty?: (node: CastleNode) => Promise<void>;
-  /** Powers on the machine of a silent node if it is off. */
+  /** Powers on the machine of an unresponsive node if it is off. */
   readonly powerOn?: (node: CastleNode) => Promise<void>;
   /** Resolves once the node's machine runs, which may take long. The timeout counts from then. */
   readonly whenRunning?: (node: string) => Promise<void>;
 }
 
 /**
- * Ensures that one node has a configuration of this castle. An existing one is not changed here, because running nodes
+ * Ensures that one node has a configuration of this cluster. An existing one is not changed here, because running nodes
  * are updated one at a time, later.
  * @throws CastleError lifecycle/foreign-node, talos/unreachable, talos/config-rejected
  */
@@ -58,7 +58,7 @@ export async function configureNode(
         }
       },
       {
-        // Each query of a silent machine costs both sides a TLS handshake.
+        // Each query of an unresponsive machine costs both sides a TLS handshake.
         interval: 250,
         timeout,
         startAfter: from,

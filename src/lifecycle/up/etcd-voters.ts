@@ -8,7 +8,7 @@ import { type MembershipRun, hasAddress, readMembers } from "../infrastructure/e
 import { LearnerPromotion } from "../infrastructure/etcd/learner-promotion.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 
-/** Waits until etcd's voters are exactly the castle's control planes, and promotes learners. */
+/** Waits until etcd's voters are exactly the cluster's control planes, and promotes learners. */
 export async function waitForVoters(run: CastleRun, clients: NodeClients): Promise<{ detail: string }> {
   const { castle, report, signal, timeout } = run;
   const names = controlPlanes(castle).map(({ name }) => name);
@@ -52,8 +52,9 @@ export async function waitForVoters(run: CastleRun, clients: NodeClients): Promi
 }
 
 /**
- * Checks, before anything is touched, for members at which the wait above would fail.
- * @param leaving nodes to be removed: one that votes under another name may go, even if it is not the only one
+ * Checks, before anything is touched, for members that would make the wait above fail.
+ * @param leaving nodes to be removed: one that is a member under another name may be removed, even if it is not the
+ *   only one
  * @throws CastleError lifecycle/foreign-node
  */
 export async function assertVotersKnown(

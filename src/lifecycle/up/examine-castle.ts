@@ -9,7 +9,7 @@ import { readGitTip } from "../platform/gitops/git-tip.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { compareSecrets } from "../platform/compare-secrets.ts";
 
-/** Milliseconds for one query on the castle's network. */
+/** Milliseconds for one query on the cluster's network. */
 const LAN_TIMEOUT_MS = { health: 2_500, diagnosis: 8_000 } as const;
 
 export interface ExaminationSources
@@ -24,8 +24,8 @@ export interface ExaminationSources
 }
 
 /**
- * Collects the state of a castle from all sources at once, for `castle health`, `castle doctor` and the end of `castle
- * up`.
+ * Collects the state of a cluster from all sources in parallel, for `castle health`, `castle doctor` and the end of
+ * `castle up`.
  * @param thorough also collect what only a diagnosis needs
  */
 export async function examineCastle(sources: ExaminationSources, thorough: boolean): Promise<Examination> {

@@ -5,9 +5,9 @@ import type { CastleRun } from "../castle-run.ts";
 export interface FailFastRun {
   /** The run with a signal that also fires when one of its parts fails. */
   readonly run: CastleRun;
-  /** Waits for all parts. The first failure ends the others, which would otherwise wait in vain. */
+  /** Waits for all parts. The first failure cancels the others, which would otherwise wait in vain. */
   readonly all: (...work: readonly Promise<unknown>[]) => Promise<void>;
-  /** Ends all parts after a failure outside of `all`. */
+  /** Cancels all parts after a failure outside of `all`. */
   readonly abort: () => void;
 }
 

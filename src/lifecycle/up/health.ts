@@ -13,9 +13,9 @@ import { hasExternalIngress } from "../../platform/pool.ts";
 import { NO_ADDRESS } from "../../doctor/checks/load-balancers.ts";
 
 /**
- * Waits until every node is healthy and stays so: its machine is ready, and on a control plane the API answers on the
+ * Waits until every node is healthy and stays so: its machine is ready, and on a control plane the API responds on the
  * node's own address.
- * @param stablePeriod milliseconds for which all nodes must be healthy without a break
+ * @param stablePeriod milliseconds for which all nodes must be healthy continuously
  */
 export async function waitForHealthyNodes(
   run: CastleRun,
@@ -26,7 +26,7 @@ export async function waitForHealthyNodes(
   await waitForVoters(run, clients);
 }
 
-/** @throws CastleError talos/… if it does not answer */
+/** @throws CastleError talos/… if it does not respond */
 async function readMachine(
   { signal }: Pick<CastleRun, "signal">,
   clients: NodeClients,
@@ -41,7 +41,7 @@ function describeUnready({ name }: CastleNode, { stage, ready, unmet }: MachineS
 }
 
 /**
- * The checks of `castle health` that pass by themselves some time after `castle up`. The others need a decision by the
+ * The checks of `castle health` that pass on their own some time after `castle up`. The others need a decision by the
  * user, such as more memory or a backup, so waiting for them would be useless.
  */
 export const SELF_HEALING_CHECKS: ReadonlySet<string> = new Set([
@@ -63,16 +63,16 @@ export const SELF_HEALING_CHECKS: ReadonlySet<string> = new Set([
 const SETTLE_TIMEOUT_MS = 120_000;
 const POLL_INTERVAL_MS = 250;
 /**
- * Milliseconds between two examinations: each reads every object of the cluster, and slows down the very nodes that it
+ * Milliseconds between examinations: each reads every object of the cluster, and slows down the very nodes that it
  * waits for.
  */
 const EXAMINATION_INTERVAL_MS = 1_000;
-/** The same while a machine itself says that it is not ready. */
+/** The interval while a machine reports that it is not ready. */
 const UNREADY_INTERVAL_MS = 5_000;
 
 /**
  * Waits until these checks pass for the nodes and the platform. What still fails after two minutes becomes a warning,
- * because the castle is up.
+ * because the cluster is up.
  */
 export async function waitUntilHealthy(
   run: Pick<CastleRun, "report">,
@@ -116,7 +116,7 @@ export async function waitUntilHealthy(
   return { detail: `${waiting.length} checks did not pass`, incomplete: true };
 }
 
-/** Empty if all are ready. Machines that do not answer are left to the examination, and so are static pods. */
+/** Empty if all are ready. Machines that do not respond are left to the examination, and so are static pods. */
 async function describeUnreadyMachines({ castle, clients, signal }: ExaminationSources): Promise<string> {
   if (clients === undefined) return "";
   const unready = await Promise.all(

@@ -7,7 +7,7 @@ import { needsDiskKey } from "../../talos/volumes.ts";
 import { type Credentials, readCredentials } from "../../talos/talosconfig.ts";
 import type { CastleRun } from "../castle-run.ts";
 
-/** The castle's identity: the configurations of its nodes, and castle's own credentials for them. */
+/** The cluster's identity: the configurations of its nodes, and castle's own credentials for them. */
 export interface CastleIdentity {
   readonly configs: CastleConfigs;
   readonly credentials: Credentials;
@@ -30,8 +30,8 @@ export interface IdentityRun
 }
 
 /**
- * Reads the castle's secrets from the store, or creates and saves them for a new castle before anything uses them, and
- * renders all machine configurations.
+ * Reads the cluster's secrets from the store, or creates and saves them for a new cluster before anything uses them,
+ * and renders all machine configurations.
  */
 export async function ensureIdentity(run: IdentityRun): Promise<CastleIdentity> {
   const { castle, home, infrastructure, store, programs, signal } = run;

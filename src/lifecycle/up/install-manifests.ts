@@ -11,8 +11,9 @@ const POLL_INTERVAL_MS = 250;
 const TIMEOUT_MS = 20_000;
 
 /**
- * Gives a new cluster what its nodes need to join. Talos does it as well, up to 14 s later: its way to the API is its
- * node's KubePrism, which has found no API server by then and does not look again at once. So a failure is no error.
+ * Applies the manifests that nodes need to join a new cluster. Talos does this too, but up to 14 s later: it connects
+ * through KubePrism, which has not found an API server yet and does not recheck immediately. A failure here is
+ * therefore harmless.
  */
 export async function installManifests(
   run: Pick<CastleRun, "castle" | "signal">,

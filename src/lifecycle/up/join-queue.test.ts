@@ -45,7 +45,7 @@ test("in a new castle the third control plane may wait for the second one's vote
 
 const NAMES = ["cp-1", "cp-2", "cp-3"];
 
-/** Whatever can go on without anybody else has done so. */
+/** Lets all work that is not blocked run. */
 const flush = () => new Promise((resolve) => setImmediate(resolve));
 
 describe("DiscoveryGate", () => {

@@ -14,14 +14,15 @@ import type { NodeClients } from "../infrastructure/node-clients.ts";
 /** Milliseconds for discovery to list a configured node. */
 const DISCOVERY_TIMEOUT_MS = 5_000;
 
-/** Milliseconds for a control plane of a new castle to get its vote before the next one starts. */
+/** Milliseconds for a control plane of a new cluster to become a voter before the next one starts. */
 const VOTE_TIMEOUT_MS = 30_000;
 
 /**
- * Lets new control planes join an existing etcd one at a time: the next one starts once the one before has its vote,
- * because etcd accepts one learner at a time, and each join affects the quorum. In a new castle the others start as soon
- * as discovery lists the first, or, if they are staggered, each from the third on when the one before votes. Workers start
- * after them: they have to wait for the API anyway, and a lab's control planes boot faster without them.
+ * Lets new control planes join an existing etcd one at a time: the next one starts once the previous one is a voter,
+ * because etcd accepts one learner at a time, and each join affects the quorum. In a new cluster the others start as
+ * soon as discovery lists the first. If they are staggered, the third and later ones each wait until the previous one
+ * is a voter. Workers start after them: they have to wait for the API anyway, and a lab's control planes boot faster
+ * without them.
  */
 export class JoinQueue {
   readonly #run: CastleRun;
@@ -34,7 +35,7 @@ export class JoinQueue {
   #releaseWorkers: () => void = () => {};
   #previous: Promise<unknown> = Promise.resolve();
 
-  /** @param isStaggered only for a new castle whose etcd is bootstrapped meanwhile */
+  /** @param isStaggered only for a new cluster whose etcd is bootstrapped meanwhile */
   constructor(run: CastleRun, clients: NodeClients, { isStaggered } = { isStaggered: false }) {
     this.#run = run;
     this.#isStaggered = isStaggered;
@@ -49,7 +50,7 @@ export class JoinQueue {
     );
   }
 
-  /** Records that a control plane is already configured for this castle. */
+  /** Records that a control plane is already configured for this cluster. */
   markEstablished(): void {
     this.#isEstablished = true;
     this.#gate.open();
@@ -84,8 +85,8 @@ export class JoinQueue {
   }
 
   /**
-   * Two control planes that ask etcd for membership at once get in each other's way, and Talos waits half a minute until it
-   * asks again. One that does not come must not keep the others from starting.
+   * Two control planes that join etcd at the same time conflict, and Talos waits 30 seconds before it retries. One that
+   * fails to join must not block the others.
    */
   async #giveTimeToVote({ name }: CastleNode): Promise<void> {
     await this.#tryVote(name, { timeout: VOTE_TIMEOUT_MS });
@@ -147,11 +148,11 @@ export class JoinQueue {
 }
 
 interface VoteWait {
-  /** Members of that name which are left over from before. */
+  /** Stale members with the same name. */
   readonly stale?: ReadonlySet<string>;
   /** Milliseconds. */
   readonly timeout: number;
-  /** Called at every look, with the member if there is one. */
+  /** Called on every poll, with the member if there is one. */
   readonly onLook?: (own: EtcdMember | undefined) => void;
 }
 
@@ -183,13 +184,13 @@ export class DiscoveryGate {
     if (this.#first === undefined) this.open();
   }
 
-  /** Lets all of them through, because a control plane of this castle already exists. */
+  /** Lets all of them through, because a control plane of this cluster already exists. */
   open(): void {
     this.#isOpen = true;
     this.#open();
   }
 
-  /** Configures a node when its time has come. The others follow the first even if that fails. */
+  /** Configures a node when it is its turn. The others follow the first even if that fails. */
   async pass<T>(name: string, configure: () => Promise<T>): Promise<T> {
     if (name !== this.#first) {
       await this.#opened;

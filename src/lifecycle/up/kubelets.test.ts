@@ -4,7 +4,7 @@ import { startStoppedKubelets } from "./kubelets.ts";
 
 const fakeCastle = fakeCastles();
 
-/** What each kubelet is in one look after the other; the last one stays. */
+/** The state of each kubelet on successive polls; the last one repeats. */
 const STATES: Readonly<Record<string, readonly string[]>> = {
   "fortress-cp-1": ["Running"],
   // Talos itself starts this one again.

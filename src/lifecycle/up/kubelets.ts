@@ -17,8 +17,8 @@ const ADMISSION_TIMEOUT_MS = 600_000;
 /** Milliseconds for a node to notice an API server. */
 const KUBE_PRISM_TIMEOUT_MS = 60_000;
 /**
- * Milliseconds after which a node's KubePrism looks again for API servers (Talos 1.14) that did not answer it before. It
- * says so up to 5 s later.
+ * Milliseconds after which KubePrism (Talos 1.14) rechecks API servers that did not respond. It reports the result up
+ * to 5 s later.
  */
 const KUBE_PRISM_PERIOD_MS = 20_000;
 const KUBE_PRISM = "k8s-loadbalancer";
@@ -102,15 +102,15 @@ async function restartKubelet(clients: NodeClients, node: CastleNode, signal: Ab
   if (kubelet?.state === "Running") await restartService(client, "kubelet", { deadline: RESTART_TIMEOUT_MS });
 }
 
-/** Milliseconds between two checks of all nodes. */
+/** Milliseconds between checks of all nodes. */
 const POLL_INTERVAL_MS = 3_000;
 /** Milliseconds for one node, which may be dead. */
 const CALL_TIMEOUT_MS = 5_000;
 
 /**
- * Starts kubelets that have stopped for good, until the signal fires. Talos does not restart a kubelet if its restart
- * was interrupted, for example because castle was killed, or if it was stopped twice at once. One that Talos is about
- * to start looks the same for a moment, so it has to be stopped in two consecutive checks.
+ * Starts kubelets that have stopped permanently, until the signal fires. Talos does not restart a kubelet if its
+ * restart was interrupted, for example because castle was killed, or if it was stopped twice at once. One that Talos is
+ * about to start looks the same for a moment, so it has to be stopped in two consecutive checks.
  */
 export async function startStoppedKubelets(
   { castle, report }: Pick<CastleRun, "castle" | "report">,
@@ -136,7 +136,7 @@ export async function startStoppedKubelets(
   };
   await tryPoll(
     async () => {
-      // The wait for Ready nodes reports nodes that do not answer.
+      // The wait for Ready nodes reports nodes that do not respond.
       await Promise.allSettled(castle.nodes.map(check));
       return undefined;
     },
@@ -149,7 +149,7 @@ const LOG_TAIL_LINES = 60;
 
 /**
  * Describes the kubelet of a node that is not Ready: its state and why its last start failed. Only for the error after
- * a wait. Never throws: a node that does not answer is described as such.
+ * a wait. Never throws: a node that does not respond is described as such.
  */
 export async function describeKubelet(
   run: CastleRun,

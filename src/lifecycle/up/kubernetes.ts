@@ -16,7 +16,7 @@ import { firstSuccess } from "../../errors/first-success.ts";
 /** Kubernetes gets this multiple of the run's timeout, because a slow rack first has to pull its images. */
 const PULL_TIMEOUT_FACTOR = 2;
 
-/** Waits until the Kubernetes API answers at the address that the nodes use. */
+/** Waits until the Kubernetes API responds at the address that the nodes use. */
 export async function waitForApi({ castle, infrastructure, signal, ...run }: CastleRun): Promise<void> {
   const timeout = PULL_TIMEOUT_FACTOR * run.timeout;
   const { host, port } = await infrastructure.reach(apiAddress(castle), API_PORT);
@@ -61,8 +61,8 @@ export async function fetchKubeconfig(run: CastleRun, clients: NodeClients): Pro
 const CONTAINERD_HALF_STARTED = "unknown service runtime.v1.RuntimeService";
 
 /**
- * Waits until every node of the spec is Ready in Kubernetes, and its kubelet has said so since it was started: after a
- * power cut, and in a cluster from a backup, the nodes are called Ready long before they are.
+ * Waits until every node of the spec is Ready in Kubernetes, and its kubelet has reported that since it was started:
+ * after a power cut, and in a cluster from a backup, the nodes appear Ready long before they are.
  * @throws CastleError lifecycle/timed-out with the kubelets' errors
  */
 export async function allNodesReady(
@@ -114,7 +114,7 @@ export async function allNodesReady(
   });
 }
 
-/** Undefined: the node does not answer, or has not got that far. */
+/** Undefined: the node does not respond, or has not got that far. */
 async function findKubeletStart(
   { signal }: Pick<CastleRun, "signal">,
   clients: NodeClients,
@@ -124,7 +124,7 @@ async function findKubeletStart(
   const kubelet = await getServiceHistory(await clients.trusted(node), "kubelet", settings).catch(
     ignoreFailure,
   );
-  // A node forgets its oldest events: a kubelet whose start is forgotten was started long ago.
+  // A node drops its oldest events, so a kubelet without a start event was started long ago.
   return kubelet === undefined ? undefined : (kubelet.started ?? new Date(0));
 }
 

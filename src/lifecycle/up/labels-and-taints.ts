@@ -34,7 +34,7 @@ interface NodeUpdate {
   readonly patch: object;
 }
 
-/** Sets the labels and taints that a node may not set on itself: Kubernetes takes them only from an administrator. */
+/** Sets the labels and taints that a node may not set on itself: Kubernetes accepts them only from an administrator. */
 export async function applyLabelsAndTaints(
   run: Pick<CastleRun, "castle" | "report" | "signal" | "timeout">,
   kubeconfig: Secret,

@@ -16,7 +16,7 @@ import { planMachineChange } from "../infrastructure/machines.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { type ConfigDifference, compareConfigs, needsReboot } from "./config-diff.ts";
 
-/** What separates a configured node from the spec. `plan` prints it, and `up` applies it. */
+/** The difference between a configured node and the spec. `plan` prints it, and `up` applies it. */
 export interface NodeChange {
   /** The version that the node runs. */
   readonly talos: string;

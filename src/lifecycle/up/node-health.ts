@@ -9,7 +9,7 @@ import type { CastleRun } from "../castle-run.ts";
 import { readMemberStatus } from "../infrastructure/etcd/membership.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 
-/** `services`, `nodeReady` and `staticPods` are conditions of Talos' machine status. */
+/** `services`, `nodeReady` and `staticPods` are conditions of the Talos machine status. */
 const WORKER_CHECKS = ["apid", "services", "boot", "nodeReady"] as const;
 const ALL_CHECKS = [...WORKER_CHECKS, "etcd", "staticPods", "api"] as const;
 export type NodeCheck = (typeof ALL_CHECKS)[number];
@@ -54,7 +54,8 @@ async function findMachineFailures(
     const failures = new Map<NodeCheck, string>(stage === "booting" ? [["boot", "it is booting"]] : []);
     for (const { name, reason } of unmet) {
       failures.set(ALL_CHECKS.find((check) => check === name) ?? "services", reason);
-      // Without the services Talos misses no static pod, and a bootstrap request ends the boot even if etcd never starts.
+      // Until the services run, Talos does not report missing static pods, and a bootstrap request ends the boot even
+      // if etcd never starts.
       if (name === "services") failures.set("staticPods", reason).set("boot", reason);
     }
     return failures;
@@ -98,7 +99,7 @@ export async function waitUntilSettled(
 interface HealthWait {
   /** The checks that a node has to pass; all by default. */
   readonly required?: (node: CastleNode) => readonly NodeCheck[];
-  /** Milliseconds for which they must pass without a break. */
+  /** Milliseconds for which they must pass continuously. */
   readonly stablePeriod: number;
   /** The step that shows the progress. */
   readonly step?: string;

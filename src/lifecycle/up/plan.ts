@@ -35,10 +35,10 @@ import { ignoreFailure } from "../../errors/failure.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { addNewDisks, planDataDisks } from "../infrastructure/data-disks.ts";
 
-/** Milliseconds for which a silent node is queried again before its state counts as unknown. */
+/** Milliseconds for which an unresponsive node is queried again before its state counts as unknown. */
 const SILENCE_TIMEOUT_MS = 6_000;
 
-/** What only `castle upgrade` changes. */
+/** A change that only `castle upgrade` applies. */
 interface VersionChange {
   readonly running: string;
   readonly wanted: string;
@@ -46,7 +46,7 @@ interface VersionChange {
 
 export interface NodePlan {
   readonly name: string;
-  /** `foreign`: it has other secrets, and `up` will refuse it; `unknown`: it does not answer. */
+  /** `foreign`: it has other secrets, and `up` will refuse it; `unknown`: it does not respond. */
   readonly change: "configure" | "reconfigure" | "none" | "foreign" | "unknown";
   /** Paths in the machine configuration. */
   readonly differences: readonly string[];
@@ -59,22 +59,22 @@ export interface NodePlan {
   readonly reason?: string;
   /** Changes of its Node object. */
   readonly labelsAndTaints?: readonly ValueChange[];
-  /** Only where they differ. */
+  /** Only if they differ. */
   readonly talos?: VersionChange;
-  /** Of its kubelet; only where they differ. */
+  /** The kubelet versions; only if they differ. */
   readonly kubernetes?: VersionChange;
 }
 
-/** Only a node that answers tells whether its machine can lose the guest agent's device. */
+/** Whether the guest agent device can be removed is known only for a node that responds. */
 type ExaminedNode = NodePlan & { readonly machine?: ResourceChange | undefined };
 
 export interface CastlePlan {
   readonly machines: PlanSummary;
-  /** Problems of the hypervisor at which `up` would stop. */
+  /** Hypervisor problems that would stop `up`. */
   readonly faults: readonly PreflightFault[];
   /** Empty if the spec no longer lists a node that exists. */
   readonly nodes: readonly NodePlan[];
-  /** What would be installed, as sentences. */
+  /** What would be installed, as text. */
   readonly podNetwork?: readonly string[];
   readonly backupSchedule?: ScheduleChange | undefined;
   /** With gitops. */
@@ -108,7 +108,7 @@ async function planPodNetwork(run: CastleRun, { nodes, faults }: CastlePlan): Pr
 async function planMachines(run: CastleRun): Promise<CastlePlan> {
   const { castle, signal } = run;
   const unlisted = (await findUnlistedMachines(run).catch(ignoreFailure)) ?? [];
-  // Any further comparison could take one node for another.
+  // Any further comparison could mistake one node for another.
   if (unlisted.length > 0) {
     const { message, hint } = explainUnlisted(castle, unlisted);
     const destroys = listResources(unlisted.map(({ name }) => machineAddress(name)));
@@ -118,7 +118,7 @@ async function planMachines(run: CastleRun): Promise<CastlePlan> {
   // A missing token ends the command here. If only this check fails, the plan itself is still useful.
   const client = new ProxmoxClient(run.infrastructure.proxmox);
   const checked = checkHypervisor(run, client).catch(() => []);
-  // What the hypervisor lacks explains why Terraform cannot plan.
+  // A preflight error explains why Terraform cannot plan.
   const planned = createTerraform(run, "plan")
     .plan({ signal })
     .then((plan) => planDataDisks(run, plan))
@@ -164,7 +164,7 @@ async function checkHypervisor(
   }
 }
 
-/** The plan for a castle without infrastructure: everything is created but the data disks that a lab has kept. */
+/** The plan for a cluster without infrastructure: everything is created but the data disks that a lab has kept. */
 export function planNewCastle(castle: Castle, disks: readonly { readonly node: string }[] = []): CastlePlan {
   const addresses = [
     ...listImages(castle).map(({ address }) => address),
@@ -180,7 +180,7 @@ export function planNewCastle(castle: Castle, disks: readonly { readonly node: s
   };
 }
 
-/** Whether `up` would change something, or could not bring the castle to its spec. */
+/** Whether `up` would change something, or could not bring the cluster to its spec. */
 export function hasChanges({
   machines,
   nodes,

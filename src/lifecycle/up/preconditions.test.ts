@@ -24,7 +24,7 @@ test.each([
   [["v1.34.4", "v1.34.4"], "v1.34.4"],
   // An interrupted upgrade.
   [["v1.35.12", "v1.34.4"], "v1.34.4"],
-  // No version is reported: the castle does not exist yet.
+  // No version is reported: the cluster does not exist yet.
   [[], "v1.34.4"],
 ])("beside %j, castle up works with %s", (running, wanted) => {
   expect(findVersionConflict(running, wanted)).toBeUndefined();

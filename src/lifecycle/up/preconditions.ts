@@ -23,7 +23,7 @@ import { assertDiskKeyExists } from "../infrastructure/data-disks.ts";
 
 /**
  * Checks everything that `up` would refuse, while the nodes to be removed still exist.
- * @param nodes the nodes to be removed, and those that `up` will raise
+ * @param nodes the nodes to be removed, and those that `up` will create
  * @throws CastleError lifecycle/upgrade-order, lifecycle/foreign-node, lifecycle/address-changed,
  *   lifecycle/quarantined, infra/host-offline, infra/preflight, infra/image-factory
  */
@@ -42,7 +42,7 @@ export async function assertUpWillSucceed(
 }
 
 /**
- * Checks that the hypervisor can delete these machines, and create those that the castle needs afterwards.
+ * Checks that the hypervisor can delete these machines, and create those that the cluster needs afterward.
  * @throws CastleError infra/host-offline, infra/preflight, infra/image-factory
  */
 export async function assertHypervisorReady(
@@ -82,8 +82,8 @@ export async function assertMachinesReusable(run: CastleRun): Promise<void> {
 }
 
 /**
- * Machines are created only after the castle's secrets were saved. If there are machines but no secrets, the secrets
- * are lost, and new ones would create a second castle that cannot control the first one's nodes.
+ * Machines are created only after the cluster's secrets were saved. If there are machines but no secrets, the secrets
+ * are lost, and new ones would create a second cluster that cannot control the first one's nodes.
  * @throws CastleError lifecycle/secrets-lost
  */
 export async function assertSecretsExist(
@@ -121,9 +121,10 @@ const ANSWER_TIMEOUT_MS = 2_000;
 type ClusterRun = Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">;
 
 /**
- * Checks, before anything is touched, whether castle.yaml names the Kubernetes and the CNI that the castle runs. `up`
- * changes no versions: API servers, kubelets and Talos' own manifests need an order, which `castle upgrade` keeps.
- * @returns whether a control plane answered
+ * Checks, before anything is touched, whether castle.yaml specifies the Kubernetes version and the CNI that the cluster
+ * runs. `up` does not change versions: API servers, kubelets and the Talos manifests must be upgraded in order, which
+ * `castle upgrade` does.
+ * @returns whether a control plane responded
  * @throws CastleError lifecycle/upgrade-order, lifecycle/cni-change
  */
 export async function assertClusterMatches(run: ClusterRun): Promise<boolean> {
@@ -138,7 +139,7 @@ export async function assertClusterMatches(run: ClusterRun): Promise<boolean> {
   return configs.length > 0;
 }
 
-/** The machine configurations of the control planes that answer. */
+/** The machine configurations of the control planes that respond. */
 export async function readRunningConfigs(run: ClusterRun): Promise<readonly string[]> {
   const { castle, signal, store } = run;
   const talosconfig = await store.get("talosconfig");
@@ -152,7 +153,8 @@ export async function readRunningConfigs(run: ClusterRun): Promise<readonly stri
 
 /**
  * Why `up` cannot work with this version; undefined: it can.
- * @param running of all components that report one; an interrupted upgrade leaves several, and the spec's among them
+ * @param running the versions of all components that report one; an interrupted upgrade leaves several, including the
+ *   one in the spec
  */
 export function findVersionConflict(
   running: readonly string[],

@@ -9,7 +9,7 @@ import { isUntainted } from "../../spec/workload-nodes.ts";
 
 const FLANNEL = "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-flannel";
 const PROBE_PERIOD_SECONDS = 2;
-/** As many as Talos makes. */
+/** The Talos default. */
 const REPLICAS = 2;
 const POLL_INTERVAL_MS = 500;
 const TIMEOUT_MS = 120_000;
@@ -34,7 +34,7 @@ const Deployment = z.object({
  * cut there would stop all name resolution. They also start slowly, because the pod network comes after them and their
  * readiness is probed only every ten seconds. Once two nodes have the pod network, a shorter probe period makes
  * Kubernetes roll them out again, on two nodes. Best effort: `castle health` reports the outcome.
- * @param nodesReady ends the wait if the castle's patches have disabled CoreDNS or flannel
+ * @param nodesReady ends the wait if the cluster's patches have disabled CoreDNS or flannel
  */
 export async function spreadNameServers(
   { castle, signal }: Pick<CastleRun, "castle" | "signal">,

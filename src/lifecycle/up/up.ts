@@ -48,14 +48,14 @@ export interface UpResult {
   readonly configured: number;
   readonly api: number;
   readonly ready: number;
-  /** The end: every etcd member votes, and `castle health` is green. */
+  /** The end: every etcd member votes, and `castle health` passes. */
   readonly total: number;
   /** With gitops. */
   readonly platform?: PlatformResult;
 }
 
 /**
- * Raises the castle, or updates a running one to its spec. Every step checks first and does only what is missing, so
+ * Creates the cluster, or updates a running one to its spec. Every step checks first and does only what is missing, so
  * that the next run resumes an interrupted one.
  */
 export function up(run: CastleRun): Promise<UpResult> {
@@ -195,8 +195,8 @@ async function raise(original: CastleRun): Promise<UpResult> {
 }
 
 /**
- * Undefined: the castle has no platform. An error ends the run only when the platform is awaited: meanwhile the machines
- * boot, and the user can fix it.
+ * Undefined: the cluster has no platform. An error ends the run only when the platform is awaited: meanwhile the
+ * machines boot, and the user can fix it.
  * @param configured in a lab the nodes get the processors first; a running Flux gets no commit while nodes restart
  */
 function startPreparation(
@@ -291,7 +291,7 @@ async function bootstrapEarly(
   },
 ): Promise<"bootstrapped" | "already-bootstrapped"> {
   const { found, configured, clients } = parts;
-  // A node that never answers fails `configured`, and with it this wait.
+  // A node that never responds fails `configured`, and with it this wait.
   const fresh = await Promise.race([found.areAllNew, configured.then(() => found.areAllNew)]);
   if (!fresh) await configured;
   const opened = await clients;
@@ -301,7 +301,7 @@ async function bootstrapEarly(
   return detail;
 }
 
-/** Writes the talosconfig for this machine to the castle's home, and the one with the nodes' addresses to the store. */
+/** Writes the talosconfig for this machine to the cluster's home, and the one with the nodes' addresses to the store. */
 async function writeTalosconfig(run: CastleRun, identity: CastleIdentity): Promise<void> {
   const { castle, home, infrastructure } = run;
   const { talosconfig } = identity.configs;

@@ -5,7 +5,7 @@ import { tryPoll } from "../../support/poll.ts";
 import type { CastleRun } from "../castle-run.ts";
 
 /**
- * Ends the work as soon as the console of one of the castle's nodes shows a fatal error. Proxmox keeps no log of a
+ * Aborts the work as soon as the console of one of the cluster's nodes shows a fatal error. Proxmox keeps no log of a
  * console, so only a lab is watched.
  * @throws CastleError machine/crashed
  */
@@ -31,7 +31,7 @@ async function waitForCrash({ castle, signal }: CastleRun, lab: LabControl): Pro
   // A machine that was off at the start gets another try: its error is from an earlier boot.
   let stillOff = castle.nodes.map(({ vmid }) => vmid);
   const check = async () => {
-    // The work reports a daemon that does not answer.
+    // The work reports a daemon that does not respond.
     const answer = await lab.call("crashes", {}).catch(ignoreFailure);
     if (answer === undefined) return;
     const own = answer.machines.filter(({ vmid }) => castle.nodes.some((node) => node.vmid === vmid));

@@ -3,7 +3,7 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { isMovable, podsShape } from "../../kubernetes/node-removal.ts";
 import { readResource } from "../../kubernetes/read-resource.ts";
 
-/** Pods that nothing makes anew once their node was drained. */
+/** Pods that no controller recreates after their node is drained. */
 export async function findBarePods(api: KubernetesApi, signal: AbortSignal): Promise<readonly Finding[]> {
   const path = `/api/v1/pods?fieldSelector=${encodeURIComponent("spec.nodeName!=")}`;
   const { items } = await readResource(api, { path, shape: podsShape, signal });

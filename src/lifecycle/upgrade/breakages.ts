@@ -2,9 +2,8 @@ import { minorOf } from "../../spec/versions.ts";
 import type { Product } from "./releases.ts";
 
 /**
- * What the step to a minor version is known to break, for people to read before they take it. What castle can find in a
- * castle by itself is checked before the upgrade instead.
- * Sources: the release notes and upgrade guides of Talos, and Kubernetes' changelogs.
+ * Known breaking changes of each minor version, shown before the upgrade. Those that castle can detect are preflight
+ * checks instead. Sources: the release notes and upgrade guides of Talos, and the Kubernetes changelogs.
  */
 const knownBreakages: Readonly<Record<Product, ReadonlyMap<number, readonly string[]>>> = {
   talos: new Map([

@@ -17,7 +17,7 @@ export interface RunningNode {
   readonly name: string;
   readonly role: Role;
   readonly talos: string;
-  /** A worker has a kubelet alone. */
+  /** A worker has only a kubelet. */
   readonly components: Readonly<Partial<Record<Component, string>>>;
 }
 
@@ -26,13 +26,13 @@ export interface ComponentUpgrade {
   readonly node: string;
 }
 
-/** Those of a node whose work another control plane takes over at once, so that both may be away together. */
+/** Components that fail over to another control plane immediately, so both can restart together. */
 const LEADER_ELECTED: readonly Component[] = ["kube-controller-manager", "kube-scheduler"];
 
 /**
- * What one step of Kubernetes upgrades, in order: all API servers, then controller manager and scheduler of each control
- * plane, then the kubelets. So nothing is ever newer than an API server that it may talk to. What already runs the version, or a
- * newer minor version after an interruption, is left out.
+ * The components that one Kubernetes step upgrades, in order: all API servers, then controller manager and scheduler of
+ * each control plane, then the kubelets. So nothing is ever newer than an API server that it may talk to. Components
+ * that already run the version, or a newer minor version after an interruption, are skipped.
  * @param nodes control planes first
  */
 export function orderComponents(nodes: readonly RunningNode[], isDue: (version: string) => boolean) {
@@ -53,8 +53,8 @@ export interface NodeUpgrade {
 }
 
 /**
- * The same, with what restarts together on one node: controller manager and scheduler, and the API server too, if they call
- * no other one.
+ * The same order, grouped by what restarts together on a node: controller manager and scheduler, plus the API server if
+ * they use only the local one.
  */
 export function groupByRestart(
   upgrades: readonly ComponentUpgrade[],

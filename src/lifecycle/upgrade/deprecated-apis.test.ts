@@ -43,7 +43,7 @@ it("reads user agents from the traces and the request log of an API server", () 
   expect(findUserAgents(log, api)).toEqual(["lister/v2", "getter/v1"]);
 });
 
-/** API servers with these answers, one for each control plane of the castle, and every path that they were asked for. */
+/** One API server per control plane with these responses, and a record of all requested paths. */
 async function open(answers: readonly ((path: string) => StubResponse | undefined)[]) {
   const planes = controlPlanes(fortress).slice(0, answers.length);
   const asked: string[] = [];

@@ -19,16 +19,16 @@ export interface RemovedApi {
   readonly minor: number;
 }
 
-/** What one API server knows of it. */
+/** The usage that one API server has recorded. */
 interface RequestedApi extends RemovedApi {
   readonly node: CastleNode;
-  /** For people: "helm (blog/web)", "kubectl/v1.34.4". */
+  /** For display: "helm (blog/web)", "kubectl/v1.34.4". */
   readonly users: readonly string[];
 }
 
 /**
- * The versions of APIs that are still in use and end on the way to this minor version. Every API server counts only the
- * requests that it has served itself, so each is queried at its own address.
+ * The API versions that are still in use and are removed in or before this minor version. Every API server counts only
+ * the requests that it has served itself, so each is queried at its own address.
  */
 export async function findRemovedApis(
   run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
@@ -83,7 +83,7 @@ async function queryApiServer(
 }
 
 /**
- * The API servers count requests for deprecated versions since they started, and know when each ends:
+ * The API servers count requests for deprecated versions since they started, and know when each is removed:
  * apiserver_requested_deprecated_apis{group="batch",removed_release="1.25",resource="cronjobs",subresource="",version="v1beta1"} 1
  * @param to the newest minor version that counts
  */
@@ -120,7 +120,7 @@ const objectsShape = z.object({
   ),
 });
 
-/** Who wrote objects in this version, by the objects' own records; clients that only read leave none. */
+/** The clients that wrote objects in this version, according to managedFields. Read-only clients do not appear there. */
 async function listWriters(
   api: KubernetesApi,
   { apiVersion, resource }: RemovedApi,

@@ -18,7 +18,7 @@ export async function listNodesWithoutDevice(
   return castle.nodes.filter((_, index) => waiting[index] === true);
 }
 
-/** Names of the nodes that need the guest agent's device before the installation, and of those that lose it afterwards. */
+/** Names of the nodes that need the guest agent's device before the installation, and of those that lose it afterward. */
 export interface DeviceChanges {
   readonly add: readonly string[];
   readonly remove: readonly string[];

@@ -10,10 +10,10 @@ import { SELF_HEALING_CHECKS } from "../up/health.ts";
 import { listNodesWithoutDevice } from "./guest-agent.ts";
 import { findFailingUserChecks } from "./user-checks.ts";
 
-/** The id under which the checks of castle.yaml stand beside those of `castle health`. */
+/** The ID under which the checks from castle.yaml are listed with those of `castle health`. */
 const USER_CHECKS = "upgrade-checks";
 
-/** The checks of `castle health` without which no node is interrupted. The others are the user's own to weigh. */
+/** The `castle health` checks that must pass before a node is interrupted. The others are left to the user's judgment. */
 const REQUIRED_CHECKS: ReadonlySet<string> = new Set([
   "apid-ready",
   "boot-finished",
@@ -29,8 +29,9 @@ const REQUIRED_CHECKS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * The checks that an upgrade can fail, and that fail now. A broken application excuses neither the sites nor others.
- * @param environment for Git, whose state is part of the castle's health
+ * The failing checks among those that an upgrade can affect. An already broken application does not mask failures of
+ * sites or other applications.
+ * @param environment for Git, whose state is part of the cluster's health
  */
 export async function findFailingChecks(
   run: CastleRun,
@@ -59,7 +60,7 @@ export async function findFailingChecks(
   return [...failing, { id: USER_CHECKS, title: "upgrade.checks", verdict: "findings", findings }];
 }
 
-/** What of these checks forbids to interrupt a node. */
+/** The findings of these checks that prevent interrupting a node. */
 export function findRequiredProblems(failing: readonly CheckResult[]): readonly Finding[] {
   return toFindings(failing.filter(({ id }) => REQUIRED_CHECKS.has(id)));
 }
@@ -72,15 +73,15 @@ function toFindings(checks: readonly CheckResult[]): readonly Finding[] {
   );
 }
 
-/** Milliseconds for what an interrupted upgrade has restarted last. */
+/** Milliseconds to wait for whatever an interrupted upgrade restarted last. */
 const START_TIMEOUT_MS = 60_000;
-/** Each examination reads the whole cluster, which has pods to start. */
+/** Each examination reads the whole cluster while it is busy starting pods. */
 const PACE = { interval: 1_000, maxInterval: 3_000 };
 
 /** Reads the checks that fail now. */
 type ReadFailing = () => Promise<readonly CheckResult[]>;
 
-/** Waits for a castle that is still getting well. @returns the checks that fail all the same */
+/** Waits for a cluster that is still recovering. @returns the checks that still fail */
 export async function settle(
   { signal }: Pick<CastleRun, "signal">,
   readFailing: ReadFailing,
@@ -97,7 +98,7 @@ export async function settle(
 }
 
 /**
- * Waits until everything that was healthy before the upgrade is healthy again, the sites among it.
+ * Waits until everything that was healthy before the upgrade is healthy again, including the sites.
  * @param before ids of the checks that failed already
  * @throws CastleError lifecycle/upgrade-failed
  */

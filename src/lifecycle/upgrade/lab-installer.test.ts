@@ -9,7 +9,7 @@ import { upgradeTalos } from "./upgrade-talos.ts";
 const raised = fakeCastles();
 
 it("touches no machine while a member of etcd is away", async () => {
-  // Of five members, two may be away: only Talos' own rule forbids an upgrade then.
+  // Five members tolerate two failures, so only the Talos rule prevents this upgrade.
   const castle = {
     ...fortress,
     nodes: [1, 2, 3, 4, 5].map((number) => fortressNode("controlplane", number)),

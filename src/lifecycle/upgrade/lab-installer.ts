@@ -9,10 +9,10 @@ import type { Versions } from "../../spec/versions.ts";
 import type { Product } from "./releases.ts";
 import { createNodeInstaller, type TalosInstaller } from "./talos-installer.ts";
 
-/** Makes the lab's parts of these versions, if they are missing, and says where they are. */
+/** Builds the lab's parts for these versions if they are missing, and returns their paths. */
 export type BuildSystem = (versions: Versions) => Promise<OperationRequest<"system">>;
 
-/** What installs Talos on the castle's nodes. */
+/** Creates the Talos installer for the cluster's nodes. */
 export function createInstaller(
   run: Pick<CastleRun, "infrastructure" | "signal" | "timeout">,
   clients: Pick<NodeClients, "trusted">,
@@ -52,7 +52,7 @@ export async function addSystems(
   for (const pair of versions) await lab.call("system", await build(pair));
 }
 
-/** What runs after each step of the plan. */
+/** The versions that run after each step of the plan. */
 export function listVersions(plan: Pick<UpgradePlan, "targets" | "steps">): readonly Versions[] {
   const steps = plan.steps.map(({ step }) => step);
   const running = (product: Product) =>

@@ -71,7 +71,7 @@ describe("the path", () => {
   });
 });
 
-/** A way that was gone for a number of single changes, and was interrupted there. */
+/** An upgrade that was interrupted after a number of individual changes. */
 const interrupted = record({
   talos: constantFrom(9, 10, 11, 12, 13),
   kubernetes: integer({ min: 0, max: 5 }),
@@ -97,7 +97,7 @@ function* singleChanges(nodes: readonly RunningNode[], steps: readonly UpgradeSt
 
 const minorsOf = (versions: readonly string[]) => versions.map(minorOf);
 
-/** Why Kubernetes or Talos would not support these versions beside each other; undefined: they do. */
+/** Why Kubernetes or Talos would not support this combination of versions; undefined: they do. */
 function findFault(nodes: readonly RunningNode[]): string | undefined {
   const running = [...new Set(kubernetesVersions(nodes))];
   const talos = [...new Set(nodes.map((node) => node.talos))];

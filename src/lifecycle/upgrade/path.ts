@@ -18,9 +18,9 @@ export type UpgradeStep =
   | (CommonStep & { readonly product: "kubernetes"; readonly components: readonly ComponentUpgrade[] });
 
 /**
- * The steps from the running versions to the targets, each by one minor version at most. Talos goes first wherever it
- * runs the present Kubernetes, because the newer Kubernetes needs it. An interrupted step is the first one again, for
- * what is left of it.
+ * The steps from the running versions to the targets, each by one minor version at most. Talos goes first whenever it
+ * supports the current Kubernetes version, because the newer Kubernetes needs it. The remainder of an interrupted step
+ * comes first.
  * @param nodes in the order in which they are interrupted, control planes first
  * @throws CastleError lifecycle/upgrade-order
  */
@@ -59,7 +59,7 @@ export function applyStep(nodes: readonly RunningNode[], step: UpgradeStep): rea
   );
 }
 
-/** Every Kubernetes that runs, of all nodes and components. */
+/** All running Kubernetes versions, across nodes and components. */
 export function kubernetesVersions(nodes: readonly RunningNode[]): readonly string[] {
   return nodes.flatMap(({ components }) => Object.values(components));
 }
@@ -106,7 +106,7 @@ function nextKubernetesStep(
   };
 }
 
-/** A step that changes no node: what is left of it is what follows its last node. */
+/** A step that changes no node: only the work after its last node remains. */
 export function createEmptyStep(product: Product, to: string): UpgradeStep {
   const step = { ...describeStep(product, to, []), nodes: [] };
   return product === "talos" ? { ...step, product } : { ...step, product, components: [] };
@@ -121,7 +121,7 @@ interface Goal {
   readonly releases: Releases;
 }
 
-/** The lowest running version tells the step. Undefined: all of them are the target. */
+/** The lowest running version determines the step. Undefined: all of them are at the target. */
 function nextVersion(
   product: Product,
   running: readonly string[],
@@ -138,12 +138,12 @@ function nextVersion(
   });
 }
 
-/** On the way, another patch of the same minor version is good enough; at the end it is not. */
+/** Intermediate steps accept any patch release of the minor version; the final step does not. */
 function isDue(version: string, to: string, target: string): boolean {
   return to === target ? version !== to : minorOf(version) < minorOf(to);
 }
 
-/** Whether every Talos runs every Kubernetes, before the step, during it and afterwards. */
+/** Whether all Talos and Kubernetes versions are compatible before, during and after the step. */
 function isSupported(nodes: readonly RunningNode[], step: UpgradeStep): boolean {
   const talos = nodes.map(({ talos: version }) => version);
   const kubernetes = kubernetesVersions(nodes);

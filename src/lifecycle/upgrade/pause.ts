@@ -9,7 +9,7 @@ type Home = Pick<CastleHome, "folder" | "lock">;
 const pauseFile = ({ folder }: Pick<Home, "folder">) => join(folder, "upgrade-pause");
 
 /**
- * Has the upgrade that runs on this machine stop before it touches the next node or component.
+ * Requests that the upgrade running on this machine stop before it touches the next node or component.
  * @throws CastleError command/usage if none runs
  */
 export async function requestPause(home: Home): Promise<void> {
@@ -28,7 +28,7 @@ export async function forgetPause(home: Home): Promise<void> {
   await rm(pauseFile(home), { force: true });
 }
 
-/** Called while every node works. @throws CastleError command/interrupted */
+/** Called while all nodes are in service. @throws CastleError command/interrupted */
 export async function assertNotPaused(home: Home): Promise<void> {
   const isPaused = await access(pauseFile(home)).then(
     () => true,

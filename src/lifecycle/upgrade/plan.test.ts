@@ -14,7 +14,7 @@ afterEach(() => {
 
 const planes = fortress.nodes.filter(({ role }) => role === "controlplane");
 
-/** The API of a castle whose API servers run this version, and the rest v1.34.4. */
+/** The API of a cluster whose API servers run this version, and the rest v1.34.4. */
 async function openApi(apiServer: string): Promise<StubApi> {
   const stub = await StubApi.open((_method, path) => {
     if (path === "/api/v1/nodes") {

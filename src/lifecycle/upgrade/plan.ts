@@ -28,7 +28,7 @@ export interface PlannedStep {
 }
 
 /**
- * Reads what runs, and changes nothing.
+ * Plans the upgrade from the running versions, without changing anything.
  * @param renderInstallers the image that each node installs a version of Talos from, by node
  * @throws CastleError lifecycle/upgrade-order, lifecycle/not-raised, …
  */
@@ -52,7 +52,7 @@ export async function planUpgrade(
       () => `run castle upgrade --talos ${newest.talos} --kubernetes ${newest.kubernetes}`,
     );
   const path = solvePath(nodes, targets, releases);
-  // A patch that pins another image is reported when it is in the way.
+  // A patch that pins another image is reported when it blocks a step.
   const images = (await renderInstallers(talos).catch(ignoreFailure)) ?? new Map<string, string>();
   const others = await findOtherSchematics({ run, clients: access.clients }, images);
   const steps = addReinstallation(path, nodes, { others, talos }).map(
@@ -79,9 +79,9 @@ export function findOldest(nodes: readonly RunningNode[]): Versions {
 }
 
 /**
- * The steps whose nodes are all done, and whose ends an interruption may have left out: those that castle.yaml does not
- * know of, and the last one of Kubernetes, of which a castle.yaml that named the target from the start tells nothing.
- * They have no nodes.
+ * Steps whose nodes are all upgraded, but whose final work may have been interrupted: those not yet recorded in
+ * castle.yaml, and the last Kubernetes step, because castle.yaml may have specified the target from the start. These
+ * steps have no nodes.
  */
 export function listUnfinishedSteps(
   { castle }: Pick<CastleRun, "castle">,
@@ -102,14 +102,14 @@ function oldestOf(versions: readonly string[]): string {
 
 interface KnownVersions {
   readonly nodes: readonly RunningNode[];
-  /** What castle.yaml says. */
+  /** The versions in castle.yaml. */
   readonly spec: Versions;
   readonly newest: Versions;
 }
 
 /**
- * What to upgrade to: the wanted versions, and the spec's for what is not named. If nothing is named, castle.yaml's
- * versions if they are newer than what runs, because then somebody has edited them; otherwise the newest.
+ * The target versions: the requested ones, with the spec's version for any that is omitted. If none is requested, the
+ * versions in castle.yaml if the user has set them to newer ones than are running; otherwise the latest.
  */
 export function chooseTargets(
   { nodes, spec, newest }: KnownVersions,

@@ -24,7 +24,7 @@ import { hasSplitUpgrade } from "./talos-installer.ts";
 import { requireApi } from "./running-versions.ts";
 import { isSingleNode } from "../../spec/workload-nodes.ts";
 
-/** Free bytes of /var: one version's images, unpacked, beside those that run. */
+/** Required free space in /var: one version's unpacked images, in addition to the current ones. */
 const MIN_FREE_BYTES = 2 * 1024 ** 3;
 const VAR = "/var";
 
@@ -40,7 +40,7 @@ export interface Preflight {
 
 /**
  * Everything that would stop an upgrade halfway, found before anything is touched. Reads only.
- * @throws CastleError if the castle does not answer
+ * @throws CastleError if the cluster does not respond
  */
 export async function findObstacles(
   run: CastleRun,
@@ -60,7 +60,7 @@ export async function findObstacles(
   return [...findRequiredProblems(failing), ...findings.flat()];
 }
 
-/** Each control plane is away for a moment, so etcd has to do without any one of them. */
+/** Each control plane restarts, so etcd must keep quorum without any one of them. */
 async function findQuorumProblems(run: CastleRun, { clients }: Access): Promise<readonly Finding[]> {
   const membership = await readEtcdMembership(run, clients);
   if (membership === undefined) {
@@ -95,7 +95,7 @@ async function findFullDisks(run: CastleRun, { clients }: Access): Promise<reado
   return found.flat();
 }
 
-/** Components do not start with a flag or a feature gate that their new version does not know. */
+/** Components do not start with a flag or a feature gate that their new version does not support. */
 async function findRemovedSettings(
   run: CastleRun,
   { clients }: Access,

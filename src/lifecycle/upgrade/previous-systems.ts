@@ -17,7 +17,7 @@ export interface PreviousSystem {
   readonly bootId: string | undefined;
 }
 
-/** On each node that the last step of Talos has changed. A replaced node has none. */
+/** Set on each node that the last Talos step changed. A replaced node has none. */
 const ANNOTATIONS = {
   before: "castle.dev/talos-before",
   after: "castle.dev/talos-after",

@@ -10,21 +10,22 @@ import type { TalosInstaller } from "./talos-installer.ts";
 export interface RecoveryContext extends RestartContext {
   readonly api: KubernetesApi;
   readonly installer: TalosInstaller;
-  /** Makes the node's machine anew, with this Talos. @throws CastleError lifecycle/quorum before anything is touched */
+  /** Recreates the node's machine with this Talos version. @throws CastleError lifecycle/quorum before anything is touched */
   readonly replaceNode: (node: CastleNode, talos: string) => Promise<unknown>;
 }
 
-/** A node that was to run another Talos, and stays away. */
+/** A node that did not come back after a Talos upgrade. */
 interface LostNode {
   readonly from: string;
   readonly to: string;
-  /** What was seen last. */
+  /** The last observed state. */
   readonly reason: string;
 }
 
 /**
- * Brings a node back that stays away even after a power cycle: with the Talos in its old slot, else with a new machine. In
- * both cases it runs the old version, and the upgrade ends here, because the new one may fail everywhere.
+ * Recovers a node that is unreachable even after a power cycle, by rolling back to its previous boot slot or else
+ * replacing the machine. In both cases it runs the old version, and the upgrade ends here, because the new one may fail
+ * everywhere.
  * @throws CastleError lifecycle/upgrade-failed always; lifecycle/quorum if a control plane must not be replaced
  */
 export async function recoverNode(

@@ -5,7 +5,7 @@ import { kubernetesReleases } from "../../versions.ts";
 
 export type Product = keyof Versions;
 
-/** The release of each minor version that an upgrade installs on its way, by minor version. */
+/** The release of each minor version that an upgrade installs as an intermediate step. */
 export type Releases = Readonly<Record<Product, ReadonlyMap<number, string>>>;
 
 /** Talos 1.12 and newer, and Kubernetes 1.35 and newer, are those that the lab's parts can be built from. */

@@ -1,4 +1,4 @@
-/** What a minor version of Kubernetes no longer has, and refuses to start with where it is a flag or a feature gate. */
+/** The settings that a Kubernetes minor version removes. Components do not start with a removed flag or feature gate. */
 export interface Removals {
   readonly featureGates: readonly string[];
   readonly kubeletFlags: readonly string[];
@@ -7,7 +7,7 @@ export interface Removals {
 
 const NONE: Removals = { featureGates: [], kubeletFlags: [], apiServerFlags: [] };
 
-/** By minor version. Source: Kubernetes' changelogs, by the checks of `talosctl upgrade-k8s` (go-kubernetes v0.2.41). */
+/** By minor version. Source: the Kubernetes changelogs, via the checks of `talosctl upgrade-k8s` (go-kubernetes v0.2.41). */
 const removals: ReadonlyMap<number, Partial<Removals>> = new Map([
   [
     33,
@@ -87,8 +87,8 @@ const removals: ReadonlyMap<number, Partial<Removals>> = new Map([
 ]);
 
 /**
- * The flags and feature gates of a component's command line that a minor version no longer knows, as a user would write
- * them in a patch.
+ * The flags and feature gates of a component's command line that a minor version no longer supports, as a user would
+ * write them in a patch.
  */
 export function findRemovedArguments(component: string, args: readonly string[], minor: number): string[] {
   const { featureGates, kubeletFlags, apiServerFlags } = { ...NONE, ...removals.get(minor) };

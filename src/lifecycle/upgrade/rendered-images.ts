@@ -19,7 +19,7 @@ export type NodeImages = ReadonlyMap<string, ComponentImages>;
 
 /**
  * The images that `castle up` would configure for this version, so that an upgraded castle has the configuration of a
- * new one, and the user's patches keep their say, for example on the registry.
+ * new one, and the user's patches still apply, for example to the registry.
  * @throws CastleError lifecycle/upgrade-blocked if a patch pins another version
  */
 export async function renderImages(run: CastleRun, kubernetes: string): Promise<NodeImages> {
@@ -66,7 +66,7 @@ export async function renderInstallers(run: CastleRun, talos: string): Promise<R
   );
 }
 
-/** The configurations of these versions, for their images alone. A preview needs them too, so nothing is saved. */
+/** The configurations of these versions, used only for their images. A preview needs them too, so nothing is saved. */
 async function renderVersions(run: CastleRun, versions: Partial<Versions>): Promise<CastleConfigs> {
   const { castle, infrastructure, home, programs, signal, store } = runWithVersions(run, versions);
   const [bundle, diskKey] = await Promise.all([store.get("talos-secrets"), store.get("disk-key")]);

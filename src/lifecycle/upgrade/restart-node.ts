@@ -21,17 +21,20 @@ export interface RestartContext {
 }
 
 interface SystemChange {
-  /** The Talos that has to run afterwards; undefined: any. */
+  /** The Talos that has to run afterward; undefined: any. */
   readonly to: string | undefined;
-  /** Called after the node was drained, which takes its time. @throws CastleError if the node must stay after all */
+  /**
+   * Called after the node was drained, which can take a while.
+   * @throws CastleError if the node can no longer be restarted safely
+   */
   readonly assertAllowed: () => Promise<void>;
   /** Begins the restart. */
   readonly begin: (api: KubernetesApi, bootId: string) => Promise<void>;
 }
 
 /**
- * Drains a node, restarts it with another Talos, and lets pods onto it again. They return to a node that failed too.
- * @throws CastleError lifecycle/upgrade-failed; `isSilentNode` tells one that stays away
+ * Drains a node, restarts it with another Talos version, and uncordons it, even after a failure.
+ * @throws CastleError lifecycle/upgrade-failed; `isSilentNode` detects a node that did not come back
  */
 export async function restartNode(
   context: RestartContext,
@@ -53,7 +56,7 @@ export async function restartNode(
   }
 }
 
-/** A node that hangs on its way down or up gets one more start: Talos then boots the new system, or the old one. */
+/** A node that hangs during shutdown or boot is power-cycled once: Talos then boots the new system, or the old one. */
 async function waitForRestart(
   context: RestartContext,
   node: CastleNode,
@@ -70,7 +73,7 @@ async function waitForRestart(
   }
 }
 
-/** Without a shutdown in order: the guest has not ended by itself. */
+/** Skips the graceful shutdown, because the guest is hung. */
 export async function powerCycle(power: PowerControl, node: CastleNode): Promise<void> {
   await power.off(node, { askGuest: () => Promise.resolve(), timeout: 0 });
   await power.on(node);
@@ -84,11 +87,11 @@ export function isSilentNode(error: unknown): error is CastleError {
 interface AwaitedSystem {
   /** The id of the boot that has to end; undefined: any will do. */
   readonly before: string | undefined;
-  /** Undefined: whatever runs. */
+  /** Undefined: any version. */
   readonly to: string | undefined;
 }
 
-/** Done is a node that has booted anew, with the wanted version, and has nothing left to wait for. */
+/** Waits until the node has rebooted into the wanted version and has no unmet conditions. */
 export async function waitForSystem(
   { run, clients }: Pick<RestartContext, "run" | "clients">,
   node: CastleNode,

@@ -16,8 +16,9 @@ import { withSilencedAlerts } from "./silence-alerts.ts";
 type Access = ClusterAccess & { readonly api: KubernetesApi };
 
 /**
- * Completes the restarts of an interrupted run, and uncordons its nodes. Afterwards every node runs the system in its
- * default boot slot. Installation and rollback depend on that: both flip from the default slot, not from the one that runs.
+ * Completes the restarts of an interrupted run, and uncordons its nodes. Afterward every node runs the system in its
+ * default boot slot. Installation and rollback depend on that: both flip from the default slot, not from the one that
+ * runs.
  */
 export async function resumeNodes(run: CastleRun, access: Access): Promise<void> {
   const { castle, report, signal } = run;

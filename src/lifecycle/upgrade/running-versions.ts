@@ -32,7 +32,7 @@ const podsShape = z.object({
 const selector = encodeURIComponent(`k8s-app in (${CONTROL_PLANE_COMPONENTS.join(",")})`);
 
 /**
- * The versions that every node of the castle runs, in the order in which nodes are interrupted: control planes first,
+ * The versions that every node of the cluster runs, in the order in which nodes are interrupted: control planes first,
  * and the holder of the VIP last among them.
  * @throws CastleError lifecycle/not-raised, talos/…, kubernetes/…
  */

@@ -39,7 +39,8 @@ async function findChange(
 }
 
 /**
- * Names of the nodes whose system has other extensions than castle.yaml: Talos changes them at an installation only.
+ * Names of the nodes whose system has different extensions from castle.yaml: Talos changes them only during an
+ * installation.
  * @param images that each node would install, by node
  */
 export async function findOtherSchematics(

@@ -8,7 +8,7 @@ import type { CastleRun } from "../castle-run.ts";
 import type { TalosManifests } from "../infrastructure/talos-manifests.ts";
 import { ignoreUnknownKind } from "../up/pod-network/plan.ts";
 
-/** Field managers that install from a source of their own. Labels do not tell: a rendered chart has Helm's. */
+/** Field managers that install from their own source. Labels are not reliable: a rendered chart has Helm's. */
 const INSTALLERS = /^(?:kustomize-controller|helm|flux|argocd|terraform|cilium$)/i;
 const RUNS_ONCE: ReadonlySet<string> = new Set(["Job", "Pod"]);
 

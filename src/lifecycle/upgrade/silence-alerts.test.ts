@@ -21,12 +21,12 @@ const silence = z.object({
   comment: z.string(),
 });
 
-/** The part of Alertmanager's API v2 that silences, as v0.31 behaves. */
+/** The silences endpoints of the Alertmanager v2 API, as in v0.31. */
 class Alertmanager {
   readonly silences = new Map<string, z.infer<typeof silence>>();
   readonly reports: StepEvent[] = [];
   posts = 0;
-  /** Answers instead of it. */
+  /** Overrides its response. */
   refusal: ReturnType<typeof refusal> | undefined;
 
   async open(): Promise<AlertContext> {
@@ -62,7 +62,7 @@ class Alertmanager {
     return { run, api: stub.api, renewalInterval: 1 };
   }
 
-  /** What it silences now, with the end of each lease. */
+  /** The active silences and when each expires. */
   active(): readonly string[] {
     return [...this.silences.values()].flatMap(({ matchers: [first], endsAt }) =>
       new Date(endsAt) > NOW ? [`${first?.name}=${first?.value} until ${endsAt}`] : [],

@@ -10,9 +10,9 @@ import { isMonitored } from "../../spec/monitoring.ts";
 import { tryPoll } from "../../support/poll.ts";
 import type { CastleRun } from "../castle-run.ts";
 
-/** Milliseconds after which a silence that is not renewed ends by itself. */
+/** Milliseconds after which a silence that is not renewed expires. */
 const LEASE_MS = 180_000;
-/** Milliseconds. Alertmanager forgets all silences when its own pod moves away from the node. */
+/** Milliseconds. Alertmanager loses all silences when its own pod moves away from the node. */
 const RENEWAL_INTERVAL_MS = 15_000;
 
 const CREATOR = "castle upgrade";
@@ -27,7 +27,7 @@ export interface AlertContext {
 
 /**
  * Silences the alerts that the work on a node causes, for as long as it lasts, in castle's own Alertmanager. After a
- * failure they sound at once; if castle is killed, within minutes. The work itself never fails because of it.
+ * failure they fire immediately; if castle is killed, within minutes. The work itself never fails because of it.
  */
 export async function withSilencedAlerts<T>(
   context: AlertContext,
@@ -46,7 +46,7 @@ export async function withSilencedAlerts<T>(
   } finally {
     ended.abort();
     await silenced;
-    // After a success they lapse by themselves: Prometheus takes a moment to see that the node is back.
+    // After a success the silences are left to expire, because Prometheus takes a moment to see that the node is back.
     if (!isDone) await endSilences(context, node).catch(() => undefined);
   }
 }
@@ -83,7 +83,7 @@ interface Matcher {
   readonly value: string;
 }
 
-/** With five control planes etcd can lose one more while one restarts, so that its alert means another fault. */
+/** With five control planes etcd tolerates another failure during a restart, so its alert indicates a separate problem. */
 const MAX_PLANES_AT_RISK = 4;
 
 function listMatchers(castle: Castle, { name, role }: CastleNode): readonly Matcher[] {
@@ -100,7 +100,7 @@ interface AlertmanagerCalls {
   readonly signal: AbortSignal;
 }
 
-/** A silence is prolonged in place if its matcher and its start stay the same. */
+/** A silence is extended in place if its matcher and its start stay the same. */
 async function renewSilence(
   { api, now, signal }: AlertmanagerCalls,
   node: CastleNode,
@@ -141,7 +141,7 @@ const silencesShape = z.array(
   }),
 );
 
-/** Castle's own silence, also one of an interrupted upgrade. */
+/** Finds castle's own silence, including one from an interrupted upgrade. */
 async function findSilence(api: KubernetesApi, { name, value }: Matcher, signal: AbortSignal) {
   const body = await callAlertmanager(api, { path: "/silences", signal });
   return silencesShape.safeParse(body).data?.find(({ createdBy, matchers: [first], status: { state } }) => {

@@ -24,12 +24,12 @@ import { turnStorageOff } from "../../spec/edit/spec-edit.ts";
 const noteShape = z.object({
   /** The worker's name. */
   name: z.string(),
-  /** castle.yaml without it and with it, in the versions of that time. */
+  /** castle.yaml before and after the worker was added, with the versions at that time. */
   before: z.string(),
   after: z.string(),
 });
 
-/** The worker that an upgrade has added, kept in the castle's home until it is gone. */
+/** The worker that an upgrade has added, kept in the cluster's home until it is gone. */
 export type SpareWorker = z.infer<typeof noteShape>;
 
 const noteFile = ({ folder }: Pick<CastleHome, "folder">) => join(folder, "upgrade-spare.json");
@@ -40,13 +40,13 @@ export async function readSpare(home: Pick<CastleHome, "folder">): Promise<Spare
   return noteShape.safeParse(parseJson(text)).data;
 }
 
-/** For a user's edit that removes the spare: a later node with its name is not the upgrade's to delete. */
+/** Called when the user removes the spare, so that an upgrade does not delete a later node with the same name. */
 export async function forgetRemovedSpare({ home }: CastleRun, { castle }: SpecEdit): Promise<void> {
   const spare = await readSpare(home);
   if (castle.nodes.every(({ name }) => name !== spare?.name)) await rm(noteFile(home), { force: true });
 }
 
-/** castle.yaml and the castle that it describes, with the oldest versions that run. */
+/** castle.yaml and the cluster that it describes, with the oldest versions that run. */
 export interface SpareContext {
   readonly run: CastleRun;
   readonly source: SpecSource;
@@ -58,7 +58,7 @@ export interface SpareContext {
 /** What castle.yaml describes after the change. */
 type ChangedCastle = Pick<SpareContext, "run" | "source">;
 
-/** The first pool that takes ordinary pods and needs no device of a host, which only one machine can have. */
+/** The first pool that accepts regular pods and needs no host device, which only one machine can have. */
 function chooseSparePool({ castle }: CastleRun): string {
   const model = listWorkloadNodes(castle).find(
     ({ role, pci, usb }) => role === "worker" && pci.length + usb.length === 0,
@@ -66,7 +66,7 @@ function chooseSparePool({ castle }: CastleRun): string {
   return model?.pool ?? "workers";
 }
 
-/** Whether there will be a spare worker that takes pods without tolerations. */
+/** Whether there will be a spare worker that accepts pods without tolerations. */
 export function makesRoom(
   run: CastleRun,
   { surge = false, surgePool }: { readonly surge?: boolean; readonly surgePool?: string | undefined },
@@ -96,8 +96,8 @@ export async function planSpare(
 }
 
 /**
- * Adds a worker that takes the pods of drained nodes, if there is none yet. castle.yaml names it meanwhile, so that every
- * command knows it.
+ * Adds a worker for the pods of drained nodes, if there is none yet. It is temporarily listed in castle.yaml, so that
+ * every command sees it.
  */
 export async function addSpare(
   context: SpareContext,
@@ -119,7 +119,7 @@ export async function addSpare(
   });
 }
 
-/** Takes it away again, if there is one, and leaves castle.yaml as its author wrote it but for the versions. */
+/** Removes the spare worker, if any, and restores the original castle.yaml except for the versions. */
 export async function removeSpare(context: SpareContext): Promise<ChangedCastle> {
   const { run, source } = context;
   const spare = await readSpare(run.home);
@@ -147,7 +147,7 @@ export async function removeSpare(context: SpareContext): Promise<ChangedCastle>
   return changed;
 }
 
-/** After a failure: the next upgrade takes it away, but there may be none. */
+/** Warns after a failure: the next upgrade removes the spare, but there may not be a next upgrade. */
 export async function warnOfSpare(run: CastleRun): Promise<void> {
   const spare = await readSpare(run.home);
   const pool = spare && findPool(run, spare);
@@ -159,7 +159,7 @@ export async function warnOfSpare(run: CastleRun): Promise<void> {
   });
 }
 
-/** In the versions that run: castle.yaml may name others already, in which no node could join. */
+/** Uses the running versions: castle.yaml may already specify newer ones, with which no node could join. */
 async function applyEdit(
   { run, source, running, scale }: SpareContext,
   edit: SpecEdit,
@@ -168,7 +168,7 @@ async function applyEdit(
   return { run: runForCastle(run, edit), source: { ...source, text: edit.text } };
 }
 
-/** Undefined: somebody has edited castle.yaml since. */
+/** Undefined: the user has edited castle.yaml since. */
 function restoreSpec({ run, source }: SpareContext, { before, after }: SpareWorker): SpecEdit | undefined {
   const { talos, kubernetes } = run.castle;
   const versions = { talos: talos.version, kubernetes: kubernetes.version };
@@ -180,12 +180,13 @@ function restoreSpec({ run, source }: SpareContext, { before, after }: SpareWork
   };
 }
 
-/** Milliseconds for a spare worker to answer before it counts as half added. */
+/** Milliseconds for a spare worker to respond before it counts as partially added. */
 const ANSWER_TIMEOUT_MS = 6_000;
 
 /**
- * Takes away a spare worker that an interruption has left half added or half removed: no upgrade can work with it.
- * @param readRunning the oldest versions that the nodes of a castle run
+ * Removes a spare worker that an interruption has left partially added or partially removed: no upgrade can work with
+ * it.
+ * @param readRunning the oldest versions that the nodes of a cluster run
  */
 export async function settleSpare(
   { run, source, scale }: Omit<SpareContext, "running">,

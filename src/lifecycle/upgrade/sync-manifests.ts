@@ -12,8 +12,8 @@ import { selectManifests } from "./select-manifests.ts";
 import type { UpgradeContext } from "./upgrade-kubernetes.ts";
 
 /**
- * Brings what Talos has installed in the cluster (kube-proxy, CoreDNS, flannel) to the versions of its present
- * manifests: Talos itself creates these objects only where they are absent. Fields that the manifests do not name stay.
+ * Updates the objects that Talos installed (kube-proxy, CoreDNS, flannel) to its current manifests, because Talos
+ * itself only creates missing ones. Fields that the manifests do not set are preserved.
  * @throws CastleError kubernetes/…, lifecycle/timed-out, lifecycle/upgrade-blocked
  */
 export async function syncManifests(context: UpgradeContext): Promise<{ detail: string }> {
@@ -26,7 +26,7 @@ export async function syncManifests(context: UpgradeContext): Promise<{ detail: 
   return { detail: workloads.map(({ metadata }) => metadata.name).join(", ") };
 }
 
-/** Talos' own daemon sets. Those of a user's manifests may be for some nodes only, or need a secret to be pulled. */
+/** The Talos daemon sets. Those of a user's manifests may be for some nodes only, or need a secret to be pulled. */
 const networkShape = z.object({
   kind: z.literal("DaemonSet"),
   metadata: z.object({ name: z.enum(["kube-flannel", "kube-proxy"]) }),
@@ -36,8 +36,8 @@ const networkShape = z.object({
 });
 
 /**
- * A daemon set ends a node's pod before the next one pulls its image, so a node would be without it for as long as the
- * pull takes or fails. Which flannel a Talos wants is known only once it runs.
+ * A DaemonSet stops a node's pod before the next one pulls its image, so a node would be without it for as long as the
+ * pull takes or fails. The flannel version of a Talos release is known only once that release runs.
  */
 async function pullNetworkImages(
   { run: { castle, signal }, clients }: UpgradeContext,
@@ -67,7 +67,7 @@ const workloadShape = z.object({
   }),
 });
 
-/** A rollout is over when every pod is of the newest template, and available. */
+/** A rollout is complete when every pod is updated and available. */
 export function isRolledOut({ metadata, spec, status }: z.infer<typeof workloadShape>): boolean {
   const wanted = status.desiredNumberScheduled ?? spec.replicas ?? 1;
   const updated = status.updatedNumberScheduled ?? status.updatedReplicas ?? 0;

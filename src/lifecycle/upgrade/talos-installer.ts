@@ -14,22 +14,25 @@ import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 
 /**
- * How a node gets another Talos. The nodes of a rack install it themselves. Those of a lab are containers, which Talos
- * does not upgrade: there, the hypervisor swaps the root file system (`lab-installer.ts`).
+ * Installs a Talos version on a node. The nodes of a rack install it themselves. Those of a lab are containers, which
+ * Talos does not upgrade: there, the hypervisor swaps the root file system (`lab-installer.ts`).
  */
 export interface TalosInstaller {
-  /** Downloads the system while the node still works. @returns it under the image's name on the node */
+  /**
+   * Downloads the system while the node is still in service.
+   * @returns the system, with the name that its image has on the node
+   */
   pull(node: CastleNode, system: InstalledSystem): Promise<InstalledSystem>;
-  /** Puts the system beside the running one, if that is possible without a restart. At most once in each boot. */
+  /** Installs the system alongside the running one, if that is possible without a restart. At most once in each boot. */
   install(node: CastleNode, system: InstalledSystem): Promise<void>;
-  /** Begins to restart the drained node with it. */
+  /** Starts restarting the drained node with it. */
   restart(node: CastleNode, system: InstalledSystem): Promise<void>;
   /** Waits for an installation that an earlier run has started. @param from the version that runs */
   waitUntilIdle(node: CastleNode, from: string): Promise<void>;
-  /** Begins to restart the node with the system in its default slot. */
+  /** Starts restarting the node with the system in its default slot. */
   reboot(node: CastleNode): Promise<void>;
   /**
-   * Begins to restart the node with the system that it ran before the last upgrade.
+   * Starts restarting the node with the system that it ran before the last upgrade.
    * @throws CastleError lifecycle/upgrade-order if there is none, talos/unreachable
    */
   rollBack(node: CastleNode): Promise<void>;
@@ -41,19 +44,19 @@ export interface InstalledSystem {
   readonly image: string;
 }
 
-/** The first minor version with calls of its own for each part of an upgrade. */
+/** The first minor version with separate API calls for each part of an upgrade. */
 const SPLIT_UPGRADE_MINOR = 13;
 
 export function hasSplitUpgrade(from: string): boolean {
   return minorOf(from) >= SPLIT_UPGRADE_MINOR;
 }
 
-/** A restarting node may be gone before it answers. Its next boot shows what became of the request. */
+/** A restarting node may be gone before it responds. Its next boot shows whether the request succeeded. */
 export function ignoreLostAnswer(error: unknown): void {
   if (!(error instanceof CastleError) || error.code !== "talos/unreachable") throw error;
 }
 
-/** What runs decides which calls are right, not what it is upgraded to. */
+/** The running version, not the target, determines which API calls to use. */
 export function createNodeInstaller(
   { signal, timeout }: Pick<CastleRun, "signal" | "timeout">,
   clients: Pick<NodeClients, "trusted">,

@@ -1,6 +1,6 @@
 import { minorOf } from "../../spec/versions.ts";
 
-/** What a node looks at before it accepts another Talos. */
+/** The state that a node checks before it accepts an upgrade. */
 export interface TalosUpgradeRequest {
   readonly from: string;
   readonly to: string;
@@ -8,12 +8,12 @@ export interface TalosUpgradeRequest {
   readonly members: readonly { readonly started: boolean; readonly healthy: boolean }[] | undefined;
 }
 
-/** Talos' installer accepts up to two minor versions at once, forth and back; only one is tested upstream. */
+/** The Talos installer accepts up to two minor versions in either direction; only one is tested upstream. */
 const MAX_MINORS = 1;
 
 /**
- * Why a node would refuse this upgrade, by the rules of Talos 1.12 and older; undefined: it would not. Newer ones no
- * longer look at etcd, so castle does. A hypervisor that stands in for the installer has to refuse the same.
+ * Why a node would reject this upgrade, by the rules of Talos 1.12 and older; undefined: it would not. Newer ones no
+ * longer check etcd, so castle does. A hypervisor that simulates the installer must apply the same rules.
  */
 export function explainTalosRefusal({ from, to, members }: TalosUpgradeRequest): string | undefined {
   const minors = minorOf(to) - minorOf(from);

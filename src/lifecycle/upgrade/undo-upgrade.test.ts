@@ -10,7 +10,7 @@ const NODE = "fortress-cp-1";
 const [OLD, NEW] = ["v1.13.9", "v1.14.1"];
 const AGENT = ["siderolabs/qemu-guest-agent"];
 
-/** One node of a Talos that installs and restarts in separate calls. @param extensions of castle.yaml */
+/** One node with a Talos version that installs and restarts in separate calls. @param extensions of castle.yaml */
 async function open(running: string[] = [], extensions: string[] = []) {
   const { nodes, start, tools: usual } = await openCastle(0);
   nodes.talos.set(NODE, OLD);

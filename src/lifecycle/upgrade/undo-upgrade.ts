@@ -24,10 +24,10 @@ import type { UpgradeTools } from "./upgrade.ts";
 import { recordInstallers, type TalosContext } from "./upgrade-talos.ts";
 import { runWithVersions, writeVersions } from "./versions-edit.ts";
 
-/** A node that goes back to the Talos in its other slot. */
+/** A node that is rolled back to the Talos version in its other boot slot. */
 export interface UndoneNode {
   readonly name: string;
-  /** What runs now; the same as `to` if an interrupted run has taken it back, or Talos itself. */
+  /** The running version; equal to `to` if an interrupted run or Talos itself has already rolled it back. */
   readonly from: string;
   readonly to: string;
   /** It gets its earlier extensions back, and so restarts even if the version stays. */
@@ -35,8 +35,8 @@ export interface UndoneNode {
 }
 
 /**
- * The nodes that the last step of Talos has changed, in the order in which they go back. Changes nothing.
- * @throws CastleError lifecycle/upgrade-order if there is nothing to go back to
+ * The nodes that the last Talos step changed, in rollback order. Changes nothing.
+ * @throws CastleError lifecycle/upgrade-order if there is nothing to roll back to
  */
 export async function planUndo(
   run: Pick<CastleRun, "castle" | "signal">,
@@ -89,8 +89,8 @@ export interface UndoOptions {
 }
 
 /**
- * Takes the nodes that the last step of Talos has changed back to the Talos before, one after the other. A castle that is
- * not well may go back: only what is healthy now has to stay so. The same command goes on after an interruption.
+ * Rolls back the nodes that the last Talos step changed, one at a time. An unhealthy cluster can be rolled back: only
+ * the checks that pass now must keep passing. Running the command again resumes after an interruption.
  * @throws CastleError lifecycle/upgrade-order before anything is touched; lifecycle/quorum, lifecycle/upgrade-failed
  */
 export async function undoUpgrade(

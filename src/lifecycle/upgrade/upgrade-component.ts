@@ -28,7 +28,7 @@ export interface KubernetesContext {
 const POLL_INTERVAL_MS = 500;
 
 /**
- * Gives components of one node their new images, all at once, and waits until they run and are ready. What was done before
+ * Gives components of one node their new images, all at once, and waits until they run and are ready. Work done before
  * an interruption is not repeated, only waited for.
  * @throws CastleError lifecycle/timed-out, lifecycle/upgrade-failed
  */
@@ -48,7 +48,7 @@ export async function upgradeComponents(
   );
 }
 
-/** Changes nothing where the configuration names these images already. No reboot is needed for any of them. */
+/** Does nothing if the configuration already has these images. None of them requires a reboot. */
 export async function configureImages(
   { run: { signal }, clients }: Pick<KubernetesContext, "run" | "clients">,
   node: CastleNode,
@@ -114,7 +114,7 @@ const podShape = z.object({
 
 /** Talos writes the version of the configuration that a static pod was made from into this annotation. */
 const CONFIG_VERSION = "talos.dev/config-version";
-/** After that many restarts, a container that waits for the next one does not start by itself any more. */
+/** After this many restarts, a container in backoff is not expected to recover. */
 const HOPELESS_RESTARTS = 3;
 
 interface StaticPodUpgrade {
@@ -163,11 +163,11 @@ function assessPod({ conditions = [], containerStatuses = [] }: z.infer<typeof p
 interface Wait {
   readonly node: CastleNode;
   readonly what: Component;
-  /** What was seen last. */
+  /** The last observed state. */
   readonly describe: () => string;
 }
 
-/** An API server that restarts takes its connections with it, so a failed call only delays the wait. */
+/** An API server that restarts drops its connections, so a failed call only delays the wait. */
 async function waitUntilUpgraded(
   { run: { signal, timeout } }: KubernetesContext,
   { node, what, describe }: Wait,

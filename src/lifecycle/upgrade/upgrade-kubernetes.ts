@@ -55,7 +55,7 @@ async function pullOnNode(
   // Workers run kube-proxy, too, but only the control planes' configuration names it.
   const proxy = [...images.values()].find((named) => "kube-proxy" in named)?.["kube-proxy"];
   const wanted = { ...(proxy === undefined ? {} : { "kube-proxy": proxy }), ...images.get(node.name) };
-  // One after the other: a node's line is no faster for two.
+  // Sequentially, because parallel pulls would share the node's bandwidth.
   for (const [name, image] of Object.entries(wanted)) {
     if (name === "kube-proxy" && !castle.network.kubeProxy) continue;
     await pullAhead(client, image, { namespace: name === "kubelet" ? "SYSTEM" : "CRI", signal });
@@ -94,7 +94,7 @@ export async function upgradeKubernetes(context: UpgradeContext, step: Kubernete
     kubelets.abort();
     await restarts;
   }
-  // The control planes' configuration decides which kube-proxy Talos' own manifests name.
+  // The control plane configuration determines the kube-proxy image in the Talos manifests.
   for (const node of controlPlanes(castle)) {
     const image = images.get(node.name)?.["kube-proxy"];
     if (image !== undefined) await configureImages(context, node, { "kube-proxy": image });
@@ -102,8 +102,8 @@ export async function upgradeKubernetes(context: UpgradeContext, step: Kubernete
 }
 
 /**
- * Whether every control plane's controllers call its own API server alone. Then all three can restart together: none of
- * them meets an older API server.
+ * Whether every control plane's controllers use only the local API server. Then all three can restart together: none of
+ * them talks to an older API server.
  */
 async function areControllersLocal({
   run,

@@ -126,7 +126,7 @@ test("a node that hangs on its way down is started again by the hypervisor", asy
   expect(nodes.talos.get("fortress-cp-2")).toBe("v1.13.9");
 });
 
-/** A control plane that stays away after it was told to upgrade, and after its power was cut. */
+/** A control plane that remains unreachable after an upgrade and a power cycle. */
 async function openLost() {
   const { nodes, context } = await open("v1.12.6");
   nodes.hanging.add("fortress-cp-2");

@@ -27,13 +27,13 @@ export interface TalosContext extends RecoveryContext {
   readonly renderInstallers: (talos: string) => Promise<ReadonlyMap<string, string>>;
   /** Adds or removes the guest agent's device. @param force adds it for a system that is about to boot */
   readonly syncGuestAgent: (node: CastleNode, force?: boolean) => Promise<void>;
-  /** Waits until the castle is as healthy as before the upgrade. */
+  /** Waits until the cluster is as healthy as before the upgrade. */
   readonly assertHealthy: () => Promise<unknown>;
 }
 
 type TalosStep = Extract<UpgradeStep, { product: "talos" }>;
 
-/** Pulls the installer of each step on its first node: one pull tells whether there is such an image. A lab has none. */
+/** Pulls the installer of each step on its first node: one pull shows whether the image exists. A lab has none. */
 export async function pullInstallers(
   { run, clients, renderInstallers }: Pick<TalosContext, "run" | "clients" | "renderInstallers">,
   steps: readonly UpgradeStep[],
@@ -124,7 +124,7 @@ interface VersionStep {
   readonly to: string;
 }
 
-/** Since Talos 1.13 a node no longer looks at etcd before it goes: this is the only check. */
+/** Since Talos 1.13 a node no longer checks etcd before it restarts, so this is the only check. */
 async function assertUpgradable(
   { run, clients }: TalosContext,
   node: CastleNode,
@@ -148,8 +148,8 @@ async function assertUpgradable(
 }
 
 /**
- * Has every node's configuration name the image of this Talos, once all of them run it: Talos reads it at an installation
- * only, and `castle up` would change it otherwise.
+ * Sets the installer image in every node's configuration once all nodes run this version. Talos reads it only during an
+ * installation, and `castle up` would otherwise change it.
  */
 export async function recordInstallers(
   { run, clients, renderInstallers }: Pick<TalosContext, "run" | "clients" | "renderInstallers">,

@@ -11,7 +11,7 @@ import { runWithVersions } from "./versions-edit.ts";
 const openCastle = upgradableCastles();
 const SPEC = rackSpec(0);
 
-/** A castle of one control plane. */
+/** A cluster of one control plane. */
 async function open() {
   const opened = await openCastle(0);
   return { ...opened, ...(await opened.start()) };

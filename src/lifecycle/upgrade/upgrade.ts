@@ -50,26 +50,26 @@ export interface UpgradeOptions {
 }
 
 export interface BackupTools {
-  /** Takes a backup, in the versions of the run's castle. Called before anything is changed. */
+  /** Takes a backup with the versions of `run.castle`. Called before anything is changed. */
   readonly take: (run: CastleRun) => Promise<{ detail: string }>;
-  /** Why that backup is not proved; undefined: it is. */
+  /** Why that backup is not verified; undefined: it is. */
   readonly explainUnproved: (run: Pick<CastleRun, "castle">) => Promise<string | undefined>;
   /** Restores that backup elsewhere and compares it. @throws CastleError lifecycle/upgrade-blocked if it differs */
   readonly prove: (run: CastleRun) => Promise<{ detail: string }>;
 }
 
-/** What an upgrade needs besides the castle itself. */
+/** What an upgrade needs besides the cluster itself. */
 export interface UpgradeTools {
-  /** Undefined: the castle is thrown away afterwards, and needs none. */
+  /** Undefined: the cluster is deleted afterward, and needs none. */
   readonly backups: BackupTools | undefined;
   readonly findFailingChecks: (run: CastleRun, clients: NodeClients) => Promise<readonly CheckResult[]>;
   readonly renderImages: (run: CastleRun, kubernetes: string) => Promise<NodeImages>;
   readonly renderInstallers: (run: CastleRun, talos: string) => Promise<ReadonlyMap<string, string>>;
-  /** Has the Image Factory know the extensions of castle.yaml: it builds no image of others. */
+  /** Registers the extensions from castle.yaml with the Image Factory, which builds only registered schematics. */
   readonly registerExtensions: (run: CastleRun) => Promise<void>;
-  /** Gives the hypervisor the Talos image of the run's castle, for new machines. */
+  /** Gives the hypervisor the Talos image of the run's cluster, for new machines. */
   readonly updateImage: (run: CastleRun) => Promise<unknown>;
-  /** Makes a node's machine anew, as `castle replace` does, in the versions of the run's castle. */
+  /** Recreates a node's machine like `castle replace`, with the versions of `run.castle`. */
   readonly replaceNode: (run: CastleRun, node: CastleNode) => Promise<unknown>;
   /** Adds or removes the guest agent's device with a drained restart, as `castle up` does. */
   readonly syncGuestAgent: (
@@ -85,8 +85,8 @@ export interface UpgradeTools {
 }
 
 /**
- * Takes the castle to newer versions, step by step. What runs tells what is left to do, so the same command goes on
- * after an interruption. castle.yaml is edited after each step that holds.
+ * Upgrades the cluster step by step. The remaining work is derived from the running versions, so running the command
+ * again resumes after an interruption. castle.yaml is updated after each successful step.
  * @throws CastleError lifecycle/upgrade-order, lifecycle/upgrade-blocked before anything is touched;
  *   lifecycle/upgrade-failed, lifecycle/timed-out
  */
@@ -186,7 +186,7 @@ function selectSteps({ steps, targets }: UpgradePlan, until: string | undefined)
   });
 }
 
-/** A step that is no longer in the plan, although it leads to the targets, was taken before. */
+/** A step toward the targets that is no longer in the plan has already been completed. */
 function isDone(id: string, targets: Versions): boolean {
   const [, product, minor] = /^(talos|kubernetes)-1\.(\d+)$/.exec(id) ?? [];
   if (product !== "talos" && product !== "kubernetes") return false;
@@ -202,7 +202,7 @@ async function prepare(
   const { tools } = work;
   const context = createContext(work, run);
   const { clients } = context;
-  // castle.yaml may name other versions already.
+  // castle.yaml may already specify other versions.
   const present = runWithVersions(run, plan.running);
   const { report } = run;
   const { lab } = run.infrastructure;
@@ -220,7 +220,7 @@ async function prepare(
     if (steps.some(({ product }) => product === "talos")) {
       const registered = tools.registerExtensions(run);
       warnOnFailure(report, registered);
-      // It may know them already, and be out of this machine's reach.
+      // The factory may be unreachable from this machine and still have the schematics.
       await registered.catch(ignoreFailure);
     }
     await pullInstallers(context, steps);
@@ -263,7 +263,7 @@ interface Progress {
   readonly running: Versions;
 }
 
-/** A castle.yaml that names the target already was edited by its author, and stays as it is. */
+/** If castle.yaml already specifies the target, the user edited it, and it is not changed. */
 async function recordVersions(
   { run, source, running: before }: Progress,
   { targets }: UpgradePlan,

@@ -6,7 +6,7 @@ import { run } from "../../support/run.ts";
 /** Milliseconds for one check. */
 const CHECK_TIMEOUT_MS = 30_000;
 
-/** The checks of castle.yaml that fail now; all run at once. */
+/** The checks of castle.yaml that fail now; all run in parallel. */
 export async function findFailingUserChecks(
   checks: readonly UpgradeCheck[],
   signal: AbortSignal,
@@ -23,7 +23,7 @@ export async function findFailingUserChecks(
   return found.flat();
 }
 
-/** @returns why it is not well; undefined: it is */
+/** @returns why the check fails; undefined: it passes */
 async function checkUrl(url: string, signal: AbortSignal): Promise<string | undefined> {
   try {
     const ended = AbortSignal.any([signal, AbortSignal.timeout(CHECK_TIMEOUT_MS)]);

@@ -22,7 +22,7 @@ export async function writeVersions(source: SpecSource, versions: Partial<Versio
   return { ...source, text: edited.text };
 }
 
-/** The same castle in other versions, whatever castle.yaml says. */
+/** The same cluster with different versions, regardless of castle.yaml. */
 export function withVersions(castle: Castle, { talos, kubernetes }: Partial<Versions>): Castle {
   return {
     ...castle,

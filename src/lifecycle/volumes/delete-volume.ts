@@ -68,11 +68,11 @@ export async function deleteVolume(
     runStep(report, { id: "volume-delete", title: "Data deleted" }, async () => {
       for (const node of nodes) await deleteData(api, { claim, node }, signal);
       if (!keepsCopy) {
-        // In this order: Flux may create the claim again at once, and must not find the old volume.
+        // In this order: Flux may create the claim again immediately, and must not find the old volume.
         await unbindVolume(api, claim, signal);
         if (requested !== undefined) await deleteClaim(api, claim, signal);
       }
-      // Of a run that was killed after it had deleted the claim.
+      // Left by a run that was killed after it had deleted the claim.
       if (hold !== undefined && requested === undefined) await releaseHolds(api, [hold], signal);
       return { detail: nodes.join(", ") || "none" };
     }),

@@ -114,7 +114,7 @@ function toPortable({ metadata, spec, status }: VolumeObject): VolumeObject | un
   if (spec.claimRef === undefined) return { metadata, spec };
   const { uid, ...claimRef } = spec.claimRef;
   if (uid !== undefined && status?.phase !== "Bound") {
-    // With the UID it stays Released, and does not compete with the claim's present volume.
+    // With the UID it stays Released, and does not compete with the claim's current volume.
     if (spec.persistentVolumeReclaimPolicy === "Retain") return { metadata, spec };
     if (status?.phase === "Released" || status?.phase === "Failed") return undefined;
   }

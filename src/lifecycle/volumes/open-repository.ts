@@ -4,7 +4,7 @@ import type { VolumeRepository } from "../../volumes/repository.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { reachFromPods } from "../infrastructure.ts";
 
-/** The volumes' repository in that storage, for use from the castle's movers. */
+/** The volumes' repository in that storage, for use from the cluster's movers. */
 export async function openVolumeRepository(
   { castle, infrastructure }: Pick<CastleRun, "castle" | "infrastructure">,
   storage: BackupStorage,

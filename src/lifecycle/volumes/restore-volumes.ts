@@ -27,7 +27,7 @@ export interface RestoreSession extends VolumeAccess {
   readonly repository: VolumeRepository;
   /** As they were when the restore was planned. */
   readonly disks: readonly Disk[];
-  /** Continues after a kill. */
+  /** The command that resumes after a kill. */
   readonly command: string;
 }
 
@@ -77,8 +77,8 @@ export async function restoreOneVolume(session: RestoreSession, restore: VolumeR
 }
 
 /**
- * Restores on all nodes at once. A missing volume is put in place when it is complete, so the next run keeps it. Existing
- * data is replaced only after all volumes were read, because the volumes of one application belong together.
+ * Restores on all nodes in parallel. A missing volume is put in place when it is complete, so the next run keeps it.
+ * Existing data is replaced only after all volumes were read, because the volumes of one application belong together.
  */
 export async function restoreAllVolumes(
   session: RestoreSession,
@@ -160,7 +160,7 @@ function explainFailure({ node, source }: VolumeRestore, error: unknown): unknow
   });
 }
 
-/** A partial copy may have filled the disk for its other volumes. The next run removes what stays. */
+/** A partial copy may have filled the disk for its other volumes. The next run removes any leftovers. */
 async function discardOnFailure(
   { api }: VolumeAccess,
   plan: readonly VolumeRestore[],

@@ -17,7 +17,7 @@ export interface VolumeAccess {
 interface StopRequest {
   /** They need not exist. */
   readonly claims: readonly Claim[];
-  /** Continues after a kill. The events of the stopped workloads show it. */
+  /** The command that resumes after a kill. The events of the stopped workloads show it. */
   readonly command: string;
 }
 
@@ -26,7 +26,7 @@ const STOP_TIMEOUT_MS = 60_000;
 const CLEANUP_TIMEOUT_MS = 15_000;
 
 /**
- * Runs work while no pod uses the claims. Pods can start again afterwards, also after an error or interruption. After a
+ * Runs work while no pod uses the claims. Pods can start again afterward, also after an error or interruption. After a
  * kill they stay stopped until the next run, or `castle up`.
  * @throws CastleError volume/in-use, kubernetes/…
  */

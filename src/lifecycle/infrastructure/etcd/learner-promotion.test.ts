@@ -19,7 +19,7 @@ function member(number: number, change: Partial<EtcdMember> = {}): EtcdMember {
 
 type Reply = (error: object | null, answer?: object) => void;
 
-/** @param leaders what each control plane says that it follows; undefined: its machine is off */
+/** @param leaders the leader that each control plane reports; undefined: its machine is off */
 async function promotionOf(leaders: readonly (string | undefined)[], refusal?: string) {
   const asked: string[] = [];
   const { run, clients } = await raise(({ role, name }) => {

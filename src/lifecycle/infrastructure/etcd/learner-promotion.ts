@@ -9,7 +9,7 @@ import type { NodeClients } from "../node-clients.ts";
 import { readMemberStatus } from "./membership.ts";
 
 const ETCD_PORT = 2379;
-/** Milliseconds. etcd answers at once; if its port cannot be reached from here, Talos promotes the learner later. */
+/** Milliseconds. etcd responds immediately; if its port cannot be reached from here, Talos promotes the learner later. */
 const PROMOTE_TIMEOUT_MS = 2_000;
 
 export type PromotionRun = Pick<
@@ -18,8 +18,8 @@ export type PromotionRun = Pick<
 >;
 
 /**
- * Gives learners their vote as soon as etcd calls them in sync. Talos asks once, mostly too early, and again only after
- * half a minute; its late question finds the work done. Best effort: errors are ignored, because Talos goes on asking.
+ * Promotes learners as soon as etcd considers them in sync. Talos tries once, usually too early, and retries only after
+ * 30 seconds, when there is nothing left to do. Best effort: errors are ignored, because Talos keeps retrying.
  */
 export class LearnerPromotion {
   readonly #run: PromotionRun;
@@ -68,7 +68,7 @@ export class LearnerPromotion {
     }
   }
 
-  /** etcd decides by what the learner once acknowledged, but a machine that is gone since must not get a vote. */
+  /** etcd relies on what the learner last acknowledged, but a machine that has failed since must not be promoted. */
   async #isAlive(learner: EtcdMember): Promise<boolean> {
     const node = controlPlanes(this.#run.castle).find(({ name }) => name === learner.name);
     if (node === undefined) return false;

@@ -31,7 +31,7 @@ interface Alarm {
   readonly alarm: "NOSPACE" | "CORRUPT";
 }
 
-/** A machine whose etcd is the member of that number, follows the first and reports the alarms of all. */
+/** A machine that runs the etcd member with that number, follows the first member and reports all alarms. */
 async function member(number: number, memberAlarms: readonly Alarm[] = []): Promise<number> {
   const errors = memberAlarms.map(({ memberId, alarm }) => `memberID:${memberId} alarm:${alarm} `);
   const EtcdStatus: Unary = (_, reply) =>

@@ -45,7 +45,7 @@ export async function readEtcdMembership(
   return { electorate: { voters: listMembers(false), learners: listMembers(true) }, members };
 }
 
-/** The member list from the first control plane that answers; undefined: none does. */
+/** The member list from the first control plane that responds; undefined: none does. */
 export async function readMembers(
   { castle, signal }: MembershipRun,
   clients: NodeClients,
@@ -90,7 +90,7 @@ async function readHealthyMember(
     : [];
 }
 
-/** The same for a member that the spec does not contain, judged like `castle ghosts` does. */
+/** The same for a member that the spec does not contain, assessed as in `castle ghosts`. */
 async function readHealthyStranger(
   { signal }: MembershipRun,
   clients: NodeClients,
@@ -102,7 +102,7 @@ async function readHealthyStranger(
   return votes === true ? [member.id] : [];
 }
 
-/** The status of a control plane's etcd; undefined: it does not answer. */
+/** The status of a control plane's etcd; undefined: it does not respond. */
 export async function readMemberStatus(
   clients: NodeClients,
   node: Pick<CastleNode, "name" | "address">,
@@ -112,7 +112,7 @@ export async function readMemberStatus(
   return query().catch(ignoreFailure);
 }
 
-/** Milliseconds for an unknown machine to answer. */
+/** Milliseconds for an unknown machine to respond. */
 export const UNKNOWN_MEMBER_TIMEOUT_MS = 1_000;
 
 /** Members on machines that the spec does not contain. If they are alive, their votes count. */
@@ -127,8 +127,8 @@ export function findUnknownMembers(
 }
 
 /**
- * Whether an unknown member takes part in votes. If it does, it accepts this castle's certificates.
- * @throws CastleError if it does not answer
+ * Whether an unknown member takes part in votes. If it does, it accepts this cluster's certificates.
+ * @throws CastleError if it does not respond
  */
 export async function isVoting(
   clients: NodeClients,

@@ -13,18 +13,18 @@ const QUORUM_TIMEOUT_MS = 30_000;
 export interface GuardedStep {
   /** The planned change, for messages: "fortress-cp-2 leaves etcd". */
   readonly what: string;
-  /** Derives the step from the present members; undefined: it no longer affects etcd. */
+  /** Derives the step from the current members; undefined: it no longer affects etcd. */
   readonly step: (membership: EtcdMembership) => Step | undefined;
   /** Milliseconds; 30 000 by default. */
   readonly timeout?: number;
 }
 
 /**
- * Every change to a control plane passes this check. It reads the present members and lets the change through only if
- * the planner calls it safe, or an outage without data loss. A refused change is checked again for a while, because a
- * restart just before may not be over.
+ * Every change to a control plane passes this check. It reads the current members and lets the change through only if
+ * the planner considers it safe, or an outage without data loss. A refused change is checked again for a while, because
+ * a recent restart may still be in progress.
  * @returns undefined if the change does not affect etcd
- * @throws CastleError lifecycle/quorum with the arithmetic
+ * @throws CastleError lifecycle/quorum with the quorum counts
  */
 export async function assertQuorumSafe(
   run: MembershipRun,
@@ -46,7 +46,7 @@ export async function assertQuorumSafe(
 }
 
 /**
- * Checks that etcd can do without this node for a moment; a worker is no member of it.
+ * Checks that etcd keeps quorum while this node is down. Workers always pass.
  * @param what the planned change, for messages
  * @throws CastleError lifecycle/quorum
  */

@@ -11,12 +11,12 @@ import { isFailure } from "../../../errors/failure.ts";
 
 /** Milliseconds for etcd to remove a member and to report that it is gone. */
 const REMOVAL_TIMEOUT_MS = 30_000;
-/** Milliseconds for one node's answer; a member that has just regained its quorum refuses for some seconds. */
+/** Milliseconds for one node's response; a member that has just regained quorum rejects requests for a few seconds. */
 const ANSWER_TIMEOUT_MS = 10_000;
 
 /**
- * Removes a member from etcd by its id through any control plane that answers, if the quorum allows it, and verifies
- * that it is gone. It is no error if it was gone before.
+ * Removes a member from etcd by its id through any control plane that responds, if the quorum allows it, and verifies
+ * that it is gone. Succeeds if it was already removed.
  * @throws CastleError lifecycle/quorum before anything is touched, lifecycle/timed-out
  */
 export async function removeMember(

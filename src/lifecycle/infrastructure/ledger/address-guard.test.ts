@@ -11,7 +11,7 @@ const raised = fakeCastles();
 const WORKER = "fortress-w-1";
 const RAISED_LEDGER = recordCompletion(EMPTY_LEDGER, fortress);
 
-/** `fortress` after an edit of its spec, on a hypervisor that has the machines of these nodes of it. */
+/** `fortress` with an edited spec, on a hypervisor that has machines for the given nodes. */
 async function edited(change: Partial<Castle>, machines: readonly string[]): Promise<CastleRun> {
   const rows = fortress.nodes
     .filter(({ name }) => machines.includes(name))

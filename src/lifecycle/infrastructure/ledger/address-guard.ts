@@ -24,7 +24,7 @@ import {
 
 /**
  * Checks whether the nodes may use their addresses; existing nodes keep theirs. The address of a removed control plane
- * becomes free, and leaves the ledger's quarantine, once etcd, discovery and Kubernetes have all forgotten it.
+ * becomes free, and leaves the ledger's quarantine, once etcd, discovery and Kubernetes no longer reference it.
  * @throws CastleError lifecycle/quarantined with the remaining references; lifecycle/address-changed
  */
 export async function assertAddressesAvailable(run: CastleRun, nodes: readonly CastleNode[]): Promise<void> {
@@ -125,8 +125,8 @@ interface QueryContext {
 }
 
 /**
- * Where the address is still recorded for its former node, in sentences; none: it is free again. A source that does not
- * answer counts as none: without a working etcd there is no ghost in it either.
+ * Describes the remaining references to the address of a former node; none means that it is free. A source that does
+ * not respond counts as having none: without a working etcd there can be no ghost either.
  */
 export async function findStaleReferences(
   context: QueryContext,

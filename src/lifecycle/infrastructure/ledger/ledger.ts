@@ -6,7 +6,7 @@ import { parseJson } from "../../../support/json.ts";
 import type { CastleHome } from "../../home.ts";
 import { apiAddress } from "../../../spec/control-planes.ts";
 
-/** What belongs to one node alone. */
+/** The identifiers that are exclusive to one node. */
 export interface Lease {
   readonly name: string;
   readonly role: Role;
@@ -15,7 +15,7 @@ export interface Lease {
   readonly vmid: number;
 }
 
-/** What a removed node had. It must not be reused while another machine could be mistaken for that node. */
+/** The lease of a removed node. It must not be reused while another machine could be mistaken for that node. */
 export interface QuarantinedLease extends Lease {
   /** ISO 8601, UTC. */
   readonly since: string;
@@ -43,11 +43,11 @@ export interface SpecChange {
   readonly after: string;
 }
 
-/** Which node has which name, address, MAC and VM id, and which node had them before. */
+/** The current and former assignments of names, addresses, MACs and VM IDs to nodes. */
 export interface Ledger {
   readonly leases: readonly Lease[];
   readonly quarantine: readonly QuarantinedLease[];
-  /** The address of the API; undefined: the castle is not raised. */
+  /** The address of the API; undefined: the cluster is not created. */
   readonly vip?: string | undefined;
   readonly unfinished?: UnfinishedOperation | undefined;
   /** Names of removed nodes whose new machines are not created yet. */
@@ -62,7 +62,7 @@ export function toLease({ name, role, address, mac, vmid }: CastleNode): Lease {
   return { name, role, address, mac, vmid };
 }
 
-/** The unfinished operation that blocks others, because a node in castle.yaml is half removed. */
+/** The unfinished operation that blocks others, because a node in castle.yaml is partially removed. */
 export function findInterrupted(
   { unfinished }: Pick<Ledger, "unfinished">,
   { nodes }: Pick<Castle, "nodes">,
@@ -121,7 +121,7 @@ export function quarantineNodes(ledger: Ledger, gone: readonly CastleNode[], sin
 }
 
 /**
- * The ledger of a castle whose nodes are all empty: the VIP is free, no address is remembered anywhere, and no
+ * The ledger of a cluster whose nodes are all empty: the VIP is free, no address is remembered anywhere, and no
  * operation is unfinished. The machines keep their addresses.
  */
 export function clearLedger({ vip: _free, unfinished: _over, ...ledger }: Ledger): Ledger {
@@ -140,13 +140,13 @@ export function releaseLeases({ vip, ...ledger }: Ledger, gone: readonly Lease[]
 
 export interface ChangedAddress {
   readonly who: string;
-  /** Its present address. */
+  /** Its current address. */
   readonly from: string;
   /** Its address in castle.yaml. */
   readonly to: string;
 }
 
-/** The addresses that differ between the castle and castle.yaml. */
+/** The addresses that differ between the cluster and castle.yaml. */
 export function findChangedAddresses(
   { leases, vip }: Ledger,
   { network, nodes }: Pick<Castle, "network" | "nodes">,
@@ -183,7 +183,7 @@ export function liftQuarantine(ledger: Ledger, forgotten: readonly QuarantinedLe
   return { ...ledger, quarantine: ledger.quarantine.filter(({ address }) => !addresses.has(address)) };
 }
 
-/** Older edits are forgotten. */
+/** Older edits are dropped. */
 const MAX_EDITS = 8;
 
 /**
@@ -241,8 +241,8 @@ const fileShape = z.object({
 });
 
 /**
- * Reads the castle's ledger. It is a cache like everything in the castle's home: a missing or unreadable file counts as
- * empty, and etcd, discovery and Kubernetes are asked for what they remember.
+ * Reads the cluster's ledger. It is a cache like everything in the cluster's home: a missing or unreadable file counts
+ * as empty, and etcd, discovery and Kubernetes are queried instead.
  */
 export async function readLedger({ ledger }: Pick<CastleHome, "ledger">): Promise<Ledger> {
   const text = await readFile(ledger, "utf8").catch(() => "");
@@ -256,7 +256,7 @@ export async function writeLedger({ ledger }: Pick<CastleHome, "ledger">, conten
   await writeFileAtomic(ledger, `${JSON.stringify({ version: 1, ...content }, undefined, 2)}\n`);
 }
 
-/** Reads, changes and writes the ledger; the castle's lock keeps other processes out meanwhile. */
+/** Reads, changes and writes the ledger; the cluster's lock keeps other processes out meanwhile. */
 export async function changeLedger(
   home: Pick<CastleHome, "ledger">,
   change: (ledger: Ledger) => Ledger,

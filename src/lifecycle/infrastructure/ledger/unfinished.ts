@@ -14,7 +14,7 @@ import {
 } from "./ledger.ts";
 
 /**
- * All nodes are wiped, and etcd has to be restored from this backup. Raising the castle with an empty etcd would lose
+ * All nodes are wiped, and etcd has to be restored from this backup. Creating the cluster with an empty etcd would lose
  * its data.
  */
 export interface InterruptedRestore {
@@ -48,7 +48,7 @@ const noteShape = z.object({ backup: z.string(), volumes: z.boolean().optional()
 
 /**
  * The interrupted restore; undefined: there is none. It is recorded in the secret store and not in the ledger, because
- * it has to be known on every machine that can raise the castle, and after `castle down`.
+ * it has to be known on every machine that can create the cluster, and after `castle down`.
  */
 export async function readInterruptedRestore({
   store,
@@ -71,7 +71,7 @@ export async function markRestoreStarted(
 }
 
 /**
- * Called when etcd has its data back, or shall be empty after all. A store cannot delete, so the note is overwritten.
+ * Called when etcd has been restored, or the restore is abandoned. Stores cannot delete, so the marker is overwritten.
  */
 export async function markRestoreFinished({ store }: Pick<CastleRun, "store">): Promise<void> {
   if ((await readInterruptedRestore({ store })) !== undefined)
@@ -118,7 +118,7 @@ export function assertUpMayResume(
   );
 }
 
-/** Records that the nodes are as the spec says, with an etcd that has its data. */
+/** Records that the nodes match the spec and etcd has its data. */
 export async function markCompleted({
   castle,
   home,
@@ -129,8 +129,9 @@ export async function markCompleted({
 }
 
 /**
- * Runs an operation that leaves nodes half removed meanwhile, and records it in the ledger first. The caller clears the
- * record at the end. If etcd's quorum refuses the operation, nothing was touched, and the former record is restored.
+ * Runs an operation that temporarily leaves nodes partially removed, and records it in the ledger first. The caller
+ * clears the record at the end. If the quorum guard rejects the operation, nothing was touched, and the former record
+ * is restored.
  */
 export async function trackOperation(
   home: Pick<CastleHome, "ledger">,

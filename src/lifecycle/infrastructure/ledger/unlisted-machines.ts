@@ -17,7 +17,7 @@ const nodesShape = z.object({ items: z.array(z.object({ metadata: z.object({ nam
 
 /**
  * The machines of nodes that castle.yaml no longer lists with their name and VM id, under the names of these nodes. The
- * castle's tag alone does not make a machine a node, because a clone has it too.
+ * cluster's tag alone does not make a machine a node, because a clone has it too.
  */
 export async function findUnlistedMachines(run: Sources): Promise<readonly Machine[]> {
   const { castle, home, infrastructure, signal } = run;
@@ -58,12 +58,12 @@ export function isSameMachine(
 }
 
 /**
- * Stops an operation that would take one node's machine for another's, or overlook one.
+ * Stops an operation that would mistake one node's machine for another's, or overlook one.
  * @param allowsDeleted accepts machines whose name and VM id castle.yaml does not use
  * @throws CastleError infra/plan-refused
  */
 export async function assertMachinesListed(run: Sources, { allowsDeleted = false } = {}): Promise<void> {
-  // The operation itself reports a hypervisor that does not answer.
+  // The operation itself reports a hypervisor that does not respond.
   const machines = (await findUnlistedMachines(run).catch(ignoreFailure)) ?? [];
   if (machines.every((machine) => allowsDeleted && describeReuse(run.castle, machine) === undefined)) return;
   throw new CastleError("infra/plan-refused", {
@@ -97,7 +97,7 @@ function describeReuse({ nodes }: Castle, { name, vmid }: Machine): string | und
   return renamed && `${name} would become ${renamed.name}`;
 }
 
-/** The nodes of the unlisted machines, as far as their removal needs them. */
+/** The nodes of the unlisted machines, with only the fields needed to remove them. */
 export async function readUnlistedNodes(run: Sources): Promise<readonly CastleNode[]> {
   const { castle, infrastructure, signal } = run;
   const [model] = castle.nodes;

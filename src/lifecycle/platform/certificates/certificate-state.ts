@@ -14,9 +14,9 @@ interface IssuedCertificate
   extends Pick<CertificateProgress, "error" | "message" | "nextTry" | "notAfter" | "state"> {
   /** The Secret that it is written to, as namespace/name. */
   readonly secret: string;
-  /** Who signed it, as the certificate says. */
+  /** The issuer named in the certificate. */
   readonly issuer?: string;
-  /** Whole days; absent where there is no certificate. */
+  /** Whole days; absent if there is no certificate. */
   readonly daysLeft?: number;
 }
 
@@ -25,13 +25,13 @@ export interface CertificateState extends IssuedCertificate {
   readonly host: string;
 }
 
-/** One that the user's own workloads have asked cert-manager for. */
+/** A certificate that the user's workloads requested from cert-manager. */
 export interface OwnCertificate extends IssuedCertificate {
   readonly hosts: readonly string[];
 }
 
 export interface CertificateStates {
-  /** Of the spec's sites, in its order. */
+  /** The site certificates, in spec order. */
   readonly sites: readonly CertificateState[];
   /** Sorted by their Secrets. */
   readonly own: readonly OwnCertificate[];
@@ -46,7 +46,7 @@ type Api = Pick<KubernetesApi, "call">;
 
 const DAY_MS = 86_400_000;
 
-/** What became of every certificate, and who signed it. @throws CastleError kubernetes/… */
+/** The state and issuer of every certificate. @throws CastleError kubernetes/… */
 export async function readCertificates(
   api: Api,
   castle: Castle,
@@ -67,7 +67,7 @@ export async function readCertificates(
 }
 
 /**
- * The state of every certificate that the spec asks for, in the spec's order, without who signed it.
+ * The state of every certificate that the spec requires, in spec order, without the issuer.
  * @throws CastleError kubernetes/…
  */
 export async function readCertificateStates(
@@ -135,7 +135,7 @@ const LISTS: Readonly<Record<Exclude<keyof CertManagerObjects, "certificates">, 
   issuers: ["cert-manager.io/v1/clusterissuers", "cert-manager.io/v1/issuers"],
 };
 
-/** By the Secret, as namespace/name; empty where cert-manager is not there yet. */
+/** Keyed by the Secret's namespace/name; empty if cert-manager is not installed yet. */
 export async function readProgress(
   api: Api,
   signal: AbortSignal | undefined,

@@ -19,7 +19,7 @@ export interface Certificate {
   readonly host: string;
   /** The address of the ACME directory that issued it. */
   readonly directory: string;
-  /** PEM, the host's own first. */
+  /** PEM, leaf certificate first. */
   readonly chain: string;
   /** PEM. */
   readonly key: Secret;
@@ -49,7 +49,7 @@ export function parseSavedCertificate(saved: Secret): Certificate | undefined {
   return found === undefined ? undefined : { ...found, key: new Secret(found.key) };
 }
 
-/** The end of the certificate's validity, for its host where that is given; undefined: it is not valid. */
+/** When the certificate expires; undefined if it is invalid, or does not cover the given host. */
 export function validUntil(
   { host, chain }: Pick<Certificate, "chain"> & Partial<Pick<Certificate, "host">>,
   now: Date,
@@ -84,9 +84,9 @@ export interface SiteHost {
 }
 
 /**
- * The certificate in the site's TLS Secret. Undefined if there is none, or if it is not from this issuer: then the
- * directory that the Secret names is already the next one's.
- * @param issuer its name; castle's own controller, which ordered until cert-manager came, left none
+ * The certificate in the site's TLS Secret. Undefined if there is none, or if it is not from this issuer: in that case
+ * the Secret already refers to the new ACME directory.
+ * @param issuer the issuer's name; castle's former ACME controller did not record one
  */
 export async function readClusterCertificate(
   api: Pick<KubernetesApi, "call">,
@@ -104,8 +104,8 @@ export async function readClusterCertificate(
 }
 
 /**
- * Tells cert-manager that it may go on with the certificates that castle's own controller has ordered in this cluster:
- * without that it would order all of them anew.
+ * Lets cert-manager adopt the certificates that castle's former ACME controller ordered in this cluster. Otherwise it
+ * would order all of them again.
  */
 export async function adoptClusterCertificates(
   api: Pick<KubernetesApi, "call">,
@@ -131,8 +131,8 @@ export async function adoptClusterCertificates(
 }
 
 /**
- * Creates a TLS Secret as cert-manager would have written it, so that it goes on with that, and the Secret's namespace.
- * @returns false if there is one already, which remains
+ * Creates a TLS Secret and its namespace. The Secret has cert-manager's format, so that cert-manager adopts it.
+ * @returns false if it already exists, in which case it is not changed
  * @throws CastleError kubernetes/rejected, kubernetes/unreachable
  */
 export async function createTlsSecret(

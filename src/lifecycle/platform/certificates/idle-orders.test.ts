@@ -2,7 +2,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { StubApi } from "../../../../test/fixtures/stub-api.ts";
 import { IdleOrders } from "./idle-orders.ts";
 
-/** As cert-manager makes it; without a state no authority knows it. */
+/** An Order as cert-manager creates it; one without a state has not been sent to the CA. */
 const order = (name: string, state?: string) => ({
   metadata: { name, namespace: "site-blog", uid: name },
   spec: { issuerRef: { name: "letsencrypt", kind: "ClusterIssuer" } },

@@ -18,8 +18,8 @@ const issuerShape = z.object({
 const ORDERS = "/apis/acme.cert-manager.io/v1";
 
 /**
- * An order that cert-manager looks at a moment before its issuer is ready is left alone for five seconds. Any change of
- * the order has it looked at again.
+ * If cert-manager processes an order just before its issuer is ready, it waits five seconds before it retries. Any
+ * change to the order triggers an immediate retry.
  */
 export class IdleOrders {
   readonly #api: Pick<KubernetesApi, "call">;
@@ -31,7 +31,7 @@ export class IdleOrders {
     this.#signal = signal;
   }
 
-  /** Has each order that no authority knows yet looked at once more, as soon as its issuer is ready. */
+  /** Triggers one retry of each order that has not been sent to the CA, as soon as its issuer is ready. */
   async wake(): Promise<void> {
     const signal = this.#signal;
     const found = await readIfExists(this.#api, { path: `${ORDERS}/orders`, shape: ordersShape, signal });

@@ -20,7 +20,7 @@ const VARIABLES = { dns: "CASTLE_DNS_SECRET", eab: "CASTLE_EAB_KEY" } as const;
 
 /**
  * The Secrets that issuers read, and their namespace, which Flux takes over later.
- * @param environment what is given there is saved for later runs
+ * @param environment values set there are saved for later runs
  * @throws CastleError platform/issuer-secret-unknown, secrets/…
  */
 export async function buildIssuerSecrets(

@@ -11,7 +11,7 @@ const issuerShape = z.object({
   status: z.object({ conditions: z.array(conditionShape).default([]) }).prefault({}),
 });
 
-/** Failures that waiting does not cure, with what does. After an answer of 4xx, cert-manager does not even retry. */
+/** Permanent failures and their fixes. After a 4xx response, cert-manager does not even retry. */
 const REFUSALS: readonly (readonly [RegExp, string])[] = [
   [/x509: /, "check the host in ingress.tls.acme, and set ingress.tls.ca to the CA's root certificate"],
   [/external ?account/i, "set ingress.tls.eab to the key ID from the CA, and CASTLE_EAB_KEY to its key"],
@@ -23,7 +23,7 @@ const REFUSALS: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** Finds out that an issuer will not get an account at its authority. */
+/** Detects that an issuer cannot register an account with its CA. */
 export class IssuerWatcher {
   readonly #api: Pick<KubernetesApi, "call">;
   readonly #signal: AbortSignal;

@@ -24,7 +24,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true }));
 
-/** A repository as castle left it when it still had an ACME controller of its own. */
+/** A repository from a castle release that still had its own ACME controller. */
 async function repositoryWith(name: string, override: string): Promise<Repository> {
   const url = join(folder, `${name}.git`);
   await run("git", ["init", "-q", "--bare", "-b", "main", url]);

@@ -13,12 +13,12 @@ import type { PlatformEndpoints } from "../../infrastructure.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
 import { adoptClusterCertificates } from "./certificate.ts";
 
-/** castle's own ACME controller in the repository, which ordered the sites' certificates until cert-manager did. */
+/** The component of castle's former ACME controller, which cert-manager replaced. */
 const FORMER_COMPONENT = "certificates";
 
 /**
- * Before cert-manager comes to a standing castle: it must not replace one of the user's, and not order anew what castle's
- * own ACME controller has ordered. Nothing is done where it is in the repository already.
+ * Prepares an existing cluster for cert-manager, which must neither replace the user's own installation nor reorder the
+ * certificates of castle's former ACME controller. Does nothing if the repository already has cert-manager.
  * @throws CastleError platform/foreign-cert-manager, platform/override-left-over
  */
 export async function prepareCertManager(
@@ -43,7 +43,7 @@ export async function prepareCertManager(
   });
 }
 
-/** What an override adds would be deleted together with its component. */
+/** Objects that an override adds would be deleted together with its component. */
 function assertUntouched(overrides: readonly TreeEntry[]): void {
   const scaffold = blobId(Buffer.from(renderScaffold(FORMER_COMPONENT)));
   const own = overrides.find(({ id }) => id !== scaffold);

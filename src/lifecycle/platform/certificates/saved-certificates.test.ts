@@ -28,7 +28,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true, force: true }));
 
-/** What is restored to an empty cluster of the certificate that was kept. */
+/** The result of restoring the saved certificate to an empty cluster. */
 async function restored(today: string | undefined, kept?: string): Promise<readonly string[]> {
   const secret = serializeCertificate({
     host: SITE.host,

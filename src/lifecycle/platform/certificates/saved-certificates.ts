@@ -31,7 +31,7 @@ export interface CertificateContext {
   /** Name of the issuer that the sites' certificates come from. */
   readonly issuer: string;
   readonly now: Date;
-  /** PEM of the authority's present roots if they are not publicly known; saved with what it issued. */
+  /** PEM of the authority's current roots if they are not publicly known; saved with the certificates it issued. */
   readonly roots?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -81,8 +81,8 @@ export async function readSavedRoots({
 
 /**
  * Puts saved certificates into a cluster that has none, before anything there orders new ones, because an ACME server
- * issues only a few a week. Certificates from another directory would be replaced at once, and those under a root that
- * is no longer trusted would never be, so neither is restored.
+ * issues only a few a week. Certificates from another directory would be replaced immediately, and those under a root
+ * that is no longer trusted would never be, so neither is restored.
  * @returns the hosts whose certificates were restored
  */
 export async function restoreCertificates(

@@ -28,7 +28,7 @@ const failed = (message: string, lastFailureTime: string) => ({
 
 type Statuses = readonly [a: object, b: object];
 
-/** A cluster whose Certificates have these states one after the other, and others once one is ordered again. */
+/** A cluster whose Certificates go through these states, and through others after an order is retried. */
 function clusterWith(looks: readonly Statuses[], repeated: readonly Statuses[] = []) {
   const left = [...looks];
   const seen = { looks: 0, orders: 0 };

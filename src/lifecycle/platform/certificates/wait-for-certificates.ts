@@ -20,8 +20,8 @@ const UNRESOLVED_TIMEOUT_MS = 15_000;
 
 /**
  * Waits until every site's certificate is valid.
- * @param save saves the valid certificates; called for each new one, so that it is not lost with the castle
- * @throws CastleError platform/certificate-failed with the authority's own words, platform/host-unreachable,
+ * @param save saves the valid certificates; called for each new one, so that it is not lost with the cluster
+ * @throws CastleError platform/certificate-failed with the CA's error message, platform/host-unreachable,
  *   platform/stalled
  */
 export async function waitForCertificates(
@@ -46,10 +46,10 @@ export async function waitForCertificates(
   const issuer = siteIssuer(castle, undefined);
   const issuers = new IssuerWatcher(watcher.api, signal);
   const check = async () => {
-    // Reading Flux' state ends the wait if something is stuck, such as an ingress without an address.
+    // Reading Flux's state ends the wait if something is stuck, such as an ingress without an address.
     const { components } = await watcher.latest();
     const sites = components.get("sites");
-    // Until then the Certificates are those of the spec before, perhaps for another host or from another issuer.
+    // Until then the Certificates are from the previous spec, perhaps for another host or from another issuer.
     if (sites?.revision !== undefined && !sites.current) {
       last = "Flux has not applied the sites yet";
       return undefined;
@@ -106,7 +106,7 @@ export async function waitForCertificates(
   return { detail: hosts.join(", ") };
 }
 
-/** cert-manager orders once more, whatever time it would have let pass. */
+/** Makes cert-manager retry the order immediately, ignoring its backoff. */
 export async function orderAgain(
   api: Pick<KubernetesApi, "call">,
   { namespace, name }: { readonly namespace: string; readonly name: string },
@@ -135,7 +135,7 @@ const certificateShape = z.object({
   status: z.object({ conditions: z.array(z.looseObject({ type: z.string() })).default([]) }),
 });
 
-/** What authorities say of a name without an address. */
+/** The errors that CAs return for a name that does not resolve. */
 const UNRESOLVED = /NXDOMAIN|no such host|no valid A/i;
 
 function certificateError(castle: Castle, state: CertificateState): CastleError {
@@ -178,8 +178,8 @@ function unresolvedError(castle: Castle, host: string, reason: string): CastleEr
 }
 
 /**
- * Finds hosts that will not get a certificate. The first failure may be of an earlier run, whose cause is mended by now,
- * or temporary, and cert-manager lets at least a quarter of an hour pass: so castle has it order again, once.
+ * Finds hosts that will not get a certificate. The first failure may be temporary, or left from an earlier run and
+ * already fixed. cert-manager would wait at least 15 minutes, so castle triggers one retry.
  */
 export class FailedOrders<T extends Pick<CertificateState, "host" | "error" | "nextTry"> = CertificateState> {
   readonly #orderAgain: (failed: T) => Promise<unknown>;

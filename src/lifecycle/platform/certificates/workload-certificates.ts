@@ -12,7 +12,10 @@ import { Secret } from "../../../support/secret.ts";
 import { createTlsSecret, isIssuedBy, tlsSecretShape, validUntil } from "./certificate.ts";
 import type { CertificateContext } from "./saved-certificates.ts";
 
-/** Flux puts one on what it applies, and cert-manager copies it: such a certificate is asked for again after a rebuild. */
+/**
+ * Flux sets this label on objects that it applies, and cert-manager copies it. Such certificates are requested again
+ * after a rebuild.
+ */
 const FROM_GIT = ["kustomize.toolkit.fluxcd.io/name", "helm.toolkit.fluxcd.io/name"];
 
 const certificatesShape = z.object({
@@ -37,9 +40,9 @@ const savedShape = z.object({
 type Saved = z.infer<typeof savedShape>;
 
 /**
- * Keeps the certificates that the sites' issuer gave to what else Git brings into the cluster: castle's Gateway, and the
- * user's Ingresses.
- * @returns their names in the secret store, without the first word
+ * Saves the certificates that the sites' issuer issued for other objects from Git: castle's Gateway and the user's
+ * Ingresses.
+ * @returns their names in the secret store, without the prefix
  */
 export async function saveWorkloadCertificates(context: CertificateContext): Promise<readonly string[]> {
   const { api, store, sites, issuer, now, roots, signal } = context;
@@ -84,7 +87,7 @@ export async function restoreWorkloadCertificates(context: CertificateContext): 
       if (saved.issuer !== issuer || validUntil(saved, now) === undefined) return [];
       if (roots !== undefined && !isIssuedBy(saved, `${roots}\n${saved.roots ?? ""}`)) return [];
       const { namespace, secret, chain, key } = saved;
-      // Where Flux already runs, a missing namespace was removed with its application.
+      // If Flux already runs, a missing namespace was removed with its application.
       if (hasFlux && !(await exists(`/api/v1/namespaces/${namespace}`))) return [];
       const made = await createTlsSecret(
         api,
@@ -121,7 +124,7 @@ export async function readWorkloadCertificates({
   return saved.filter((one) => one !== undefined);
 }
 
-/** No host has an underscore, so a site's never has the same name. */
+/** Host names cannot contain underscores, so this never collides with a site's certificate. */
 function storeName({ namespace, secret }: Pick<Saved, "namespace" | "secret">): SecretName {
   return `certificate-${namespace}_${secret}`;
 }

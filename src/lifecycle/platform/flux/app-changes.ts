@@ -17,15 +17,15 @@ export interface Push {
 interface Facts {
   readonly gitops: GitopsSettings;
   readonly components: readonly string[];
-  /** Flux' objects at the start of the command. */
+  /** Flux's objects at the start of the command. */
   readonly before: readonly AppObject[];
-  /** By the name of each GitRepository that follows the castle's branch. */
+  /** By the name of each GitRepository that follows the cluster's branch. */
   readonly pushes: ReadonlyMap<string, Push>;
   /** The files in PATH/apps after the push. */
   readonly files: readonly string[];
 }
 
-/** Decides which applications a push affects. It may create Kustomizations, so the answers depend on the present objects. */
+/** Decides which applications a push affects. It may create Kustomizations, so the results depend on the current objects. */
 export class AppChanges {
   readonly #facts: Facts;
   /** PATH/apps/, if the cluster deploys its folders. */
@@ -36,7 +36,7 @@ export class AppChanges {
     this.#root = facts.before.some(isFolderRelease) ? `${appsFolder(facts.gitops)}/` : undefined;
   }
 
-  /** The folders that belong to applications, each with a slash at its end. */
+  /** The folders that belong to applications, each with a trailing slash. */
   listFolders(): readonly string[] {
     const paths = this.#listApps(this.#facts.before).map(({ spec }) => spec.path);
     return [this.#root ?? "", ...paths].filter((path) => path !== "");
@@ -127,7 +127,7 @@ export class AppChanges {
     return paths.some((path) => path.startsWith(own) && this.#findOwner(path, [own, ...folders]) === own);
   }
 
-  /** The innermost folder around a file, among these and the platform's. */
+  /** The innermost folder that contains a file, among these and the platform's. */
   #findOwner(path: string, folders: readonly string[]): string | undefined {
     const { gitops } = this.#facts;
     return [`${generatedFolder(gitops)}/`, `${overridesFolder(gitops)}/`, ...folders]

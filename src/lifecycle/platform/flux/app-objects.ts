@@ -13,7 +13,7 @@ const objectShape = z.object({
   metadata: metadataShape,
   spec: z.object({
     suspend: z.boolean().default(false),
-    /** Of a Kustomization, with a slash at its end; empty for the whole repository. */
+    /** A Kustomization's path with a trailing slash; empty for the whole repository. */
     path: z
       .string()
       .default("")

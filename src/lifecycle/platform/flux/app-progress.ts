@@ -14,7 +14,7 @@ import { isHandled } from "./flux-state.ts";
 /** An object that has not applied the push. */
 export interface Obstacle {
   readonly object: AppObject;
-  /** Flux' own message. */
+  /** Flux's own message. */
   readonly words: string;
   /** `dependent`: it lacks something that another application may be installing. */
   readonly state: "working" | "dependent" | "failed";
@@ -25,7 +25,7 @@ type Progress = Promise<Obstacle | undefined>;
 /** Errors of a HelmRelease before it gets to its chart. */
 const EARLY_ERROR = /^(?:ValuesError|AccessDenied|InvalidCELExpression|ArtifactFailed: Could not load)/;
 
-/** Follows applications through Flux' objects. A result that may be older than the push counts only after a retry. */
+/** Follows applications through Flux's objects. A result that may be older than the push counts only after a retry. */
 export class AppProgress {
   readonly #api: KubernetesApi;
   readonly #signal: AbortSignal;
@@ -88,7 +88,7 @@ export class AppProgress {
     return (isSuspect ? await this.#retry(repository) : undefined) ?? this.#retry(chart);
   }
 
-  /** Has Flux reconcile an idle object once more, and reports that result. */
+  /** Triggers another reconciliation of an idle object, and reports its result. */
   async #retry(object: AppObject): Progress {
     const { metadata, spec, status } = object;
     const { kind } = assessCondition(object, "Ready");

@@ -3,7 +3,7 @@ import { type FluxSource, findDueSources, isHandled } from "./flux-state.ts";
 
 it.each([
   ["2026-12-17T14:22:12.100Z", true],
-  // Of a second castle reconcile, or of flux on another machine, which took the place of ours.
+  // A request that replaced ours, from a second castle reconcile or from flux on another machine.
   ["2026-12-17T14:22:12.101Z", true],
   ["2026-12-17T15:22:12.100000001+01:00", true],
   ["2026-12-17T14:22:12.099Z", false],

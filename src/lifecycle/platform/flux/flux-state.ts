@@ -23,7 +23,7 @@ export interface FluxSource {
   readonly handled: string | undefined;
   readonly verdict: Verdict;
   /**
-   * It failed because the repository's server or name server did not answer. That may be temporary, unlike a refusal.
+   * It failed because the repository's server or name server did not respond. That may be temporary, unlike a refusal.
    */
   readonly isAway: boolean;
   readonly isSuspended: boolean;
@@ -34,7 +34,7 @@ export interface FluxComponent {
   readonly revision: string | undefined;
   /** Whether that is the revision that its source fetched last. */
   readonly current: boolean;
-  /** What it has in the cluster is of an older revision: Flux has not begun to apply the one that was fetched last. */
+  /** Its objects are from an older revision: Flux has not started to apply the latest one. */
   readonly isOutdated: boolean;
   /** It was healthy at an older revision, and nothing keeps Flux from applying the new one. */
   readonly isUpdating: boolean;
@@ -53,7 +53,7 @@ const SUCCEEDED = "ReconciliationSucceeded";
 
 /** The state that Flux reports. */
 export interface FluxState {
-  /** The GitRepositories for the castle's repository, by name; a component's source has the component's name. */
+  /** The GitRepositories for the cluster's repository, by name; a component's source has the component's name. */
   readonly sources: ReadonlyMap<string, FluxSource>;
   /** The Kustomizations of these sources, by name, including the user's own. */
   readonly components: ReadonlyMap<string, FluxComponent>;
@@ -105,7 +105,7 @@ function assessComponents(
       const { kind, name, namespace = FLUX_NAMESPACE } = kustomization.spec.sourceRef;
       const isOwn = kind === "GitRepository" && namespace === FLUX_NAMESPACE;
       const source = isOwn ? sources.get(name) : undefined;
-      // Other sources never have the castle's revision.
+      // Other sources never have the cluster's revision.
       if (source === undefined) return [];
       const {
         lastAppliedRevision: revision,
@@ -139,9 +139,9 @@ export function allReady({ components }: Pick<FluxState, "components">, names: r
 
 export interface BranchTip {
   readonly commit: string | undefined;
-  /** This very run made it. */
+  /** This run pushed the commit. */
   readonly pushed: boolean;
-  /** What the sources report comes from a backup. */
+  /** The status of the sources comes from a backup. */
   readonly isRestored?: boolean;
 }
 

@@ -29,16 +29,16 @@ import {
 } from "./flux-state.ts";
 import { StalledWorkloads } from "./stalled-workloads.ts";
 
-/** Milliseconds between two queries, and for how long a failure that Flux reports may be temporary. */
+/** Milliseconds between queries, and for how long a failure that Flux reports may be temporary. */
 const POLL_INTERVAL_MS = 300;
 const GRACE_PERIOD_MS = { source: 6_000, sourceAway: 20_000, component: 20_000 } as const;
-/** A busy API server is queried after at most so many intervals. */
+/** A busy API server is queried after at most this many intervals. */
 const MAX_INTERVALS = 5;
 
 /** Queries Flux for all waits together. */
 export class FluxWatcher {
   readonly api: KubernetesApi;
-  /** Milliseconds between two queries. */
+  /** Milliseconds between queries. */
   readonly interval: number;
   readonly #signal: AbortSignal;
   readonly #stalls: StalledWorkloads;
@@ -48,8 +48,8 @@ export class FluxWatcher {
   #components: FluxState["components"] = new Map();
 
   /**
-   * @param nodes resolves once every node is Ready; without it they are
-   * @param tolerated components whose stuck pods are no error
+   * @param nodes resolves once every node is Ready; if omitted, they are assumed to be
+   * @param tolerated components whose stuck pods are not an error
    */
   constructor(
     api: KubernetesApi,
@@ -67,7 +67,7 @@ export class FluxWatcher {
     this.api = api;
     this.interval = interval;
     this.#signal = signal;
-    // A newer revision may fix a component's pods. Flux' own count in any case: without them it applies nothing.
+    // A newer revision may fix a component's pods. The Flux pods always count: without them it applies nothing.
     const isIgnored = (name: string) =>
       tolerated.includes(name) || (name !== SYNC_NAME && this.#components.get(name)?.isOutdated === true);
     this.#stalls = new StalledWorkloads(api, signal, { nodes, isIgnored });
@@ -87,8 +87,8 @@ export class FluxWatcher {
   }
 
   /**
-   * Whether a slow image pull explains a component's failure. Flux reports one after a Deployment's progress deadline or
-   * its own timeout, and recovers by itself when the pods start.
+   * Whether a slow image pull explains a component's failure. Flux reports one after a Deployment's progress deadline
+   * or its own timeout, and recovers on its own when the pods start.
    */
   async isPulling(component: string, failure: string): Promise<boolean> {
     const isOwn = failure.startsWith("HealthCheckFailed");
@@ -113,7 +113,7 @@ export class FluxWatcher {
 
 type WaitContext = Pick<CastleRun, "signal" | "timeout">;
 
-/** Has a running Flux fetch now for those of these sources that lack the branch's tip, and waits for them. */
+/** Triggers a fetch of the sources that lack the branch's tip, and waits for them. */
 export async function fetchDueSources(
   run: WaitContext,
   watcher: FluxWatcher,
@@ -169,8 +169,8 @@ export async function waitForSources(
 
 /**
  * Waits, with one step for each component, until Flux has applied the latest revision and everything in it is healthy.
- * Flux' own Kustomization defines the others. While it is waited for, too, their failures do not count: they may be those
- * of a former definition, such as a folder that has moved.
+ * Flux's own Kustomization defines the others. While it is still pending, their failures do not count: they may come
+ * from an old definition, such as a folder that has moved.
  * @param request the request that they must have handled, if any
  */
 export async function waitForKustomizations(
@@ -286,12 +286,13 @@ export function describeCommand(object: string): string {
   return `castle kubectl -- -n ${namespace} describe ${kind.toLowerCase()} ${simple}`;
 }
 
-/** Milliseconds between two queries for components that can continue. */
+/** Milliseconds between queries for components that can continue. */
 const REQUEST_INTERVAL_MS = 100;
 
 /**
- * Flux checks a component that depends on another only some seconds after that one is ready. This requests it at once,
- * until the signal fires. Best effort: errors are ignored; the wait for the components reports the outcome.
+ * Flux checks a component that depends on another only some seconds after that one is ready. This requests it
+ * immediately, until the signal fires. Best effort: errors are ignored; the wait for the components reports the
+ * outcome.
  */
 export async function reconcileDependents(watcher: FluxWatcher, signal: AbortSignal): Promise<void> {
   const requested = new Map<string, number>();

@@ -14,7 +14,7 @@ const order = (path: string) => ({
   metadata: { name: "sites" },
   spec: { path },
 });
-/** As the API server has it: with more than was asked for. */
+/** The object as the API server returns it, with defaults added. */
 const withDefaults = ({ spec, ...object }: ReturnType<typeof source> | ReturnType<typeof order>) => ({
   ...object,
   spec: { ...spec, force: false },
@@ -73,7 +73,7 @@ it("Flux comes under its own name, its programs after the pod network, and its s
       return { body: { resources: [{ name: `${kind.toLowerCase()}s`, kind, namespaced }] } };
     }
     if (path === "/api/v1/nodes") {
-      // flannel has finished when it is asked for the third time.
+      // flannel is ready on the third query.
       if (applied.length > 0 && applied.push("wait") > 3) worker.status = "False";
       return { body: { items: [controlPlane, { status: { conditions: [isReady, worker] } }] } };
     }

@@ -15,11 +15,11 @@ import { tryPoll } from "../../../support/poll.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
 
 interface Bootstrap {
-  /** Flux' own objects. */
+  /** Flux's own objects. */
   readonly flux: readonly KubernetesObject[];
   /** castle's own objects, which are applied every time. */
   readonly secrets: readonly KubernetesObject[];
-  /** Whether the cluster may name images of Flux that are gone, so that Flux cannot start and update itself. */
+  /** Whether the cluster may reference Flux images that no longer exist, so that Flux cannot start and update itself. */
   readonly mayLackImages?: boolean;
   /** Throws if Flux must not be pointed to another repository, branch or path. */
   readonly checkMove?: () => Promise<void>;
@@ -29,8 +29,8 @@ interface InstalledFlux {
   /** How many objects were missing. */
   readonly installed: number;
   /**
-   * Creates the missing Kustomizations. One that Flux sees before its source is fetched is applied twice: when the source
-   * comes, and again for the attempt that failed.
+   * Creates the missing Kustomizations. One that Flux sees before its source is fetched is applied twice: when the
+   * source is ready, and again for the attempt that failed.
    */
   readonly startComponents: () => Promise<unknown>;
 }
@@ -70,12 +70,12 @@ interface InstallContext extends Pick<CastleRun, "signal" | "timeout"> {
 }
 
 /**
- * Flux leaves alone what was applied under its name and with its labels. It would write anything else twice to take it
- * over, and every API server compiles a definition anew each time.
+ * Flux does not rewrite objects that were applied with its field manager and labels. It would write anything else twice
+ * to take it over, and every API server recompiles a CRD each time.
  */
 const FLUX_MANAGER = "kustomize-controller";
 
-/** Each of these has its own moment in the installation. */
+/** These kinds are applied at specific points of the installation. */
 const TIMED_KINDS: ReadonlySet<string> = new Set([
   "Namespace",
   "Deployment",
@@ -112,18 +112,19 @@ async function applyMissing(
   if (ofKind("Deployment").length > 0) {
     await waitForPodNetwork(api, { nodes, signal });
     await applyObjects(api, ofKind("Deployment"), asFlux);
-    // A fetch that finds no name is repeated only after a quarter of a minute.
+    // After a failed DNS lookup, Flux waits 15 seconds before it fetches again.
     await waitForNames(api, { nodes, signal });
   }
   await applyObjects(api, ofKind("GitRepository"), asFlux);
 }
 
-/** Milliseconds between two looks at the folder that Flux reads. */
+/** Milliseconds between checks of the folder that Flux reads. */
 const FOLDER_INTERVAL_MS = 1_000;
 
 /**
- * Keeps Flux at its folder after a move, until the signal fires. If Flux was applying the former revision at that moment,
- * it writes the former folder back, and then finds nothing there. In its new folder it finds those of all components.
+ * Keeps Flux pointed at its new folder after a move, until the signal fires. If Flux was applying the previous revision
+ * at that moment, it reverts the path to the old folder, which is now empty. The new folder defines the new paths of
+ * all components.
  */
 export async function holdFluxFolder(
   api: KubernetesApi,

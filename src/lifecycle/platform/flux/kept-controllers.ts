@@ -20,7 +20,7 @@ export interface OwnController {
   readonly name: string;
   /** NAMESPACE/NAME. Undefined: it is gone, and castle's replaces it. */
   readonly deployment: string | undefined;
-  /** For people. */
+  /** A human-readable explanation. */
   readonly reason: string;
 }
 
@@ -162,7 +162,7 @@ async function readFiles(
 
 /**
  * Finds the controller's image, or upstream's manifests as a remote resource, outside of comments. A complete Flux from
- * `flux bootstrap` does not count: castle replaces all of it, because its controllers must be of one release.
+ * `flux bootstrap` does not count: castle replaces all of it, because its controllers must be from the same release.
  */
 function findInFiles(name: string, files: Files): OwnController | undefined {
   const image = String.raw`(?:- )?image: \S*fluxcd/${name}\b`;

@@ -9,7 +9,7 @@ import { AppChanges, type Push } from "./app-changes.ts";
 import type { AppObject } from "./app-objects.ts";
 import type { FluxState } from "./flux-state.ts";
 
-/** The changes in the castle's repository that the cluster may not run yet. */
+/** The changes in the cluster's repository that the cluster may not run yet. */
 export interface PendingChanges {
   /** The components of the platform with changes to apply, sorted. */
   readonly affected: readonly string[];
@@ -17,7 +17,7 @@ export interface PendingChanges {
 }
 
 /**
- * Compares Flux' revisions with the branch's tip. If that is impossible, everything counts as affected.
+ * Compares Flux's revisions with the branch's tip. If that is impossible, everything counts as affected.
  * @throws CastleError kubernetes/…, command/interrupted
  */
 export async function findPendingChanges(

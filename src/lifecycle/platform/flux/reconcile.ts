@@ -18,7 +18,7 @@ export interface Reconciled {
   /** The Kustomizations that the pushed change affects: components and applications. */
   readonly components: readonly string[];
   /**
-   * The components that it does not affect: they are at an earlier revision, and apply this one at Flux' next
+   * The components that it does not affect: they are at an earlier revision, and apply this one at Flux's next
    * interval.
    */
   readonly unaffected: readonly string[];
@@ -30,13 +30,14 @@ export interface Reconciled {
   readonly removed: readonly string[];
 }
 
-/** Milliseconds between two queries. They are short because the user waits, and it takes only a second or two. */
+/** Milliseconds between queries. They are short because the user waits, and it takes only a second or two. */
 const POLL_INTERVAL_MS = 100;
 
 /**
- * Makes Flux fetch a pushed change at once, for the components that it affects, and apply the others again to revert
- * drift. Waits until the affected ones are healthy, or all of them if nothing was pushed. If the repository cannot be
- * read from here, all components count as affected. A push that only changes applications leaves the platform alone.
+ * Makes Flux fetch a pushed change immediately, for the components that it affects, and apply the others again to
+ * revert drift. Waits until the affected ones are healthy, or all of them if nothing was pushed. If the repository
+ * cannot be read from here, all components count as affected. A push that only changes applications leaves the platform
+ * alone.
  */
 export async function reconcile(
   run: Pick<CastleRun, "castle" | "signal" | "timeout" | "report">,

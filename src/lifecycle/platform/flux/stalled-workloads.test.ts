@@ -4,7 +4,7 @@ import { StalledWorkloads } from "./stalled-workloads.ts";
 
 const IMAGE = "registry.lan/tazlab/acme:v1";
 
-/** A cluster with one pod that waits for this reason, and whose image could not be pulled so often. */
+/** A cluster with one pod that waits for this reason, and whose image could not be pulled this many times. */
 function waiting(reason: string, message = "") {
   const cluster = { failures: 0, asked: new Set<string>() };
   const listItems = (path: string) => {

@@ -8,7 +8,7 @@ import { findFinalRefusals, SCHEDULER_RETRY_MS } from "../../../kubernetes/unsch
 import { COMPONENT_LABEL, OPTIONAL_WORKLOAD } from "../../../platform/labels.ts";
 import { PROVIDER_LABEL } from "../../../platform/traefik-service.ts";
 
-/** Milliseconds for which a problem must last, and between two checks. */
+/** Milliseconds for which a problem must last, and between checks. */
 const STALL_TIMEOUT_MS = 8_000;
 const CHECK_INTERVAL_MS = 1_500;
 /** Milliseconds for a pod to become ready after its image has arrived. */
@@ -102,7 +102,7 @@ export interface StallOptions {
   readonly now?: number;
 }
 
-/** Finds workloads that are stuck, long before Flux' own timeout. */
+/** Finds workloads that are stuck, long before Flux's own timeout. */
 export class StalledWorkloads {
   readonly #api: Pick<KubernetesApi, "call">;
   readonly #signal: AbortSignal;
@@ -130,7 +130,7 @@ export class StalledWorkloads {
     this.#signal = signal;
     this.#isIgnored = isIgnored;
     this.#checkedAt = now;
-    // Whoever raises the nodes reports why they are not ready.
+    // The wait for the nodes reports why they are not ready.
     nodes.then(
       () => (this.#areNodesReady = true),
       () => undefined,

@@ -47,7 +47,7 @@ const base = [broken, ...release(APPS)];
 const SHOP = "k8s/apps/shop/a.yaml";
 const requestShape = z.object({ metadata: z.object({ annotations: z.record(z.string(), z.string()) }) });
 
-/** @param states each lasts for four reads, the last one for good */
+/** @param states each lasts for four reads, the last one indefinitely */
 async function push(paths: readonly string[], states: readonly Cluster[], files = paths) {
   const requests = new Map<string, string | undefined>();
   let reads = 0;

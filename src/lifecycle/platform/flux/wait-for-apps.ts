@@ -17,7 +17,7 @@ const STEP = { id: "applications", title: "Flux: applications" };
 /**
  * Waits until Flux has applied or removed the applications that a fetched push affects, with their HelmReleases.
  * @returns the names of their Kustomizations
- * @throws CastleError kubernetes/not-ready with Flux' message, kubernetes/timed-out
+ * @throws CastleError kubernetes/not-ready with Flux's message, kubernetes/timed-out
  */
 export async function waitForApps(
   run: WaitRun,

@@ -25,14 +25,15 @@ function listFiles(paths: Paths, folder: string): Paths {
   return paths.flatMap((path) => (path.startsWith(`${folder}/`) ? [path.slice(folder.length + 1)] : []));
 }
 
-/** Whether the repository already has Flux deploy the folders of PATH/apps. */
+/** Whether the repository already configures Flux to deploy the folders of PATH/apps. */
 export function isAppsFolderActive(gitops: GitopsSettings, paths: Paths): boolean {
   return paths.includes(`${generatedFolder(gitops)}/${APPS}/${FOLDERS_FILE}`);
 }
 
 /**
- * Whether the user had another use for PATH/apps before castle set it up: it is one Kustomize tree, or part of a running
- * castle. Deploying its folders one by one would apply them twice, or apply bases and overlays of other clusters.
+ * Whether the user had another use for PATH/apps before castle set it up: it is one Kustomize tree, or part of a
+ * running cluster. Deploying its folders one by one would apply them twice, or apply bases and overlays of other
+ * clusters.
  */
 export function isAppsFolderTaken(gitops: GitopsSettings, paths: Paths): boolean {
   if (gitops.apps !== undefined || isAppsFolderActive(gitops, paths)) return false;
@@ -53,7 +54,7 @@ export function describeTakenFolder(gitops: GitopsSettings): StepEvent {
 
 /**
  * Refuses an edit of `gitops` that would make Flux delete applications, and their volumes with them.
- * @param readRunning the folders that the cluster runs; undefined: it does not answer
+ * @param readRunning the folders that the cluster runs; undefined: it does not respond
  * @throws CastleError platform/apps-dropped
  */
 export async function assertAppsKept(

@@ -104,7 +104,7 @@ describe("the host keys that a user knows, in a run", () => {
     await writeFile(known, "git.lan ssh-ed25519 NEW\n");
     const second = await ensureGitAccess(run, ssh, {});
     expect(second.secret).toEqual({ ...first.secret, known_hosts: "git.lan ssh-ed25519 NEW\n" });
-    // On a machine that has no word of the server, the last one counts.
+    // If known_hosts has no entry for the server, the last saved key is used.
     await writeFile(known, "");
     expect((await readGitAccess(run, ssh)).secret).toEqual(second.secret);
   });

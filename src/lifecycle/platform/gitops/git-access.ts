@@ -36,7 +36,7 @@ type SavedCredentials = z.infer<typeof savedShape>;
 /** How castle and Flux log in to the Git server. */
 export interface GitAccess {
   readonly credentials: GitCredentials | undefined;
-  /** The Secret's content, in the keys that Flux' GitRepository reads; undefined: Flux needs none. */
+  /** The Secret's content, in the keys that Flux's GitRepository reads; undefined: Flux needs none. */
   readonly secret: Readonly<Record<string, string>> | undefined;
   /** The public key, which the repository's owner has to add. */
   readonly deployKey: string | undefined;
@@ -144,7 +144,7 @@ function toGitAccess(saved: SavedCredentials | undefined, authority?: string): G
   }
 }
 
-/** Opens the castle's repository through a local copy in its home. */
+/** Opens the cluster's repository through a local copy in its home. */
 export function openRepository(
   { castle, home, signal }: Pick<CastleRun, "castle" | "home" | "signal">,
   environment: Readonly<Record<string, string | undefined>>,

@@ -29,7 +29,7 @@ beforeEach(async () => {
 });
 afterEach(() => remote.remove());
 
-/** A castle on a rack whose repository is this one. */
+/** A cluster on a rack whose repository is this one. */
 async function runOn(repository: string, overwrite = false) {
   const parsed = parseSpec(SPEC, "castle.yaml");
   if ("faults" in parsed) throw new Error("the spec has faults");

@@ -20,11 +20,11 @@ export interface PlatformPlan {
   readonly changes: readonly FileChange[];
   /** Manual changes in castle's folder, at which `up` stops unless called with --yes. */
   readonly edits: readonly { readonly path: string; readonly change: "edited" | "added" | "removed" }[];
-  /** The difference between what castle wrote and the present files. */
+  /** The difference between what castle wrote and the current files. */
   readonly diff: string;
 }
 
-/** The plan for a castle without infrastructure: every component is new. */
+/** The plan for a cluster without infrastructure: every component is new. */
 export function planNewPlatform(castle: Castle): PlatformPlan {
   const { gitops } = castle;
   if (gitops === undefined) return { changes: [], edits: [], diff: "" };
@@ -70,7 +70,7 @@ function fileChange([path, content]: readonly [string, Uint8Array | undefined]):
 
 /**
  * Checks for manual changes in castle's folder before an operation wipes nodes. Otherwise `up` would stop at them when
- * the nodes are already empty. A repository that does not answer does not prevent the operation.
+ * the nodes are already empty. A repository that does not respond does not prevent the operation.
  * @throws CastleError platform/hand-edited
  */
 export async function assertNoHandEdits(

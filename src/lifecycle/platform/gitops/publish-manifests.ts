@@ -91,7 +91,7 @@ function readCurrentPath(run: QueryRun): Promise<string | undefined> {
   });
 }
 
-/** @param currentPath the path of Flux' own Kustomization, ./PATH/castle/flux-system */
+/** @param currentPath the path of Flux's own Kustomization, ./PATH/castle/flux-system */
 export function findRenamedFolders(
   currentPath: string | undefined,
   gitops: Gitops,

@@ -24,7 +24,7 @@ beforeEach(async () => {
 });
 afterEach(() => remote.remove());
 
-/** A castle in a lab whose Git server has this repository. */
+/** A cluster in a lab whose Git server has this repository. */
 async function labRun() {
   const parsed = parseSpec("castle: fortress\nhypervisor: lab\ngitops: {}\n", "castle.yaml");
   if ("faults" in parsed) throw new Error("the spec has faults");

@@ -75,7 +75,7 @@ export async function restoreManifests(
 
 /**
  * Restores a repository that was lost, and is empty now, from castle's copy, with its history: existing clones keep
- * working. castle's own folders are left out, because they are written anew.
+ * working. castle's own folders are left out, because they are regenerated.
  * @throws CastleError gitops/…
  */
 export async function restoreRepository(repository: Repository, message: string): Promise<void> {

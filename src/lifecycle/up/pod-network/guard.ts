@@ -24,7 +24,10 @@ function readCni(config: string): Network["cni"] | undefined {
   return (main.getIn(["cluster", "network", "cni", "name"]) ?? "flannel") === "flannel" ? "flannel" : "none";
 }
 
-/** Judges by etcd's keys, because the backup's castle.yaml may have been edited already. @throws CastleError lifecycle/cni-change */
+/**
+ * Checks the keys in etcd, because the backup's castle.yaml may have been edited already.
+ * @throws CastleError lifecycle/cni-change
+ */
 export function assertBackupCni({ network }: Castle, backup: string, keys: Keys): void {
   const saved = findSavedCni(keys);
   if (saved === undefined || saved === network.cni) return;

@@ -25,8 +25,8 @@ interface Cluster {
 }
 
 /**
- * Installs Cilium or network.bootstrap, as far as that is due.
- * @returns what happened, for people
+ * Installs Cilium or network.bootstrap if needed.
+ * @returns a human-readable summary
  * @throws CastleError kubernetes/…
  */
 export async function installPodNetwork(run: InstallRun, cluster: Cluster): Promise<string> {
@@ -37,7 +37,7 @@ export async function installPodNetwork(run: InstallRun, cluster: Cluster): Prom
     withApiRetry(run, () => applyObjects(api, [ownSecret(RECORD, data)], { force: true, signal }));
   const changes = describeBootstrap(due);
   if (changes.length > 0) {
-    // After an interruption the same is due again, even if the spec is changed back.
+    // After an interruption this is applied again, even if the spec is reverted.
     await save({
       ...record,
       ...(due.chart && { chart: "pending" }),

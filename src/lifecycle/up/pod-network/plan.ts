@@ -30,7 +30,7 @@ export interface Bootstrap {
 }
 
 interface BootstrapPlan extends Bootstrap {
-  /** Who has the network instead of castle. */
+  /** The tool that manages the network instead of castle. */
   readonly manager: string | undefined;
   /** Whether Flux gets new values through a Secret, and not through Git. */
   readonly hasNewSecret?: boolean;
@@ -79,7 +79,7 @@ const RELEASE_NAME = "meta.helm.sh/release-name";
 
 type PlanRun = Pick<CastleRun, "castle" | "charts" | "signal">;
 
-/** The part of the bootstrap that is due: what is new in the spec, unless something else manages it by now. */
+/** The part of the bootstrap that must be applied: what is new in the spec, unless something else manages it by now. */
 export async function planBootstrap(run: PlanRun, api: KubernetesApi): Promise<BootstrapPlan> {
   const { castle, signal } = run;
   const path = `/api/v1/namespaces/${RECORD.namespace}/secrets/${RECORD.name}`;
@@ -132,7 +132,7 @@ async function planChart(run: PlanRun, api: KubernetesApi, last: Installed) {
   return { due: isDue ? chart : undefined, manager, record };
 }
 
-/** What `up` would do about the pod network, as sentences. @param plan undefined: the cluster is new */
+/** What `up` would do about the pod network, as text. @param plan undefined: the cluster is new */
 export function describeNetworkPlan(castle: Castle, plan?: BootstrapPlan): readonly string[] {
   return [
     ...describeBootstrap(plan ?? findBootstrap(castle)).map((what) => `${what} would be applied`),

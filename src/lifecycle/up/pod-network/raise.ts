@@ -88,7 +88,7 @@ async function areAgentsReady({ castle, signal }: NetworkRun, api: KubernetesApi
   const agents = await readIfExists(api, { path, shape: agentsShape, signal });
   if (agents === undefined) return false;
   const { metadata, spec, status } = agents;
-  // Kubernetes may still know a node that is gone.
+  // Kubernetes may still list a node that is gone.
   const wanted = Math.min(status.desiredNumberScheduled, castle.nodes.length);
   const isUpdated = spec.updateStrategy.type === "OnDelete" || status.updatedNumberScheduled >= wanted;
   return status.observedGeneration >= metadata.generation && isUpdated && status.numberReady >= wanted;
