@@ -21,7 +21,7 @@ const MOODS = {
 } as const;
 
 function App() {
-  // In the address, so that a reload and a bookmark show the same cluster.
+  // Stored in the URL, so that a reload and a bookmark show the same cluster.
   const [castle, setCastle] = useState(Number(location.hash.slice(1)) || 0);
   const { seen, lostAt } = useCastle(castle);
   const now = useNow();
@@ -96,7 +96,7 @@ function App() {
 
 function Lost({ at, now }: { readonly at: number; readonly now: number }) {
   return (
-    // What is read aloud does not count the seconds.
+    // The timer is outside the alert, so that screen readers do not announce every second.
     <p class="lost">
       <span role="alert">castle dashboard is not responding</span> ({formatSeconds((now - at) / 1_000)}). If
       you restarted it, open the new URL that it printed.
@@ -130,7 +130,7 @@ function Verdict({ seen: { verdict }, now }: Part) {
   );
 }
 
-/** What cannot be read at the moment: what is shown of it is from before. Several sources often have one reason. */
+/** Lists the unavailable sources, grouped by reason. */
 function Silence({ seen: { silent, verdict }, now }: Part) {
   const reasons = new Map<string, typeof silent>();
   for (const one of silent) reasons.set(one.reason, [...(reasons.get(one.reason) ?? []), one]);

@@ -8,20 +8,20 @@ const TITLES: Readonly<Record<DashboardChart["kind"], string>> = {
   answer: "Response time",
   requests: "Requests",
 };
-/** The least that the top of a chart stands for: calm where nothing happens. */
+/** The minimum range of the y-axis, so that noise on an idle cluster looks flat. */
 const LEAST_TOP: Readonly<Record<DashboardChart["kind"], number>> = {
   cpu: 0.25,
   memory: 1,
   answer: 0.1,
   requests: 1,
 };
-/** How many lines are named. */
+/** The maximum number of lines in the legend. */
 const NAMED = 5;
 
 interface ChartProps {
   readonly chart: DashboardChart;
   readonly span: Span;
-  /** Milliseconds since 1970 that somebody points at in any chart; undefined: the latest values are told. */
+  /** The timestamp under the pointer in any chart. If undefined, the latest values are shown. */
   readonly cursor: number | undefined;
   readonly onCursor: (at: number | undefined) => void;
 }
@@ -90,7 +90,7 @@ interface Scale {
   readonly top: number;
 }
 
-/** A path with a gap wherever nobody measured. */
+/** Builds an SVG path, with gaps for missing values. */
 function draw(values: readonly (number | null)[], { begun, step, span, top }: Scale): string {
   return values
     .map((value, index) => {
@@ -98,13 +98,13 @@ function draw(values: readonly (number | null)[], { begun, step, span, top }: Sc
       const before = values[index - 1];
       const x = place(begun + (index + 0.5) * step, span).toFixed(2);
       const y = (96 - 92 * (value / top)).toFixed(1);
-      // A point without neighbours is a short stroke.
+      // A point without neighbors is a short stroke.
       return typeof before === "number" ? `L${x} ${y}` : `M${x} ${y}h0.15`;
     })
     .join("");
 }
 
-/** Without the cluster's name, which all of them begin with. */
+/** Removes the cluster name prefix that all lines share. */
 function shorten(object: string, lines: DashboardChart["lines"]): string {
   const prefix = /^.*?-/.exec(object)?.[0] ?? "";
   return lines.length > 1 && prefix !== "" && lines.every((line) => line.object.startsWith(prefix))

@@ -2,10 +2,10 @@ import { createContext } from "preact";
 import { useContext, useState } from "preact/hooks";
 import { splitCommands } from "../src/dashboard/commands-in-text.ts";
 
-/** The spec that commands have to name; undefined: they find it by themselves. */
+/** The file to pass to commands with -f; undefined for the default file. */
 export const SpecFile = createContext<string | undefined>(undefined);
 
-/** A hint: its commands can be copied, because the page itself changes nothing. */
+/** Shows a hint with a copy button for each command in it. */
 export function Hint({ text }: { readonly text: string }) {
   const parts = splitCommands(text, useContext(SpecFile));
   return (

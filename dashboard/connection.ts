@@ -2,22 +2,22 @@ import { useEffect, useState } from "preact/hooks";
 import type { DashboardDocument } from "../src/dashboard/document.ts";
 
 export interface Seen extends DashboardDocument {
-  /** Names of all castles, in the order of their numbers. */
+  /** The names of all clusters, by index. */
   readonly castles: readonly string[];
 }
 
 export interface Connection {
   readonly seen: Seen | undefined;
-  /** Milliseconds since 1970 when the server stopped answering; undefined: it answers. */
+  /** When the server stopped responding; undefined while connected. */
   readonly lostAt: number | undefined;
 }
 
-/** Milliseconds without a word after which the connection is given up: the server says every 15 s that it lives. */
+/** Reconnect after this long without a message. The server sends a heartbeat every 15 s. */
 const SILENCE_MS = 40_000;
 const RETRY_DELAY_MS = 3_000;
 const UNKNOWN: Connection = { seen: undefined, lostAt: undefined };
 
-/** Follows one cluster, also across a lost server and a sleep. The server sends everything first, then what changes. */
+/** Subscribes to one cluster and reconnects as needed. The server sends the full document, then only changes. */
 export function useCastle(castle: number): Connection {
   const [connection, setConnection] = useState(UNKNOWN);
   useEffect(() => {
@@ -40,10 +40,10 @@ export function useCastle(castle: number): Connection {
     };
     setConnection(UNKNOWN);
     open();
-    // A browser gives up where it was refused, and waits for ever where a tunnel broke.
+    // EventSource does not retry after a rejection, and waits forever on a broken tunnel.
     const timer = setInterval(() => {
       const now = Date.now();
-      // After a sleep the first try may still bring everything back at once.
+      // After the computer wakes up, the first attempt may still succeed.
       if (now - heardAt > SILENCE_MS && events.readyState === EventSource.CONNECTING) lose(heardAt);
       const isSilent = now - Math.max(heardAt, openedAt) > SILENCE_MS;
       if (events.readyState !== EventSource.CLOSED && !isSilent) return;

@@ -3,7 +3,7 @@ import type { DashboardEvent } from "../src/dashboard/document.ts";
 import { Mark } from "./marks.tsx";
 import { formatClock, formatSeconds, place, type Span } from "./time.ts";
 
-/** How many events the list has at first. */
+/** The number of events shown until the list is expanded. */
 const FEW = 6;
 
 export function eventKey({ at, kind, object, text }: DashboardEvent): string {
@@ -17,7 +17,7 @@ interface LaneProps {
   readonly onPoint: (event: DashboardEvent | undefined) => void;
 }
 
-/** Events of one kind, each where it was and as long as it took. Arrow keys go from one to the next. */
+/** Shows events of one kind on the time axis. Arrow keys move between them. */
 export function Lane({ events, span, pointed, onPoint }: LaneProps) {
   const current = events.find((event) => pointed !== undefined && eventKey(event) === eventKey(pointed));
   return (
@@ -57,7 +57,7 @@ function moveFocus(event: KeyboardEvent): void {
   next.focus();
 }
 
-/** An event in words. */
+/** Shows an event as text. */
 export function Moment({ event, now }: { readonly event: DashboardEvent; readonly now: number }) {
   const { at, object, text, state } = event;
   return (

@@ -4,7 +4,7 @@ import { Card, Mark } from "./marks.tsx";
 
 interface FindingsProps {
   readonly findings: DashboardDocument["findings"];
-  /** While castle is at work, most of them are its doing. */
+  /** A command is running, which is the likely cause of most findings. */
   readonly isWorking: boolean;
 }
 

@@ -15,9 +15,9 @@ const KINDS: Readonly<Record<DashboardEventKind, string>> = {
 };
 const ALL_KINDS = ["run", "release", "machine", "leader", "vip", "finding"] as const;
 const HOUR_MS = 3_600_000;
-/** Milliseconds after which the axis moves on: nobody sees less, and the lines need not be drawn each second. */
+/** How often the axis advances. Smaller steps are not visible and would only cause redraws. */
 const AXIS_STEP_MS = 10_000;
-/** Hours that the axis may have, and those between its marks. */
+/** The possible axis lengths and their tick intervals, in hours. */
 const SPANS = [
   { hours: 1, mark: 0.25 },
   { hours: 2, mark: 0.5 },
@@ -34,7 +34,7 @@ interface LastDayProps {
   readonly now: number;
 }
 
-/** What happened and what was measured, on one axis of time: a click on a kind leaves only its events. */
+/** Shows events and charts on a shared time axis. Clicking a kind filters the events. */
 export function LastDay({ events, charts, now }: LastDayProps) {
   const [kind, setKind] = useState<DashboardEventKind>();
   const [pointed, setPointed] = useState<DashboardEvent>();
@@ -46,7 +46,7 @@ export function LastDay({ events, charts, now }: LastDayProps) {
   const shown = kind === undefined ? events : events.filter((event) => event.kind === kind);
   return (
     <Card title={hours === 1 ? "Last hour" : `Last ${hours} hours`}>
-      {/* Pointing is a help for the eye: the list says the same. */}
+      {/* Hovering is optional: the list below has the same information. */}
       <div class="axis-rows" onPointerLeave={() => setCursor(undefined)}>
         {kinds.map((one) => (
           <div key={one} class={kind === undefined || kind === one ? "row" : "row dim"}>
@@ -86,7 +86,7 @@ export function LastDay({ events, charts, now }: LastDayProps) {
   );
 }
 
-/** As short as it can be to hold all that is known. */
+/** Chooses the shortest span that covers all data. */
 function chooseSpan(
   events: readonly DashboardEvent[],
   charts: readonly DashboardChart[],
@@ -99,7 +99,7 @@ function chooseSpan(
   return SPANS.find(({ hours }) => now - first <= hours * HOUR_MS) ?? DAY;
 }
 
-/** Full hours or quarters of one. The last is left out where its words would not fit. */
+/** Lists the tick times. The last tick is omitted if its label would not fit. */
 function listMarks({ from, to }: Span, step: number): readonly number[] {
   const first = Math.ceil(from / step) * step;
   return Array.from({ length: 4 }, (_, index) => first + index * step).filter((at) => at < to - step / 2);

@@ -11,7 +11,7 @@ const SIGNS: Readonly<Record<Mood, readonly [sign: string, word: string]>> = {
   info: ["·", "notice"],
 };
 
-/** Colour is never the only sign. */
+/** A status symbol, so that color is never the only indicator. */
 export function Mark({ mood }: { readonly mood: Mood }) {
   const [sign, word] = SIGNS[mood];
   return (
@@ -30,7 +30,7 @@ export function Card({ title, children }: { readonly title: string; readonly chi
   );
 }
 
-/** How much of something is used, with its words beside it. */
+/** A usage bar with a label and a value. */
 export function Meter({
   label,
   share,

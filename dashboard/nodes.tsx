@@ -8,7 +8,7 @@ const ROLES = new Map([
   ["workers", "worker"],
 ]);
 
-/** The machines in a row; before a cluster is raised, those that it will have. */
+/** Shows the machines, or the planned ones if the cluster does not exist yet. */
 export function Nodes({ nodes, now }: { readonly nodes: readonly DashboardNode[]; readonly now: number }) {
   const isPlanned = nodes.every(({ power }) => power === "missing");
   return (

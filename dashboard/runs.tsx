@@ -10,7 +10,7 @@ const MOODS: Readonly<Record<DashboardStep["state"], Mood>> = {
   failed: "bad",
 };
 
-/** Milliseconds for which the page tells what came of a run. */
+/** How long the result of a run is shown. */
 const RECEIPT_MS = 10 * 60_000;
 
 interface RunProps {
@@ -18,7 +18,7 @@ interface RunProps {
   readonly now: number;
 }
 
-/** The run at work; without one what came of the last, if it did not end well or has just ended. */
+/** Shows the active run, or else the last one if it was unsuccessful or finished recently. */
 export function PresentRun({ runs, now }: { readonly runs: readonly DashboardRun[]; readonly now: number }) {
   const run = runs.find(({ state }) => state === "running") ?? runs[0];
   if (run === undefined) return null;
@@ -71,7 +71,7 @@ function Progress({ run, now }: RunProps) {
 
 interface StepsProps {
   readonly steps: readonly DashboardStep[];
-  /** Nobody works on them any more. */
+  /** The run has ended. */
   readonly isOver: boolean;
   readonly now: number;
 }
@@ -108,7 +108,7 @@ function Step({ step, isOver, now }: Omit<StepsProps, "steps"> & { readonly step
   );
 }
 
-/** What came of a run that ended well. */
+/** Summarizes a successful run. */
 function Receipt({ run, now }: RunProps) {
   const { verb, started, ended = started, expected, steps, warnings = [] } = run;
   const took = (Date.parse(ended) - Date.parse(started)) / 1_000;
@@ -144,7 +144,7 @@ interface Change {
   readonly nodes: readonly string[];
 }
 
-/** What the steps say that they did; the same on several nodes is one change. */
+/** Lists the results of the steps, merging identical results from several nodes. */
 function groupChanges(steps: readonly DashboardStep[]): readonly Change[] {
   const changes = new Map<string, Change>();
   for (const { state, title, message = "", node } of steps) {

@@ -15,7 +15,7 @@ export function Site({ site, castle }: { readonly site: DashboardSite; readonly 
   return (
     <li class="site">
       {page?.picture !== undefined && (
-        // The path changes with the picture, which the browser may keep until then.
+        // The URL changes with the picture, so the browser can cache it.
         <img
           src={`picture?${new URLSearchParams({ castle: String(castle), site: name, of: page.picture })}`}
           alt=""

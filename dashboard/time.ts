@@ -6,12 +6,12 @@ export interface Span {
   readonly to: number;
 }
 
-/** Where a moment lies in a span, in percent. */
+/** The position of a timestamp in a span, in percent. */
 export function place(at: number, { from, to }: Span): number {
   return Math.min(100, Math.max(0, (100 * (at - from)) / (to - from)));
 }
 
-/** 14:05, as the reader writes it. */
+/** Formats a time such as 14:05 in the user's locale. */
 export function formatClock(at: number): string {
   return new Date(at).toLocaleTimeString([], { hour: "2-digit", minute: "2-digit" });
 }
@@ -23,7 +23,7 @@ const UNITS = [
   [1, "s"],
 ] as const;
 
-/** A number stays on the line of its unit. */
+/** Keeps a number and its unit on the same line. */
 const NO_BREAK = "\u00A0";
 
 /** The two largest units: 1 h 5 min, 40 s. */
@@ -43,7 +43,7 @@ export function secondsSince(time: string, now: number): number {
   return (now - Date.parse(time)) / 1_000;
 }
 
-/** Milliseconds since 1970, anew each second. */
+/** The current timestamp, updated every second. */
 export function useNow(): number {
   const [now, setNow] = useState(Date.now());
   useEffect(() => {

@@ -9,7 +9,7 @@ import { formatClaim } from "../volumes/layout.ts";
 import { listPersistentVolumes } from "../volumes/persistent-volumes.ts";
 
 /**
- * The volumes of other storage classes that a wipe loses, as far as the cluster answers.
+ * The volumes of other storage classes that a wipe loses, if the cluster responds.
  * @param nodes undefined: all
  */
 export async function findLostVolumes(
@@ -19,7 +19,7 @@ export async function findLostVolumes(
   return nodes?.length === 0 ? [] : queryNames(context, (api, signal) => listLostVolumes(api, signal, nodes));
 }
 
-/** The volumes on the data disks, as far as the cluster answers. Data without a claim has a PersistentVolume too. */
+/** The volumes on the data disks, if the cluster responds. Data without a claim has a PersistentVolume too. */
 export function findOwnVolumes(context: CastleContext): Promise<readonly string[] | undefined> {
   return queryNames(context, async (api, signal) =>
     (await listPersistentVolumes(api, signal)).map(({ claim }) => formatClaim(claim)).toSorted(),

@@ -28,7 +28,7 @@ export interface PrintedResult {
 }
 
 /**
- * Makes a command's work a function for stricli: it shows progress on standard error, prints the result or the error in
+ * Wraps a command's handler for stricli. The wrapper shows progress on standard error, prints the result or the error in
  * the requested format, and sets the exit code. With `-o json`, standard output is exactly one document.
  */
 export function createCommand<Flags extends object, Args extends readonly unknown[]>(

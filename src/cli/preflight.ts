@@ -12,7 +12,7 @@ import { exists } from "../support/exists.ts";
 import { formatBytes } from "../support/format.ts";
 
 const MIB = 1024 ** 2;
-/** The least that a lab works with. Its machines take what they use, not what the spec gives them. */
+/** The minimum memory for a lab. Its machines only consume what they use, not their configured size. */
 const MEMORY = {
   host: 512 * MIB,
   controlPlane: 640 * MIB,
@@ -21,7 +21,7 @@ const MEMORY = {
   cilium: 512 * MIB,
 };
 
-/** Why this machine cannot raise the cluster, apart from tools and parts. */
+/** Why this machine cannot create the cluster, apart from tools and parts. */
 export async function findHostProblems(context: CastleContext): Promise<readonly CastleError[]> {
   const { castle } = context;
   if (castle.hypervisor.kind !== "lab") return collectProblems(() => readProxmoxToken(context));

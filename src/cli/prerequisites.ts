@@ -34,8 +34,8 @@ import type { Context } from "./context.ts";
 import { assertNoProblems, checkKernel, collectProblems, findHostProblems } from "./preflight.ts";
 
 /**
- * Prepares this machine to raise a cluster: checks it, then downloads or builds the missing parts.
- * @returns as soon as machines can be raised; `platform` ends when the platform's parts are there as well
+ * Prepares this machine to create a cluster: checks it, then downloads or builds the missing parts.
+ * @returns as soon as machines can be created; `platform` resolves when the platform's parts are ready too
  * @throws CastleError that lists every problem, before anything is downloaded or built
  */
 export async function ensurePrerequisites(

@@ -14,11 +14,11 @@ import type { Context } from "./context.ts";
 import { ensureCastleParts } from "./prerequisites.ts";
 
 interface ThrowawayOptions {
-  /** Its hypervisor is a lab of its own. */
+  /** Runs in its own lab. */
   readonly castle: Castle;
-  /** Its folder in the home of the cluster that it is for. */
+  /** Its folder in the real cluster's home. */
   readonly folder: string;
-  /** For people who find the lock taken. */
+  /** Shown to other users while the lock is held. */
   readonly command: string;
   readonly verb: string;
   readonly installTools: boolean;
@@ -27,8 +27,8 @@ interface ThrowawayOptions {
 }
 
 /**
- * Works on a cluster that is there for this work alone, in a lab on this machine beside the running cluster, and always
- * removes it again.
+ * Runs work on a temporary cluster in a local lab, alongside the real cluster. The temporary cluster is always
+ * removed afterward.
  */
 export async function withThrowawayCastle<T>(
   context: Context & CastleContext,

@@ -18,7 +18,7 @@ import { loadUserIdentity, openSecretStore } from "./secret-store.ts";
 import { parseSpecFile, readSpecText } from "./spec-file.ts";
 
 const SPEC_EDITORS: ReadonlySet<string> = new Set(["scale", "shift", "upgrade"]);
-/** They leave a running cluster whose nodes, spec or secrets may have changed. A throwaway cluster has another verb. */
+/** Commands that may change a running cluster's nodes, spec or secrets. A throwaway cluster has another verb. */
 const UPDATERS: ReadonlySet<string> = new Set([
   ...SPEC_EDITORS,
   "up",

@@ -14,7 +14,7 @@ import { Secret } from "../support/secret.ts";
 import { readStoredAccess, type S3Access } from "../volumes/schedule/settings.ts";
 import type { CastleContext, HostContext } from "./context.ts";
 
-/** The given place, else that of the spec, else NAME.backups beside the spec. @throws CastleError backup/place */
+/** The given place, else that of the spec, else NAME.backups next to the spec. @throws CastleError backup/place */
 export function openBackupStorage(context: CastleContext, place?: string): BackupStorage {
   const { castle, cwd, folder } = context;
   if (place !== undefined) return openStorageAt(context, place, cwd);
@@ -153,7 +153,7 @@ export async function examineBackups(context: CastleContext): Promise<BackupsExa
 /** The arguments for `castle restore` that restore the newest backup; undefined if there is none. */
 export async function findNewestBackup(context: CastleContext): Promise<string | undefined> {
   const listing = await listWithinTimeout(context, 0);
-  // The storage may answer by the time of the restore.
+  // The storage may respond by the time of the restore.
   if ("silent" in listing) return "newest";
   const [newest] = listing.backups;
   if (newest === undefined) return undefined;

@@ -29,7 +29,7 @@ import { assertConfigsValid } from "./validate-configs.ts";
 
 interface ChangeOptions {
   readonly verb: string;
-  /** Replace manual changes in the GitOps repository; undefined: the operation does not touch the platform. */
+  /** Replace manual changes in the GitOps repository; undefined if the operation does not touch the platform. */
   readonly overwrite?: boolean;
   /** Milliseconds that a single wait may take, such as a node's boot. */
   readonly timeout?: number;
@@ -38,7 +38,7 @@ interface ChangeOptions {
 /** Milliseconds: the firmware and the disks of a rack are slow. */
 const DEFAULT_TIMEOUT_MS = 300_000;
 
-/** They need each machine under its own name. Replace, scale and shift check that while they plan. */
+/** These commands need each machine under its own name. Replace, scale and shift check that while they plan. */
 const NAME_DEPENDENT: ReadonlySet<string> = new Set(["up", "rebuild", "restore", "upgrade", "ghosts"]);
 
 /**
@@ -136,7 +136,7 @@ async function findPrograms(context: CastleContext): Promise<CastleRun["programs
 }
 
 interface OpenRunOptions {
-  /** Only an operation that raises the cluster needs its secrets and images. */
+  /** Only an operation that creates the cluster needs its secrets and images. */
   readonly isRaising: boolean;
 }
 

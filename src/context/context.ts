@@ -10,7 +10,7 @@ import { sha256 } from "../support/sha256.ts";
 export interface HostContext {
   readonly cwd: string;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Aborted by the first SIGINT or SIGTERM; the second one ends the process at once. */
+  /** Aborted by the first SIGINT or SIGTERM; the second one exits immediately. */
   readonly signal: AbortSignal;
   readonly now: () => Date;
   /** Absolute path of bin/castle.js, for the lab's own processes. */
@@ -60,7 +60,7 @@ export function resolvePaths({ env, executable }: Pick<HostContext, "env" | "exe
   };
 }
 
-/** The same for the same cluster only: the bundle's entry names all of its other files by their content. */
+/** Identifies this build of castle. The bundle's entry file references all other files by content hash. */
 export async function identifyProgram(context: Pick<HostContext, "env" | "executable">): Promise<string> {
   return sha256(await readFile(join(resolvePaths(context).installation, "dist", "main.js")));
 }

@@ -53,7 +53,7 @@ const responseShape = z.object({
   }),
 });
 
-/** @returns asks a cluster's Prometheus for the last day, and after that for what is new; nothing without monitoring */
+/** @returns a function that queries Prometheus for the last day, then only for new samples; empty without monitoring */
 export function createMetricsReader(): (context: CastleContext, signal: AbortSignal) => Promise<Samples> {
   let samples: Samples = new Map();
   return async (context, signal) => {
@@ -71,14 +71,14 @@ export function createMetricsReader(): (context: CastleContext, signal: AbortSig
   };
 }
 
-/** The samples of the last day: those that are known, and what Prometheus has since then. */
+/** Adds new samples from Prometheus to the known ones, keeping the last day. */
 export async function addNewSamples(
   api: KubernetesApi,
   known: Samples,
   { now, signal }: { readonly now: Date; readonly signal: AbortSignal },
 ): Promise<Samples> {
   const last = minuteOf(now);
-  // The last known minute again: it was not over.
+  // Fetch the last known minute again, because it was incomplete.
   const first = Math.max(last - DAY_MINUTES + 1, ...known.keys());
   const answers = await Promise.all(QUERIES.map((query) => queryRange(api, query, { first, last, signal })));
   const samples = new Map([...known].filter(([minute]) => isRecent(minute, now)));
@@ -116,7 +116,7 @@ async function queryRange(
     const line = lineOf(kind, label === undefined ? "all" : (metric[label] ?? ""));
     return values.flatMap(([at, text]): Value[] => {
       const value = Number(text);
-      // Where nothing happened, a share of it is no number.
+      // A ratio is NaN if there was no activity.
       return Number.isFinite(value) ? [[Math.floor((at * 1_000) / MINUTE_MS), line, value]] : [];
     });
   });

@@ -12,15 +12,15 @@ import type { CastleContext } from "./context.ts";
 /** How many of castle's runs are read. */
 const MAX_RUNS = 30;
 const DAY_MS = 86_400_000;
-/** Milliseconds: a process starts before its run, by clocks that are read to a hundredth of a second and may be set. */
+/** Tolerance for comparing process and run start times: the clocks have a 10 ms resolution and may be adjusted. */
 const TOLERANCE_MS = 2_000;
-/** The kernel counts a process' start in hundredths of a second after the boot. */
+/** The kernel reports a process's start time in hundredths of a second since boot. */
 const TICK_MS = 10;
 
-/** Those that may still grow: a publication needs no lock of the cluster's, so that two may be at work. */
+/** The number of journals that may still grow. Publishing takes no cluster lock, so two runs can be active. */
 const GROWING = 2;
 
-/** @returns reads castle's runs of the last day: the same array as long as nothing changed */
+/** @returns a function that reads the last day's runs, and returns the same array while nothing has changed */
 export function createRunReader(): (
   context: Pick<CastleContext, "castle" | "folder" | "now">,
 ) => Promise<readonly DashboardRun[]> {
@@ -52,11 +52,11 @@ function identifyRun({ pid, started }: UnfinishedRun): string {
 
 interface JournalState {
   readonly lines: readonly JournalLine[];
-  /** Another text when there is more. */
+  /** Changes whenever the journal grows. */
   readonly state: string;
 }
 
-/** Each run has a file, to which it only adds: what has ended is read once. */
+/** Each run appends to its own file, so the files of finished runs are only read once. */
 function createJournalReader(): (folder: string) => Promise<JournalState> {
   let older: { readonly names: string; readonly lines: readonly JournalLine[] } | undefined;
   let last: JournalState | undefined;
@@ -79,11 +79,11 @@ function createJournalReader(): (folder: string) => Promise<JournalState> {
   };
 }
 
-/** Whether the process is the one that began the run: its id is in use again some day. */
+/** Whether the run's process is still alive. Compares start times, because process IDs are reused. */
 async function isRunning({ pid, started }: UnfinishedRun, now: Date): Promise<boolean> {
   const identity = await identify(pid);
   if (identity === undefined) return false;
-  // Without /proc the start is a date in words.
+  // Without /proc, the start time is a formatted date.
   const begun =
     identity.boot === ""
       ? Date.parse(identity.started)

@@ -22,7 +22,7 @@ import { loadCastle } from "./spec-file.ts";
 
 const DAY_MS = 86_400_000;
 
-/** The cluster of a spec, which may be edited meanwhile. */
+/** Opens the data sources of a cluster. Its spec may be edited while they are in use. */
 export function openDashboardSources(first: CastleContext): DashboardSources & { close(): Promise<void> } {
   let context = first;
   let hypervisor: Promise<ProxmoxClient> | undefined;
@@ -56,7 +56,7 @@ export function openDashboardSources(first: CastleContext): DashboardSources & {
       } catch (error) {
         await forget();
         if (!isKnown || signal.aborted) throw error;
-        // A lab that was started again has another address, and one that is gone has a better reason.
+        // Reconnect: a restarted lab has a new address, and a stopped lab produces a clearer error.
         return readMachines(signal);
       }
     },
@@ -96,7 +96,7 @@ async function readMachine(
   return [name, { power, load: { processors, memory, totalMemory } }];
 }
 
-/** When each node began its present boot, by its own events; a node that does not answer is left out. */
+/** Reads each node's boot time from its events. Unreachable nodes are omitted. */
 async function readBoots(context: CastleContext, signal: AbortSignal): Promise<ReadonlyMap<string, Date>> {
   const { infrastructure, credentials } = await openStatusSources({ ...context, signal });
   if (credentials === undefined) return new Map();

@@ -9,9 +9,9 @@ import type { Site } from "../spec/castle.ts";
 import type { CastleContext } from "./context.ts";
 import { requireInfrastructure } from "./infrastructure.ts";
 
-/** A visitor's browser takes more; for a title and a thumbnail it is plenty. */
+/** Enough for a title and a thumbnail. */
 const MAX_BYTES = 2 * 1024 ** 2;
-/** Milliseconds after which a picture is fetched again, or looked for where there was none. */
+/** How long a picture, or its absence, is cached. */
 const PICTURE_KEPT_MS = 10 * 60_000;
 
 interface KnownPicture {
@@ -20,7 +20,7 @@ interface KnownPicture {
   readonly picture: Picture | undefined;
 }
 
-/** @returns visits every site of a cluster, as its visitors do */
+/** @returns a function that requests every site through the ingress */
 export function createVisitor(): (
   context: CastleContext,
   signal: AbortSignal,
@@ -91,7 +91,7 @@ async function visit(
   }
 }
 
-/** Undefined: there is none, or not one that a browser may be given. */
+/** Undefined if there is no picture, or its type is not safe to serve. */
 async function requestPicture(
   path: string,
   request: HttpRequester,

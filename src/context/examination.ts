@@ -16,7 +16,7 @@ import { openSecretStore } from "./secret-store.ts";
 
 const POWER_TIMEOUT_MS = 1_000;
 
-/** The running infrastructure, and credentials from the store: all that the state of a cluster is read from. */
+/** Opens what is needed to read a cluster's state: the running infrastructure and the stored credentials. */
 export async function openStatusSources(context: CastleContext): Promise<StatusSources> {
   const { castle, now, signal } = context;
   const infrastructure = await requireInfrastructure(context);
@@ -41,7 +41,7 @@ interface ExaminationOptions {
 
 /**
  * Examines a cluster and its backups.
- * @throws CastleError if the cluster is not raised or its lab is not running
+ * @throws CastleError if the cluster does not exist or its lab is not running
  */
 export async function examineCastle(
   context: CastleContext,

@@ -45,7 +45,7 @@ export async function openLab(
   const settings = await buildLabSettings(context, castle, hypervisor, parts);
   const folders = labFoldersFor(context, hypervisor.lab);
   const lab = await startLab(context, folders, settings);
-  // Commands that raise a cluster have provided these parts. The others work without them.
+  // Commands that create a cluster have provided these parts. The others work without them.
   for (const set of partSets(castle).filter((name) => name === "cilium" || name === "storage")) {
     const images = await parts.images([set]).catch(ignoreFailure);
     if (images !== undefined) await lab.control.call("images", { images });
@@ -158,7 +158,7 @@ function castleCommand({ executable, node }: HostContext): [string, ...string[]]
 /** Whether anything of the lab is on this host, running or not. */
 export async function labExists(context: HostContext, lab: string): Promise<boolean> {
   const { state, states } = labFoldersFor(context, lab);
-  // To look for all that a running lab has takes most of a second.
+  // Searching for all of a lab's resources takes almost a second.
   if (await exists(state)) return true;
   return (await findLabLeftovers({ labs: { name: lab }, states })).length > 0;
 }
@@ -208,8 +208,8 @@ export async function closeEmptyLab(context: HostContext, lab: string): Promise<
 }
 
 /**
- * Why a cluster's lab does not answer, with the command that brings it back: its daemon hangs or has crashed, it was taken
- * down with its disks kept, it is looked for in another folder than its own, or it never existed.
+ * Explains why a lab does not respond and how to start it. Its daemon may be hung or crashed, it may have been
+ * stopped with its disks kept, its state may be in another folder, or it may never have existed.
  */
 export async function labNotRunningError(context: CastleContext): Promise<CastleError> {
   const { name, hypervisor } = context.castle;

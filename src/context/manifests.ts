@@ -16,7 +16,7 @@ interface ManifestsAccess {
 }
 
 export interface ManifestsOptions {
-  /** Fetch the branch at once, while the caller opens other things. */
+  /** Fetch the branch immediately, while the caller opens other things. */
   readonly fetchTip?: boolean;
 }
 

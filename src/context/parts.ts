@@ -23,7 +23,7 @@ const DEFAULT_SPEC_FILE = "castle.yaml";
 const stores = new WeakMap<HostContext["env"], Map<string, PartsStore>>();
 
 /**
- * The parts for these versions of Talos and Kubernetes; by default for those of new castles. There is one store for each
+ * The parts for these versions of Talos and Kubernetes; by default for those of new clusters. There is one store for each
  * command line and each pair of versions, because it remembers the files that it has checked.
  */
 export function openParts(
@@ -142,7 +142,7 @@ export function readPartsSource({ env }: Pick<HostContext, "env">): "auto" | "bu
   });
 }
 
-/** Plans the missing parts as CASTLE_PARTS_SOURCE says. Asks no server if nothing is missing. */
+/** Plans the missing parts as CASTLE_PARTS_SOURCE specifies. Sends no requests if nothing is missing. */
 export async function planRequiredParts(
   context: HostContext,
   store: PartsStore,

@@ -99,7 +99,7 @@ export async function resolveCastleImages(
   };
 }
 
-/** Opens nothing until it is asked. */
+/** Connects lazily. */
 export function createImageSources(context: CastleContext, infrastructure: Infrastructure): ImageSources {
   const { castle } = context;
   return {

@@ -222,7 +222,7 @@ function openSiteRegistry(
 }
 
 /**
- * Only the file that KUBECONFIG names: kubectl's default may be any cluster that the user has looked at last.
+ * Only uses the file in KUBECONFIG, because kubectl's default context may point to an unrelated cluster.
  * @returns a function that reads it, each time with fresh credentials
  */
 async function findConfiguredKubeconfig({
@@ -240,7 +240,7 @@ async function findConfiguredKubeconfig({
       cause,
     });
   });
-  // Loaded on demand: the kubeconfig of a cluster needs none of it.
+  // Loaded on demand, because kubeconfigs that castle generates do not need it.
   const { flattenKubeconfig } = await import("../kubernetes/flatten-kubeconfig.ts");
   return () => flattenKubeconfig(new Secret(decodeText(bytes)), { folder: dirname(path), signal });
 }

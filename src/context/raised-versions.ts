@@ -8,7 +8,7 @@ import { defaultKubernetes, runsKubernetes } from "../spec/versions.ts";
 import type { SpecFile } from "./context.ts";
 
 /**
- * Fills in the versions that castle.yaml does not name. An existing castle keeps those that it was raised with, until
+ * Fills in the versions that castle.yaml does not specify. An existing cluster keeps those that it was created with, until
  * `castle upgrade` writes others into castle.yaml. A new lab gets the newest that the host's kernel can boot.
  */
 export async function resolveVersions(

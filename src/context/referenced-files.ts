@@ -89,7 +89,7 @@ async function readBytes(
   }
 }
 
-/** By encrypted text. The dashboard reads the spec again and again, and a key may ask for a touch each time. */
+/** Cached by ciphertext. The dashboard rereads the spec often, and a hardware key may require a touch each time. */
 const decrypted = new WeakMap<HostContext["env"], Map<string, Secret>>();
 
 async function openFile(

@@ -18,7 +18,7 @@ import { type CastleContext, type HostContext, resolvePaths } from "./context.ts
 export const CLIENT_ID = "INFISICAL_UNIVERSAL_AUTH_CLIENT_ID";
 export const CLIENT_SECRET = "INFISICAL_UNIVERSAL_AUTH_CLIENT_SECRET";
 
-/** Castles whose store did not answer before the run began: each further attempt would cost seconds. */
+/** Clusters whose store did not respond before the run began: each further attempt would cost seconds. */
 const unreachableStores = new WeakMap<Castle, CastleError>();
 
 /**

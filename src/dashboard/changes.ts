@@ -1,7 +1,7 @@
 import type { Readings } from "./readings.ts";
 import { findRunning } from "./runs.ts";
 
-/** Whether what was read before is out of date: a machine's power differs, a command ended, or the cluster's health does. */
+/** Whether earlier readings are outdated because a machine's power or the cluster's health changed, or a run ended. */
 export function hasChanged(before: Readings, after: Readings): boolean {
   const powers = before.machines.value;
   for (const [name, { power }] of after.machines.value ?? []) {
@@ -19,7 +19,7 @@ export function findPowerSince(before: Readings, after: Readings, now: Date): Re
   const since = new Map<string, Date>();
   for (const [name, { power }] of after.machines.value ?? []) {
     const was = before.machines.value?.get(name)?.power;
-    // As it was at the first look, it has been for an unknown time.
+    // On the first reading, it is unknown how long the machine has been in this state.
     if (was === undefined) continue;
     const known = (was === "running") === (power === "running") ? before.powerSince.get(name) : now;
     if (known !== undefined) since.set(name, known);

@@ -5,7 +5,7 @@ import type { Readings } from "./readings.ts";
 import { type ChartKind, describeCharts } from "./samples.ts";
 import { describeEvents } from "./timeline.ts";
 
-/** Events and charts of the last day. They are made anew only when they have changed, because that costs most. */
+/** Events and charts of the last day. They are expensive to compute, so they are cached until their data changes. */
 export class Chronicle {
   readonly #history: History;
   readonly #now: () => Date;
@@ -17,7 +17,7 @@ export class Chronicle {
     this.#now = now;
   }
 
-  /** Adds what a source has just told. @returns whether there is something to save */
+  /** Adds a source's latest reading. @returns whether there is something to save */
   add(source: Source, readings: Readings, before: Readings): boolean {
     const { facts: known } = this.#history;
     const isNew = this.#history.note(observeFacts(source, readings, { known, now: this.#now() }));
@@ -31,7 +31,7 @@ export class Chronicle {
     return isNew || isMinute;
   }
 
-  /** Of each kind Prometheus' chart, and where it has none, castle's own. */
+  /** Uses the Prometheus chart of each kind, falling back to castle's own measurements. */
   #drawCharts({ metrics: { value, failed } }: Readings): DashboardDocument["charts"] {
     const measured = value === undefined || failed !== undefined ? [] : describeCharts(value, "prometheus");
     const kinds = new Set<ChartKind>(measured.map(({ kind }) => kind));

@@ -1,9 +1,9 @@
-/** castle's commands as they begin in hints; "castle was raised" is none. */
+/** The command names to recognize in hints, as opposed to prose such as "castle was started". */
 export const COMMAND_WORDS: readonly string[] =
   "app apps backup backups certs completion dashboard doctor down events ghosts health init kubeconfig kubectl lab login open parts plan publish rebuild reconcile releases render replace reset restore rollback scale secrets shift status talosconfig talosctl up upgrade validate volumes".split(
     " ",
   );
-/** Commands that work on no spec. */
+/** Commands that get no -f flag. */
 const WITHOUT_FILE = new Set(["init", "lab", "parts"]);
 /** How a hint goes on after a command: "castle status shows which machines are on". */
 const PROSE =
@@ -15,8 +15,8 @@ export interface TextPart {
 }
 
 /**
- * Splits a hint into its words and the commands in it, so that a user can copy those.
- * @param file the spec to name in them; undefined: they find it by themselves
+ * Splits a hint into prose and commands, so that the commands can be copied.
+ * @param file the file to add with -f; undefined for the default file
  */
 export function splitCommands(hint: string, file?: string): readonly TextPart[] {
   const parts: TextPart[] = [];
@@ -44,7 +44,7 @@ function addFile(command: string, file: string): string {
   const [, word = ""] = command.split(" ");
   if (WITHOUT_FILE.has(word) || / (-f|--file)\b/.test(command)) return command;
   const quoted = /^[\w./~+:@%-]+$/.test(file) ? file : `'${file.replaceAll("'", String.raw`'\''`)}'`;
-  // After two hyphens the words are another program's.
+  // Arguments after `--` belong to another program.
   const [own = "", ...others] = command.split(" -- ");
   return [`${own} -f ${quoted}`, ...others].join(" -- ");
 }

@@ -17,7 +17,7 @@ const SOURCES = [
   ["metrics", "Prometheus"],
 ] as const;
 
-/** The page's content from whatever is known: every source may be silent. */
+/** Builds the page's content from the available readings. Any source may be unavailable. */
 export function composeDashboard(
   castle: Castle,
   readings: Readings,
@@ -64,7 +64,7 @@ function replaceStatusHint<T extends { readonly fix?: string }>(item: T, nodes: 
 function describeSilence(readings: Readings): readonly DashboardSilence[] {
   return SOURCES.flatMap(([key, source]) => {
     const { failed } = readings[key];
-    // Of a cluster that is not raised nothing can be read, and the verdict says so.
+    // The verdict already reports that the cluster does not exist.
     if (failed === undefined || failed.isNotRaised === true) return [];
     const { reason, since, fix } = failed;
     return [{ source, reason, since: since.toISOString(), ...(fix === undefined ? {} : { fix }) }];
@@ -85,7 +85,7 @@ function describeNode(
     return { ...place, ...off, ...(since === undefined ? {} : { offSince: since.toISOString() }) };
   }
   if (since !== undefined && status.begun !== undefined && status.begun < since) {
-    // What is known of it is from before it was off.
+    // The node's status predates its restart.
     return { ...place, stage: "booting", vip: false, kubernetes: "not-ready" };
   }
   const { failed } = status;

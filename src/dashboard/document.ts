@@ -1,7 +1,7 @@
 import type { App } from "../apps/app.ts";
 import type { Finding } from "../doctor/finding.ts";
 
-/** All that the dashboard's page shows of one cluster, and `castle dashboard -o json` prints. Times are ISO 8601. */
+/** The dashboard's data for one cluster, also printed by `castle dashboard -o json`. Times are ISO 8601. */
 export interface DashboardDocument {
   readonly castle: string;
   readonly verdict: DashboardVerdict;
@@ -20,18 +20,18 @@ export interface DashboardDocument {
   readonly support: readonly DashboardSupport[];
   /** castle's runs of the last day, the newest first. */
   readonly runs: readonly DashboardRun[];
-  /** What happened during the last day, the newest first: castle's runs, and what it has seen change. */
+  /** The runs and observed changes of the last day, newest first. */
   readonly events: readonly DashboardEvent[];
-  /** What was measured during the last day. */
+  /** The metrics of the last day. */
   readonly charts: readonly DashboardChart[];
-  /** What cannot be read at the moment: what is shown of it is from before. */
+  /** Sources that are currently unavailable. Their last known data is shown. */
   readonly silent: readonly DashboardSilence[];
-  /** The spec's path, for the commands that are shown; absent: commands find it by themselves. */
+  /** The file to pass to commands with -f; absent for the default file. */
   readonly file?: string;
 }
 
 export interface DashboardApp extends App {
-  /** What a browser on this machine opens, by address. */
+  /** The URL for a browser on this machine, by address. */
   readonly links: Readonly<Record<string, string>>;
 }
 
@@ -49,7 +49,7 @@ export interface DashboardVerdict {
   readonly text: string;
   /** When the cause began; the page counts from there. */
   readonly since?: string;
-  /** What follows from it. */
+  /** The impact of the problem. */
   readonly consequence?: string;
   /** The next command, or the change to make. */
   readonly fix?: string;
@@ -62,11 +62,11 @@ export interface DashboardNode {
   readonly address: string;
   readonly host: string;
   readonly power: "running" | "stopped" | "missing" | "unknown";
-  /** Since when the machine is off; undefined: it is on, or was off before the dashboard looked. */
+  /** When the machine was powered off; undefined if it is on, or was already off when the dashboard started. */
   readonly offSince?: string;
-  /** Since when nothing new is known of what runs on it; undefined: it was asked just now. */
+  /** When the node's status became unavailable; undefined if it is current. */
   readonly silentSince?: string;
-  /** Talos' stage, or why it is unknown. */
+  /** The Talos stage, or why it is unknown. */
   readonly stage: string;
   readonly etcd?: "leader" | "voter" | "learner";
   readonly vip: boolean;
@@ -74,7 +74,7 @@ export interface DashboardNode {
   /** Without the leading v. */
   readonly talos?: string;
   readonly kubelet?: string;
-  /** Share of the machine's processors, and bytes, as the hypervisor sees them. */
+  /** CPU utilization as a fraction and memory in bytes, as reported by the hypervisor. */
   readonly load?: { readonly processors: number; readonly memory: number; readonly totalMemory: number };
   /** Bytes. */
   readonly dataDisk?: { readonly size: number; readonly free: number };
@@ -83,7 +83,7 @@ export interface DashboardNode {
 export interface DashboardSite {
   readonly name: string;
   readonly host: string;
-  /** What a browser on this machine opens. */
+  /** The URL for a browser on this machine. */
   readonly url: string;
   readonly certificate: "pending" | "valid" | "failed" | "none";
   readonly daysLeft?: number;
@@ -92,9 +92,9 @@ export interface DashboardSite {
   readonly page?: SitePage;
 }
 
-/** What a visitor gets. */
+/** The result of requesting a site's home page. */
 export interface SitePage {
-  /** What a browser on this machine opens. */
+  /** The URL for a browser on this machine. */
   readonly url?: string;
   readonly title?: string;
   readonly milliseconds?: number;
@@ -112,7 +112,7 @@ export type DashboardBackups = (
 export interface DashboardSupport {
   readonly product: "Talos" | "Kubernetes";
   readonly version: string;
-  /** The last day of upstream's support; undefined: it is not known yet. */
+  /** The last day of upstream's support; undefined if it is not known yet. */
   readonly ends?: string;
   readonly daysLeft?: number;
 }
@@ -123,9 +123,9 @@ export interface DashboardRun {
   readonly state: "running" | "killed" | "done" | "failed";
   readonly ended?: string;
   readonly error?: string;
-  /** Seconds that it takes, by the last run of the same command that was done. */
+  /** The expected duration in seconds, based on the last successful run of the same command. */
   readonly expected?: number;
-  /** Of a killed run: the command that goes on. */
+  /** The command that resumes an interrupted run. */
   readonly resume?: string;
   readonly warnings?: readonly { readonly message: string; readonly hint?: string }[];
   readonly steps: readonly DashboardStep[];
@@ -137,7 +137,7 @@ export interface DashboardStep {
   readonly state: "running" | "done" | "failed" | "skipped";
   readonly started: string;
   readonly milliseconds?: number;
-  /** What it waits for, or what came of it. */
+  /** What the step is waiting for, or its result. */
   readonly message?: string;
   readonly done?: number;
   readonly total?: number;
@@ -147,10 +147,10 @@ export interface DashboardStep {
 
 export interface DashboardEvent {
   readonly at: string;
-  /** When it ended; undefined: it took no time, or goes on. */
+  /** When the event ended; undefined if it was instantaneous or is ongoing. */
   readonly until?: string;
   readonly ongoing?: true;
-  /** It happened at some moment in between, while no dashboard was open. */
+  /** It happened between `at` and `until`, while no dashboard was open. */
   readonly unwatched?: true;
   readonly kind: DashboardEventKind;
   /** What it is about: a command, a node, a site. */
@@ -162,15 +162,15 @@ export interface DashboardEvent {
 /** `machine`: power and restarts; `leader`: of etcd; `vip`: its holder. */
 export type DashboardEventKind = "run" | "release" | "machine" | "leader" | "vip" | "finding";
 
-/** Values at equal distances, from the oldest to the newest. */
+/** Evenly spaced values, oldest first. */
 export interface DashboardChart {
-  /** `cpu` and `memory`: used shares of each node's; `answer`: seconds of each site's page; `requests`: a second, at the ingress. */
+  /** `cpu` and `memory`: utilization by node; `answer`: response seconds by site; `requests`: ingress requests per second. */
   readonly kind: "cpu" | "memory" | "answer" | "requests";
   readonly source: "castle" | "prometheus";
   /** When the first value was measured. */
   readonly from: string;
   /** Seconds from one value to the next. */
   readonly step: number;
-  /** A node's, a site's; null: nobody measured. */
+  /** One line per node or site. Missing values are null. */
   readonly lines: readonly { readonly object: string; readonly values: readonly (number | null)[] }[];
 }

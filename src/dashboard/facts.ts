@@ -1,43 +1,43 @@
 import { z } from "zod";
 
-/** Something that castle saw of a cluster; it holds until the next fact about the same. */
+/** An observation about a cluster. It is valid until the next fact with the same subject. */
 export const factShape = z.object({
   /** ISO 8601 */
   at: z.string(),
   kind: z.enum(["leader", "vip", "api", "power", "boot", "release", "finding"]),
   /** A node, a site, or what a finding is about. */
   object: z.string(),
-  /** Empty: a finding that is gone. */
+  /** Empty for a resolved finding. */
   value: z.string(),
-  /** A finding's own words. */
+  /** The finding's message. */
   text: z.string().optional(),
   /** The check that found it. */
   check: z.string().optional(),
 });
 export type Fact = Readonly<z.infer<typeof factShape>>;
 
-/** More than a bad day has. */
+/** Enough even for a day with many incidents. */
 const MAX_FACTS = 2_000;
 const DAY_MS = 86_400_000;
 
-/** Facts with the same one follow each other. */
+/** A fact supersedes earlier facts with the same subject. */
 export function subjectOf({ at, kind, object, text = "", check = "" }: Fact): string {
   if (kind === "leader" || kind === "vip" || kind === "api") return kind;
-  // Each boot is a fact of its own.
+  // Each boot is a separate fact.
   if (kind === "boot") return `${kind} ${object} ${at}`;
   // "89 % full" and "90 % full" are one finding; the digits of a name or an address are not such a number.
   return [kind, object, check, text.replaceAll(/(?<![\w.:-])\d+(\.\d+)?(?![\w.:-]*\w)/g, "#")].join(" ");
 }
 
-/** Those of `seen` that say something new after `known`. */
+/** Returns the facts in `seen` that differ from what is already known. */
 export function findNewFacts(known: readonly Fact[], seen: readonly Fact[]): readonly Fact[] {
   const latest = new Map(known.map((fact) => [subjectOf(fact), fact.value]));
   return seen.filter((fact) => latest.get(subjectOf(fact)) !== fact.value);
 }
 
 /**
- * The facts of two dashboards that look at the same cluster, in order of time, without those that repeat what was known,
- * and without those that ended more than a day ago.
+ * Merges the facts of two dashboards for the same cluster in chronological order. Drops duplicates
+ * and facts that ended more than a day ago.
  */
 export function mergeFacts(one: readonly Fact[], other: readonly Fact[], now: Date): readonly Fact[] {
   const latest = new Map<string, Fact>();
@@ -50,7 +50,7 @@ export function mergeFacts(one: readonly Fact[], other: readonly Fact[], now: Da
       const before = latest.get(subject);
       if (before?.value === fact.value) return false;
       latest.set(subject, fact);
-      // What held when the day began is needed to tell what changed in it.
+      // Keep the state at the start of the day, as the baseline for later changes.
       if (before !== undefined && fact.at < oldest) superseded.add(before);
       return true;
     });

@@ -8,21 +8,21 @@ import { isRecent, minuteOf, type Samples } from "./samples.ts";
 
 const fileShape = z.object({
   facts: z.array(factShape),
-  /** Minutes since 1970, and for each line one value a minute: so no name is repeated. */
+  /** Minutes since 1970. Each line has one value per minute, which avoids repeating its name. */
   minutes: z.array(z.int()),
   lines: z.record(z.string(), z.array(z.number().nullable())),
 });
 
 /**
- * What castle saw of a cluster during the last day, kept in a file. The file may be missing, broken or deleted at any time,
- * and several dashboards may write it: each adds what it knows to what it finds there.
+ * The last day's observations of a cluster, stored in a file. The file may be missing, corrupt or deleted at any time.
+ * Several dashboards may share it: each merges its own data with the file's.
  */
 export class History {
   readonly #file: string;
   readonly #now: () => Date;
   #facts: readonly Fact[] = [];
   readonly #samples = new Map<number, Record<string, number>>();
-  /** How many values the means of the present minute have. */
+  /** The number of values in each mean of the current minute. */
   #counts = new Map<string, number>();
   #saving: Promise<void> = Promise.resolve();
 
@@ -39,7 +39,7 @@ export class History {
     return this.#samples;
   }
 
-  /** Takes up what was seen before this command began, and by others. */
+  /** Loads the history recorded earlier or by other dashboards. */
   async load(): Promise<void> {
     const text = await readFile(this.#file, "utf8").catch(() => "");
     const { data } = fileShape.safeParse(parseJson(text));
@@ -54,7 +54,7 @@ export class History {
     }
   }
 
-  /** @returns whether anything of it was new */
+  /** @returns whether any fact was new */
   note(seen: readonly Fact[]): boolean {
     const fresh = findNewFacts(this.#facts, seen);
     if (fresh.length > 0) this.#facts = mergeFacts(this.#facts, fresh, this.#now());
@@ -79,7 +79,7 @@ export class History {
     return present === undefined;
   }
 
-  /** Where the cluster has no folder yet, nothing is written; a failure costs the history, not the page. */
+  /** Best effort: ignores errors, and writes nothing if the cluster has no folder yet. */
   save(): Promise<void> {
     this.#saving = this.#saving.then(() => this.#write());
     return this.#saving;

@@ -5,7 +5,7 @@ import { lineOf } from "./samples.ts";
 
 export type Source = Exclude<keyof Readings, "powerSince">;
 
-/** What the last reading of a source says, as far as the history keeps it. */
+/** Extracts the facts for the history from a source's latest reading. */
 export function observeFacts(
   source: Source,
   readings: Readings,
@@ -78,10 +78,10 @@ function observeHealth({ health, runs }: Readings, known: readonly Fact[], now: 
   ];
 }
 
-/** Milliseconds that a look at everything may take: it shows what was while a run was at work. */
+/** The time that a full poll may take. Its results may still reflect a run that has just ended. */
 const LOOK_MS = 15_000;
 
-/** While castle is at work, most faults are its doing and gone at its end. */
+/** Most problems during a run are caused by it and disappear when it ends. */
 function isCalm(runs: Readings["runs"]["value"] = [], now: Date): boolean {
   return runs.every(
     ({ state, ended }) =>
@@ -96,7 +96,7 @@ interface FoundAgain {
   readonly at: string;
 }
 
-/** Findings of before that their check does not repeat. A check without a result says nothing about them. */
+/** Finds earlier findings that their check no longer reports. Checks without a result are ignored. */
 function findGone({ known, found, checks, at }: FoundAgain): readonly Fact[] {
   const open = new Map<string, Fact>();
   for (const fact of known) {
@@ -111,7 +111,7 @@ function findGone({ known, found, checks, at }: FoundAgain): readonly Fact[] {
     .map((fact) => ({ ...fact, at, value: "" }));
 }
 
-/** What the last reading of a source has for the charts. */
+/** Extracts the chart values from a source's latest reading. */
 export function measure(source: Source, { machines, pages }: Readings): Readonly<Record<string, number>> {
   if (source === "machines") {
     return Object.fromEntries(

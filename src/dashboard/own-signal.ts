@@ -1,6 +1,6 @@
 /**
- * Does work with a signal of its own, which also fires when `parent` does. Node 20 keeps whatever AbortSignal.any makes of
- * a signal for as long as that signal lives: a watcher's would gather a gigabyte a day.
+ * Runs work with a separate signal that aborts with `parent`. Node 20 retains signals derived with AbortSignal.any
+ * for the lifetime of their source, so a watcher would leak a gigabyte a day.
  */
 export async function withOwnSignal<T>(
   parent: AbortSignal,

@@ -7,7 +7,7 @@ const ENTITIES: Readonly<Record<string, string>> = {
   nbsp: " ",
 };
 
-/** Those that generators write into titles and attributes. */
+/** Decodes the entities that site generators use in titles and attributes. */
 function decodeEntities(text: string): string {
   return text.replaceAll(/&(?:#(\d+)|#x([\da-f]+)|(\w+));/gi, (whole, decimal, hex, name) => {
     const code = decimal === undefined ? Number.parseInt(hex ?? "", 16) : Number(decimal);
@@ -23,7 +23,7 @@ export function readTitle(html: string): string | undefined {
 }
 
 /**
- * The path of a page's picture: what it shows when it is shared, or its icon. Undefined: it has none at its own host.
+ * The path of a page's social preview image or icon. Undefined if it has none on its own host.
  */
 export function findPicture(html: string, host: string): string | undefined {
   const tags = [...html.matchAll(/<(?:meta|link)\s[^>]*>/gi)].map(([tag]) => readAttributes(tag));
@@ -51,7 +51,7 @@ function readAttributes(tag: string): Readonly<Record<string, string | undefined
   );
 }
 
-/** How each kind begins, in hexadecimal; SVG is not among them, because it may hold scripts. */
+/** The magic bytes of each format, in hexadecimal. SVG is excluded because it can contain scripts. */
 const PICTURES: readonly (readonly [type: string, begins: RegExp])[] = [
   ["image/png", /^89504e470d0a1a0a/],
   ["image/jpeg", /^ffd8ff/],
@@ -60,7 +60,7 @@ const PICTURES: readonly (readonly [type: string, begins: RegExp])[] = [
   ["image/x-icon", /^00000100/],
 ];
 
-/** By its content, whatever the site calls it; undefined: no picture that the dashboard serves. */
+/** Detects the media type from the content. Undefined for unsupported formats. */
 export function pictureType(content: Uint8Array): string | undefined {
   const head = Buffer.from(content.subarray(0, 12)).toString("hex");
   return PICTURES.find(([, begins]) => begins.test(head))?.[0];

@@ -15,7 +15,7 @@ export interface HealthReading {
   readonly backups: DashboardBackups;
   /** By the node's name. */
   readonly dataDisks?: ReadonlyMap<string, DashboardNode["dataDisk"]>;
-  /** Whole days that each host's certificate is still good for. */
+  /** Days until each host's certificate expires. */
   readonly certificates: ReadonlyMap<string, number>;
   /** Each site's release, by the site's name. */
   readonly releases: ReadonlyMap<string, string>;
@@ -33,10 +33,10 @@ export interface Picture {
   readonly content: Uint8Array;
 }
 
-/** The last value that a source gave, and why it gives none any more. */
+/** A source's last value, and its current error if it has one. */
 export interface Reading<T> {
   readonly value?: T;
-  /** When the look began that gave the value. */
+  /** When the query that returned the value started. */
   readonly begun?: Date;
   readonly failed?: Failure;
   /** Something has changed since, and it is being read again. */
@@ -48,7 +48,7 @@ export interface Failure {
   readonly since: Date;
   /** The next command, or the change to make. */
   readonly fix?: string;
-  /** There is nothing to read. */
+  /** The cluster does not exist. */
   readonly isNotRaised?: boolean;
 }
 
@@ -61,11 +61,11 @@ export interface Readings {
   readonly pages: Reading<ReadonlyMap<string, PageReading>>;
   readonly apps: Reading<readonly DashboardApp[]>;
   readonly runs: Reading<readonly DashboardRun[]>;
-  /** When each node that answers was started, by its name. */
+  /** The boot time of each reachable node, by name. */
   readonly boots: Reading<ReadonlyMap<string, Date>>;
   /** What Prometheus measured. */
   readonly metrics: Reading<Samples>;
-  /** When each machine was seen to go on or off; without those that have not since the first look. */
+  /** When each machine was last powered on or off. Omits machines that have not changed since the first reading. */
   readonly powerSince: ReadonlyMap<string, Date>;
 }
 

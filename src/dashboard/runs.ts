@@ -5,11 +5,11 @@ interface RunContext {
   /** Names of the cluster's nodes. */
   readonly nodes: readonly string[];
   readonly isAlive: (run: UnfinishedRun) => boolean;
-  /** The command that goes on with what was interrupted, where castle has a note of it. */
+  /** The command that resumes the interrupted operation, if one was recorded. */
   readonly resume?: string;
 }
 
-/** At work, or killed. */
+/** A run that is active or was killed. */
 export interface UnfinishedRun {
   readonly pid: number;
   /** ISO 8601 */
@@ -42,15 +42,15 @@ export function listUnfinished(lines: readonly JournalLine[]): readonly Unfinish
     .map(({ pid, started }) => ({ pid, started }));
 }
 
-/** castle's present work: a publication may have ended while another run goes on. */
+/** Finds the active run. It may not be the newest, because publishing can overlap with another run. */
 export function findRunning(runs: readonly DashboardRun[] = []): DashboardRun | undefined {
   return runs.find(({ state }) => state === "running");
 }
 
-/** Commands that go on when they are repeated without arguments. */
+/** Commands that resume when they are repeated without arguments. */
 const REPEATABLE = new Set(["up", "rebuild", "reset", "down", "upgrade", "publish"]);
 
-/** castle's runs as its journals tell them, the newest first. */
+/** Reconstructs the runs from their journals, newest first. */
 export function describeRuns(
   lines: readonly JournalLine[],
   { nodes, isAlive, resume }: RunContext,

@@ -7,7 +7,7 @@ export type Samples = ReadonlyMap<number, Readonly<Record<string, number>>>;
 
 export const MINUTE_MS = 60_000;
 export const DAY_MINUTES = 1_440;
-/** A chart has no more pixels for them. */
+/** More values would not be visible in a chart. */
 const MAX_VALUES = 288;
 const KINDS: readonly ChartKind[] = ["cpu", "memory", "answer", "requests"];
 
@@ -19,13 +19,13 @@ export function minuteOf(time: Date): number {
   return Math.floor(time.getTime() / MINUTE_MS);
 }
 
-/** Of the last day; a clock that was set back leaves minutes of the future. */
+/** Whether a minute is within the last day. Future minutes can occur if the clock was set back. */
 export function isRecent(minute: number, now: Date): boolean {
   const age = minuteOf(now) - minute;
   return age >= 0 && age < DAY_MINUTES;
 }
 
-/** One chart for each kind of line, of means over as many minutes as it needs to be small. */
+/** Builds one chart per kind, averaging over enough minutes to stay within MAX_VALUES. */
 export function describeCharts(
   samples: Samples,
   source: DashboardChart["source"],
@@ -34,7 +34,7 @@ export function describeCharts(
   const minutes = [...samples.keys()];
   const [first, last] = [Math.min(...minutes), Math.max(...minutes)];
   const step = Math.ceil((last - first + 1) / MAX_VALUES);
-  // On a grid of its own, so that a value does not change while the next minutes come.
+  // Align to a fixed grid, so that existing values do not change as new minutes arrive.
   const start = Math.floor(first / step) * step;
   const length = Math.floor((last - start) / step) + 1;
   const sums = new Map<string, Mean[]>();
@@ -65,7 +65,7 @@ interface Mean {
   readonly count: number;
 }
 
-/** Three digits say all that a line can show. */
+/** Three significant digits are enough for a chart. */
 function meanOf(mean: Mean | undefined): number | null {
   return mean === undefined ? null : Number((mean.sum / mean.count).toPrecision(3));
 }

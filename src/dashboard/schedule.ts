@@ -3,7 +3,7 @@ import type { Source } from "./observe.ts";
 import { withOwnSignal } from "./own-signal.ts";
 import type { Readings } from "./readings.ts";
 
-/** Milliseconds between two looks: power has to be seen at once, and costs least. */
+/** Polling intervals in milliseconds. Power changes must show immediately, and are the cheapest to query. */
 const INTERVALS: Readonly<Record<Source, number>> = {
   spec: 5_000,
   machines: 1_000,
@@ -15,11 +15,11 @@ const INTERVALS: Readonly<Record<Source, number>> = {
   health: 90_000,
   boots: 300_000,
 };
-/** Milliseconds between two looks at a cluster that is not healthy: somebody waits until it is. */
+/** An unhealthy cluster is polled more often, because the user is waiting for it to recover. */
 const UNHEALTHY_INTERVAL_MS = 10_000;
-/** Milliseconds at least after a failure: to find out why a lab does not answer costs more than its answer. */
+/** The minimum interval after a failure. Diagnosing an unreachable lab costs more than a normal query. */
 const FAILED_INTERVAL_MS = 5_000;
-/** Those that are due when the cluster has changed, with the milliseconds that they rest even then: all checks are heavy. */
+/** Sources to refresh when the cluster changes, with their minimum intervals. The health checks are expensive. */
 const DEPENDENT: ReadonlyMap<Source, number> = new Map([
   ["status", 0],
   ["pages", 0],
@@ -33,13 +33,13 @@ interface Look {
   readonly ended: number;
 }
 
-/** When each source is to be read; all times are milliseconds as performance.now tells them. */
+/** Decides when each source is polled. All times are milliseconds from performance.now. */
 export class Schedule {
   readonly #looks = new Map<Source, Look>();
   readonly #changes = new Map<Source, number>();
   readonly #pauses = new Map<Source, AbortController>();
 
-  /** When the latest look ended; 0: there was none. */
+  /** When the latest poll ended, or 0 if there was none. */
   get latest(): number {
     return Math.max(0, ...[...this.#looks.values()].map(({ ended }) => ended));
   }
@@ -52,7 +52,7 @@ export class Schedule {
     this.#looks.set(source, look);
   }
 
-  /** What depends on the cluster's state is out of date, but for the source that told of the change. */
+  /** Marks the dependent sources as outdated, except the one that reported the change. */
   noteChange(by: Source, now: number): void {
     for (const source of DEPENDENT.keys()) {
       if (source === by) continue;
@@ -74,7 +74,7 @@ export class Schedule {
     return Math.max(0, ended + Math.max(usual, reading.failed === undefined ? 0 : FAILED_INTERVAL_MS) - now);
   }
 
-  /** Waits until the source is due. A change ends the wait, and it begins anew for what is left. */
+  /** Waits until the source is due. The remaining time is recalculated after each change. */
   async wait(source: Source, read: () => Readings, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const time = this.timeToNext(source, read(), performance.now());

@@ -10,12 +10,12 @@ export interface DashboardFile {
 }
 
 interface ServerOptions {
-  /** 0: any that is free. */
+  /** 0 selects a free port. */
   readonly port: number;
   readonly watchers: readonly DashboardWatcher[];
-  /** By path, /index.html among them. */
+  /** By path, including /index.html. */
   readonly files: ReadonlyMap<string, DashboardFile>;
-  /** Called with an address that opens the page once, and with another one whenever that was used. */
+  /** Called with a single-use URL, and again with a new one each time it is used. */
   readonly onAddress: (address: string) => void;
 }
 
@@ -37,8 +37,8 @@ const POLICY = [
 ].join("; ");
 
 /**
- * Serves the dashboard on the loopback, to the browser that came with the printed address and to no other: a page of
- * somebody else's that is open in it can neither name this server nor send its cookie.
+ * Serves the dashboard on loopback, only to browsers that opened a printed URL. Other sites open in the same browser
+ * can neither reach this server through their own host name nor send its cookie.
  * @throws Error with the code EADDRINUSE
  */
 export async function serveDashboard({
@@ -110,7 +110,7 @@ export async function serveDashboard({
   };
 }
 
-/** The name by which a browser calls this server, and the page that a request comes from. */
+/** Checks the Host and Origin headers. */
 function isOurs({ headers: { host, origin } }: IncomingMessage, port: number): boolean {
   const names = new Set([`${HOST}:${port}`, `localhost:${port}`]);
   return names.has(host ?? "") && (origin === undefined || names.has(origin.replace("http://", "")));

@@ -2,10 +2,10 @@ import type { ServerResponse } from "node:http";
 import type { DashboardDocument } from "./document.ts";
 import type { DashboardWatcher } from "./watcher.ts";
 
-/** Milliseconds after which an idle connection says that it lives; dashboard/connection.ts counts on it. */
+/** dashboard/connection.ts relies on this interval to detect a lost connection. */
 const HEARTBEAT_MS = 15_000;
 
-/** Sends a cluster's whole document first and then the fields of it that change, for as long as the browser listens. */
+/** Sends a cluster's full document, then only the changed fields, until the browser disconnects. */
 export function streamDocument(
   response: ServerResponse,
   watcher: DashboardWatcher,
@@ -14,7 +14,7 @@ export function streamDocument(
   response.writeHead(200, { "Content-Type": "text/event-stream" });
   const sent = new Map<string, { readonly value: unknown; readonly text: string }>();
   const send = (document: DashboardDocument) => {
-    // A browser that sleeps reads nothing: it gets the latest when it wakes, and nothing piles up here.
+    // Do not queue updates for a suspended browser. It gets the latest document when it resumes.
     if (response.writableNeedDrain) return;
     const fields = { ...document, castles: all.map(({ name }) => name) };
     const changed = Object.entries(fields).flatMap(([key, value]) => {

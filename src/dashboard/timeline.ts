@@ -4,16 +4,16 @@ import { minuteOf, MINUTE_MS, type Samples } from "./samples.ts";
 
 interface Witnessed {
   readonly facts: readonly Fact[];
-  /** Tell when somebody looked. */
+  /** Used to determine when a dashboard was open. */
   readonly samples: Samples;
   readonly runs: readonly DashboardRun[];
 }
 
-/** What events call it. */
+/** The object name used in events. */
 export const API_OBJECT = "Kubernetes API";
 
 const DAY_MS = 86_400_000;
-/** Minutes without a look after which a change is said to have happened in between. */
+/** After a gap of this length, the exact time of a change is treated as unknown. */
 const PAUSE_MINUTES = 3;
 /** Milliseconds. */
 const SEEN_LATE_MS = 5_000;
@@ -34,10 +34,10 @@ export function describeEvents(witnessed: Witnessed, now: Date): readonly Dashbo
     .toSorted((one, other) => other.at.localeCompare(one.at));
 }
 
-/** How many objects an event names. */
+/** The maximum number of objects listed in an event. */
 const MAX_NAMED = 5;
 
-/** What befell several at the same moment is one event. */
+/** Merges identical, simultaneous events of several objects. */
 function joinSimultaneous(events: readonly DashboardEvent[]): readonly DashboardEvent[] {
   const groups = new Map<string, DashboardEvent[]>();
   for (const event of events) {
@@ -97,11 +97,11 @@ interface Told {
   readonly object: string;
   readonly text: string;
   readonly state: DashboardEvent["state"];
-  /** It goes on until the next fact about the same. */
+  /** The event continues until the next fact with the same subject. */
   readonly lasts: boolean;
 }
 
-/** Undefined: nothing happened; it was so when castle first looked, or is well again. */
+/** Undefined if the fact is not an event: an initial state or a recovery. */
 function describeFact({ kind, object, value, text = "" }: Fact, before: Fact | undefined): Told | undefined {
   switch (kind) {
     case "leader":
@@ -148,7 +148,7 @@ function describeFact({ kind, object, value, text = "" }: Fact, before: Fact | u
   }
 }
 
-/** A change is seen at the next look: after a pause it may have been long before. */
+/** After a gap in polling, a change may have happened at any time during the gap. */
 function findMoment(
   at: string,
   minutes: readonly number[],

@@ -9,7 +9,7 @@ import { API_OBJECT } from "./timeline.ts";
 
 type Known = Pick<DashboardDocument, "nodes" | "findings" | "events">;
 
-/** One sentence: what is wrong first, and what follows from it. */
+/** Summarizes the most important problem and its impact in one sentence. */
 export function judge(castle: Castle, known: Known, readings: Readings): DashboardVerdict {
   const { name } = castle;
   const run = findRunning(readings.runs.value);
@@ -23,14 +23,14 @@ export function judge(castle: Castle, known: Known, readings: Readings): Dashboa
   return judgeSilence(known, readings) ?? judgeFindings(known.findings) ?? judgeStatus(name, known, readings);
 }
 
-/** Without machines nothing can answer, and nothing is missing. */
+/** Whether the cluster has no machines, in which case unreachable sources are expected. */
 export function isNotRaised({ machines }: Pick<Readings, "machines">): boolean {
   if (machines.failed !== undefined) return machines.failed.isNotRaised === true;
   const found = [...(machines.value?.values() ?? [])];
   return found.length > 0 && found.every(({ power }) => power === "missing");
 }
 
-/** What does not answer, although the machines are on as far as anybody knows. */
+/** Reports what is unreachable although no machine is known to be off. */
 function judgeSilence(
   { nodes, events }: Known,
   { machines, status }: Readings,

@@ -10,34 +10,34 @@ import { withOwnSignal } from "./own-signal.ts";
 import { type Failure, NO_READINGS, type Picture, type Reading, type Readings } from "./readings.ts";
 import { Schedule } from "./schedule.ts";
 
-/** Where the dashboard looks; each may fail at any time. */
+/** The dashboard's data sources. Each may fail at any time. */
 export type DashboardSources = {
   readonly [Key in Source]: (signal: AbortSignal) => Promise<NonNullable<Readings[Key]["value"]>>;
 };
 
-/** What the verdict needs. */
+/** The sources that the verdict needs. */
 const FIRST: readonly Source[] = ["spec", "machines", "runs", "status"];
-/** They wait for the first status, so that this has the processor for itself. */
+/** These wait for the first status, so that they do not compete with it for CPU. */
 const LATER: readonly Source[] = ["pages", "apps", "metrics", "health", "boots"];
-/** Milliseconds for which readings are shown to a page that opens later; nobody looks meanwhile. */
+/** How long readings remain valid after polling stops. */
 const KEPT_MS = 30_000;
 
 interface WatcherOptions {
   readonly sources: DashboardSources;
   readonly history: History;
   readonly now: () => Date;
-  /** The spec's path, where commands do not find it by themselves. */
+  /** The spec's path, unless it is the default. */
   readonly file?: string;
 }
 
-/** Looks at a cluster for as long as somebody wants to know. */
+/** Polls a cluster while there are listeners. */
 export class DashboardWatcher {
   readonly #options: WatcherOptions;
   readonly #listeners = new Set<(document: DashboardDocument) => void>();
   readonly #first: Castle;
   #readings: Readings = NO_READINGS;
   readonly #chronicle: Chronicle;
-  /** What is being read. */
+  /** The queries in progress. */
   readonly #looks = new Map<Source, { readonly reading: Promise<void>; readonly signal: AbortSignal }>();
   readonly #schedule = new Schedule();
   #watching: AbortController | undefined;
@@ -48,7 +48,7 @@ export class DashboardWatcher {
     this.#chronicle = new Chronicle(options.history, options.now);
   }
 
-  /** The cluster's. */
+  /** The cluster's name. */
   get name(): string {
     return this.#castle.name;
   }
@@ -69,7 +69,7 @@ export class DashboardWatcher {
     return this.#readings.pages.value?.get(site)?.picture;
   }
 
-  /** Calls back for every new reading; `document` has what is known before. @returns ends that; with the last listener all looking ends */
+  /** Calls the listener for every new reading. @returns an unsubscribe function; polling stops with the last listener */
   watch(listener: (document: DashboardDocument) => void): () => void {
     this.#listeners.add(listener);
     if (this.#watching === undefined) this.#start();
@@ -81,13 +81,13 @@ export class DashboardWatcher {
     };
   }
 
-  /** One look at all that the verdict needs, for a page that is about to open. */
+  /** Preloads the sources that the verdict needs, for a page that is about to open. */
   async prepare(signal: AbortSignal): Promise<void> {
     void this.#options.history.load();
     await Promise.all(FIRST.map((source) => this.#look(source, signal)));
   }
 
-  /** One look at everything, for a single document. */
+  /** Queries all sources once. */
   async look(signal: AbortSignal): Promise<DashboardDocument> {
     await this.prepare(signal);
     await Promise.all(LATER.map((source) => this.#look(source, signal)));
@@ -95,7 +95,7 @@ export class DashboardWatcher {
   }
 
   #start(): void {
-    // What is older would be taken for the present.
+    // Discard old readings, which would be mistaken for current ones.
     if (this.#looks.size === 0 && performance.now() - this.#schedule.latest > KEPT_MS) {
       this.#readings = NO_READINGS;
       this.#schedule.clear();
@@ -114,7 +114,7 @@ export class DashboardWatcher {
     for (const source of LATER) void this.#follow(source, signal);
   }
 
-  /** Joins a look that is under way, unless whoever began it has gone. */
+  /** Reuses a query in progress, unless it was aborted. */
   #look(source: Source, signal: AbortSignal): Promise<void> {
     const present = this.#looks.get(source);
     if (present?.signal.aborted === false) return present.reading;
@@ -134,7 +134,7 @@ export class DashboardWatcher {
       const { value, failed } = this.#readings[source];
       await this.#look(source, signal);
       const { [source]: after } = this.#readings;
-      // Most looks at the journal find nothing new.
+      // Most polls of the journal find nothing new.
       if (!signal.aborted && (after.value !== value || after.failed !== failed)) this.#tell();
     }
   }

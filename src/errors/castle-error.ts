@@ -9,11 +9,11 @@ export interface CastleErrorDetails {
   readonly cause?: unknown;
   /** Machine-readable facts for `-o json`; never a secret. */
   readonly details?: Readonly<Record<string, unknown>>;
-  /** Stands instead of the code's own: a publication ends with the number of the phase that it came to. */
+  /** Overrides the code's exit code. Publishing exits with the number of the stage that failed. */
   readonly exit?: ExitCode;
 }
 
-/** The one error class: a stable code from the catalogue, a sentence for people, and what to do next. */
+/** The only error class. It has a stable code from the catalogue, a message, and the next step. */
 export class CastleError extends Error {
   readonly code: ErrorCode;
   readonly hint: string | undefined;

@@ -49,5 +49,5 @@ const entries = {
 
 export type ErrorCode = keyof typeof entries;
 
-/** Every code that castle can end with; docs/errors.md is tested against it both ways. */
+/** All error codes. A test checks that docs/errors.md lists exactly these. */
 export const catalogue: Readonly<Record<ErrorCode, CatalogueEntry>> = entries;

@@ -4,7 +4,7 @@ import { isFailure } from "./failure.ts";
 /**
  * The first success of several equal calls; undefined if all of them fail.
  * @param onAllFailed receives the failures in that case
- * @throws any error that is no failure, such as an interruption, if no call succeeds
+ * @throws any unexpected error, such as an interruption, if no call succeeds
  */
 export async function firstSuccess<T>(
   attempts: readonly Promise<T>[],

@@ -63,8 +63,8 @@ export interface JournalOptions {
 }
 
 /**
- * Opens the journal of one run: a JSON line for every event, appended at once, so that it shows how far a killed run
- * came. Mode 0600.
+ * Opens the journal of one run: a JSON line for every event, appended immediately, so that it shows how far a killed run
+ * got. Mode 0600.
  */
 export function openJournal({ folder, verb, castle, pid, now }: JournalOptions): Journal {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -80,7 +80,7 @@ export function openJournal({ folder, verb, castle, pid, now }: JournalOptions):
   return {
     file,
     record: (event) => {
-      // A poll reports the same at every look; the journal keeps only what was new.
+      // Polling repeats the same message, so only changes are recorded.
       if (event.type === "progress") {
         const serialized = JSON.stringify(event);
         if (progress.get(event.id) === serialized) return;

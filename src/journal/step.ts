@@ -1,13 +1,13 @@
 import { CastleError } from "../errors/castle-error.ts";
 import { isFailure } from "../errors/failure.ts";
 
-/** What a long operation says while it runs. `id` is stable (kebab-case), `title` is for people. */
+/** A progress event of a long operation. `id` is stable (kebab-case), and `title` is for display. */
 export type StepEvent =
   | {
       readonly type: "started";
       readonly id: string;
       readonly title: string;
-      /** Id of the step that this one is a piece of. */
+      /** The id of the parent step. */
       readonly parent?: string;
     }
   | {
@@ -31,7 +31,7 @@ export type StepEvent =
 /** Receives the events of one run: the terminal, the journal file, a test. */
 export type Report = (event: StepEvent) => void;
 
-/** Reports the events that go through it as pieces of that step. */
+/** Wraps a report so that its events become substeps of `parent`. */
 export function asSubsteps(parent: string, report: Report): Report {
   return (event) => report(event.type === "started" ? { ...event, parent } : event);
 }
@@ -42,7 +42,7 @@ export interface Step {
 }
 
 export interface StepResult {
-  /** For people: "3 created". */
+  /** For display, such as "3 created". */
   readonly detail: string;
   /** The operation continues, but the step's work was deferred or failed, as `detail` says. It gets no check mark. */
   readonly incomplete?: boolean;
@@ -50,7 +50,7 @@ export interface StepResult {
 
 /**
  * Runs one step of an operation and reports its start, its end and its time. The work may return a `StepResult`;
- * its error is reported and thrown on.
+ * its error is reported and rethrown.
  */
 export async function runStep<T extends Partial<StepResult> | undefined>(
   report: Report,
@@ -79,7 +79,7 @@ export async function runStep<T extends Partial<StepResult> | undefined>(
 }
 
 /**
- * Warns of the work's failure as soon as there is one, with a hint that mends it. The caller that awaits the work gets
+ * Reports a failure immediately as a warning, with its hint. The caller that awaits the work gets
  * the error too.
  */
 export function warnOnFailure(report: Report, work: Promise<unknown>): void {

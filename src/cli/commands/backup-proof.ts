@@ -15,7 +15,7 @@ import { openRestoreSource } from "../../volumes/restore-source.ts";
 import type { Context } from "../context.ts";
 import { withThrowawayCastle } from "../throwaway-castle.ts";
 
-/** Whether every object and volume came back, and the API serves all objects. */
+/** Whether every object and volume was restored, and the API serves all objects. */
 export function isProved({ difference, served, volumes }: Proof): boolean {
   const { missing, changed, added } = difference;
   return [missing, changed, added, served.refused, served.unseen, volumes?.failed ?? []].every(
@@ -24,8 +24,8 @@ export function isProved({ difference, served, volumes }: Proof): boolean {
 }
 
 /**
- * Restores a backup into a throwaway cluster, in a lab on this machine beside the running cluster. A backup that comes back
- * whole is marked as proved.
+ * Restores a backup into a temporary cluster in a local lab, and marks the backup as verified if everything was
+ * restored.
  */
 export async function proveInThrowawayLab(
   context: Context & CastleContext,
@@ -56,7 +56,7 @@ export async function proveInThrowawayLab(
   return proof;
 }
 
-/** A volume that could not be backed up fails the proof too. */
+/** A volume that could not be backed up fails verification too. */
 async function proveHeldVolumes(
   context: CastleContext,
   storage: BackupStorage,
@@ -84,7 +84,7 @@ export function toProofData({ difference, served, volumes }: Proof, proved: bool
   return { proved, same, missing, changed, added, kinds, refused, unseen, volumes };
 }
 
-/** Differences in the text; -o json has all. */
+/** The limit for text output; -o json lists all differences. */
 const MAX_SHOWN_DIFFERENCES = 20;
 
 export function formatProof({ difference, served, volumes }: Proof, proved: boolean): readonly string[] {

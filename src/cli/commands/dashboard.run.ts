@@ -72,19 +72,19 @@ async function serveUntilInterrupted(
   process.stderr.write(
     "Press Ctrl-C to stop. Each URL works once; after you use it, a new one is printed.\n",
   );
-  // The browser takes a moment to open, and then finds the first answers.
+  // Start loading data while the browser opens.
   void watchers[0]?.prepare(signal);
   if (!signal.aborted) await once(signal, "abort");
   await server.close();
 }
 
-/** @throws CastleError spec/…, command/usage where a folder has no spec */
+/** @throws CastleError spec/…, command/usage if a folder has no spec */
 async function loadCastles(context: Context, paths: readonly string[]): Promise<readonly CastleContext[]> {
   const files = await Promise.all(paths.map((path) => findSpecs(resolve(context.cwd, path))));
   return Promise.all(files.flat().map((file) => loadCastle(context, file)));
 }
 
-/** A file is taken as it is; in a folder, and in the folders there, all that names a cluster is a spec. */
+/** Returns a file as it is. For a folder, finds the specs in it and in its direct subfolders. */
 async function findSpecs(path: string): Promise<readonly string[]> {
   const isFolder = await stat(path).then((found) => found.isDirectory(), ignoreFailure);
   if (isFolder !== true) return [path];
@@ -112,7 +112,7 @@ const TYPES: Readonly<Record<string, string>> = {
   ".svg": "image/svg+xml",
 };
 
-/** The page as scripts/bundle.js makes it, beside castle's own program. */
+/** Reads the page's files, which scripts/bundle.js writes next to the bundle. */
 async function readPage(): Promise<ReadonlyMap<string, DashboardFile>> {
   const folder = fileURLToPath(new URL("dashboard/", import.meta.url));
   const names = (await readdir(folder)).filter((name) => extname(name) in TYPES);

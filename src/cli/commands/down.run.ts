@@ -61,7 +61,7 @@ async function listDisks(context: CastleContext) {
 
 async function confirmDown(context: Context & CastleContext, flags: DownFlags, isDown: boolean) {
   const listing = listDisks(context);
-  // A missing --yes is reported before a hypervisor that does not answer. Either one ends the command.
+  // A missing --yes is reported before a hypervisor that does not respond. Either one ends the command.
   const { extraDisks, dataDisks } = await listing.catch(() => ({ extraDisks: [], dataDisks: [] }));
   const hasVolumes = dataDisks.length > 0;
   const machines = `delete the machines of cluster ${context.castle.name} with all data on their ${hasVolumes ? "system " : ""}disks`;

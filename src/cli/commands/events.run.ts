@@ -61,7 +61,7 @@ export const listEvents = createCommand(async (context, { file, output, follow, 
   }
 });
 
-/** Undefined if the cluster was never raised or its lab is not up: then only the journal has events. */
+/** Undefined if the cluster was never created or its lab is not up: then only the journal has events. */
 async function openNodeClients(context: CastleContext): Promise<NodeClients | undefined> {
   const [infrastructure, talosconfig] = await Promise.all([
     findInfrastructure(context),

@@ -62,13 +62,13 @@ function toGhostsResult(castle: Castle, scan: GhostScan): ResultOf<"Ghosts"> {
   };
 }
 
-/** 4: without an answer about etcd, the absence of ghosts proves nothing. */
+/** Exit code 4 if etcd did not respond, because finding no ghosts is then inconclusive. */
 function exitCodeFor({ ghosts, quorum }: GhostScan): ExitCode {
   if (ghosts.some(({ state }) => state.kind === "ghost") || quorum.state === "lost") return 3;
   return quorum.state === "holds" ? 0 : 4;
 }
 
-/** The scan and the question need no lock; only the cure takes it. */
+/** Only the repair takes the lock; the scan and the prompt do not need it. */
 async function cureCastleGhosts(
   context: Context & CastleContext,
   { yes, timeout }: GhostsFlags,
@@ -175,7 +175,7 @@ export function formatGhosts({ report, ghosts, quorum, waysOut, milliseconds }: 
   ].join("\n");
 }
 
-/** Control planes that answer but do not vote, if no ghost explains it. */
+/** Control planes that respond but do not vote, if no ghost explains it. */
 function explainVoteless({ report, ghosts }: Pick<GhostScan, "report" | "ghosts">): readonly string[] {
   return ghosts.length > 0 ? [] : findNonVoters(report, new Set());
 }

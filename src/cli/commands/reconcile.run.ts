@@ -59,7 +59,7 @@ async function applyPushed(
   const { castle, report, signal } = context;
   const store = openSecretStore(context);
   const platform = (await requireInfrastructure(context)).platform();
-  // Opened while the cluster is queried. `reconcile` works without the repository, so its error is not one here.
+  // Opened while the cluster is queried. `reconcile` works without the repository, so errors are ignored here.
   const manifests = openCastleManifests(context, { castle, gitops, store, platform });
   const repository = manifests.then((clone) => clone.repository);
   repository.catch(() => {});

@@ -16,7 +16,7 @@ import { selectByClaim } from "../../volumes/persistent-volumes.ts";
 
 /** Milliseconds for each wait. Remaining problems are reported, but the restore has succeeded. */
 const SETTLE_TIMEOUT_MS = 120_000;
-/** The longest time after which a kubelet tries a failed mount again. */
+/** The kubelet's maximum backoff for a failed mount. */
 const MOUNT_BACKOFF_MS = 122_000;
 
 /** The checks that may fail for as long as a workload cannot start. */
@@ -58,7 +58,7 @@ export function checkRestoredCastle(
   );
 }
 
-/** Scheduled backups are never proved, and none was taken while the cluster was down: neither is the restore's fault. */
+/** Scheduled backups are never verified, and none was taken while the cluster was down: neither is the restore's fault. */
 export function judgeRestored(
   { castle, report }: Pick<CastleContext, "castle" | "report">,
   failing: readonly CheckResult[],

@@ -49,7 +49,7 @@ export async function checkVolumes(
       hint: `add storage to castle.yaml; ${SKIP_HINT}`,
     });
   }
-  // Files with holes or hard links may fit all the same.
+  // Sparse files and hard links may still fit.
   if (sumBytes(held) > capacity)
     warn(`${size}, and the data disks have ${formatBytes(capacity)}`, "increase storage.size first");
   try {

@@ -192,7 +192,7 @@ async function computeLoss(context: CastleContext, history: EtcdHistory): Promis
   return findDataLoss({ castle, infrastructure, store: openSecretStore(context), signal }, history);
 }
 
-/** Names in one line. */
+/** The maximum number of names per line. */
 const MAX_SHOWN_NAMES = 5;
 
 function formatLoss(loss: DataLoss, taken: string): readonly string[] {

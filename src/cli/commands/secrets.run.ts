@@ -18,7 +18,7 @@ import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
 
-/** Errors of a cluster that is down or not raised yet. */
+/** Errors of a cluster that is down or not created yet. */
 const UNREACHABLE_CODES = new Set(["lifecycle/not-raised", "kubernetes/unreachable"]);
 
 export const listSecrets = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
@@ -118,7 +118,7 @@ async function saveClusterVolumes(context: CastleContext, store: SecretStore): P
   );
 }
 
-/** If the cluster does not answer, the next run saves its certificates. */
+/** If the cluster does not respond, the next run saves its certificates. */
 async function saveClusterCertificates(
   context: CastleContext,
   store: SecretStore,

@@ -22,7 +22,7 @@ export const runTalosctl = createCommand(async (context, { file }: FileFlags, ..
   return runTool(context, await findTalosctl(context, castle), addressed, { TALOSCONFIG: path });
 });
 
-/** Gives the program this terminal, and castle the program's exit code. */
+/** Runs a program attached to this terminal, and passes on its exit code. */
 export async function runTool(
   { process }: Context,
   program: string,

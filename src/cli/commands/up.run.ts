@@ -14,7 +14,7 @@ import { collectWarnings, createCommand, formatWarnings, type ResultOf, type War
 import { ensurePrerequisites } from "../prerequisites.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
 
-/** Flags of every operation that raises a cluster. */
+/** Flags of every operation that creates a cluster. */
 export interface RaiseFlags extends FileFlags, OutputFlags, RegistryFlags {
   /** Replace manual changes in castle's folder of the GitOps repository. */
   readonly overwrite: boolean;
@@ -36,7 +36,7 @@ interface RaisedCastle {
   readonly warnings: readonly Warning[];
 }
 
-/** Raises a cluster after a check of everything that the run needs. @param operation `up`, or one that ends with it */
+/** Creates a cluster after a check of everything that the run needs. @param operation `up`, or one that ends with it */
 export async function runUp(
   context: Context & CastleContext,
   verb: string,

@@ -16,7 +16,7 @@ import { describeMissing } from "../../volumes/write-backup.ts";
 import type { Context } from "../context.ts";
 import { isProved, proveInThrowawayLab } from "./backup-proof.ts";
 
-/** The backup that an upgrade takes first, and its proof. */
+/** Creates and verifies the pre-upgrade backup. */
 export function createBackupTools(
   context: Context & CastleContext,
   { noProve, timeout }: { readonly noProve: boolean; readonly timeout: number },
@@ -73,7 +73,7 @@ async function proveWhole(
   });
 }
 
-/** Why this machine cannot restore a backup into a throwaway cluster; undefined: it can. */
+/** Why this machine cannot restore a backup into a throwaway cluster; undefined if it can. */
 export async function explainUnprovable(context: CastleContext): Promise<string | undefined> {
   if (context.uid !== 0) return "verification needs a lab on this machine, which only root can start";
   const castle = createThrowawaySpec(context.castle);

@@ -12,7 +12,7 @@ export function formatVersions({ targets }: UpgradePlan): string {
 export interface Preparation {
   readonly spare?: CastleNode | undefined;
   readonly obstacles: readonly Finding[];
-  /** Why the backup is not proved; undefined: it is. */
+  /** Why the backup is not verified; undefined if it is. */
   readonly unproved: string | undefined;
 }
 

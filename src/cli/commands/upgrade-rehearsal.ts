@@ -34,7 +34,7 @@ interface RehearsalOptions {
 }
 
 /**
- * Takes a fresh backup, and a twin made from it the whole way. The cluster itself is only read.
+ * Creates a twin from a fresh backup and runs the whole upgrade on it. The real cluster is only read.
  * @throws CastleError lab/not-root, lab/kernel-too-old, parts/…
  */
 export async function rehearseOnTwin(
@@ -98,7 +98,7 @@ export async function rehearseOnTwin(
   });
 }
 
-/** The twin's warnings are not the cluster's. */
+/** Labels the twin's warnings, so that they are not mistaken for the real cluster's. */
 function reportTwin(report: Report): Report {
   const substeps = asSubsteps("rehearsal", report);
   return (event) =>

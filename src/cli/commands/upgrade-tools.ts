@@ -46,8 +46,8 @@ export function createUpgradeTools(
 }
 
 /**
- * For operations that end with `castle up`. A machine that never raised the platform lacks its parts; nodes get their pods
- * all the same.
+ * For operations that end with `castle up`. A machine that never installed the platform lacks its parts, but the nodes
+ * still get their pods.
  */
 async function withPlatform(context: CastleContext, run: CastleRun): Promise<CastleRun> {
   if (context.castle.gitops === undefined) return run;

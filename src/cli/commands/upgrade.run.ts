@@ -130,12 +130,12 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
 
 interface Inspection {
   readonly plan: UpgradePlan;
-  /** The worker that is added for the time of the upgrade; undefined: none. */
+  /** The temporary worker for the upgrade, if any. */
   readonly spare: CastleNode | undefined;
   readonly obstacles: readonly Finding[];
 }
 
-/** The way, and what stands in it. Changes nothing. */
+/** Plans the upgrade and finds its blockers. Changes nothing. */
 async function inspectUpgrade(
   context: Context & CastleContext,
   {
@@ -154,7 +154,7 @@ async function inspectUpgrade(
       const steps = plan.steps.map(({ step }) => step);
       const readFailing = async () =>
         steps.length === 0 ? [] : findFailingChecks(run, access.clients, context.env);
-      // A rehearsal waits for a cluster that is still getting well, as the upgrade itself does.
+      // A rehearsal waits for a cluster that is still recovering, as the upgrade itself does.
       const failing = await (dryRun ? readFailing() : settle(run, readFailing));
       const isDraining = steps.some(({ product }) => product === "talos");
       const spare =

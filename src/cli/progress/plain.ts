@@ -4,7 +4,7 @@ import type { Output } from "../context.ts";
 
 /** Milliseconds: shorter substeps are not logged. */
 const MIN_LOGGED_MS = 1_000;
-/** Milliseconds without a line after which a step's progress gets one. */
+/** A step's progress is logged after this long without output. */
 const MAX_SILENCE_MS = 60_000;
 
 interface StartedStep {

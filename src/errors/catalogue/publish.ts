@@ -1,6 +1,6 @@
 import type { CatalogueEntry } from "../exit-code.ts";
 
-/** The release on its way: registry, GitOps repository, cluster, visitors. */
+/** Errors while delivering a release: registry, GitOps repository, rollout and verification. */
 export const publishErrors = {
   "publish/no-site": {
     exit: 2,

@@ -79,7 +79,7 @@ async function createSettings(
   return buildLabSettings(context, castle, hypervisor, parts);
 }
 
-/** A lab that comes back keeps its versions, whatever new castles get. */
+/** A restarted lab keeps its versions, regardless of the defaults for new clusters. */
 async function renewSettings(
   context: Context,
   saved: LabSettings,

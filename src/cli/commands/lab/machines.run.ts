@@ -85,7 +85,7 @@ async function followFile({ signal, process }: Context, path: string): Promise<v
   });
 }
 
-/** Runs a program in a machine with this terminal, and ends with its exit code. */
+/** Runs a program in a machine with this terminal, and exits with its exit code. */
 export const execInMachine = createCommand(async (context, flags: ExecFlags, ...words: readonly string[]) => {
   const { file, network } = flags;
   const [node = "", ...programWords] = words;

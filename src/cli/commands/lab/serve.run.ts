@@ -20,6 +20,6 @@ export async function serveAgent(this: CommandLine, _flags: object, options: str
   const agent = await runAgent(parseAgentOptions(options));
   if (!this.signal.aborted) await once(this.signal, "abort");
   await agent.close();
-  // Connections to machines that lost their power would keep it until the daemon kills it.
+  // Connections to machines that lost their power would keep this process alive until the daemon kills it.
   exit(0);
 }
