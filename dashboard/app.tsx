@@ -123,7 +123,7 @@ function Verdict({ seen: { verdict }, now }: Part) {
       </div>
       {fix !== undefined && (
         <p class="fix">
-          Fix: <Hint text={fix} />
+          Next: <Hint text={fix} />
         </p>
       )}
     </>

@@ -41,7 +41,7 @@ function Machine({ node, isPlanned, now }: MachineProps) {
       <p>{isPlanned ? "Planned" : describe(node, now)}</p>
       <p class="badges">
         {etcd !== undefined && <span class="badge">{`etcd ${etcd}`}</span>}
-        {vip && <span class="badge">holds the VIP</span>}
+        {vip && <span class="badge">VIP</span>}
       </p>
       {load !== undefined && (
         <>

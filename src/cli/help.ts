@@ -1,7 +1,7 @@
-import { stripVTControlCharacters } from "node:util";
 import { buildRouteMap, type RouteMap } from "@stricli/core";
 import { type Target, visibleEntries } from "./command-line.ts";
 import type { CommandLine } from "./context.ts";
+import { textWidth } from "./progress/terminal.ts";
 
 const COLUMNS = 80;
 
@@ -14,7 +14,7 @@ export function buildGroupedRoutes(brief: string, groups: CommandGroups): RouteM
   const root = buildRouteMap<string, CommandLine>({ docs: { brief }, routes });
   for (const { target } of visibleEntries(root, "castle")) {
     const format: Target["formatHelp"] =
-      target === root ? ({ ansiColor }) => formatOverview(brief, groups, ansiColor) : target.formatHelp;
+      target === root ? () => formatOverview(brief, groups) : target.formatHelp;
     const formatHelp: Target["formatHelp"] = (options) =>
       format(options).split("\n").map(wrapLine).join("\n");
     Object.assign(target, { formatHelp });
@@ -22,19 +22,18 @@ export function buildGroupedRoutes(brief: string, groups: CommandGroups): RouteM
   return root;
 }
 
-function formatOverview(brief: string, groups: CommandGroups, color: boolean): string {
+function formatOverview(brief: string, groups: CommandGroups): string {
   const names = Object.values(groups).flatMap((group) => Object.keys(group));
   const width = Math.max(...names.map((name) => name.length));
-  const heading = (title: string) => (color ? `\u001B[1m${title}:\u001B[22m` : `${title}:`);
   return [
     brief,
     ...Object.entries(groups).flatMap(([title, commands]) => [
       "",
-      heading(title),
+      `${title}:`,
       ...Object.entries(commands).map(([name, command]) => `  ${name.padEnd(width)}  ${command.brief}`),
     ]),
     "",
-    heading("Usage"),
+    "Usage:",
     "  castle COMMAND [flags]",
     "  castle COMMAND --help    Show a command's description and flags",
     "  castle --version         Print the version",
@@ -45,10 +44,6 @@ function formatOverview(brief: string, groups: CommandGroups, color: boolean): s
   ].join("\n");
 }
 
-function measure(text: string): number {
-  return stripVTControlCharacters(text).length;
-}
-
 /** A table row continues under its second column. Text in brackets, such as `[--file FILE]`, stays on one line. */
 function wrapLine(line: string): string {
   const indent = /^ */.exec(line)?.[0] ?? "";
@@ -56,12 +51,12 @@ function wrapLine(line: string): string {
   const row = line.replace(/(?<=\S) {2,}(?=\[(?!-))/, " ");
   const column = /^ +\S.* {2}(?=\S)/.exec(row)?.[0];
   const head = column ?? indent;
-  const margin = column === undefined ? indent.repeat(3) : " ".repeat(measure(column));
+  const margin = column === undefined ? indent.repeat(3) : " ".repeat(textWidth(column));
   const [first = "", ...words] = row.slice(head.length).match(/\[[^\]]{1,40}\]\S*|\S+/g) ?? [];
   const lines: string[] = [];
   let current = head + first;
   for (const word of words) {
-    const fits = measure(`${current} ${word}`) <= COLUMNS;
+    const fits = textWidth(`${current} ${word}`) <= COLUMNS;
     if (!fits) lines.push(current);
     current = fits ? `${current} ${word}` : margin + word;
   }

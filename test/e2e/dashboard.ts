@@ -40,7 +40,7 @@ export function testDashboard(getCastle: () => CastleCommand, ingress: string): 
     expect(shown.map((text) => text.replace(/^\S+ /, ""))).toEqual(names);
     // The timeline has these words too, after an election.
     expect(await page.locator(".machine").getByText("leader").count()).toBe(1);
-    expect(await page.locator(".machine").getByText("holds the VIP").count()).toBe(1);
+    expect(await page.locator(".machine").getByText("VIP", { exact: true }).count()).toBe(1);
   });
 
   it("shows a site's title as the text that it is", async () => {

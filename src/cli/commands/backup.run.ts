@@ -125,7 +125,7 @@ export const listBackups = createCommand(async (context, { file, from }: Backups
   const storage = openBackupStorage(castleContext, from);
   const backups = await readBackups(storage, castle);
   const hasVolumes = backups.some(({ volumes }) => volumes !== undefined);
-  const header = ["BACKUP", "TAKEN", "SIZE", "PROVED", ...(hasVolumes ? ["VOLUMES"] : [])];
+  const header = ["BACKUP", "TAKEN", "SIZE", "VERIFIED", ...(hasVolumes ? ["VOLUMES"] : [])];
   const rows = backups.map(({ name, taken, bytes, proof, volumes }) => [
     name,
     taken.toISOString(),

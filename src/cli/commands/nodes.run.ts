@@ -271,13 +271,19 @@ function dnsRecordLines({ records }: Pick<NodeChangePlan, "records">): readonly 
   );
 }
 
+const CHANGE_LABELS: Readonly<Record<string, string>> = {
+  made: "created",
+  "made anew": "recreated",
+  "empty already": "already empty",
+};
+
 function planLines(plan: NodeChangePlan): readonly string[] {
   const { edit, machines, votes, lost, occupied, notes } = plan;
   return [
     ...lost.map((volume) => `  ! lose the data of the persistent volume ${volume}`),
     ...machines.map(({ name, address, change, from }) =>
       from === undefined
-        ? `  ${name} (${address}) ${change}`
+        ? `  ${name} (${address}) ${CHANGE_LABELS[change] ?? change}`
         : `  ${name} ${change} from ${from} to ${address}`,
     ),
     ...votes.flatMap(({ what, judged: { before, after, verdict, reason } }) => [

@@ -158,7 +158,7 @@ function formatParts(
     name,
     version,
     set,
-    state === "missing" && !wanted ? "not needed" : state,
+    state === "missing" && !wanted ? "not needed" : state.replace("whole", "intact"),
     origin ?? "-",
     purpose,
   ]);
@@ -171,7 +171,7 @@ function formatParts(
   return {
     kind: "Parts",
     data: { store: store.objects.root, sets, parts },
-    text: `${formatTable([["PART", "VERSION", "SET", "STATE", "ORIGIN", "FOR"], ...rows])}\n\n${verdict}`,
+    text: `${formatTable([["PART", "VERSION", "SET", "STATE", "ORIGIN", "PURPOSE"], ...rows])}\n\n${verdict}`,
   };
 }
 

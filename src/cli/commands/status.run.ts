@@ -56,7 +56,7 @@ function statusText({
     node.address,
     node.host,
     node.machine,
-    node.talos,
+    node.talos === "silent" ? "not responding" : node.talos,
     node.etcd ?? "-",
     node.vip ? "active" : "-",
     node.kubernetes,
