@@ -16,10 +16,11 @@ const INTRODUCTION = `# castle.yaml
 
 <!-- Generated from src/spec/schema*.ts by npm run schemas. -->
 
-\`castle init\` writes this file and \`castle validate\` checks it. Editors can use its [JSON Schema](schemas/castle.schema.json).
-A rack is a set of Proxmox hosts. A key marked *required* is required wherever its parent is a mapping.
-A lab default does not apply to a rack. \`nodes.*\` stands for \`nodes.controlPlanes\`, \`nodes.workers\`, \`nodes.pools.NAME\` and
-\`nodes.overrides.NAME\`.
+Create this file with \`castle init\` and check it with \`castle validate\`. Editors can use its [JSON Schema](schemas/castle.schema.json).
+
+- You must set a *required* key whenever its parent is a mapping.
+- Lab defaults do not apply to a rack (your Proxmox hosts).
+- \`nodes.*\` means \`nodes.controlPlanes\`, \`nodes.workers\`, \`nodes.pools.NAME\`, and \`nodes.overrides.NAME\`.
 `;
 
 /** The reference of castle.yaml, with a section for each top-level key. */
@@ -31,7 +32,7 @@ export function renderReferencePage(): string {
     const row = `| \`${key.path}\` | ${type} | ${description} |\n`;
     return key.path.includes(".")
       ? row
-      : `\n## ${key.path}\n\n| key | type | description |\n|---|---|---|\n${row}`;
+      : `\n## ${key.path}\n\n| Key | Type | Description |\n|---|---|---|\n${row}`;
   });
   return INTRODUCTION + sections.join("");
 }
