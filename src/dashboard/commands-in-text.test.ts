@@ -23,6 +23,10 @@ it.each([
     ["castle replace c-cp-1", "castle down --yes"],
   ],
   ["castle talosctl -- -n 10.0.0.1 dmesg shows why", ["castle talosctl -- -n 10.0.0.1 dmesg"]],
+  ["castle up reapplies the stored copy", ["castle up"]],
+  ["run castle secrets sync. Then try again", ["castle secrets sync"]],
+  ["castle down --yes && castle up", ["castle down --yes", "castle up"]],
+  ["castle volumes restore postgres restores it", ["castle volumes restore postgres"]],
   ["use the spec that castle was raised with", []],
 ])("finds the commands in: %s", (hint, commands) => {
   expect(commandsIn(hint)).toEqual(commands);

@@ -5,9 +5,12 @@ export const COMMAND_WORDS: readonly string[] =
   );
 /** Commands that get no -f flag. */
 const WITHOUT_FILE = new Set(["init", "lab", "parts"]);
-/** How a hint goes on after a command: "castle status shows which machines are on". */
+/** Commands without positional arguments, so that any word other than a flag is prose. */
+const FLAGS_ONLY =
+  /^castle (backups?|certs|down|events|ghosts|health|init|kubeconfig|plan|rebuild|reconcile|status|talosconfig|up|upgrade|validate)(?= [^-])/;
+/** Words that start the prose after a command: "castle status shows which machines are on". */
 const PROSE =
-  /^(again|and|as|brings|checks|continues|does|ends|for|from|goes|if|installs|is|lists|looks|makes|moves|needs|once|only|or|proves|recreates|removes|says|scales|shows?|starts|takes|tells|then|to|which|while|wipes|without|with|writes|adds)$/;
+  /^(&&|again|and|as|brings|builds|checks|compiles|continues|creates|deletes|does|downloads|ends|for|from|goes|identifies|if|includes|installs|is|lists|looks|makes|moves|needs|once|only|or|proves|recreates|removes|reports|restores|resumes|says|scales|shows?|starts|takes|tells|then|to|which|while|wipes|without|with|writes|adds)$/;
 
 export interface TextPart {
   readonly text: string;
@@ -33,9 +36,11 @@ export function splitCommands(hint: string, file?: string): readonly TextPart[] 
 }
 
 function takeCommand(text: string): string {
+  const bare = FLAGS_ONLY.exec(text)?.[0];
+  if (bare !== undefined) return bare;
   const words = text.split(" ");
   const end = words.findIndex(
-    (word, index) => index > 1 && (PROSE.test(word) || /[,;:)\n]$/.test(words[index - 1] ?? "")),
+    (word, index) => index > 1 && (PROSE.test(word) || /([,;:)\n]|\w\.)$/.test(words[index - 1] ?? "")),
   );
   return (end < 0 ? words : words.slice(0, end)).join(" ").replace(/[,;:).\s]+$/, "");
 }
