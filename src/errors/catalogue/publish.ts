@@ -18,7 +18,8 @@ export const publishErrors = {
   },
   "publish/tag-taken": {
     exit: 30,
-    meaning: "The registry has a different image under the release's tag. Tags are never overwritten.",
+    meaning:
+      "The release's tag holds an image that castle did not build from this commit, or was overwritten.",
   },
   "publish/digest-changed": {
     exit: 30,
