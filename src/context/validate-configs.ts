@@ -13,6 +13,7 @@ import { openScratch } from "../support/scratch-folder.ts";
 import { sha256 } from "../support/sha256.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
 import { labEnvironment, type NodeEnvironment, rackEnvironment } from "../talos/node-environment.ts";
+import { findShapeFaults } from "../talos/patch-shapes.ts";
 import { type ConfigFault, findConfigFaults, listDistinctConfigs } from "../talos/validate.ts";
 import type { CastleContext } from "./context.ts";
 import { findInstalledTalosctl, findTalosctl } from "./programs.ts";
@@ -20,7 +21,7 @@ import { assertUnlocked, listLocked } from "../spec/locked-files.ts";
 import { explainPlaceholder } from "../spec/patch-leftovers.ts";
 
 /**
- * Has Talos validate the machine configurations, unless it has accepted the same ones before.
+ * Validates the machine configurations with talosctl, unless it has accepted the same ones before.
  * @throws CastleError spec/invalid, parts/missing
  */
 export async function assertConfigsValid(context: CastleContext): Promise<void> {
@@ -36,7 +37,7 @@ export async function assertConfigsValid(context: CastleContext): Promise<void> 
 
 /**
  * The same for commands that work without talosctl. Downloads and saves nothing.
- * @returns a warning if the check was left out
+ * @returns a warning if only the keys and types of the patches could be checked
  * @throws CastleError spec/invalid
  */
 export async function validateConfigsIfPossible(context: CastleContext): Promise<readonly SpecWarning[]> {
@@ -45,17 +46,18 @@ export async function validateConfigsIfPossible(context: CastleContext): Promise
     message: `the machine configurations and their patches were not checked: ${message}`,
     hint,
   }));
-  if (locked.length > 0) return locked;
-  const talosctl = await findInstalledTalosctl(context, context.castle);
+  const talosctl = locked.length > 0 ? undefined : await findInstalledTalosctl(context, context.castle);
   if (talosctl !== undefined) {
     await runValidator(context, talosctl);
     return [];
   }
+  assertNoFaults(context, findShapeFaults(context.castle));
+  if (locked.length > 0) return locked;
   return [
     {
       id: "configs-not-validated",
-      message: `the machine configurations and their patches were not checked: talosctl ${context.castle.talos.version} is not installed`,
-      hint: "castle parts pull downloads it; castle up checks them before it changes anything",
+      message: `the machine configurations were checked only for unknown keys and wrong types: talosctl ${context.castle.talos.version} is not installed`,
+      hint: "castle parts pull downloads it; castle up checks them fully before it changes anything",
     },
   ];
 }
@@ -64,12 +66,14 @@ async function runValidator(context: CastleContext, talosctl: string): Promise<v
   const { castle, signal } = context;
   const scratch = await openScratch("validate");
   const tool = { path: talosctl, folder: scratch.path, signal };
-  let found;
   try {
-    found = await findConfigFaults(tool, castle, predictEnvironment(castle));
+    assertNoFaults(context, await findConfigFaults(tool, castle, predictEnvironment(castle)));
   } finally {
     await scratch.remove();
   }
+}
+
+function assertNoFaults(context: CastleContext, found: readonly ConfigFault[]): void {
   if (found.length === 0) return;
   const faults = found
     .map((fault) => placeFault(context, fault))
@@ -102,7 +106,7 @@ function placeFault(context: CastleContext, fault: ConfigFault): Fault {
     ...((origin && placePatch(context.castle, origin, keys)) ??
       readDocument(context.text).place(path, "key")),
     path: withoutCredentials(formatPath(path)),
-    message: withoutCredentials(`${by} refuses ${subject} for ${node}: ${reason}`),
+    message: withoutCredentials(`${by} rejects ${subject} for ${node}: ${reason}`),
     ...(hint === undefined ? {} : { hint }),
   };
 }

@@ -111,7 +111,7 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
       "debug: true\n---\napiVersion: v1alpha1\nkind: HostnameConfig\nhostname: home-worker-1\n",
     );
     const { stderr } = await run(RACK.replace("count: 47", 'count: 2, patches: ["@p.yaml"]'), "validate");
-    expect(stderr).toMatch(/p\.yaml:5:\d+: castle refuses .* for home-worker-2: the host name/);
+    expect(stderr).toMatch(/p\.yaml:5:\d+: castle rejects .* for home-worker-2: the host name/);
   });
 
   it("accepts deprecated keys, new documents, and a fault that a later patch corrects", async () => {
@@ -133,11 +133,15 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
     expect((await run(withPatches(patch, LAB), "validate")).stderr).toContain("container mode");
   });
 
-  it("is left out with a warning where talosctl is missing", async () => {
+  it("is replaced by a check of keys and types, with a warning, if talosctl is missing", async () => {
     vi.stubEnv("PATH", join(cwd, "tmp"));
     expect(await run(withPatches(UNKNOWN_KEY), "validate")).toMatchObject({
+      exit: 2,
+      stderr: expect.stringMatching(/castle\.yaml:11:\d+: .*unknown key kubespan/),
+    });
+    expect(await run(withPatches("\n- debug: true"), "validate")).toMatchObject({
       exit: 0,
-      stdout: expect.stringContaining("their patches were not checked"),
+      stdout: expect.stringContaining("checked only for unknown keys and wrong types"),
     });
   });
 
@@ -166,7 +170,7 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
     await assertConfigsValid(await load(`${RACK}# a comment\n`));
     expect(await readCalls()).toBe(calls);
     await expect(assertConfigsValid(await load(withPatches("\n- machine: { netwrok: {} }")))).rejects.toThrow(
-      "Talos refuses",
+      "Talos rejects",
     );
   });
 });
