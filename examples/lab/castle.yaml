@@ -1,38 +1,38 @@
 # yaml-language-server: $schema=../../docs/schemas/castle.schema.json
 #
-# The fortress of the chronicle, in the lab: three control planes, two workers, one VIP, and on top of it Flux, MetalLB,
-# Traefik, certificates and a site, all on this machine. `npm start` raises it and ends with the example blog online.
-# The name, the hypervisor and `gitops: {}` alone would give the same castle, without metrics-server.
+# A lab cluster on this machine: three control planes, two workers and a VIP, with Flux, MetalLB, Traefik,
+# certificates and a site. `npm start` creates it and publishes the example blog.
+# The name, the hypervisor and `gitops: {}` alone would give the same cluster, without metrics-server.
 castle: fortress
 hypervisor: lab
 
 network:
   cidr: 192.168.1.0/24
   gateway: 192.168.1.1
-  # The single entry point of the Kubernetes API; one control plane at a time holds it.
+  # The address of the Kubernetes API, held by one control plane at a time.
   vip: 192.168.1.210
 
 nodes:
-  # The distributed brain: .211, .212, .213. etcd's quorum is 2, so one of them may be lost.
+  # .211, .212 and .213. etcd needs two of them for quorum, so one can fail.
   controlPlanes: { count: 3, from: 192.168.1.211, cores: 2, memory: 2GiB, disk: 10GiB }
-  # The operational arms: .214, .215.
+  # .214 and .215.
   workers: { count: 2, from: 192.168.1.214, cores: 2, memory: 2GiB, disk: 10GiB }
 
-# No versions are pinned: a new lab takes the newest Talos that this host's kernel can boot, and a Kubernetes that fits it.
+# No versions are pinned: a new lab uses the newest Talos that this host's kernel can boot, and a compatible Kubernetes.
 
-# The Git repository that owns all that runs in the cluster; in a lab one on the lab's own Git server.
+# The Git repository that defines everything in the cluster. A lab hosts it on its own Git server.
 gitops: { branch: main, path: clusters/fortress }
 
-# MetalLB gives these addresses out; the first is the ingress'.
+# MetalLB assigns these addresses. The ingress gets the first one.
 loadBalancer: { pool: 192.168.1.230-192.168.1.239 }
 
-# Traefik, with certificates of the lab's own authority, which stands in for Let's Encrypt.
+# Traefik, with certificates from the lab's own CA instead of Let's Encrypt.
 ingress: { tls: { acme: letsencrypt } }
 
 # For kubectl top.
 monitoring: { metricsServer: true }
 
-# The blog's repository: `npm start` makes it from examples/blog, with the lab's Git server as its remote. From then on:
-# edit, git commit, git push, castle publish.
+# `npm start` creates the blog's repository from examples/blog, with the lab's Git server as its remote.
+# To change the blog: edit, git commit, git push, castle publish.
 sites:
   - { name: blog, host: blog.fortress.lan, source: ../blog-src, image: registry.lan/fortress/blog }

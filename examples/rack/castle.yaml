@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=../../docs/schemas/castle.schema.json
 #
-# The same fortress on a rack: three Proxmox hosts, one control plane on each, so that any host may be lost.
-# The API token comes from the environment: docs/first-cluster.md has the lines that make one, and the certificate's authority
-# goes under hypervisor.proxmox.ca. Every address has to be free in your network.
+# A cluster on three Proxmox hosts, with one control plane on each, so that any one host can fail.
+# The API token comes from the environment; docs/first-cluster.md shows how to create one. Put the hosts' CA certificate
+# in hypervisor.proxmox.ca. Every address must be unused in your network.
 castle: fortress
 
 hypervisor:
@@ -10,7 +10,7 @@ hypervisor:
     endpoint: https://pve1.lan:8006
     nodes: [pve1, pve2, pve3]
     datastore: local-lvm
-    # Its content types must hold import.
+    # Its content types must include import.
     imageDatastore: local
     bridge: vmbr0
 
@@ -24,7 +24,7 @@ network:
 nodes:
   controlPlanes: { count: 3, from: 192.168.1.211, cores: 2, memory: 4GiB, disk: 20GiB }
   workers: { count: 2, from: 192.168.1.214, cores: 4, memory: 8GiB, disk: 50GiB }
-  # Strategic merge patches of one node's Talos machine config.
+  # Strategic merge patches for one node's Talos machine config.
   patches:
     fortress-worker-1:
       - machine: { nodeLabels: { disk: fast } }

@@ -116,7 +116,7 @@ export async function openBackup(
   const takeListed = (file: string): Buffer => {
     const content = files.get(file);
     if (content === undefined || sha256(content) !== manifest.files[file]) {
-      throw damagedError(name, `${file} in it is not what its list says`);
+      throw damagedError(name, `${file} does not match the backup's manifest`);
     }
     return content;
   };
@@ -146,12 +146,12 @@ async function decrypt(sealed: Uint8Array, identity: Secret, name: string): Prom
   } catch (cause) {
     if (cause instanceof Error && /no identity matched/i.test(cause.message)) {
       throw new CastleError("backup/key", {
-        message: `${name} was encrypted for another age identity than this user's`,
-        hint: "set CASTLE_AGE_IDENTITY to the identity of the castle that it is of",
+        message: `${name} was encrypted for a different age identity`,
+        hint: "set CASTLE_AGE_IDENTITY to the identity of the cluster that was backed up",
         cause,
       });
     }
-    throw damagedError(name, "it is cut short or was changed since it was written", cause);
+    throw damagedError(name, "it is truncated or was modified", cause);
   }
 }
 
@@ -159,7 +159,7 @@ async function unpack(zipped: Uint8Array, name: string): Promise<ReadonlyMap<str
   try {
     return readTarFiles(await unzip(zipped));
   } catch (cause) {
-    throw damagedError(name, "what was encrypted is no archive of castle's", cause);
+    throw damagedError(name, "the decrypted content is not a castle archive", cause);
   }
 }
 
@@ -168,13 +168,13 @@ function parse<T>(shape: z.ZodType<T>, content: Buffer | undefined, name: string
     return shape.parse(JSON.parse(content?.toString("utf8") ?? ""));
   } catch {
     // Without the cause: it may quote a secret.
-    throw damagedError(name, "what it says of itself cannot be read; a newer castle may have written it");
+    throw damagedError(name, "its manifest cannot be read; a newer castle may have written it");
   }
 }
 
 function damagedError(name: string, why: string, cause?: unknown): CastleError {
   return new CastleError("backup/damaged", {
-    message: `${name} is no whole backup: ${why}`,
+    message: `${name} is damaged: ${why}`,
     hint: "castle backups lists the others",
     cause,
   });

@@ -11,7 +11,7 @@ export const volumesShape = z.object({
       disk: z.string().meta({ description: "ID of the data disk that it was read from" }),
       snapshot: z.string().meta({ description: "ID of its restic snapshot" }),
       bytes: z.int(),
-      diskBytes: z.int().optional().meta({ description: "Space that it took on the disk" }),
+      diskBytes: z.int().optional().meta({ description: "Space that it used on the disk" }),
       files: z.int(),
       hook: z.boolean().meta({ description: "A pod's backup command ran for it" }),
     }),
@@ -21,7 +21,7 @@ export const volumesShape = z.object({
     .meta({ description: "What could not be backed up; without a claim, all volumes of the node" }),
   foreign: z
     .array(z.object({ claim, storageClass: z.string() }))
-    .meta({ description: "Volumes of other storage classes, which backups never hold" }),
+    .meta({ description: "Volumes of other storage classes, which backups never include" }),
   disks: z.array(z.string()).meta({ description: "IDs of the data disks that were backed up completely" }),
   restored: z
     .array(z.string())

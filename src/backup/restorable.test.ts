@@ -33,16 +33,21 @@ describe("a backup's fitness", () => {
   });
 
   it.each<[string, Partial<RestoreCandidate["manifest"]>, Partial<RestoreTarget>, string]>([
-    ["another name", { castle: "keep" }, {}, "backup/foreign: castle keep"],
+    ["another name", { castle: "keep" }, {}, "backup/foreign: cluster keep"],
     ["another cluster", {}, { known: { ...identity, id: "cluster-2" } }, "backup/foreign: cluster-2"],
     [
       "another authority",
       {},
       { known: { ...identity, authority: "cd34" } },
-      "backup/foreign: another castle",
+      "backup/foreign: another cluster",
     ],
-    ["secrets of another castle", { cluster: "cluster-3" }, {}, "backup/foreign: the secrets in it"],
-    ["another Talos", { talos: "v1.10.0" }, {}, "backup/version: Talos v1.10.0, and the spec says v1.11.5"],
+    ["secrets of another castle", { cluster: "cluster-3" }, {}, "backup/foreign: its secrets do not belong"],
+    [
+      "another Talos",
+      { talos: "v1.10.0" },
+      {},
+      "backup/version: Talos v1.10.0, but castle.yaml specifies v1.11.5",
+    ],
     ["another Kubernetes", { kubernetes: "v1.33.0" }, {}, "backup/version: Kubernetes v1.33.0"],
     ["a newer beside it", {}, { newest: new Date("2026-06-01T12:00:00Z") }, "backup/old: 2026-06-01T12"],
     ["more than a week", {}, { now: new Date("2026-06-08T00:00:01Z") }, "backup/old: 7 days"],

@@ -39,21 +39,21 @@ function assertSameCastle(
   { name, manifest, identity }: RestoreCandidate,
   { castle, known }: RestoreTarget,
 ): void {
-  const who = `castle ${castle.name}`;
+  const who = `cluster ${castle.name}`;
   const foreignError = (why: string) =>
     new CastleError("backup/foreign", {
-      message: `${name} is not of ${who}: ${why}`,
-      hint: "castle backups lists those of this castle; -f FILE names another castle's spec",
+      message: `${name} is not a backup of ${who}: ${why}`,
+      hint: "castle backups lists this cluster's backups; use -f FILE for another cluster",
       details: { castle: manifest.castle, cluster: manifest.cluster },
     });
-  if (manifest.castle !== castle.name) throw foreignError(`it is of castle ${manifest.castle}`);
+  if (manifest.castle !== castle.name) throw foreignError(`it belongs to cluster ${manifest.castle}`);
   if (identity.id !== manifest.cluster || identity.authority !== manifest.authority) {
-    throw foreignError("the secrets in it are of another castle than its list says");
+    throw foreignError("its secrets do not belong to the cluster in its manifest");
   }
   if (known === undefined) return;
   if (known.id !== manifest.cluster || known.authority !== manifest.authority) {
     throw foreignError(
-      `it was taken of another castle of that name (cluster ${manifest.cluster}, and this one is ${known.id})`,
+      `it belongs to another cluster with the same name (ID ${manifest.cluster}, expected ${known.id})`,
     );
   }
 }
@@ -65,8 +65,8 @@ function assertSameVersions({ name, manifest }: RestoreCandidate, { castle }: Re
   ].filter(({ had, has }) => had !== has);
   if (differing.length === 0) return;
   throw new CastleError("backup/version", {
-    message: `${name} was taken with ${differing.map(({ what, had, has }) => `${what} ${had}, and the spec says ${has}`).join("; ")}`,
-    hint: `in castle.yaml: ${differing.map(({ key, had }) => `${key}: { version: ${had} }`).join(", ")}; upgrade once it is restored`,
+    message: `${name} was taken with ${differing.map(({ what, had, has }) => `${what} ${had}, but castle.yaml specifies ${has}`).join("; ")}`,
+    hint: `in castle.yaml: ${differing.map(({ key, had }) => `${key}: { version: ${had} }`).join(", ")}; upgrade after the restore`,
     details: { differing },
   });
 }
@@ -76,11 +76,11 @@ function assertRecent({ name, manifest }: RestoreCandidate, { newest, now }: Res
   const oldError = (why: string) =>
     new CastleError("backup/old", {
       message: `${name} is old: ${why}`,
-      hint: "restore a newer one (castle backups), or say that the old one is meant: --allow-old",
+      hint: "restore a newer one (castle backups), or pass --allow-old",
       details: { taken: manifest.taken },
     });
   if (newest !== undefined && newest > taken)
-    throw oldError(`there is one of ${newest.toISOString()} beside it`);
+    throw oldError(`there is a newer backup from ${newest.toISOString()}`);
   if (isOld(taken, now)) {
     throw oldError(`it was taken on ${manifest.taken}, more than ${MAX_AGE_DAYS} days ago`);
   }

@@ -35,7 +35,7 @@ export function findCardFaults(
   const limit = found.mtu ?? (found.type === "vnet" ? mtu : DEFAULT_MTU);
   if (mtu > limit) {
     faults.push({
-      message: `bridge ${bridge} on ${host} is configured with MTU ${limit}, and a card needs ${mtu}`,
+      message: `bridge ${bridge} on ${host} is configured with MTU ${limit}, but a network card needs ${mtu}`,
       hint: "set the MTU of the bridge and its ports under System > Network of the host, or lower mtu in castle.yaml",
     });
   }

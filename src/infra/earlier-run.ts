@@ -52,7 +52,7 @@ async function endOrphan(terraform: number, grace: number): Promise<void> {
     const group = await processGroup(terraform);
     return group.some((member) => member.pid === terraform) ? undefined : true;
   };
-  const stuck = new Error("it does not end");
+  const stuck = new Error("the process did not exit");
   try {
     await poll(gone, { interval: 100, timeout: grace, onTimeout: () => stuck });
   } catch (error) {

@@ -42,7 +42,7 @@ describe("registerSchematic", () => {
     const url = await factory(() => ({ status: 400, body: "unknown extension" }));
     await expect(
       registerSchematic({ extensions: ["siderolabs/nonsense"], kernelArgs: [] }, { factory: url }),
-    ).rejects.toThrow(/refused the schematic of siderolabs\/nonsense: 400 unknown extension/);
+    ).rejects.toThrow(/rejected the schematic of siderolabs\/nonsense: 400 unknown extension/);
   });
 
   it("does not accept another id", async () => {
@@ -75,7 +75,7 @@ describe("waitForImage", () => {
     const wait = { signal, interval: 1, onProgress: (message: string) => progress.push(message) };
     expect(await waitForImage(`${url}/image`, wait)).toBe(true);
     expect(methods).toEqual(["HEAD", "HEAD", "HEAD"]);
-    expect(progress.join("; ")).toMatch(/built now.*504.*429/);
+    expect(progress.join("; ")).toMatch(/building the image.*504.*429/);
   });
 
   it("ends at once where there is no such image", async () => {

@@ -35,7 +35,7 @@ export async function registerSchematic(
   const expected = schematicId(extensions, kernelArgs);
   const deadline = AbortSignal.timeout(20_000);
   const hint =
-    "check the extensions and talos.kernelArgs in castle.yaml, and that this machine reaches the factory";
+    "check the extensions and talos.kernelArgs in castle.yaml, and that this machine can reach the factory";
   try {
     const answer = await fetch(`${factory}/schematics`, {
       method: "POST",
@@ -43,15 +43,15 @@ export async function registerSchematic(
       signal: signal === undefined ? deadline : AbortSignal.any([deadline, signal]),
     });
     if (!answer.ok) {
-      const message = `${factory} refused the schematic of ${extensions.join(", ") || "talos.kernelArgs"}: ${answer.status} ${await answer.text()}`;
+      const message = `${factory} rejected the schematic of ${extensions.join(", ") || "talos.kernelArgs"}: ${answer.status} ${await answer.text()}`;
       throw new CastleError("infra/image-factory", { message: message.trim(), hint });
     }
     const { id } = Registered.parse(await answer.json());
     if (id !== expected) {
-      const message = `${factory} names the schematic ${id}, expected ${expected}`;
+      const message = `${factory} returned the schematic ID ${id}, expected ${expected}`;
       throw new CastleError("infra/image-factory", {
         message,
-        hint: "this castle is too old for the factory",
+        hint: "this version of castle is too old for the factory",
       });
     }
   } catch (error) {
@@ -89,8 +89,8 @@ export async function waitForImage(
   { signal, onProgress, timeout = BUILD_TIMEOUT_MS, interval = RETRY_DELAY_MS }: ImageWait,
 ): Promise<boolean> {
   const end = performance.now() + timeout;
-  let last = "no answer yet";
-  onProgress("a rare image is built now, which takes some minutes");
+  let last = "no response yet";
+  onProgress("the factory is building the image, which takes a few minutes");
   do {
     const answer = await question(url, signal, Math.min(QUESTION_TIMEOUT_MS, end - performance.now()));
     if (answer === "unreachable") return false;
@@ -105,7 +105,7 @@ export async function waitForImage(
   } while (performance.now() < end);
   throw new CastleError("infra/image-factory", {
     message: `the Talos image was not built within ${Math.round(timeout / 60_000)} min: ${last} (${url})`,
-    hint: "run the same command again later: the factory goes on building meanwhile",
+    hint: "run the same command again later; the factory continues building",
   });
 }
 

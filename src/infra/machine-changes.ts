@@ -92,7 +92,7 @@ export async function updateStoppedMachine(
   const { isRunning, vmid, host } = await writeSettings(client, spec, signal);
   if (!isRunning) return;
   throw new CastleError("infra/machine-running", {
-    message: `${spec.node.name} (VM ${vmid} on ${host}) is running, and its change needs it to be off`,
+    message: `${spec.node.name} (VM ${vmid} on ${host}) is running, but must be powered off for this change`,
     hint: "check whether high availability or another user starts it, then run castle up again",
     details: { vmid, host },
   });

@@ -58,12 +58,12 @@ export async function addMachineChanges(
 
 function listNotes({ node }: MachineSpec, { host, vmid, next }: LiveMachine): readonly string[] {
   const { name } = node;
-  const moved = `${name} stays on ${host}, although the spec places it on ${node.host}; changes that need the hardware of that host wait. To move it, migrate VM ${vmid} in Proxmox, or run: castle replace ${name}`;
+  const moved = `${name} stays on ${host}, although castle.yaml places it on ${node.host}; changes that need that host's hardware are postponed. To move it, migrate VM ${vmid} in Proxmox, or run: castle replace ${name}`;
   const unlisted = [...findDataDisks(next)]
     .filter(([position]) => position > node.disks.length)
     .map(
       ([position, slot]) =>
-        `${name} keeps data disk ${position}, which is no longer in the spec. To delete it with its data, run on ${host}: qm disk unlink ${vmid} --idlist ${slot} --force`,
+        `${name} keeps data disk ${position}, which is no longer in castle.yaml. To delete it with its data, run on ${host}: qm disk unlink ${vmid} --idlist ${slot} --force`,
     );
   return [...(host === node.host ? [] : [moved]), ...unlisted];
 }

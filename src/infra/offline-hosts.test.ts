@@ -33,7 +33,7 @@ describe("findOfflineHosts", () => {
       expect(fault?.hint?.split("\n").slice(1)).toEqual([
         "pvecm delnode pve3",
         "rm /etc/pve/nodes/pve3/qemu-server/8103.conf",
-        "then take pve3 out of hypervisor.proxmox.nodes in castle.yaml, and: castle replace fortress-cp-3",
+        "then remove pve3 from hypervisor.proxmox.nodes in castle.yaml, and run castle replace fortress-cp-3",
       ]);
     }
   });
@@ -41,7 +41,7 @@ describe("findOfflineHosts", () => {
   it("finds machines that a host has left behind which the cluster has forgotten", () => {
     const members = new Map([...hosts].filter(([host]) => host !== "pve3"));
     const fault = findOfflineHosts(withoutPve3, [], { hosts: members, guests });
-    expect(fault?.message).toContain("pve3 is not in the cluster any more; it has fortress-cp-3");
+    expect(fault?.message).toContain("pve3 is no longer in the Proxmox cluster; it has fortress-cp-3");
     expect(fault?.hint).not.toContain("delnode");
     expect(fault?.hint).toContain("rm /etc/pve/nodes/pve3/qemu-server/8103.conf");
   });

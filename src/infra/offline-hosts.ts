@@ -114,7 +114,7 @@ function describe(
   const there = stranded.filter((each) => each.host === host);
   const existing = there.filter(({ exists }) => exists).map(({ node }) => `${node.name} (VM ${node.vmid})`);
   const planned = there.filter(({ exists }) => !exists).map(({ node }) => node.name);
-  const state = hosts.has(host) ? "is offline" : "is not in the cluster any more";
+  const state = hosts.has(host) ? "is offline" : "is no longer in the Proxmox cluster";
   return [
     `Proxmox host ${host} ${state}`,
     ...(existing.length === 0 ? [] : [`it has ${existing.join(", ")}`]),
@@ -126,14 +126,14 @@ function remedy(hosts: Hosts, stranded: readonly Stranded[]): string {
   const lost = [...new Set(stranded.map(({ host }) => host))].join(", ");
   const existing = stranded.filter(({ exists }) => exists);
   const machines = existing.map(({ host, node: { vmid } }) => ({ host, vmid }));
-  const spec = `take ${lost} out of hypervisor.proxmox.nodes in castle.yaml`;
+  const spec = `remove ${lost} from hypervisor.proxmox.nodes in castle.yaml`;
   // etcd still counts on a control plane whose machine is gone: replace takes it out.
   const next = existing.find(({ node }) => node.role === "controlplane") ?? existing[0];
   const command = next === undefined ? "the same command again" : `castle replace ${next.node.name}`;
-  if (machines.length === 0) return `power ${lost} on; or ${spec}, then: ${command}`;
+  if (machines.length === 0) return `power on ${lost}; or ${spec}, then run ${command}`;
   return [
-    `power ${lost} on, then the same command again; if it never comes back, as root on another host:`,
+    `power on ${lost} and run the same command again; if it is permanently lost, run as root on another host:`,
     ...forgetLines(hosts, machines),
-    `then ${spec}, and: ${command}`,
+    `then ${spec}, and run ${command}`,
   ].join("\n");
 }

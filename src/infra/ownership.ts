@@ -29,8 +29,8 @@ export function assertOwned(
   const tag = ownershipTag(castle);
   if (tags.includes(tag)) return;
   throw new CastleError("infra/foreign-machine", {
-    message: `VM ${vmid} (${name}) on ${host} does not carry the tag ${tag}: castle leaves it alone`,
-    hint: `if it belongs to this castle, give it the tag: qm set ${vmid} --tags ${tag}`,
+    message: `VM ${vmid} (${name}) on ${host} does not have the tag ${tag}, so castle does not change it`,
+    hint: `if it belongs to this cluster, add the tag: qm set ${vmid} --tags ${tag}`,
     details: { vmid, name, host, tags },
   });
 }

@@ -34,7 +34,7 @@ describe("summarize", () => {
     const after = { ...before, novelty: 2, ipv4_addresses: undefined };
     const change = { actions: ["update"], before, after, after_unknown: { ipv4_addresses: true } };
     const { updates, refusal } = summarize(plan(machine("cp-1", change)));
-    expect(refusal).toContain("update cp-1 (novelty):");
+    expect(refusal).toContain("update cp-1 (novelty), but");
     expect(updates.map(describeChange)).toEqual(["novelty 1 → 2"]);
   });
 
@@ -56,7 +56,7 @@ describe("summarize", () => {
       after_unknown: { id: true, mac_addresses: true },
       replace_paths: [["node_name"]],
     };
-    expect(summarize(plan(machine("cp-1", change))).refusal).toContain("replace cp-1 (node_name):");
+    expect(summarize(plan(machine("cp-1", change))).refusal).toContain("replace cp-1 (node_name), but");
   });
 
   it("lets an image go", () => {

@@ -206,5 +206,5 @@ export function describeRefusal({ updates, replaces, destroys }: PlanSummary): s
       }),
   );
   if (list.length === 0) return undefined;
-  return `the plan would ${list.join(" and ")}: castle up lets Terraform only create machines`;
+  return `the plan would ${list.join(" and ")}, but castle up only allows Terraform to create machines`;
 }

@@ -177,7 +177,7 @@ export function assertNoFaults(faults: readonly PreflightFault[]): void {
 export function preflightError(faults: readonly PreflightFault[]): CastleError {
   const lines = faults.map((fault) => `- ${fault.message}\n  ${fault.hint.replaceAll("\n", "\n  ")}`);
   return new CastleError("infra/preflight", {
-    message: `the hypervisor is not ready (${faults.length} ${faults.length === 1 ? "fault" : "faults"}):\n${lines.join("\n")}\nNothing has been changed`,
+    message: `the hypervisor is not ready (${faults.length} ${faults.length === 1 ? "problem" : "problems"}):\n${lines.join("\n")}\nNothing has been changed`,
     hint: "correct these and run the same command again",
     details: { faults },
   });
@@ -220,7 +220,7 @@ export function describeMissingPrivileges(
     Object.keys(permissions).length === 0 ? "has no privileges yet" : `lacks ${privileges.join(", ")}`;
   return [
     {
-      message: `the API token ${tokenId} ${lacks}; as root on a Proxmox host, these lines give castle what it needs:`,
+      message: `the API token ${tokenId} ${lacks}; to grant them, run as root on a Proxmox host:`,
       hint: pveumLines(tokenId, permissions, missing).join("\n"),
     },
   ];
@@ -255,7 +255,7 @@ function diskFaults(
   const hint = `correct ${datastore === connection.datastore ? "hypervisor.proxmox.datastore" : "the datastore or the host under nodes"} in castle.yaml`;
   if (storage === undefined) return [{ message: noStorage(datastore, host, storages), hint }];
   if (!contentOf(storage).includes("images")) {
-    const message = `datastore ${datastore} on ${host} holds no disk images`;
+    const message = `datastore ${datastore} on ${host} does not allow disk images`;
     return [{ message, hint: setContent(storage, "images") }];
   }
   const wanted = newDisks
@@ -267,8 +267,8 @@ function diskFaults(
     );
   if (storage.avail === undefined || storage.avail >= wanted * GIB) return [];
   const free = Math.floor(storage.avail / GIB);
-  const message = `datastore ${datastore} on ${host} has ${free} GiB free, the new machines there need at least ${wanted} GiB`;
-  return [{ message, hint: "free space, choose another datastore, or make the disks smaller" }];
+  const message = `datastore ${datastore} on ${host} has ${free} GiB free, but the new machines there need at least ${wanted} GiB`;
+  return [{ message, hint: "free up space, choose another datastore, or make the disks smaller" }];
 }
 
 async function imageFaults(
@@ -281,19 +281,19 @@ async function imageFaults(
   if (storage === undefined) return [{ message: noStorage(imageDatastore, host, storages), hint }];
   if (storage.type !== undefined && !FILE_STORAGES.has(storage.type)) {
     const fitting = storages.filter(({ type }) => FILE_STORAGES.has(type ?? ""));
-    const names = fitting.map((candidate) => candidate.storage).join(", ") || "none here yet";
-    const message = `storage ${imageDatastore} on ${host} is of type ${storage.type}, which keeps no files to import`;
+    const names = fitting.map((candidate) => candidate.storage).join(", ") || "none available";
+    const message = `storage ${imageDatastore} on ${host} is of type ${storage.type}, which cannot store files to import`;
     return [{ message, hint: `choose another hypervisor.proxmox.imageDatastore: ${names}` }];
   }
   if (!contentOf(storage).includes("import")) {
-    const message = `storage ${imageDatastore} on ${host} does not hold the content type import`;
+    const message = `storage ${imageDatastore} on ${host} does not allow the content type import`;
     return [{ message, hint: setContent(storage, "import") }];
   }
   const { length } = await findMissingImages(client, images, imageDatastore, signal);
   if (storage.avail === undefined || storage.avail >= length * IMAGE_SPACE) return [];
   const free = (storage.avail / GIB).toFixed(1);
-  const message = `storage ${imageDatastore} on ${host} has ${free} GiB free, the Talos ${length === 1 ? "image needs" : "images need"} ${(length * IMAGE_SPACE) / GIB} GiB`;
-  return [{ message, hint: "free space there, or choose another hypervisor.proxmox.imageDatastore" }];
+  const message = `storage ${imageDatastore} on ${host} has ${free} GiB free, but the Talos ${length === 1 ? "image needs" : "images need"} ${(length * IMAGE_SPACE) / GIB} GiB`;
+  return [{ message, hint: "free up space there, or choose another hypervisor.proxmox.imageDatastore" }];
 }
 
 function ownershipFaults(castle: Castle, machines: readonly Guest[]): readonly PreflightFault[] {
@@ -307,9 +307,9 @@ function ownershipFaults(castle: Castle, machines: readonly Guest[]): readonly P
     // A new guest's name is known some seconds late.
     const named = rival.name === "" ? "" : ` (${rival.name})`;
     const who = `${isContainer ? "the container" : "VM"} ${rival.vmid}${named} on ${rival.host}`;
-    const message = `${what} is held by ${who}${isContainer ? "" : `, which lacks the tag ${tag}`}`;
+    const message = `${what} is used by ${who}${isContainer ? "" : `, which lacks the tag ${tag}`}`;
     const removal = `${isContainer ? "pct" : "qm"} destroy ${rival.vmid}`;
-    return [{ message, hint: `rename the castle, or remove it: ${removal}` }];
+    return [{ message, hint: `rename the cluster, or remove that guest: ${removal}` }];
   });
 }
 

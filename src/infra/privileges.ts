@@ -163,7 +163,7 @@ export const OWN_USER_LINES: readonly string[] = [
 
 /** What follows them where castle runs. */
 export const OWN_TOKEN_LINES: readonly string[] = [
-  "# then on castle's machine, with the secret that the last line printed:",
+  "# then on the machine that runs castle, with the secret that the last line printed:",
   `export PROXMOX_VE_API_TOKEN='${OWN_USER}!castle=SECRET'`,
 ];
 

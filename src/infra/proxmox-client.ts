@@ -205,7 +205,7 @@ export class ProxmoxClient {
     };
     const late = () =>
       new CastleError("infra/api-failed", {
-        message: `${vmid === undefined ? "" : `VM ${vmid} on `}${host}: ${action} did not end within ${timeout / 1000} s`,
+        message: `${vmid === undefined ? "" : `VM ${vmid} on `}${host}: ${action} did not finish within ${timeout / 1000} s`,
       });
     // Proxmox' own timeout comes first.
     return await poll(look, { interval: 100, timeout: timeout + 10_000, signal, onTimeout: late });
@@ -321,7 +321,7 @@ export class ProxmoxClient {
   #parse<T>(path: string, answer: z.ZodType<T>, body: unknown): T {
     const parsed = z.object({ data: answer }).safeParse(body);
     if (parsed.success) return parsed.data.data;
-    const message = `${this.#connection.endpoint} answered ${path} in a form that castle does not know`;
+    const message = `${this.#connection.endpoint} returned an unexpected response to ${path}`;
     throw new CastleError("infra/api-failed", { message, cause: parsed.error });
   }
 
@@ -331,13 +331,13 @@ export class ProxmoxClient {
     if (response.status === 401) return tokenRejected(endpoint);
     const details = { path, status: response.status };
     if (response.status === 403) {
-      const message = `the API token may not call ${path} on ${endpoint}: ${response.statusText}`;
+      const message = `the API token is not allowed to call ${path} on ${endpoint}: ${response.statusText}`;
       const tokenId = this.#token.reveal().replace(/=.*$/s, "");
       const hint = ["as root on a Proxmox host:", ...pveumLines(tokenId, {}, [])].join("\n");
       return new CastleError("infra/permission-denied", { message, hint, details });
     }
     const message =
-      `${endpoint} answered ${path} with ${response.status} ${response.statusText} ${text}`.trimEnd();
+      `${endpoint} responded to ${path} with ${response.status} ${response.statusText} ${text}`.trimEnd();
     return new CastleError("infra/api-failed", { message, details });
   }
 }

@@ -16,15 +16,15 @@ const CERTIFICATE_CODES = new Set([
 
 export function tokenRejected(endpoint: string, cause?: unknown): CastleError {
   return new CastleError("infra/token-rejected", {
-    message: `${endpoint} does not accept the API token`,
-    hint: "set PROXMOX_VE_API_TOKEN to user@realm!name=secret; `pveum user token list USER` lists what exists",
+    message: `${endpoint} rejected the API token`,
+    hint: "set PROXMOX_VE_API_TOKEN to user@realm!name=secret; `pveum user token list USER` lists the tokens",
     cause,
   });
 }
 
 export function endpointUnreachable(endpoint: string, why: string, cause?: unknown): CastleError {
   return new CastleError("infra/endpoint-unreachable", {
-    message: `the Proxmox API at ${endpoint} does not answer: ${why}`,
+    message: `the Proxmox API at ${endpoint} does not respond: ${why}`,
     hint: "check hypervisor.proxmox.endpoint and the network",
     cause,
   });
@@ -41,12 +41,12 @@ export function certificateUntrusted(endpoint: string, why: string, cause?: unkn
 
 function certificateHint(why: string): string {
   if (/altnames|is valid for|doesn't contain any IP SANs/i.test(why)) {
-    return "call the host in hypervisor.proxmox.endpoint by a name or address that its certificate has";
+    return "set hypervisor.proxmox.endpoint to a name or address that is in the certificate";
   }
   if (/expired|not yet valid/i.test(why)) {
-    return "compare the clocks of both machines; a new certificate, on the Proxmox host: pvecm updatecerts --force";
+    return "compare the clocks of both machines; to renew the certificate, run on the Proxmox host: pvecm updatecerts --force";
   }
-  const file = "/etc/pve/pve-root-ca.pem of a Proxmox host";
+  const file = "/etc/pve/pve-root-ca.pem from a Proxmox host";
   // There Go reads the keychain and no file.
   const keychain =
     platform === "darwin"

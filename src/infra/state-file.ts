@@ -73,7 +73,7 @@ export async function readState(directory: string): Promise<readonly StateResour
   } catch (error) {
     throw new CastleError("infra/state-unreadable", {
       message: `the Terraform state ${path} is damaged`,
-      hint: `remove ${path} and run castle up: the machines are found again by their tag`,
+      hint: `remove ${path} and run castle up, which finds the machines by their tag`,
       cause: error,
     });
   }

@@ -86,7 +86,7 @@ export async function findTakeover(
 
 function stayingHint(hosts: Hosts, machine: Machine): string {
   return [
-    "castle down again, once the host is back; if it never comes back, as root on another host:",
+    "run castle down again when the host is back; if it is permanently lost, run as root on another host:",
     ...forgetLines(hosts, [machine]),
   ].join("\n");
 }

@@ -33,7 +33,7 @@ const TRANSLATIONS: readonly {
     error: (text) =>
       new CastleError("infra/permission-denied", {
         message: `the API token lacks a privilege: ${text}`,
-        hint: "run castle plan: it prints the pveum lines that give the token all that castle needs",
+        hint: "run castle plan, which prints the pveum commands that grant the missing privileges",
       }),
   },
   {
@@ -49,7 +49,7 @@ const TRANSLATIONS: readonly {
     pattern: /VM \d+ already exists|config file already exists|(?:VM|CT) \d+ .*in use/i,
     error: (text) =>
       new CastleError("infra/vm-id-taken", {
-        message: `a VM id of the castle belongs to another machine: ${text}`,
+        message: `one of the cluster's VM ids is used by another machine: ${text}`,
         hint: "choose other ids in castle.yaml, or remove that machine",
       }),
   },
@@ -59,15 +59,15 @@ const TRANSLATIONS: readonly {
     error: (text) =>
       new CastleError("infra/image-rejected", {
         message: `the Talos image could not be stored: ${text}`,
-        hint: "the image datastore must hold `import`: pvesm set STORAGE --content import,iso,…; and the host must reach the factory",
+        hint: "the image datastore must allow `import`: pvesm set STORAGE --content import,iso,…; and the host must reach the factory",
       }),
   },
   {
     pattern: /Error acquiring the state lock/i,
     error: (_text, { directory }) =>
       new CastleError("infra/state-locked", {
-        message: `another Terraform run holds the state in ${directory}`,
-        hint: "wait for the other castle to end, then run the same command again",
+        message: `another Terraform run has locked the state in ${directory}`,
+        hint: "wait for the other castle process to finish, then run the same command again",
       }),
   },
 ];
@@ -86,10 +86,12 @@ export function translateTerraformError(
     return new CastleError(code, { message, details, ...(hint === undefined ? {} : { hint }) });
   }
   const message =
-    texts.length === 0 ? "Terraform failed without a word" : `Terraform failed: ${texts.join("; ")}`;
+    texts.length === 0
+      ? "Terraform failed without an error message"
+      : `Terraform failed: ${texts.join("; ")}`;
   return new CastleError("infra/terraform-failed", {
     message,
-    hint: `run terraform plan in ${context.directory} to look closer`,
+    hint: `run terraform plan in ${context.directory} for details`,
     details,
   });
 }

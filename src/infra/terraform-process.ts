@@ -89,7 +89,7 @@ export async function callTerraform(call: TerraformCall): Promise<TerraformOutco
     }
     if (stopped === "timed out") {
       const message = `${command} did not finish in ${call.timeout} ms`;
-      throw new CastleError("command/timed-out", { message, hint: "run the same command again to go on" });
+      throw new CastleError("command/timed-out", { message, hint: "run the same command again to resume" });
     }
     return { exitCode: result.exitCode ?? 1, text: text.join("\n"), diagnostics, planned };
   } finally {

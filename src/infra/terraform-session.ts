@@ -46,7 +46,7 @@ export class TerraformSession {
     const { directory, report } = this.#options;
     await this.configure([]);
     if (await clearEarlierRun(directory)) {
-      report({ type: "warning", message: "an earlier Terraform run was killed: cleared up after it" });
+      report({ type: "warning", message: "cleaned up after an earlier Terraform run that was killed" });
     }
     if (!(await isInitialized(directory))) await this.#install(signal);
   }
@@ -102,7 +102,7 @@ export class TerraformSession {
         onStart: (pid) => recordRun(directory, pid),
       });
     } catch (error) {
-      progress.abandon(error instanceof CastleError ? error.message : "Terraform ended");
+      progress.abandon(error instanceof CastleError ? error.message : "Terraform exited");
       throw error;
     } finally {
       await clearRunRecord(directory);

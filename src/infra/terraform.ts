@@ -187,7 +187,7 @@ export class Terraform {
     const orphans = await this.#findOrphans(signal);
     await writeImports(directory, orphans);
     for (const { title } of orphans) {
-      report({ type: "warning", message: `${title} exists but is not in Terraform's state: taking it over` });
+      report({ type: "warning", message: `${title} exists but is not in Terraform's state: importing it` });
     }
     return orphans.map(({ address }) => address);
   }
@@ -273,7 +273,7 @@ export class Terraform {
       findTakeover(castle, connection, { client, state, ...(signal === undefined ? {} : { signal }) }),
     );
     for (const { machine, hint } of takeover.unreachable) {
-      const message = `VM ${machine.vmid} stays: its host ${machine.host} is offline`;
+      const message = `VM ${machine.vmid} was not deleted: its host ${machine.host} is offline`;
       this.#options.report({ type: "warning", message, hint });
     }
     await writeTakeover(directory, takeover);

@@ -92,7 +92,7 @@ export class KubernetesApi {
     );
     if (answer.status !== 401) return answer;
     throw new CastleError("kubernetes/refused", {
-      message: "The Kubernetes API refused this kubeconfig (401)",
+      message: "The Kubernetes API rejected this kubeconfig (401)",
       hint: "castle kubeconfig writes a fresh one",
     });
   }
@@ -139,7 +139,7 @@ export class KubernetesApi {
         throw new CastleError("command/interrupted", { message: "the call was interrupted", cause });
       }
       throw new CastleError("kubernetes/unreachable", {
-        message: `The Kubernetes API at ${this.#credentials.server.host} does not answer: ${deadline.aborted ? `nothing in ${timeout} ms` : String(cause)}`,
+        message: `The Kubernetes API at ${this.#credentials.server.host} does not respond: ${deadline.aborted ? `timed out after ${timeout} ms` : String(cause)}`,
         hint: "castle status shows which machines are on",
         cause,
       });
@@ -158,8 +158,8 @@ export class KubernetesApi {
     );
     if (typeof opened !== "number") return opened;
     throw new CastleError("kubernetes/refused", {
-      message: `The Kubernetes API does not open ${upgrade.path.split("?")[0]}: ${opened}`,
-      hint: "castle kubeconfig writes a kubeconfig that may",
+      message: `The Kubernetes API rejected the connection to ${upgrade.path.split("?")[0]}: ${opened}`,
+      hint: "castle kubeconfig writes a kubeconfig with the required permissions",
       details: { status: opened },
     });
   }
@@ -185,7 +185,7 @@ export class KubernetesApi {
       });
     }).catch((cause: unknown) => {
       throw new CastleError(signal.aborted ? "command/interrupted" : "kubernetes/unreachable", {
-        message: `The Kubernetes API at ${server.host} opens nothing: ${String(cause)}`,
+        message: `Cannot open a stream to the Kubernetes API at ${server.host}: ${String(cause)}`,
         hint: "castle status shows which machines are on",
         cause,
       });

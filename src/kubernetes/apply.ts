@@ -118,26 +118,26 @@ export async function applyObject(
   const reason = statusShape.safeParse(answer.body).data?.message ?? `status ${answer.status}`;
   if (answer.status === 409) {
     throw new CastleError("kubernetes/conflict", {
-      message: `${objectName(object)} has fields that another client wrote: ${reason}`,
-      hint: "what Flux applies is changed in Git, never by castle",
+      message: `${objectName(object)} has fields that another client manages: ${reason}`,
+      hint: "change objects that Flux manages in Git",
       details: { object: objectName(object) },
     });
   }
   if (answer.status === 404 && typeof answer.body === "string") {
     // The body is no Status: this server has no such path, although the discovery call before listed it.
     throw new CastleError("kubernetes/unknown-kind", {
-      message: `${objectName(object)}: this API server knows no ${object.kind} of ${object.apiVersion}`,
-      hint: "its CustomResourceDefinition comes first",
+      message: `${objectName(object)}: the API server does not serve ${object.kind} in ${object.apiVersion}`,
+      hint: "install its CustomResourceDefinition first",
     });
   }
   if (answer.status === 429 || answer.status >= 500) {
     throw new CastleError("kubernetes/unreachable", {
-      message: `The Kubernetes API cannot take ${objectName(object)} now: ${reason}`,
+      message: `The Kubernetes API cannot accept ${objectName(object)} now: ${reason}`,
       hint: "castle status shows which machines are on",
     });
   }
   throw new CastleError("kubernetes/rejected", {
-    message: `The Kubernetes API refuses ${objectName(object)}: ${reason}`,
+    message: `The Kubernetes API rejected ${objectName(object)}: ${reason}`,
     details: { object: objectName(object), status: answer.status },
   });
 }

@@ -54,7 +54,7 @@ export async function listCastleSecrets(
   const list = status === 200 ? listShape.safeParse(body).data : undefined;
   if (list === undefined) {
     throw new CastleError("kubernetes/rejected", {
-      message: `The Kubernetes API does not list Secrets: status ${status}`,
+      message: `The Kubernetes API failed to list Secrets: status ${status}`,
     });
   }
   return (list.items ?? [])

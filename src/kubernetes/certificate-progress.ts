@@ -119,7 +119,7 @@ function judge(
 ): Pick<CertificateProgress, "error" | "message" | "nextTry" | "state"> {
   const ready = find(status.conditions, "Ready");
   if (ready?.observedGeneration !== undefined && ready.observedGeneration < (metadata.generation ?? 0)) {
-    return { state: "pending", message: "cert-manager has not seen its change yet" };
+    return { state: "pending", message: "cert-manager has not seen the change yet" };
   }
   const isReady = ready?.status === "True";
   const issuing = find(status.conditions, "Issuing");
@@ -132,7 +132,7 @@ function judge(
       : { state: "failed", error, nextTry };
   }
   if (isReady) return { state: "valid" };
-  return { state: "pending", message: wait ?? "cert-manager has not begun yet" };
+  return { state: "pending", message: wait ?? "cert-manager has not started yet" };
 }
 
 function retryTime(failure: string, attempts: number): string {

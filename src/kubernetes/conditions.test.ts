@@ -16,7 +16,7 @@ describe("what an object says of itself", () => {
   it("is nothing as long as it has no status", () => {
     expect(assessCondition({ metadata: {} }, "Ready")).toEqual({
       kind: "waiting",
-      words: "it has not said anything yet",
+      words: "it has not reported a status yet",
     });
   });
 

@@ -78,7 +78,7 @@ export async function waitForCondition(
 ): Promise<void> {
   const { condition: type, timeout, signal, gracePeriod = FAILURE_GRACE_MS, also = () => true } = wait;
   const name = objectName(object);
-  let last = "it is not there";
+  let last = "it does not exist";
   let unreachable: CastleError | undefined;
   let failingSince: number | undefined;
   await poll(
@@ -163,7 +163,7 @@ export function assessCondition({ metadata, status }: Observed, type: string): V
 }
 
 function describeCondition(condition: Condition | undefined): string {
-  if (condition === undefined) return "it has not said anything yet";
+  if (condition === undefined) return "it has not reported a status yet";
   const { reason, message = "" } = condition;
   return [reason, message].filter((part) => part !== undefined && part !== "").join(": ");
 }

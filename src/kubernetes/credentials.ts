@@ -41,7 +41,7 @@ export function readCredentials(kubeconfig: Secret): ApiCredentials {
   const found = entriesShape.safeParse(currentEntries(kubeconfig)).data;
   if (found === undefined) {
     throw new CastleError("kubernetes/kubeconfig", {
-      message: "The kubeconfig has no current context with a cluster and a user in it",
+      message: "The kubeconfig has no current context with a cluster and a user",
       hint: "castle kubeconfig writes a fresh one",
     });
   }

@@ -48,8 +48,8 @@ export async function runExecPlugin(
     throw new CastleError("kubernetes/kubeconfig", {
       message:
         exec === undefined
-          ? `The kubeconfig's exec plugin is none of ${apiVersion.options.join(" or ")} with a command`
-          : `The kubeconfig's exec plugin ${exec.command} wants a terminal, which castle does not lend`,
+          ? `The kubeconfig's exec plugin needs a command and the apiVersion ${apiVersion.options.join(" or ")}`
+          : `The kubeconfig's exec plugin ${exec.command} requires a terminal, which castle does not provide`,
       hint: "point KUBECONFIG at a kubeconfig with a token, a client certificate or another exec plugin",
     });
   }
@@ -71,7 +71,7 @@ export async function runExecPlugin(
   const answer = answerShape.safeParse(parseJson(result.stdout)).data;
   const { token, clientCertificateData: cert, clientKeyData: key } = answer?.status ?? {};
   if (answer?.apiVersion !== exec.apiVersion || (token === undefined && (cert ?? key) === undefined)) {
-    throw pluginError(exec, `it answers with no ExecCredential of ${exec.apiVersion}`);
+    throw pluginError(exec, `its output is not an ExecCredential of ${exec.apiVersion}`);
   }
   return {
     ...(token === undefined ? {} : { token }),
@@ -93,8 +93,8 @@ function buildExecInfo(exec: Exec, { extensions, ...cluster }: Readonly<Record<s
 
 function pluginError({ command, installHint }: Exec, why: string, cause?: unknown): CastleError {
   return new CastleError("kubernetes/kubeconfig", {
-    message: `The kubeconfig's exec plugin ${command} gives no credentials: ${why}`,
-    hint: installHint?.trim() || `run ${command} by hand, with the arguments that the kubeconfig gives it`,
+    message: `The kubeconfig's exec plugin ${command} returned no credentials: ${why}`,
+    hint: installHint?.trim() || `run ${command} manually with the arguments from the kubeconfig`,
     ...(cause === undefined ? {} : { cause }),
   });
 }

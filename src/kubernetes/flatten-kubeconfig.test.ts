@@ -70,7 +70,7 @@ printf '{"apiVersion":"${apiVersion}","kind":"ExecCredential","status":{"token":
     });
     await plugin("echo '{}'");
     await expect(credentials({ exec: { ...exec, command: "./plugin" } })).rejects.toThrow(
-      /no ExecCredential/,
+      /not an ExecCredential/,
     );
   });
 
@@ -86,7 +86,7 @@ printf '{"apiVersion":"${apiVersion}","kind":"ExecCredential","status":{"token":
   });
 
   it.each([
-    [{ "auth-provider": { name: "oidc" } }, {}, "user has what castle does not understand: auth-provider"],
+    [{ "auth-provider": { name: "oidc" } }, {}, "user has unsupported fields: auth-provider"],
     [{ username: "", as: "root" }, {}, ": as"],
     [{}, { "insecure-skip-tls-verify": true }, "cluster has .*: insecure-skip-tls-verify"],
   ])("with what castle cannot do is refused by that name: %j %j", async (user, cluster, message) => {

@@ -53,7 +53,7 @@ function assertKnownFields(entries: KubeconfigEntries): void {
     );
     if (names.length === 0) continue;
     throw new CastleError("kubernetes/kubeconfig", {
-      message: `The kubeconfig's ${kind} has what castle does not understand: ${names.join(", ")}`,
+      message: `The kubeconfig's ${kind} has unsupported fields: ${names.join(", ")}`,
       hint: "point KUBECONFIG at one with a token, a client certificate or an exec plugin",
     });
   }
@@ -80,7 +80,7 @@ async function inlineFiles(
 function contentOf(path: string, { folder }: KubeconfigLocation): Promise<Buffer> {
   return readFile(resolve(folder, path)).catch((cause: unknown) => {
     throw new CastleError("kubernetes/kubeconfig", {
-      message: `The kubeconfig names ${path}, which cannot be read in ${folder}`,
+      message: `The kubeconfig refers to ${path}, which cannot be read in ${folder}`,
       hint: "kubectl config view --minify --flatten --raw writes a kubeconfig that needs no other file",
       cause,
     });

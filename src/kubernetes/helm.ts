@@ -52,7 +52,7 @@ export async function installRelease(helm: Helm, chart: BootstrapChart): Promise
     if (failure === undefined) return;
     throw new CastleError(API_AWAY.test(failure) ? "kubernetes/unreachable" : "kubernetes/helm-failed", {
       message: `Helm cannot install ${chart.release}: ${chart.encrypted ? hideValues(failure, chart.values) : failure}`,
-      hint: "correct the values below network in castle.yaml, or add missing CustomResourceDefinitions to network.bootstrap.manifests; then castle up",
+      hint: "correct the values under network in castle.yaml, or add missing CustomResourceDefinitions to network.bootstrap.manifests; then run castle up",
     });
   } finally {
     await scratch.remove();
@@ -70,7 +70,7 @@ async function pullChart(helm: Helm, { name, repository = "", version }: Bootstr
   if (failure === undefined) return join(folder, ...(await readdir(folder)));
   throw new CastleError("kubernetes/helm-failed", {
     message: `Helm cannot download ${name} ${version} from ${repository}: ${failure}`,
-    hint: "correct network.bootstrap.chart, or download the chart and set its path; then castle up",
+    hint: "correct network.bootstrap.chart, or download the chart and set its path; then run castle up",
   });
 }
 

@@ -113,7 +113,7 @@ async function fetchShape<T>(
       signal,
       onTimeout: () =>
         new CastleError("kubernetes/unreachable", {
-          message: `The Kubernetes API does not say which kinds it serves: ${path}: ${last}`,
+          message: `Kubernetes API discovery failed: ${path}: ${last}`,
           hint: "castle status shows which machines are on",
         }),
     },

@@ -54,7 +54,7 @@ export function withServer(kubeconfig: Secret, server: string, alternatives: rea
   const document = parseDocument(kubeconfig.reveal());
   const clusters: unknown = document.toJS()?.clusters;
   if (!Array.isArray(clusters) || clusters.length === 0) {
-    throw new CastleError("kubernetes/kubeconfig", { message: "The kubeconfig names no cluster" });
+    throw new CastleError("kubernetes/kubeconfig", { message: "The kubeconfig has no cluster" });
   }
   const extensions = [{ name: ALTERNATIVES, extension: { servers: alternatives } }];
   for (const index of clusters.keys()) {

@@ -139,7 +139,7 @@ async function deletePod(api: KubernetesApi, pod: Pod, signal: AbortSignal | und
 
 function unexpectedStatusError(what: string, status: number): CastleError {
   return new CastleError("kubernetes/unreachable", {
-    message: `The Kubernetes API answered ${status} when asked to ${what}`,
+    message: `The Kubernetes API returned ${status} for the request to ${what}`,
     hint: "castle status shows which machines are on",
   });
 }

@@ -47,7 +47,7 @@ export async function ensurePullSecret(
   const options = { force: true, ...(signal === undefined ? {} : { signal }) };
   await applyObjects(api, [pullSecret(target, login)], options);
   for (let tries = 0; tries < MAX_ATTEMPTS; tries += 1) if (await addToAccount(api, target, signal)) return;
-  throw pullSecretError(target, "another client writes it all the time");
+  throw pullSecretError(target, "another client keeps modifying it");
 }
 
 function pullSecret({ namespace, name }: PullSecretTarget, { scope, username, password }: PullLogin) {
@@ -121,7 +121,7 @@ function pullSecretError(
   status?: number,
 ): CastleError {
   return new CastleError("kubernetes/rejected", {
-    message: `The service account ${namespace}/${account} cannot be given a pull secret: ${why}`,
+    message: `Cannot add a pull secret to the service account ${namespace}/${account}: ${why}`,
     ...(status === undefined ? {} : { details: { status } }),
   });
 }

@@ -59,12 +59,12 @@ export function unexpectedResponseError(
   const answer = `${status} at ${path.split("?")[0]}: ${message}`;
   if (status === 403) {
     return new CastleError("kubernetes/refused", {
-      message: `The Kubernetes API does not let this kubeconfig's user: ${answer}`,
-      hint: "castle kubeconfig writes a fresh one; docs/ci.md says what the user of any other needs",
+      message: `The Kubernetes API denied access to this kubeconfig's user: ${answer}`,
+      hint: "castle kubeconfig writes a fresh one; docs/ci.md lists the permissions that other users need",
     });
   }
   return new CastleError("kubernetes/unreachable", {
-    message: `The Kubernetes API does not answer: ${answer}`,
+    message: `The Kubernetes API does not respond: ${answer}`,
     hint: "castle status shows which machines are on",
   });
 }

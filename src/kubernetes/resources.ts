@@ -33,8 +33,8 @@ export class Resources {
     const found = findByKind(known, kind) ?? findByKind(await this.#ask(apiVersion, signal), kind);
     if (found !== undefined) return found;
     throw new CastleError("kubernetes/unknown-kind", {
-      message: `${objectName(object)}: the cluster knows no ${kind} of ${apiVersion}`,
-      hint: "its CustomResourceDefinition comes first",
+      message: `${objectName(object)}: the cluster does not serve ${kind} in ${apiVersion}`,
+      hint: "install its CustomResourceDefinition first",
     });
   }
 

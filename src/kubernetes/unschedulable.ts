@@ -19,14 +19,14 @@ const VOLUME_CLAIM = /PersistentVolumeClaim/i;
 const FIXES: readonly (readonly [RegExp, string])[] = [
   [
     VOLUME_CLAIM,
-    "the claim needs a volume: a PersistentVolume that fits it, or a StorageClass with a provisioner",
+    "the claim needs a volume: a matching PersistentVolume, or a StorageClass with a provisioner",
   ],
-  [/Insufficient |Too many pods/, "request less, or add a worker: castle scale --workers N"],
+  [/Insufficient |Too many pods/, "lower the resource requests, or add a worker: castle scale --workers N"],
   [
     /topology spread|anti-affinity/,
     "run fewer replicas, loosen their spread, or add a worker: castle scale --workers N",
   ],
-  [/affinity|selector/, "let nodeSelector and affinity fit the labels of a node"],
+  [/affinity|selector/, "change nodeSelector and affinity to match the labels of a node"],
   [/taint/, "give the pod a toleration for the nodes' taint"],
 ];
 

@@ -47,7 +47,7 @@ test("all problems are listed at once", async () => {
   await write("lib/modules/6.12.1/modules.dep", "");
   await write("sys/module/overlay/refcnt", "1");
   expect(await listMessages("v1.14.1")).toEqual([
-    "Talos v1.14.1 needs Linux 6.15 or newer in a lab, and this host runs 6.12.1",
+    "Talos v1.14.1 needs Linux 6.15 or newer in a lab, but this host runs 6.12.1",
     "/sys/fs/cgroup lacks these cgroup controllers: memory",
     expect.stringContaining("lacks these modules: veth, bridge"),
   ]);
@@ -60,7 +60,7 @@ test("modules are not missed where the host keeps them elsewhere", async () => {
 
 test("another operating system is the only problem", async () => {
   kernel = { ...kernel, name: "Darwin" };
-  expect(await listMessages("v1.14.1")).toEqual(["A lab needs Linux, and this host runs Darwin"]);
+  expect(await listMessages("v1.14.1")).toEqual(["A lab needs Linux, but this host runs Darwin"]);
 });
 
 test.each([

@@ -47,7 +47,7 @@ export function selectLabVersions(kernel = hostKernel): Versions {
 }
 
 export function describeRequiredKernel(talos: string, { release }: HostKernel): string {
-  return `Talos ${talos} needs Linux ${findOldestLinux(talos)} or newer in a lab, and this host runs ${release}`;
+  return `Talos ${talos} needs Linux ${findOldestLinux(talos)} or newer in a lab, but this host runs ${release}`;
 }
 
 /** @param alternative what to do instead of changing the kernel, given the newest versions that it boots */
@@ -85,7 +85,7 @@ export async function findKernelProblems(
     return [
       {
         code: "lan/kernel-feature-missing",
-        message: `A lab needs Linux, and this host runs ${kernel.name}`,
+        message: `A lab needs Linux, but this host runs ${kernel.name}`,
         hint: "run the lab in a Linux virtual machine, or use Proxmox: castle init --proxmox",
       },
     ];
@@ -164,7 +164,7 @@ export async function assertRunsCilium(kernel = hostKernel): Promise<void> {
     missing.push(`cgroup v2 at ${CGROUP_ROOT} or ${CGROUP_ROOT}/unified`);
   if (missing.length === 0) return;
   throw new CastleError("lan/kernel-feature-missing", {
-    message: `Linux ${kernel.release} lacks what Cilium needs: ${missing.join(", ")}`,
+    message: `Linux ${kernel.release} lacks features that Cilium needs: ${missing.join(", ")}`,
     hint: "boot this host with your distribution's standard kernel and cgroup v2",
   });
 }

@@ -68,7 +68,10 @@ export async function loadImages(
 
 function nameImages(images: readonly ArchivedImage[], as: string | undefined): Map<string, ArchivedImage> {
   if (as !== undefined && new Set(images.map(({ manifest }) => manifest.descriptor.digest)).size > 1) {
-    throw invalidError("--as names one image, and the archive has several", "save one image per archive");
+    throw invalidError(
+      "--as applies to one image, but the archive has several",
+      "save one image per archive",
+    );
   }
   const platform = `linux/${machineArchitecture()}`;
   const entries = images.flatMap((image) => {
@@ -86,7 +89,7 @@ function nameImages(images: readonly ArchivedImage[], as: string | undefined): M
   for (const [name, { platforms }] of entries) {
     if (named.has(name)) continue;
     throw invalidError(
-      `${name} is for ${platforms.join(", ") || "no platform"}, and the lab runs ${platform}`,
+      `${name} is for ${platforms.join(", ") || "no platform"}, but the lab runs ${platform}`,
       `build or pull it with --platform ${platform}, and save it again`,
     );
   }

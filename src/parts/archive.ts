@@ -93,7 +93,7 @@ async function packWithZstd(source: Readable, sink: Writable, { signal }: Archiv
     });
     zstd.once("close", (code) => {
       if (code === 0) resolve();
-      else reject(new CastleError("command/failed", { message: `zstd ended with exit code ${code}` }));
+      else reject(new CastleError("command/failed", { message: `zstd failed with exit code ${code}` }));
     });
   });
   const options = signal === undefined ? {} : { signal };
@@ -154,7 +154,7 @@ async function storeParts(store: PartsStore, file: string, folder: string): Prom
     taken.push(name);
   }
   if (taken.length === 0) {
-    throw invalid(file, "none of its parts fits this version of castle on this machine's platform");
+    throw invalid(file, "none of its parts matches this version of castle on this machine's platform");
   }
   return taken;
 }
@@ -166,14 +166,14 @@ async function readRecords(file: string, folder: string): Promise<PartRecord[]> 
       names.map(async (name) => parsePartRecord(await readFile(join(folder, name), "utf8"))),
     );
   } catch (cause) {
-    throw invalid(file, "it does not hold castle's parts", cause);
+    throw invalid(file, "it does not contain castle's parts", cause);
   }
 }
 
 function invalid(file: string, why: string, cause?: unknown): CastleError {
   return new CastleError("parts/archive-invalid", {
     message: `${file} cannot be imported: ${why}`,
-    hint: "make it again where the parts are: castle parts export FILE",
+    hint: "export it again on the machine that has the parts: castle parts export FILE",
     ...(cause === undefined ? {} : { cause }),
   });
 }

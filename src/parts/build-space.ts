@@ -85,8 +85,8 @@ export async function assertBuildSpace(parts: readonly Part[], location: BuildLo
 
 function spaceError(folder: string, wanted: number, free: number): CastleError {
   return new CastleError("parts/disk-full", {
-    message: `the missing parts take up to ${formatBytes(wanted)} in ${folder}, and ${formatBytes(free)} are free`,
-    hint: "free some disk, choose another cache with XDG_CACHE_HOME, or castle parts import FILE",
+    message: `the missing parts need up to ${formatBytes(wanted)} in ${folder}, but only ${formatBytes(free)} are free`,
+    hint: "free up disk space, choose another cache with XDG_CACHE_HOME, or run castle parts import FILE",
     details: { free, wanted },
   });
 }

@@ -213,7 +213,7 @@ async function buildPart(part: Part, context: BuildContext): Promise<void> {
 function diskFull({ name, version }: Part, root: string, cause: unknown): CastleError {
   return new CastleError("parts/disk-full", {
     message: `${name} ${version} could not be built, because the disk of ${root} is full: ${errorMessage(cause)}`,
-    hint: "free some disk, then castle parts build goes on with what is left",
+    hint: "free up disk space, then run castle parts build to resume",
     cause,
   });
 }
@@ -221,7 +221,7 @@ function diskFull({ name, version }: Part, root: string, cause: unknown): Castle
 function buildFailed({ name, version }: Part, cause: unknown): CastleError {
   return new CastleError("parts/build-failed", {
     message: `${name} ${version} could not be built: ${errorMessage(cause)}`,
-    hint: "castle parts build goes on with what is left",
+    hint: "run castle parts build to resume",
     cause,
   });
 }

@@ -41,10 +41,10 @@ function kubernetesPrograms(release: KubernetesRelease): readonly PartRecipe[] {
   return Object.entries({
     "kube-apiserver": "The Kubernetes API",
     "kube-controller-manager": "Kubernetes' controllers",
-    "kube-scheduler": "Puts pods on nodes",
+    "kube-scheduler": "Assigns pods to nodes",
     kubelet: "Runs the pods of a node",
-    "kube-proxy": "Services' packet filter rules",
-    kubectl: "Kubernetes' command line",
+    "kube-proxy": "Maintains the packet filter rules for Services",
+    kubectl: "The Kubernetes command-line tool",
   }).map(([name, purpose]) =>
     program({
       name,
@@ -75,7 +75,7 @@ function etcdPrograms(talos: TalosRelease): readonly PartRecipe[] {
     program({
       name: "etcdctl",
       version,
-      purpose: "Asks etcd from outside Talos",
+      purpose: "Queries etcd from outside Talos",
       source: { ...module, package: "go.etcd.io/etcd/etcdctl/v3" },
     }),
   ];
@@ -123,7 +123,7 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
     program({
       name: "talosctl",
       version: talos,
-      purpose: "Makes Talos' secrets and configurations",
+      purpose: "Generates Talos secrets and configurations",
       wanted: true,
       source: { ...talosPins, package: `${talosModule}/cmd/talosctl`, tags: talosTags },
     }),
@@ -187,7 +187,7 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
     program({
       name: "image-unpacker",
       version: components.containerd,
-      purpose: "Unpacks images as containerd does, before there is a node",
+      purpose: "Unpacks images as containerd does, before any node exists",
       source: { ...containerdPins("image-unpacker"), package: "." },
     }),
     program({
@@ -199,7 +199,7 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
     program({
       name: "runc",
       version: versions.runc,
-      purpose: "Starts containers: the pods' on the nodes, the nodes' on the lab's machine",
+      purpose: "Starts the containers of pods and of lab nodes",
       wanted: true,
       source: {
         group: "runc",
@@ -221,7 +221,7 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
     program({
       name: "flanneld",
       version: components.flannel.version,
-      purpose: "The pods' network across nodes",
+      purpose: "The pod network across nodes",
       source: {
         ...pinned("flannel", components.flannel.version, newest.flannel.version),
         package: "github.com/flannel-io/flannel",
@@ -242,7 +242,7 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
     program({
       name: "vip-warden",
       version: versions.vipWarden,
-      purpose: "Lets the VIP leave a control plane that has died",
+      purpose: "Moves the VIP away from a failed control plane",
       source: { group: "vip-warden", package: ".", ldflags: `-X main.version=${versions.vipWarden}` },
     }),
     {
@@ -257,7 +257,7 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
     {
       name: "proxmox-provider-mirror",
       version: versions.proxmoxProvider,
-      purpose: "Where Terraform and OpenTofu find the provider without a network",
+      purpose: "An offline provider mirror for Terraform and OpenTofu",
       set: "machines",
       needs: ["terraform-provider-proxmox"],
       wanted: true,
@@ -279,7 +279,7 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
     {
       name: "image-base",
       version: "bookworm",
-      purpose: "The layer that kubelet, kube-proxy and flannel stand on",
+      purpose: "The base layer of kubelet, kube-proxy and flannel",
       set: "machines",
       needs: [],
       wanted: false,

@@ -11,7 +11,7 @@ export const platformCatalogue: readonly PartRecipe[] = [
   {
     name: "ca-certificates",
     version: "bookworm",
-    purpose: "The certificates that programs in images trust",
+    purpose: "The CA certificates in images",
     set: "platform",
     needs: [],
     wanted: false,
@@ -20,7 +20,7 @@ export const platformCatalogue: readonly PartRecipe[] = [
   {
     name: "nginx-base",
     version: "bookworm",
-    purpose: "The image that sites' images stand on",
+    purpose: "The base image for sites",
     set: "platform",
     needs: [],
     wanted: true,

@@ -32,7 +32,7 @@ export async function recipeKeys(inputs: RecipeInputs): Promise<ReadonlyMap<stri
       const key = keys.get(need);
       if (key === undefined) {
         throw new CastleError("parts/unknown", {
-          message: `${part.name} needs ${need}, which is not before it`,
+          message: `${part.name} needs ${need}, which is not listed before it`,
         });
       }
       return key;

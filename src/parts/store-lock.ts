@@ -13,12 +13,12 @@ export async function withStoreLock<T>(root: string, action: () => Promise<T>): 
   const refused = (holder: { process: { pid: number } } | undefined) =>
     holder === undefined
       ? new CastleError("parts/busy", {
-          message: `the lock ${path} changes hands too often`,
+          message: `the lock ${path} keeps being taken by other processes`,
           hint: "try again",
         })
       : new CastleError("parts/busy", {
           message: `process ${holder.process.pid} is working on the parts in ${root}`,
-          hint: `wait for it, or end it: kill ${holder.process.pid}`,
+          hint: `wait for it, or stop it: kill ${holder.process.pid}`,
         });
   return withProcessLock({ path, work: "parts", lockedError: refused }, action);
 }

@@ -113,8 +113,8 @@ export class PartsStore {
     }
     if (found.state === "broken") {
       throw new CastleError("parts/wrong-hash", {
-        message: `the part ${name} in ${found.folder} is not what was stored: expected hash ${found.record.digest}`,
-        hint: "castle parts build makes it again",
+        message: `the part ${name} in ${found.folder} is damaged: expected hash ${found.record.digest}`,
+        hint: "run castle parts build to rebuild it",
       });
     }
     const program = singleProgram(part);

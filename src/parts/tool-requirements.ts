@@ -44,7 +44,7 @@ const seccomp: readonly ToolRequirement[] = [
   {
     ...tool("libseccomp-dev"),
     check: () => hasLibrary("libseccomp.a"),
-    hint: "compiling runc needs libseccomp.a, and castle knows no package of it for this system: build libseccomp with --enable-static, or use CASTLE_PARTS_SOURCE=download",
+    hint: "compiling runc needs libseccomp.a, and castle knows of no package that provides it on this system: build libseccomp with --enable-static, or use CASTLE_PARTS_SOURCE=download",
   },
 ];
 
@@ -129,9 +129,9 @@ export async function describeMissingTools(
   if (host.manager !== undefined && packages.length > 0) {
     hints.unshift(`${formatInstallLine(host.manager, packages, host.needsSudo)}, or pass --install-tools`);
   }
-  const named = missing.map(({ name, found }) => (found === "" ? name : `${name} (here is ${found})`));
+  const named = missing.map(({ name, found }) => (found === "" ? name : `${name} (found ${found})`));
   return {
-    message: `not installed here, and needed: ${named.join(", ")}`,
+    message: `required but not installed: ${named.join(", ")}`,
     hint: hints.join("; "),
     details: { missing: missing.map(({ name }) => name), packages },
   };

@@ -41,7 +41,7 @@ const KEEP_ON_UNINSTALL = {
 
 function renderRelease(castle: Castle): Manifest {
   const { gitops, network } = castle;
-  if (gitops === undefined) throw new Error("a castle without gitops has no platform");
+  if (gitops === undefined) throw new Error("a cluster without gitops has no platform");
   const { release, namespace } = CILIUM_RELEASE;
   // Flux' other strategy uninstalls a release, or gives it up.
   const strategy = { name: "RetryOnFailure", retryInterval: "1m" };

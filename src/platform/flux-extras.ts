@@ -29,7 +29,7 @@ export const fluxExtras: Descriptor = {
   releaseManifests: {
     name: PART,
     version: `v${VERSION}`,
-    purpose: "Flux' notification and image controllers, for rendering",
+    purpose: "The Flux notification and image controllers, for rendering",
     url: `${RELEASE}/install.yaml`,
     checksums: `${RELEASE}/flux_${VERSION}_checksums.txt`,
   },

@@ -25,7 +25,7 @@ const IMAGES = {
     {
       name: KUSTOMIZE,
       version: VERSION,
-      purpose: "Flux: applies what the GitOps repository says",
+      purpose: "Flux: applies the manifests in the GitOps repository",
       seconds: 64,
     },
     { environment: { GNUPGHOME: "/tmp" } },
@@ -49,7 +49,7 @@ export const flux: Descriptor<typeof IMAGES> = {
   manifests: {
     name: FLUX_MANIFESTS,
     version: VERSION,
-    purpose: "Flux' definitions and roles, for rendering",
+    purpose: "The Flux definitions and roles, for rendering",
     group: "flux",
     folders: [
       listFiles(SOURCE, SOURCE_KINDS, ["manager/service"]),

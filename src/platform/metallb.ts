@@ -18,8 +18,8 @@ const VERSION = "v0.16.1";
 const MODULE = "go.universe.tf/metallb";
 
 const IMAGES = {
-  metallbController: describeImage("controller", "Gives services of type LoadBalancer their addresses", 190),
-  metallbSpeaker: describeImage("speaker", "Answers for these addresses on the LAN", 10),
+  metallbController: describeImage("controller", "Assigns addresses to Services of type LoadBalancer", 190),
+  metallbSpeaker: describeImage("speaker", "Announces load balancer addresses on the LAN", 10),
 };
 
 /** MetalLB in its native layer-2 mode, no FRR, no BGP session, and the castle's addresses. */

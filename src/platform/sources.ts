@@ -18,7 +18,7 @@ export class SourceObjects {
   /** The CustomResourceDefinitions of one API group, sorted by name. */
   definitions(group: string, project = ""): readonly Manifest[] {
     const found = this.all(project, "CustomResourceDefinition").filter((one) => groupOf(one) === group);
-    if (found.length === 0) throw new Error(`the sources hold no CustomResourceDefinition of ${group}`);
+    if (found.length === 0) throw new Error(`the sources contain no CustomResourceDefinition of ${group}`);
     return found.sort((one, other) => (one.metadata.name < other.metadata.name ? -1 : 1));
   }
 
@@ -35,7 +35,7 @@ export class SourceObjects {
       ({ path, manifest }) =>
         path.includes(project) && manifest.kind === kind && manifest.metadata.name === name,
     );
-    if (found === undefined) throw new Error(`the sources of ${project} hold no ${kind} ${name}`);
+    if (found === undefined) throw new Error(`the sources of ${project} contain no ${kind} ${name}`);
     return found.manifest;
   }
 }

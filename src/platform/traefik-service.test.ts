@@ -47,7 +47,7 @@ test("an address is not requested twice", () => {
 test.each([
   ["the address of the gateway", `${EXTERNAL}ingress: { address: 192.168.1.1 }`],
   ["not in loadBalancer.pool", `${LAB}ingress: { address: 192.168.1.99 }`],
-  ["another load balancer than metallb", `${LAB}ingress: { service: { loadBalancerClass: mine } }`],
+  ["a load balancer other than metallb", `${LAB}ingress: { service: { loadBalancerClass: mine } }`],
   ["needs network.cni: cilium", `${LAB}loadBalancer: { provider: cilium }`],
   ["from a node without Traefik", `${CILIUM}ingress: { service: { externalTrafficPolicy: Local } }`],
   ["quote numbers and booleans", `${EXTERNAL}ingress: { service: { labels: { bgp: true } } }`],

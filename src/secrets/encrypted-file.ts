@@ -83,7 +83,7 @@ async function readArmored(path: string): Promise<string | undefined> {
     if (error.code === "ENOENT") return undefined;
     throw new CastleError("secrets/unreadable", {
       message: `${path} cannot be read: ${error.message}`,
-      hint: "run castle as the user that raised the castle",
+      hint: "run castle as the user who created the cluster",
       cause: error,
     });
   });
@@ -104,8 +104,8 @@ async function decrypt(armored: string, identity: Secret, path: string): Promise
     return contentShape.parse(JSON.parse(await decrypter.decrypt(age.armor.decode(armored), "text")));
   } catch (cause) {
     throw new CastleError("secrets/unreadable", {
-      message: `${path} cannot be opened with this user's age identity: it was made for another one, or is damaged`,
-      hint: "set CASTLE_AGE_IDENTITY to the identity that the castle was raised with, or restore the file from your repository",
+      message: `${path} cannot be decrypted with this user's age identity: it was encrypted for another one, or is damaged`,
+      hint: "set CASTLE_AGE_IDENTITY to the identity that the cluster was created with, or restore the file from your repository",
       cause,
     });
   }

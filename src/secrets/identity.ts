@@ -16,26 +16,29 @@ export async function ageIdentity(file: string, given: string | undefined, locke
     if (cause.code === "ENOENT") return undefined;
     throw new CastleError("secrets/identity", {
       message: `The age identity ${path} cannot be read: ${cause.message}`,
-      hint: "run castle as the user that raised the castle, or name another identity with CASTLE_AGE_IDENTITY",
+      hint: "run castle as the user who created the cluster, or set CASTLE_AGE_IDENTITY to another identity",
       cause,
     });
   });
   if (text !== undefined) return parseIdentity(text, path);
   if (given !== undefined) {
     throw new CastleError("secrets/identity", {
-      message: `CASTLE_AGE_IDENTITY names ${path}, which does not exist`,
+      message: `CASTLE_AGE_IDENTITY points to ${path}, which does not exist`,
       hint: "unset CASTLE_AGE_IDENTITY to use the identity of this user, or copy the file there",
     });
   }
   if (locked !== undefined) {
     throw new CastleError("secrets/identity", {
-      message: `${locked} is encrypted, and the age identity that opens it is not here: there is no ${path}`,
-      hint: "copy that file from the machine that raised the castle, or name it with CASTLE_AGE_IDENTITY",
+      message: `${locked} is encrypted, but its age identity is missing: there is no ${path}`,
+      hint: "copy that file from the machine that created the cluster, or set CASTLE_AGE_IDENTITY to its path",
     });
   }
   const { generateIdentity } = await import("age-encryption");
   const identity = await generateIdentity();
-  await writeFileAtomic(path, `# castle: keep this file safe, it opens your castles' secrets\n${identity}\n`);
+  await writeFileAtomic(
+    path,
+    `# castle: keep this file safe; it decrypts your clusters' secrets\n${identity}\n`,
+  );
   return new Secret(identity);
 }
 
@@ -43,8 +46,8 @@ function parseIdentity(text: string, path: string): Promise<Secret> {
   const line = text.split("\n").find((candidate) => candidate.startsWith("AGE-SECRET-KEY-"));
   if (line === undefined) {
     throw new CastleError("secrets/identity", {
-      message: `${path} holds no line that starts with AGE-SECRET-KEY-`,
-      hint: "restore the identity from your backup, or name another with CASTLE_AGE_IDENTITY",
+      message: `${path} has no line that starts with AGE-SECRET-KEY-`,
+      hint: "restore the identity from your backup, or set CASTLE_AGE_IDENTITY to another one",
     });
   }
   return assertIdentity(line.trim(), path);
@@ -57,8 +60,8 @@ async function assertIdentity(identity: string, where: string): Promise<Secret> 
   } catch {
     // Without the cause: what the parser says may quote the key.
     throw new CastleError("secrets/identity", {
-      message: `${where} holds a line that starts with AGE-SECRET-KEY- and is no age identity: a mistyped or shortened one`,
-      hint: "restore the identity from your backup, or name another with CASTLE_AGE_IDENTITY",
+      message: `${where} has a mistyped or truncated AGE-SECRET-KEY- line`,
+      hint: "restore the identity from your backup, or set CASTLE_AGE_IDENTITY to another one",
     });
   }
   return new Secret(identity);

@@ -49,8 +49,8 @@ export function toInfisicalError(place: InfisicalPlace, task: InfisicalTask, cau
 /** Infisical is unreachable or cannot answer now. */
 export function unreachableError({ url }: InfisicalPlace, why: string, cause?: unknown): CastleError {
   return new CastleError("secrets/unreachable", {
-    message: `Infisical at ${url} does not answer: ${why}`,
-    hint: "castle secrets sync, once it answers",
+    message: `Infisical at ${url} does not respond: ${why}`,
+    hint: "when it is reachable again, run castle secrets sync",
     cause,
     details: { url },
   });
@@ -59,7 +59,7 @@ export function unreachableError({ url }: InfisicalPlace, why: string, cause?: u
 /** A write that waits for an approval is not stored. */
 export function approvalPendingError({ environment, path }: InfisicalPlace, name: string): CastleError {
   return new CastleError("secrets/refused", {
-    message: `Infisical did not write ${path}/${name}: environment ${environment} wants every change approved`,
+    message: `Infisical did not write ${path}/${name}: environment ${environment} requires approval for every change`,
     hint: `exempt ${path} from the approval policy of ${environment}, then: castle secrets sync`,
   });
 }
@@ -72,7 +72,7 @@ export function unknownEnvironmentError(
 ): CastleError {
   return new CastleError("secrets/refused", {
     message: `Infisical at ${url} has no environment ${environment} in project ${project}${known.length === 0 ? "" : `; it has ${known.join(", ")}`}`,
-    hint: "correct secrets.infisical.environment in castle.yaml: it is the slug, as the project's settings show it",
+    hint: "correct secrets.infisical.environment in castle.yaml: use the slug from the project's settings",
     cause,
     details: { status: 404, url, project, environment, environments: known },
   });
@@ -81,7 +81,7 @@ export function unknownEnvironmentError(
 /** The identity may write there and does not see what lies there: nothing that castle keeps would come back. */
 export function unreadableError(place: InfisicalPlace, name: string): CastleError {
   return new CastleError("secrets/refused", {
-    message: `Infisical at ${place.url} holds ${place.path}/${name}, and does not show it to this machine identity: it may write there, and not read`,
+    message: `Infisical at ${place.url} has ${place.path}/${name}, but this machine identity can only write there, not read`,
     hint: grant(place, "Describe Secret and Read Value on Secrets"),
     details: { url: place.url, project: place.project, environment: place.environment },
   });
@@ -112,16 +112,16 @@ function overloadedError(
 ): CastleError {
   const does =
     code === 429
-      ? "limits how often castle may ask"
+      ? "is rate limiting requests"
       : task === "read" || task === "login"
         ? "fails"
-        : "can be read, and fails to write";
+        : "serves reads but fails on writes";
   return new CastleError("secrets/unreachable", {
     message: `Infisical at ${place.url} ${does} (${code}): ${words}`,
     hint:
       code === 429
         ? "wait a minute, then: castle secrets sync"
-        : "look at the server's log; once it works again: castle secrets sync",
+        : "check the server's log; when it works again, run castle secrets sync",
     cause,
     details: { url: place.url, status: code },
   });
@@ -134,19 +134,19 @@ function refusedError(
   words: string,
 ): { readonly message: string; readonly hint: string } {
   const { url, project, environment, path } = place;
-  const message = `Infisical at ${url} refuses (${code}): ${words}`;
+  const message = `Infisical at ${url} rejected the request (${code}): ${words}`;
   const [, action = "", subject] = NOT_ALLOWED.exec(words) ?? [];
   if (isLockout(words)) {
     return {
-      message: `Infisical at ${url} has locked this machine identity for a while, after logins with a wrong client secret: ${words}`,
-      hint: "check INFISICAL_UNIVERSAL_AUTH_CLIENT_SECRET, then wait until the lockout is over (5 minutes unless set otherwise) or clear it in the identity's Universal Auth settings",
+      message: `Infisical at ${url} has temporarily locked this machine identity after logins with a wrong client secret: ${words}`,
+      hint: "check INFISICAL_UNIVERSAL_AUTH_CLIENT_SECRET, then wait until the lockout is over (5 minutes by default) or clear it in the identity's Universal Auth settings",
     };
   }
   if (subject === "secret-folders") {
     const parent = path.slice(0, path.lastIndexOf("/"));
     return {
-      message: `Infisical at ${url} does not let this machine identity make the folder ${path}: ${words}`,
-      hint: `${grant({ ...place, path: parent }, "Create on Secret Folders")}; or make ${path} there yourself`,
+      message: `Infisical at ${url} does not let this machine identity create the folder ${path}: ${words}`,
+      hint: `${grant({ ...place, path: parent }, "Create on Secret Folders")}; or create ${path} there yourself`,
     };
   }
   if (subject === "secrets") {
@@ -163,7 +163,10 @@ function refusedError(
     };
   }
   if (code === 404 && task === "login") {
-    return { message, hint: `correct secrets.infisical.url in castle.yaml: no Infisical answers at ${url}` };
+    return {
+      message,
+      hint: `correct secrets.infisical.url in castle.yaml: there is no Infisical server at ${url}`,
+    };
   }
   if (code === 401) {
     return {
@@ -180,10 +183,10 @@ function refusedError(
   if (code === 404) {
     return {
       message,
-      hint: `correct secrets.infisical in castle.yaml: project ${project} is the id, environment ${environment} the slug`,
+      hint: `correct secrets.infisical in castle.yaml: project ${project} must be an ID, and environment ${environment} a slug`,
     };
   }
-  return { message, hint: "CASTLE_DEBUG=1 with the same command shows more" };
+  return { message, hint: "run the same command with CASTLE_DEBUG=1 for details" };
 }
 
 function grant({ project, environment, path }: InfisicalPlace, rights: string): string {

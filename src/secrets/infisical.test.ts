@@ -101,7 +101,7 @@ describe("Infisical, by its official SDK, against the stand-in", () => {
     });
     const unreadable = {
       code: "secrets/refused",
-      message: expect.stringContaining("may write there, and not read"),
+      message: expect.stringContaining("can only write there, not read"),
       hint: expect.stringContaining("Read Value"),
     };
     const bundle = { "talos-secrets": new Secret("another") };
@@ -130,7 +130,7 @@ describe("Infisical, by its official SDK, against the stand-in", () => {
     }
     await expect(store().list()).rejects.toMatchObject({
       code: "secrets/refused",
-      message: expect.stringContaining("has locked this machine identity"),
+      message: expect.stringContaining("has temporarily locked this machine identity"),
       hint: expect.stringContaining("lockout"),
     });
   });
@@ -144,12 +144,12 @@ describe("Infisical, by its official SDK, against the stand-in", () => {
     const put = () => store().put({ kubeconfig: new Secret("x") });
     await expect(put()).rejects.toMatchObject({
       code: "secrets/refused",
-      message: expect.stringContaining("make the folder /castle/fortress"),
+      message: expect.stringContaining("create the folder /castle/fortress"),
       hint: expect.stringContaining("Create on Secret Folders for /castle in environment prod"),
     });
     const folder = { subject: "secret-folders" as const, action: ["create" as const], secretPath: "/castle" };
     await writeInfisicalSettings(server, { permissions: [folder, ...permissions], writes: "approval" });
-    await expect(put()).rejects.toMatchObject({ message: expect.stringContaining("change approved") });
+    await expect(put()).rejects.toMatchObject({ message: expect.stringContaining("requires approval") });
     await writeInfisicalSettings(server, { permissions });
     await put();
     expect((await store().get("kubeconfig"))?.reveal()).toBe("x");
@@ -161,7 +161,7 @@ describe("Infisical, by its official SDK, against the stand-in", () => {
     const run = store();
     await expect(run.put({ kubeconfig: new Secret("new") })).rejects.toMatchObject({
       code: "secrets/unreachable",
-      message: expect.stringContaining("can be read, and fails to write (500)"),
+      message: expect.stringContaining("serves reads but fails on writes (500)"),
     });
     expect((await run.get("kubeconfig"))?.reveal()).toBe("old");
   });

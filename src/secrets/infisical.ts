@@ -201,8 +201,8 @@ async function assertAnswers(place: InfisicalPlace): Promise<void> {
 
 function untrusted({ url }: InfisicalPlace, code: string, cause: unknown): CastleError {
   return new CastleError("secrets/refused", {
-    message: `The certificate of Infisical at ${url} cannot be trusted: ${code}`,
-    hint: "NODE_EXTRA_CA_CERTS=/path/to/ca.pem in the environment makes castle trust its authority",
+    message: `The certificate of Infisical at ${url} is not trusted: ${code}`,
+    hint: "set NODE_EXTRA_CA_CERTS=/path/to/ca.pem to trust its certificate authority",
     cause,
   });
 }
@@ -216,7 +216,7 @@ async function withDeadline<T>(
   const deadline = new Promise<never>((_resolve, reject) => {
     late.addEventListener(
       "abort",
-      () => reject(unreachableError(place, `nothing in ${CALL_TIMEOUT_MS / 1000} s`)),
+      () => reject(unreachableError(place, `timed out after ${CALL_TIMEOUT_MS / 1000} s`)),
       {
         once: true,
       },

@@ -71,7 +71,7 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
     if (names.length === 0) return error;
     const { code, message, hint, details } = error;
     return new CastleError(code, {
-      message: `${message}. Not written yet, and kept encrypted in ${waiting.description}: ${names.join(", ")}`,
+      message: `${message}. Not written yet, and stored encrypted in ${waiting.description}: ${names.join(", ")}`,
       ...(hint === undefined ? {} : { hint }),
       cause: error,
       details: { ...details, waiting: names },
@@ -246,12 +246,12 @@ function describeState({ kind, ...rest }: RemoteState): string {
       return "";
     case "away":
       return "why" in rest && rest.why.details["status"] !== undefined
-        ? " (which cannot be used now)"
-        : " (which does not answer)";
+        ? " (currently unusable)"
+        : " (not responding)";
     case "read-only":
-      return " (which takes no changes now)";
+      return " (currently rejecting changes)";
     case "emptied":
-      return " (which shows nothing of this castle: what this machine has is used)";
+      return " (has no secrets for this cluster; using the local copy)";
     default:
       return kind satisfies never;
   }
@@ -266,15 +266,15 @@ function merge(kept: readonly KeptSecret[], pending: readonly KeptSecret[]): rea
 
 function emptiedError({ description }: SecretStore, names: readonly string[]): CastleError {
   return new CastleError("secrets/missing", {
-    message: `${description} shows nothing of this castle, and this machine has its secrets: ${names.toSorted().join(", ")}. No new ones are made`,
-    hint: "if they are kept elsewhere, correct secrets in castle.yaml; otherwise castle secrets sync writes them there",
+    message: `${description} has no secrets for this cluster, but this machine does: ${names.toSorted().join(", ")}. No new secrets are generated`,
+    hint: "if they are stored elsewhere, correct secrets in castle.yaml; otherwise castle secrets sync writes them there",
     details: { store: description, here: names },
   });
 }
 
 function conflictError({ remote, copy, waiting }: OfflineStoreOptions): CastleError {
   return new CastleError("secrets/conflict", {
-    message: `${remote.description} holds the Talos secrets of another castle of that name than the one that this machine knows; nothing is overwritten`,
-    hint: `if this castle's are kept elsewhere, correct secrets in castle.yaml; if both castles are wanted, give one another name; if the one known here is gone for good, move ${copy.description} and ${waiting.description} to another folder; if the other is, rename its folder in the store, then: castle secrets sync`,
+    message: `${remote.description} holds the Talos secrets of another cluster with the same name; nothing was overwritten`,
+    hint: `if this cluster's secrets are stored elsewhere, correct secrets in castle.yaml; to keep both clusters, rename one; if the cluster known to this machine no longer exists, move ${copy.description} and ${waiting.description} to another folder; if the other one no longer exists, rename its folder in the store, then run castle secrets sync`,
   });
 }

@@ -54,15 +54,15 @@ const EXIT_NO_KEY = 128;
 /** Without the output of sops, which may quote a value or a key. */
 function explainFailure({ code, details }: CastleError): UnreadableFile {
   if (code === "command/missing") {
-    return { problem: "is encrypted with SOPS, and sops is not on PATH", hint: "install sops" };
+    return { problem: "is encrypted with SOPS, but sops is not on PATH", hint: "install sops" };
   }
   if (details?.["exitCode"] === EXIT_NO_KEY) {
     return {
-      problem: "is encrypted with SOPS, and no key here decrypts it",
+      problem: "is encrypted with SOPS, but no available key decrypts it",
       hint: "set SOPS_AGE_KEY_FILE to your key file; sops --decrypt FILE lists the keys that it needs",
     };
   }
   return details?.["exitCode"] === EXIT_MAC_MISMATCH
     ? { problem: "was changed after SOPS encrypted it", hint: "undo the change, and edit it with: sops FILE" }
-    : { problem: "is encrypted, and sops fails to decrypt it", hint: "sops --decrypt FILE shows the cause" };
+    : { problem: "is encrypted, but sops fails to decrypt it", hint: "sops --decrypt FILE shows the cause" };
 }

@@ -93,7 +93,7 @@ export function assertSameCastle(
   if (kept === undefined || put === undefined || kept === put.reveal()) return;
   if (holds(formerName(new Secret(kept))) === kept) return;
   throw new CastleError("secrets/conflict", {
-    message: `${description} holds the Talos secrets of another castle of that name, and they are not overwritten`,
-    hint: "give this castle another name in castle.yaml; if the other one is gone for good, rename the file or folder that holds its secrets",
+    message: `${description} holds the Talos secrets of another cluster with the same name; nothing was overwritten`,
+    hint: "rename this cluster in castle.yaml; if the other one no longer exists, rename the file or folder that holds its secrets",
   });
 }

@@ -24,14 +24,14 @@ export function findBootstrapWarnings(castle: Castle): readonly SpecWarning[] {
       castle.gitops !== undefined &&
       !brings(/^(?:coredns|kube-dns)/) && {
         id: "no-cluster-dns",
-        message: "a patch turns CoreDNS off, and Flux needs a name server before it can install yours",
+        message: "a patch turns CoreDNS off, but Flux needs a name server before it can install yours",
         hint: `remove that setting, or ${ADD_INLINE}`,
       },
     usesCloudProvider(castle) &&
       !brings(/cloud-controller|ccm/) && {
         id: "no-cloud-controller",
         message:
-          "with an external cloud provider, new nodes take no ordinary pods until a cloud controller manager runs",
+          "with an external cloud provider, new nodes accept no ordinary pods until a cloud controller manager runs",
         hint: `remove that setting, because castle sets the topology labels; or ${ADD_INLINE}`,
       },
     hasServiceMonitor((cilium ?? bootstrap?.chart)?.values) &&

@@ -15,7 +15,7 @@ export const rootCertificates = text(
   /^-----BEGIN CERTIFICATE-----\s[\s\S]+-----END CERTIFICATE-----\s*$/,
   "a certificate in PEM, from -----BEGIN CERTIFICATE----- to -----END CERTIFICATE-----",
 ).refine(isReadable, {
-  error: "a whole certificate: what stands between its first and last line is damaged",
+  error: "a complete certificate: the text between its first and last line is damaged",
 });
 
 function isReadable(pem: string): boolean {

@@ -11,7 +11,7 @@ export function controlPlanes({ nodes }: Pick<Castle, "nodes">): readonly Castle
 /** The address of the Kubernetes API: the VIP or, without one, the only control plane's. */
 export function apiAddress(castle: Pick<Castle, "network" | "nodes">): string {
   const address = castle.network.vip ?? controlPlanes(castle)[0]?.address;
-  if (address === undefined) throw new Error("the castle has no control plane");
+  if (address === undefined) throw new Error("the cluster has no control plane");
   return address;
 }
 

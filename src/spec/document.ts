@@ -30,16 +30,16 @@ interface Explanation {
 
 const explanations: Partial<Record<ErrorCode, Explanation>> = {
   TAB_AS_INDENT: { hint: "indent with spaces" },
-  BAD_INDENT: { hint: "indent the line as its neighbours are, with spaces" },
-  MULTIPLE_DOCS: { description: "a second document begins here", hint: "keep one castle in one file" },
+  BAD_INDENT: { hint: "indent the line like its neighbors, with spaces" },
+  MULTIPLE_DOCS: { description: "a second document begins here", hint: "use one file per cluster" },
   MISSING_CHAR: { hint: "close the quote or the bracket that is open here" },
   BLOCK_AS_IMPLICIT_KEY: {
-    description: "a value holds a colon and a space",
+    description: "a value contains a colon and a space",
     hint: "put quotes around the value",
   },
   MULTILINE_IMPLICIT_KEY: {
-    description: "this line stands where the value before it would go on",
-    hint: "indent the line as its neighbours are, with spaces; a key ends with a colon",
+    description: "this line is read as part of the previous value",
+    hint: "indent the line like its neighbors, with spaces; a key ends with a colon",
   },
   UNEXPECTED_TOKEN: { hint: "put quotes around a value that begins with a special character" },
   BAD_SCALAR_START: { hint: "put quotes around the value" },
@@ -74,11 +74,11 @@ export function readDocument(text: string): SpecDocument {
   const alias = findBrokenAlias(document);
   if (alias !== undefined) {
     const { name, offset } = alias;
-    const message = `the alias *${name} names no anchor that is complete before it`;
+    const message = `the alias *${name} does not refer to an earlier, complete anchor`;
     return { value: undefined, faults: [{ ...at(offset), message }], place };
   }
   const faults = findDuplicates(document).map(({ key, path, first, again }): YamlFault => {
-    const message = `the key ${key} is written twice, first in line ${at(first).line}`;
+    const message = `the key ${key} appears twice, first on line ${at(first).line}`;
     return { ...at(again), message, hint: "keep one of the two", path };
   });
   keepLabelTexts(document);

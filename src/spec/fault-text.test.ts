@@ -12,14 +12,14 @@ test("a fault shows its line, a caret under the place and what would be right", 
     `castle.yaml:3:17: network.vip is 192.168.1.212, the address of control plane 2
   3 | network: { vip: 192.168.1.212 }
     |                 ^
-  this castle uses nothing from 192.168.1.216 on
+  this cluster uses no addresses from 192.168.1.216 onward
 
-1 fault`,
+1 error`,
   );
 });
 
 test("an empty file has no line to show", () => {
-  expect(formatted("")).toBe("castle.yaml:1:1: the file is empty\n  castle init writes one\n\n1 fault");
+  expect(formatted("")).toBe("castle.yaml:1:1: the file is empty\n  castle init writes one\n\n1 error");
 });
 
 test("a password in an address is never printed", () => {

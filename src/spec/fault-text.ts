@@ -19,6 +19,6 @@ function formatFault(fault: Fault, source: string): string {
 
 /** All faults, in the order of the file, and how many there are. */
 export function formatFaults(faults: readonly Fault[], source: string): string {
-  const count = faults.length === 1 ? "1 fault" : `${faults.length} faults`;
+  const count = faults.length === 1 ? "1 error" : `${faults.length} errors`;
   return [...faults.map((fault) => formatFault(fault, source)), count].join("\n\n");
 }

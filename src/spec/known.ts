@@ -1,5 +1,5 @@
 /** A value that every spec without faults has; its absence is a bug in the checks. */
 export function known<Value>(value: Value | undefined): Value {
-  if (value === undefined) throw new Error("the checks let a spec pass that cannot be resolved");
+  if (value === undefined) throw new Error("castle.yaml passed validation but cannot be resolved");
   return value;
 }

@@ -14,7 +14,7 @@ export function findQuorumOnOneHost(castle: Castle): SpecWarning | undefined {
       message: `${names.length} of ${planes.length} control planes (${names.join(", ")}) are on ${host}: without this host etcd has no quorum`,
       hint:
         hosts.length < 3
-          ? `name three hosts in hypervisor.${kind === "lab" ? "lab.hosts" : "proxmox.nodes"}`
+          ? `list three hosts in hypervisor.${kind === "lab" ? "lab.hosts" : "proxmox.nodes"}`
           : `spread them over ${hosts.join(", ")}: change host or hosts in nodes.controlPlanes or nodes.overrides`,
     };
   }
@@ -29,7 +29,7 @@ export function findExtensionsInLab({ hypervisor, nodes }: Castle): SpecWarning 
   if (hypervisor.kind !== "lab" || missing.length === 0) return undefined;
   return {
     id: "extensions-in-lab",
-    message: `the lab's machines have no image of their own and run without ${[...new Set(missing)].join(", ")}`,
+    message: `the lab's machines do not support custom images and run without ${[...new Set(missing)].join(", ")}`,
   };
 }
 

@@ -11,7 +11,7 @@ function vipFailover(castle: Castle): string | undefined {
   const planes = controlPlanes(castle).length;
   if (planes < 2) return undefined;
   if (vipWarden !== undefined) {
-    return `the static pod vip-warden (${vipWarden}) runs on each of ${planes} control planes, so that the VIP ${vip} leaves a dead one within 5 s (network.vipWarden: off leaves it to Talos: up to 60 s)`;
+    return `the static pod vip-warden (${vipWarden}) runs on each of ${planes} control planes, so the VIP ${vip} fails over within 5 s (with network.vipWarden: off, Talos takes up to 60 s)`;
   }
-  return `a control plane that dies takes the VIP ${vip} with it for up to 60 s: castle's own commands and the nodes go on, kubectl waits (with a registry, or with network.vipWarden, castle's vip-warden makes it 5 s)`;
+  return `if a control plane fails, the VIP ${vip} can be unreachable for up to 60 s: castle and the nodes keep working, but kubectl waits (set registry or network.vipWarden to reduce this to 5 s with vip-warden)`;
 }

@@ -68,7 +68,7 @@ function checkDraft(draft: Draft): void {
 
 function withFaults(draft: Draft): ParsedSpec {
   const [first, ...rest] = draft.faults;
-  if (first === undefined) throw new Error("a spec that does not parse has a fault");
+  if (first === undefined) throw new Error("castle.yaml failed to parse without an error");
   return {
     faults: [first, ...rest],
     unread: [...draft.references].filter((name) => draft.openFile(name) === undefined),

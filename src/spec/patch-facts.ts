@@ -175,7 +175,7 @@ const FITTING_CNIS = { flannel: ["flannel"], cilium: ["none"], none: ["none", "c
 function resolveCni(draft: Draft, patches: readonly UserPatch[], cni: Castle["network"]["cni"]) {
   const found = findLast(patches, readCni);
   if (found === undefined || FITTING_CNIS[cni].includes(found.fact)) return cni;
-  refuseIfSet(draft, ["network", "cni"], found.origin, `sets Talos' pod network to ${found.fact}`);
+  refuseIfSet(draft, ["network", "cni"], found.origin, `sets the Talos pod network to ${found.fact}`);
   return "none";
 }
 

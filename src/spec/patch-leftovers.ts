@@ -51,7 +51,7 @@ export function findLeftPlaceholders(castle: Castle): SpecWarning | undefined {
   const more = others.length === 0 ? "" : ` (and ${others.length} more)`;
   return {
     id: "patch-placeholder",
-    message: `${first.place} contains ${first.name}, which reaches the nodes as it is written${more}`,
+    message: `${first.place} contains ${first.name}, which is sent to the nodes literally${more}`,
     hint: PLACEHOLDER_HINT,
   };
 }

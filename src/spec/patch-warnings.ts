@@ -30,13 +30,13 @@ const COMPONENTS = [
 const RULES: readonly Rule[] = [
   {
     id: "kernel-args-ignored",
-    hint: "move the arguments to talos.kernelArgs, which puts them into a rack's image",
+    hint: "move the arguments to talos.kernelArgs, which builds them into the image on Proxmox",
     check: (patch, _, { hypervisor }) =>
       getList(patch, "machine.install.extraKernelArgs").length > 0 &&
       `machine.install.extraKernelArgs has no effect ${
         hypervisor.kind === "lab"
           ? "in a lab, whose machines share the host's kernel"
-          : "on an imported image: only Talos' installer reads it, and castle up does not run the installer"
+          : "on an imported image: only the Talos installer reads it, and castle up does not run the installer"
       }`,
   },
   {
@@ -107,7 +107,7 @@ const RULES: readonly Rule[] = [
     hint: "remove it: nodes.controlPlanes.from or addresses sets etcd's addresses",
     check: (patch) =>
       getList(patch, "cluster.etcd.advertisedSubnets").length > 0 &&
-      "cluster.etcd.advertisedSubnets is added to the node's own address, by which castle identifies members",
+      "cluster.etcd.advertisedSubnets is added to the node's own address, which castle uses to identify members",
   },
   {
     id: "patch-adds-kubelet-subnet",
@@ -143,7 +143,7 @@ const RULES: readonly Rule[] = [
       COMPONENTS.map((path) => getAt(patch, `${path}.image`)).some(
         (image) => typeof image === "string" && !image.includes(`:${version}`),
       ) &&
-      `the image is not of Kubernetes ${version}, and castle up does not change the version of a running node`,
+      `the image does not match Kubernetes ${version}, and castle up does not change the version of a running node`,
   },
   {
     id: "patch-restricted-on-worker",

@@ -47,7 +47,7 @@ export function parsePublication(text: string, file: string): ParsedPublication 
   if (!parsed.success) reportIssues(parsed.error.issues, document.value, draft);
   const [first, ...rest] = draft.faults;
   if (first !== undefined) return { faults: [first, ...rest] };
-  if (!parsed.success) throw new Error("a file that does not parse has a fault");
+  if (!parsed.success) throw new Error("the file failed to parse without an error");
   const { gitops, sites } = parsed.data;
   return {
     publication: {

@@ -30,7 +30,7 @@ test.each([
   [`bootstrap: { manifests: [${OBJECT}] }`, "", "no effect with cni: flannel"],
   ["cni: cilium, bootstrap: { chart: { name: a, path: a } }", "", "no effect with cni: cilium"],
   ["cni: cilium, cilium: { values: { kubeProxyReplacement: false } }", "", "no kube-proxy"],
-  ['cni: cilium, cilium: { values: "@a.yaml" }', OBJECT, "not one mapping of Helm values"],
+  ['cni: cilium, cilium: { values: "@a.yaml" }', OBJECT, "not a single mapping of Helm values"],
   [
     "cni: none, bootstrap: { chart: { name: a, repository: oci://registry.lan } }",
     "",

@@ -24,8 +24,8 @@ export function addPodNetwork(castle: Castle, { network = {} }: Spec, draft: Dra
   const cilium = network.cilium && readValues(draft, [...CILIUM, "values"]);
   if (!kubeProxy && String(cilium?.values["kubeProxyReplacement"]) === "false") {
     draft.fault([...CILIUM, "values"], {
-      message: "network.cilium.values turns kubeProxyReplacement off, and the cluster has no kube-proxy",
-      hint: "remove that value, or install Cilium beside kube-proxy with cni: none and network.bootstrap.chart",
+      message: "network.cilium.values turns kubeProxyReplacement off, but the cluster has no kube-proxy",
+      hint: "remove that value, or install Cilium alongside kube-proxy with cni: none and network.bootstrap.chart",
     });
   }
   const bootstrap = network.bootstrap && {
@@ -63,8 +63,8 @@ function readValues(draft: Draft, path: Path): HelmValues {
   if (isMapping(values) && more.length === 0 && !manifestShape.safeParse(values).success)
     return { values, encrypted };
   draft.fault(path, {
-    message: `${formatPath(path)} names a file that is not one mapping of Helm values`,
-    hint: "use a file that you would pass to helm --values; of a HelmRelease, take only spec.values",
+    message: `${formatPath(path)} refers to a file that is not a single mapping of Helm values`,
+    hint: "use a file that you would pass to helm --values; from a HelmRelease, use only spec.values",
   });
   return { values: {}, encrypted };
 }

@@ -4,18 +4,18 @@ const placeExpected = "a folder or s3://BUCKET/PREFIX";
 
 export const backupSection = section({
   to: text(/^(?:s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](?:\/\S*)?|(?!s3:)\S.*)$/, placeExpected).describe(
-    "Where castle backup writes its files: a folder, relative to the spec, or s3://BUCKET/PREFIX. Default: NAME.backups.",
+    "Where castle backup writes its files: a folder, relative to castle.yaml, or s3://BUCKET/PREFIX. Default: NAME.backups.",
   ),
   schedule: text(/\S/, 'a cron schedule in quotes, such as "0 3 * * *"').describe(
     'When the cluster backs itself up, as a cron schedule in UTC such as `"0 3 * * *"`; needs S3. Default: never.',
   ),
-  keep: wholeNumber(1, 10_000, "how many backups stay").describe(
+  keep: wholeNumber(1, 10_000, "the number of backups to keep").describe(
     "The number of newest backups to keep. Default: all.",
   ),
-  keepDays: wholeNumber(1, 3_650, "for how many days a backup stays").describe(
+  keepDays: wholeNumber(1, 3_650, "the number of days to keep a backup").describe(
     "Backups up to this many days old are kept. Default: all.",
   ),
-  maxAgeHours: wholeNumber(1, 8_760, "after how many hours a backup is missed").describe(
+  maxAgeHours: wholeNumber(1, 8_760, "the number of hours after which a backup is overdue").describe(
     "castle health reports a finding if the newest backup is older. Default: 26.",
   ),
 }).partial();

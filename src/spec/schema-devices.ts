@@ -4,7 +4,7 @@ import { bridgeName, storageName } from "./schema-hypervisor.ts";
 import { listUpTo, section, size, text, wholeNumber, yesOrNo } from "./schema-parts.ts";
 
 export const mtu = wholeNumber(576, 65_520, "an MTU");
-export const vlanTag = wholeNumber(1, 4094, "the VLAN's tag");
+export const vlanTag = wholeNumber(1, 4094, "a VLAN tag");
 export const macAddress = text(
   /^(?![0:]+$)[\dA-Fa-f][02468ACEace](?::[\dA-Fa-f]{2}){5}$/,
   "a unicast MAC address such as BC:24:11:00:00:01",
@@ -40,7 +40,7 @@ const card = section({
 const pciDevice = section({
   mapping,
   pcie: yesOrNo.describe("Attach it by PCI Express; needs `machine: q35`. Default: false.").exactOptional(),
-  rombar: yesOrNo.describe("Show the device's ROM to the machine. Default: true.").exactOptional(),
+  rombar: yesOrNo.describe("Expose the device's ROM to the machine. Default: true.").exactOptional(),
   mdev: text(/^[-\w.:]{1,64}$/, "the type of a mediated device, such as i915-GVTg_V5_4")
     .describe("The type of mediated device, for a GPU that several machines share.")
     .exactOptional(),
@@ -54,7 +54,7 @@ const usbDevice = section({
 /** A machine's hardware. The lengths of the lists are the limits of the Terraform provider. */
 export const deviceKeys = {
   datastore: storageName.describe("The storage for the disks. Default: the hypervisor's."),
-  cpuType: text(/^[A-Za-z0-9][-\w.]{0,63}$/, "a CPU type of Proxmox, such as host or x86-64-v3").describe(
+  cpuType: text(/^[A-Za-z0-9][-\w.]{0,63}$/, "a Proxmox CPU type, such as host or x86-64-v3").describe(
     "The CPU type, such as host. Default: x86-64-v2-AES.",
   ),
   machine: z
@@ -64,13 +64,13 @@ export const deviceKeys = {
     .enum(["uefi", "bios", "ovmf", "seabios"], { error: "uefi or bios" })
     .describe("The firmware; ovmf means uefi and seabios means bios. Default: bios."),
   disks: listUpTo(30, dataDisk, "disks, such as [{ size: 100GiB }]").describe(
-    "Empty disks besides the system disk.",
+    "Empty disks in addition to the system disk.",
   ),
   storage: z
     .union([z.literal("off"), dataDisk], { error: "off, or a section such as { size: 100GiB }" })
     .describe("The data disk for volumes. Default: the top-level `storage`, whose `datastore` is inherited."),
   nics: listUpTo(31, card, "network cards, such as [{ bridge: vmbr1 }]").describe(
-    "Network cards besides the first.",
+    "Network cards in addition to the first.",
   ),
   pci: listUpTo(16, pciDevice, "devices, such as [{ mapping: igpu }]").describe("PCI devices of the host."),
   usb: listUpTo(4, usbDevice, "devices, such as [{ mapping: zigbee }]").describe("USB devices of the host."),

@@ -13,15 +13,15 @@ const repository = text(
   (input) => {
     const address = typeof input === "string" ? input : "";
     if (address.startsWith("git://"))
-      return "its https:// or ssh:// address: Flux does not speak the protocol git://";
-    return `the address of a Git repository${address.includes("@") ? " without a name or a password" : ""}, such as https://git.lan/tazlab-k8s.git`;
+      return "its https:// or ssh:// address: Flux does not support the git:// protocol";
+    return `the address of a Git repository${address.includes("@") ? " without a username or password" : ""}, such as https://git.lan/tazlab-k8s.git`;
   },
 );
 
 export const gitopsSection = section({
   repository: repository
     .describe(
-      "The repository that Flux follows. For a private one over HTTPS, castle reads USER:TOKEN once from CASTLE_GIT_TOKEN and keeps it in the secret store; over SSH it creates a deploy key and prints the public part. Lab default: one on the lab's own Git server.",
+      "The repository that Flux follows. For a private one over HTTPS, castle reads USER:TOKEN once from CASTLE_GIT_TOKEN and saves it in the secret store; over SSH it creates a deploy key and prints the public key. Lab default: one on the lab's own Git server.",
     )
     .optional(),
   branch: text(
@@ -32,15 +32,15 @@ export const gitopsSection = section({
     .optional(),
   ca: rootCertificates
     .describe(
-      "The root of a private authority that certifies the repository's HTTPS server. Default: public authorities.",
+      "The root certificate of the private CA that signed the certificate of the repository's HTTPS server. Default: public CAs.",
     )
     .optional(),
-  path: relativePath.describe("The folder of this castle's manifests. Default: clusters/NAME.").optional(),
+  path: relativePath.describe("The folder for this cluster's manifests. Default: clusters/NAME.").optional(),
   apps: z
     .array(relativePath, { error: "a list of folders in the repository, such as [kubernetes/apps]" })
     .max(100, { error: "a list of at most 100 folders" })
     .describe(
-      "Your existing Flux trees, from the root of the repository; Flux applies each after the platform. The entry `PATH/apps/*`, with `path` for PATH, makes each folder there an application. Default: only that entry.",
+      "Your existing Flux trees, relative to the root of the repository; Flux applies each after the platform. The entry `PATH/apps/*`, where PATH is the value of `path`, makes each folder there an application. Default: only that entry.",
     )
     .optional(),
   components: z
@@ -48,7 +48,7 @@ export const gitopsSection = section({
       error: "a list of Flux controllers, such as [notification-controller]",
     })
     .describe(
-      "Flux controllers to install besides the source, kustomize and Helm controllers. Default: none.",
+      "Flux controllers to install in addition to the source, kustomize and Helm controllers. Default: none.",
     )
     .optional(),
 });

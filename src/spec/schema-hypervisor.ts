@@ -18,7 +18,7 @@ const proxmoxSection = section({
   node: hostLabel
     .describe("The Proxmox node that runs all machines. Set either `node` or `nodes`.")
     .optional(),
-  nodes: list(hostLabel, "a list of the names of Proxmox nodes")
+  nodes: list(hostLabel, "a list of Proxmox node names")
     .describe(
       "Several Proxmox nodes: control planes are placed from first to last, workers from last to first.",
     )
@@ -33,13 +33,13 @@ const proxmoxSection = section({
   bridge: bridgeName.describe("The bridge that the machines are attached to. Default: vmbr0.").optional(),
   ca: rootCertificates
     .describe(
-      "The authority that signed the endpoint's certificate: the content of /etc/pve/pve-root-ca.pem of a Proxmox host. Default: the authorities that this machine trusts.",
+      "The CA that signed the endpoint's certificate: the contents of /etc/pve/pve-root-ca.pem on a Proxmox host. Default: the CAs that this machine trusts.",
     )
     .optional(),
   insecure: yesOrNo.describe("Accept a certificate that cannot be verified. Default: false.").optional(),
   vmIds: section({
     from: wholeNumber(100, 999_998_000, "the first control plane's VM id").describe(
-      "The first control plane's VM id; the first worker's is 100 more. Default: derived from the castle's name.",
+      "The first control plane's VM id; the first worker's is 100 higher. Default: derived from the cluster's name.",
     ),
   })
     .describe("The machines' ids in Proxmox.")
@@ -48,22 +48,22 @@ const proxmoxSection = section({
 
 function endpointFault(input: unknown): string {
   if (typeof input !== "string") return "";
-  if (input.startsWith("http://")) return "(the token must not travel unencrypted)";
-  if (input.includes("@")) return "without a name or a password: the token comes from the environment";
+  if (input.startsWith("http://")) return "(the token must not be sent unencrypted)";
+  if (input.includes("@")) return "without a username or password: the token comes from the environment";
   return /^https:\/\/[^/]+\/./.test(input) ? "without a path" : "with nothing around it";
 }
 
 const labSection = section({
   name: text(labelPattern, "lower-case letters, digits and dashes, such as fortress").describe(
-    "Namespaces, state and control groups are named after it. Default: the castle's name.",
+    "The name used for the lab's namespaces, state and cgroups. Default: the cluster's name.",
   ),
   hosts: list(hostLabel, "a list of names for the lab's Proxmox nodes").describe(
-    "The Proxmox nodes that the lab shows. Default: pve1, pve2, pve3.",
+    "The Proxmox nodes that the lab simulates. Default: pve1, pve2, pve3.",
   ),
   internet: z
     .union([z.boolean(), z.literal("images")], { error: "true, false or images" })
     .describe(
-      "Whether the lab reaches public registries, chart repositories and Git hosts through this machine; images allows only image pulls. Default: true.",
+      "Whether the lab can reach public registries, chart repositories and Git hosts through this machine; images allows only image pulls. Default: true.",
     ),
 }).partial();
 
@@ -80,4 +80,4 @@ export const hypervisorSection = z
       error: "lab, or a section with the key lab or proxmox",
     },
   )
-  .meta({ description: "Where the machines run: a lab on this machine, or a rack that runs Proxmox VE." });
+  .meta({ description: "Where the machines run: a lab on this machine, or Proxmox VE hosts." });

@@ -18,8 +18,8 @@ const providers = [
 
 const dnsSection = section({
   provider: z
-    .enum(providers, { error: `who serves the zone: ${providers.join(", ")}` })
-    .describe("Who serves the zone; rfc2136 is any name server that takes dynamic updates."),
+    .enum(providers, { error: `a DNS provider: ${providers.join(", ")}` })
+    .describe("The DNS provider; rfc2136 is any name server that accepts dynamic updates."),
   settings: z
     .record(z.string(), z.unknown(), { error: "a section with the provider's settings" })
     .describe(
@@ -30,7 +30,7 @@ const dnsSection = section({
     text(new RegExp(`^(?=.{1,253}$)${label}(?:\\.${label})*$`), "the name of a zone, such as example.org"),
     "a list of zones, such as [example.org]",
   )
-    .describe("The zones that it serves; other names are proved over HTTP. Default: all names.")
+    .describe("The zones that it serves; other names use HTTP challenges. Default: all names.")
     .optional(),
 });
 
@@ -42,17 +42,17 @@ const issuerKeys = {
     .describe(
       "The certificate authority, by name or as the URL of its ACME directory. Lab default: the lab's own ACME server, which also stands in for Let's Encrypt.",
     ),
-  email: text(/^[^\s@]+@[^\s@]+\.[^\s@]+$/, "an e-mail address such as me@example.org").describe(
+  email: text(/^[^\s@]+@[^\s@]+\.[^\s@]+$/, "an email address such as me@example.org").describe(
     "The contact address for a private authority. It is not sent to Let's Encrypt, which sends no mail. Default: none.",
   ),
   ca: rootCertificates.describe(
     "The root certificate of a private authority, such as step-ca, which signs the certificates of its ACME directory and of the sites. Default: public authorities.",
   ),
-  eab: text(/^\S+$/, "the key id that the authority gave out").describe(
-    "The key id of an external account binding, where the authority wants one. Its key is read once from CASTLE_EAB_KEY and kept in the secret store.",
+  eab: text(/^\S+$/, "the key ID issued by the certificate authority").describe(
+    "The key ID of an external account binding, if the authority requires one. Its key is read once from CASTLE_EAB_KEY and saved in the secret store.",
   ),
   dns: dnsSection.describe(
-    "Prove names by an entry in DNS: for wildcards, and for hosts that the authority cannot reach. The provider's password is read once from CASTLE_DNS_SECRET and kept in the secret store.",
+    "Use DNS challenges, which are required for wildcards and for hosts that the authority cannot reach. The provider's password is read once from CASTLE_DNS_SECRET and saved in the secret store.",
   ),
 };
 
@@ -108,20 +108,20 @@ export const ingressSection = section({
         error: "a mapping from an issuer's name to its settings",
       })
       .describe(
-        "Further ClusterIssuers for your own workloads, by name. Their secrets are read from CASTLE_EAB_KEY_NAME and CASTLE_DNS_SECRET_NAME.",
+        "Additional ClusterIssuers for your own workloads, by name. Their secrets are read from CASTLE_EAB_KEY_NAME and CASTLE_DNS_SECRET_NAME.",
       ),
     recursiveNameservers: z
       .array(nameServer, { error: nameServersExpected })
       .max(8, { error: nameServersExpected })
       .describe(
-        "The name servers at which cert-manager checks DNS challenges: ADDRESS, ADDRESS:PORT or a URL for DNS over HTTPS. An empty list selects the cluster's DNS. Default: https://1.1.1.1/dns-query on a rack whose DNS providers are all public, otherwise the cluster's DNS.",
+        "The name servers at which cert-manager checks DNS challenges: ADDRESS, ADDRESS:PORT or a URL for DNS over HTTPS. An empty list selects the cluster's DNS. Default: https://1.1.1.1/dns-query on Proxmox if all DNS providers are public, otherwise the cluster's DNS.",
       ),
     recursiveNameserversOnly: yesOrNo.describe(
       "Do not query the zone's authoritative servers on port 53. Default: true, except with the cluster's DNS.",
     ),
     certManager: z
       .literal("external", { error: "external" })
-      .describe("Use the cert-manager that you have installed yourself. Default: castle brings one."),
+      .describe("Use the cert-manager that you have installed yourself. Default: castle installs one."),
   })
     .partial()
     .describe("Certificates from an ACME authority, through cert-manager. Without it, sites use plain HTTP.")

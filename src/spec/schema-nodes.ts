@@ -34,21 +34,21 @@ function buildNodeKeys(role?: Role) {
   const formatDefault = (key: keyof NodeSize) =>
     role === undefined
       ? "Default: the pool's."
-      : `Default: ${DEFAULT_SIZE.lab[role][key]} in a lab, ${DEFAULT_SIZE.proxmox[role][key]} on a rack.`;
+      : `Default: ${DEFAULT_SIZE.lab[role][key]} in a lab, ${DEFAULT_SIZE.proxmox[role][key]} on Proxmox.`;
   return {
     cores: wholeNumber(1, 512, "the number of cores").describe(
       `The CPU cores of each node. ${formatDefault("cores")}`,
     ),
     memory: size.describe(`The memory of each node, in MiB, GiB or TiB. ${formatDefault("memory")}`),
     disk: size.describe(`The system disk of each node, in whole GiB. ${formatDefault("disk")}`),
-    host: hostLabel.describe("The Proxmox node to run on. Default: all of the hypervisor's, in turn."),
+    host: hostLabel.describe("The Proxmox node to run on. Default: round-robin across all hosts."),
     ...deviceKeys,
-    labels: labels.describe("Kubernetes labels, besides the topology labels."),
+    labels: labels.describe("Kubernetes labels, in addition to the topology labels."),
     taints: taints.describe('Kubernetes taints, such as ["pool=db:NoSchedule"].'),
     extensions: listUpTo(100, extensionName, "names of official system extensions").describe(
-      "System extensions besides `talos.extensions`.",
+      "System extensions in addition to `talos.extensions`.",
     ),
-    patches: patches.describe("Patches of the machine config, applied after `talos.patches`."),
+    patches: patches.describe("Machine config patches, applied after `talos.patches`."),
   };
 }
 
@@ -62,7 +62,7 @@ function buildPoolKeys(role: Role, lab: { readonly count: number; readonly from:
       `The number of nodes, with consecutive addresses. Default: the number of \`names\`, or ${lab.count} in a lab.`,
     ),
     from: address.describe(
-      `The first node's address; each further node takes the next one. Lab default: ${lab.from}.`,
+      `The first node's address; the other nodes get consecutive addresses. Lab default: ${lab.from}.`,
     ),
     addresses: list(address, "a list of IPv4 addresses")
       .max(MAX_WORKERS, { error: `at most ${MAX_WORKERS} addresses` })
@@ -70,8 +70,8 @@ function buildPoolKeys(role: Role, lab: { readonly count: number; readonly from:
     names: listUpTo(MAX_WORKERS, name, "node names").describe(
       "The nodes' names, in order; spare names are used when the pool grows. Default: CASTLE-cp-N, CASTLE-worker-N or CASTLE-POOL-N.",
     ),
-    hosts: list(hostLabel, "a list of the names of Proxmox nodes").describe(
-      "The Proxmox nodes that get the machines in turn, instead of `host`.",
+    hosts: list(hostLabel, "a list of Proxmox node names").describe(
+      "The Proxmox nodes to place the machines on, round-robin, instead of `host`.",
     ),
     ...buildNodeKeys(role),
   };
@@ -81,7 +81,7 @@ const pool = section({
   ...buildPoolKeys("worker", { count: 1, from: "derived from the pool's name" }),
   vmIds: section({
     from: wholeNumber(100, 999_998_000, "the first node's VM id").describe(
-      "The first node's VM id. Default: derived from the names of the castle and the pool.",
+      "The first node's VM id. Default: derived from the names of the cluster and the pool.",
     ),
   }).describe("The machines' ids in Proxmox."),
 }).partial();
@@ -99,23 +99,25 @@ export const nodesSection = section({
     ),
   })
     .partial()
-    .describe("They run etcd, so their number is odd: with three, the castle survives the loss of one."),
+    .describe(
+      "The control plane nodes. They run etcd, so their number must be odd; three tolerate the loss of one.",
+    ),
   workers: section(
     buildPoolKeys("worker", { count: LAB_COUNT.worker, from: ".214, or after the control planes" }),
   )
     .partial()
-    .describe("The nodes that run your pods. Default: two in a lab, none on a rack."),
+    .describe("The nodes that run your pods. Default: two in a lab, none on Proxmox."),
   pools: z
     .record(name, pool, { error: "a mapping from pool name to its settings" })
-    .describe("Further groups of workers, by name."),
+    .describe("Additional groups of workers, by name."),
   overrides: z
     .record(z.string(), override, { error: "a mapping from node name to its settings" })
     .describe(
-      "Settings of single nodes, by node name. Labels, extensions and patches are added to the pool's; other keys replace the pool's.",
+      "Settings for individual nodes, by node name. Labels, extensions and patches are added to the pool's; other keys replace the pool's.",
     ),
   patches: z
     .record(z.string(), patches, { error: "a mapping from node name to its list of patches" })
-    .describe("Patches for single nodes, by node name, for example fortress-worker-1."),
+    .describe("Patches for individual nodes, by node name, for example fortress-worker-1."),
 }).partial();
 
 export type PoolSpec = z.infer<typeof pool>;

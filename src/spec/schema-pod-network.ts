@@ -18,7 +18,7 @@ const chart = section({
     .describe("The chart's version. Required with `repository`.")
     .optional(),
   path: text(/\S/, "the folder or the .tgz file of a chart")
-    .describe("A chart's folder or .tgz file, relative to the spec, instead of `repository`.")
+    .describe("A chart's folder or .tgz file, relative to castle.yaml, instead of `repository`.")
     .optional(),
   release: name.describe("The release's name. Default: the chart's name.").optional(),
   namespace: name.describe("The release's namespace. Default: kube-system.").optional(),

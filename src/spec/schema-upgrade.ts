@@ -8,11 +8,11 @@ const check = z.union(
   [
     section({
       url: text(/^https?:\/\/[^\s/@]+(?:\/\S*)?$/, urlExpected).describe(
-        "An address that has to answer with a page. Set either `url` or `command`.",
+        "A URL that must return a page. Set either `url` or `command`.",
       ),
     }),
     section({
-      command: text(/\S/, "a command for sh").describe("A command for sh that has to exit with 0."),
+      command: text(/\S/, "a shell command").describe("A shell command that must exit with code 0."),
     }),
   ],
   { error: checkExpected },
@@ -22,6 +22,6 @@ export const upgradeSection = section({
   checks: z
     .array(check, { error: "a list of checks" })
     .describe(
-      "What castle upgrade also asks between two nodes: addresses that have to answer with a page, and commands that have to end with exit code 0.",
+      "Additional checks that castle upgrade runs between nodes: URLs that must return a page, and commands that must exit with code 0.",
     ),
 }).partial();

@@ -67,12 +67,12 @@ const networkSection = section({
     new RegExp(`^off$|${addressPattern.source}`),
     "an IPv4 address such as 192.168.1.210, or off",
   ).describe(
-    "The address of the Kubernetes API, held by one control plane at a time, or off: the API is at the only control plane's address. Rack default with one control plane: off. Lab default: .210.",
+    "The address of the Kubernetes API, held by one control plane at a time, or off to use the address of the only control plane. Proxmox default with one control plane: off. Lab default: .210.",
   ),
   vipWarden: z
     .union([z.literal("off"), text(taggedImagePattern, wardenExpected)], { error: wardenExpected })
     .describe(
-      "The image of castle's vip-warden, which lets the VIP leave a dead control plane within seconds, or off. Default: the lab's own, or the one that castle pushes to `registry`; off on a rack without a registry.",
+      "The image of castle's vip-warden, which moves the VIP away from a failed control plane within seconds, or off. Default: the lab's own, or the one that castle pushes to `registry`; off on Proxmox without a registry.",
     ),
   dns: list(address, "a list of the name servers' IPv4 addresses").describe(
     "The nodes' name servers. Default: the gateway.",
@@ -80,7 +80,7 @@ const networkSection = section({
   ntp: list(
     text(hostNamePattern, "the name or the IPv4 address of a time server"),
     "a list of time servers",
-  ).describe("The nodes' time servers. Default: Talos' own time server."),
+  ).describe("The nodes' time servers. Default: the server that Talos uses."),
   dhcp: text(rangePattern, "FIRST-LAST, such as 192.168.1.100-192.168.1.199").describe(
     "The router's DHCP range, as FIRST-LAST; castle uses no address in it.",
   ),
@@ -95,11 +95,11 @@ const discoveryExpected = "off or the address of a discovery service, such as ht
 
 const talosSection = section({
   version: version(DEFAULT_TALOS).describe(
-    `The Talos release. Default: ${DEFAULT_TALOS}; a new lab takes the newest that the host's kernel can boot.`,
+    `The Talos release. Default: ${DEFAULT_TALOS}; a new lab uses the newest that the host's kernel can boot.`,
   ),
   discovery: z
     .union([z.literal("off"), webAddress(discoveryExpected)], { error: discoveryExpected })
-    .describe("A discovery service, or off. Default: the lab's own, or Talos' public one on a rack."),
+    .describe("A discovery service, or off. Default: the lab's own, or the public Talos service on Proxmox."),
   extensions: list(extensionName, "a list of the names of official system extensions").describe(
     "Official system extensions, such as siderolabs/qemu-guest-agent; a lab simulates only that one, and only if it is listed alone. Default: none.",
   ),
@@ -107,9 +107,9 @@ const talosSection = section({
     64,
     text(/^[!-~]{1,1024}$/, "one kernel argument without spaces, such as net.ifnames=0"),
     "kernel arguments",
-  ).describe("Kernel arguments that are built into the Talos image, on a rack. Default: none."),
+  ).describe("Kernel arguments that are built into the Talos image, on Proxmox. Default: none."),
   patches: patches.describe(
-    'Patches of every node\'s machine config: mappings, JSON patches, or files as "@path".',
+    'Machine config patches for all nodes: mappings, JSON patches, or files as "@path".',
   ),
 }).partial();
 
@@ -127,7 +127,7 @@ const secretsSection = z.union(
         url: webAddress("an address such as https://infisical.lan")
           .describe("The Infisical server. Default: Infisical's cloud.")
           .optional(),
-      }).describe("Keeps the secrets in Infisical."),
+      }).describe("Stores the secrets in Infisical."),
     }),
   ],
   { error: "file, or a section with the key infisical" },
@@ -142,7 +142,7 @@ const monitoringSection = section({
   webhook: z
     .union([z.literal("secret"), webAddress(webhookExpected)], { error: webhookExpected })
     .describe(
-      "The webhook that receives alerts, or secret: then castle reads it once from CASTLE_MONITORING_WEBHOOK and keeps it in the secret store. In both cases it is never written to Git.",
+      "The webhook that receives alerts, or secret to read it once from CASTLE_MONITORING_WEBHOOK and save it in the secret store. It is never written to Git.",
     ),
 }).partial();
 
@@ -164,7 +164,7 @@ const disksSection = section({
         { error: "static, nodeID, tpm, or a section with the key kms" },
       )
       .describe(
-        "The key of the disks. static: a key that castle creates once and keeps in the secret store; nodeID: derived from the machine's UUID; kms: sealed by a server; tpm: not yet available on a rack, because it needs secure boot.",
+        "The encryption key. static: a key that castle creates once and saves in the secret store; nodeID: derived from the machine's UUID; kms: sealed by a server; tpm: not yet available on Proxmox, because it needs secure boot.",
       ),
     state: yesOrNo
       .describe(
@@ -184,7 +184,7 @@ export const siteSection = section({
     "The host name at which the site is served.",
   ),
   source: text(/\S/, "the folder of the site's source, such as ../blog-src")
-    .describe("The site's Git working tree, relative to the spec. Lab default: the site's name.")
+    .describe("The site's Git working tree, relative to castle.yaml. Lab default: the site's name.")
     .optional(),
   image: text(imagePattern, (input) =>
     typeof input === "string" && /[:@][^/]*$/.test(input)
@@ -204,14 +204,14 @@ export const siteSection = section({
 });
 
 export const specSchema = section({
-  castle: castleName.describe("The castle's name: nodes, machines and state are named after it."),
+  castle: castleName.describe("The cluster's name. Nodes, machines and state are named after it."),
   network: networkSection
     .describe(
-      "The nodes' IPv4 network. A rack requires `cidr` and `gateway`, and `vip` for several control planes.",
+      "The nodes' IPv4 network. On Proxmox, you must set `cidr` and `gateway`, and `vip` for several control planes.",
     )
     .optional(),
   nodes: nodesSection
-    .describe("The machines of the cluster. On a rack their addresses have no default.")
+    .describe("The machines of the cluster. On Proxmox, their addresses have no default.")
     .optional(),
   hypervisor: hypervisorSection,
   talos: talosSection.describe("The nodes' operating system.").optional(),
@@ -219,14 +219,14 @@ export const specSchema = section({
     version: version(DEFAULT_KUBERNETES).describe("The Kubernetes release, with the leading v."),
   })
     .describe(
-      `Pins Kubernetes. Default: the release that goes with the Talos version, ${DEFAULT_KUBERNETES} for ${DEFAULT_TALOS}.`,
+      `Pins Kubernetes. Default: the release that matches the Talos version, ${DEFAULT_KUBERNETES} for ${DEFAULT_TALOS}.`,
     )
     .optional(),
   loadBalancer: section({
     provider: z
       .enum(["metallb", "cilium", "external"], { error: "metallb, cilium or external" })
       .describe(
-        "What assigns and announces the addresses. cilium needs `network.cni: cilium`; external is a load balancer that you install yourself, and needs no `pool`. Default: metallb.",
+        "The component that assigns and announces the addresses. cilium needs `network.cni: cilium`; external is a load balancer that you install yourself, and needs no `pool`. Default: metallb.",
       )
       .optional(),
     pool: text(rangePattern, "FIRST-LAST, such as 192.168.1.230-192.168.1.239")
@@ -249,22 +249,22 @@ export const specSchema = section({
     .optional(),
   registry: text(imagePattern, "a registry and a folder in it, without a tag, such as registry.lan/tazlab")
     .describe(
-      "The registry folder for castle's own images (exporter, placeholder, vip-warden), from which the nodes pull them. Lab default: the lab's own registry. Required on a rack with sites or monitoring.",
+      "The registry folder for castle's own images (exporter, placeholder, vip-warden), from which the nodes pull them. Lab default: the lab's own registry. Required on Proxmox with sites or monitoring.",
     )
     .optional(),
   secrets: secretsSection
-    .describe("The secret store. Default: file, an encrypted file beside the spec.")
+    .describe("The secret store. Default: file, an encrypted file next to castle.yaml.")
     .optional(),
   storage: dataDisk
     .describe(
       "A data disk for each node that runs workloads, and a default storage class on them. The disks outlive their machines. Default: none.",
     )
     .optional(),
-  disks: disksSection.describe("Disk encryption by Talos, on a rack.").optional(),
+  disks: disksSection.describe("Disk encryption by Talos, on Proxmox.").optional(),
   backup: backupSection
-    .describe("Where backups are kept and for how long; castle health then checks their age.")
+    .describe("Where backups are stored and for how long; castle health then checks their age.")
     .optional(),
-  upgrade: upgradeSection.describe("Your own conditions for castle upgrade.").optional(),
+  upgrade: upgradeSection.describe("Your own checks for castle upgrade.").optional(),
   monitoring: monitoringSection.describe("Metrics and alerts; needs `gitops`. Default: none.").optional(),
   sites: z
     .array(siteSection, { error: "a list of sites" })

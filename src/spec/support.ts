@@ -60,7 +60,7 @@ export function findEndedSupport(
 /** As a warning: what has ended, and the command that leads out of it. */
 export function describeEndedSupport({ product, version, ended }: EndedSupport) {
   return {
-    message: `${product} ${version} gets no more fixes: upstream's support of it ended on ${ended}`,
-    hint: "castle upgrade --dry-run shows the way to a supported version",
+    message: `${product} ${version} no longer receives fixes: upstream support ended on ${ended}`,
+    hint: "castle upgrade --dry-run shows the upgrade path to a supported version",
   };
 }

@@ -22,7 +22,7 @@ export interface RackSections extends Pick<Spec, "hypervisor" | "network" | "nod
 
 /** The castle.yaml for a rack that castle has read. */
 export function renderRackSpec(name: string, { hypervisor, network, nodes, pool }: RackSections): string {
-  return `# A castle on Proxmox VE. The API token comes from PROXMOX_VE_API_TOKEN.
+  return `# A cluster on Proxmox VE. The API token comes from PROXMOX_VE_API_TOKEN.
 castle: ${name}
 
 # Control planes are placed on the hosts from first to last, workers from last to first.
@@ -34,19 +34,19 @@ ${stringify({ nodes })}${sharedSections(name, "proxmox", pool ?? "FIRST-LAST")}`
 }
 
 function labTemplate(name: string): string {
-  return `# A castle in the lab: real Talos nodes on this machine. The name and the hypervisor are enough;
-# every value below except metricsServer is the default, or an example behind a #.
+  return `# A lab cluster: real Talos nodes on this machine. Only the name and the hypervisor are required.
+# Every value below except metricsServer is the default; commented lines are examples.
 castle: ${name}
 hypervisor: lab
 
 network:
   cidr: 192.168.1.0/24
   gateway: 192.168.1.1
-  # The address of the Kubernetes API: one control plane at a time holds it.
+  # The address of the Kubernetes API, held by one control plane at a time.
   vip: 192.168.1.210
 
 nodes:
-  # An odd number: three survive the loss of one.
+  # Use an odd number. Three control planes tolerate the loss of one.
   controlPlanes:
     count: 3
     from: 192.168.1.211 # .211, .212, .213
@@ -63,32 +63,32 @@ nodes:
 }
 
 function rackTemplate(name: string): string {
-  return `# A castle on a rack that runs Proxmox VE. Addresses, endpoint and node have no default: check each of them.
+  return `# A cluster on Proxmox VE. Check the addresses, endpoint and node: they have no defaults.
 castle: ${name}
 
 hypervisor:
   proxmox:
     # The API token comes from the environment.
     endpoint: https://pve.lan:8006
-    # Several hosts carry more than one: control planes and workers are spread over them.
+    # With several hosts, use nodes instead. Control planes and workers are spread across them.
     node: pve
     # nodes: [pve1, pve2, pve3]
     datastore: local-lvm
-    # Where the Talos image is downloaded to; its content types must hold import.
+    # Where the Talos image is downloaded to; its content types must include import.
     imageDatastore: local
     bridge: vmbr0
-    # The authority of the endpoint's certificate goes under ca: the content of /etc/pve/pve-root-ca.pem on a Proxmox host.
+    # To trust the endpoint's certificate, set ca to the contents of /etc/pve/pve-root-ca.pem on a Proxmox host.
     # insecure: true # accept a certificate that cannot be verified instead
     # vmIds: { from: 5000 } # control planes from 5000, workers from 5100; derived from the name by default
 
 network:
   cidr: 192.168.1.0/24
   gateway: 192.168.1.1
-  # A free address for the Kubernetes API: one control plane at a time holds it.
+  # A free address for the Kubernetes API, held by one control plane at a time.
   vip: 192.168.1.210
 
 nodes:
-  # An odd number: three survive the loss of one.
+  # Use an odd number. Three control planes tolerate the loss of one.
   controlPlanes:
     count: 3
     from: 192.168.1.211 # .211, .212, .213; or a list: addresses: [192.168.1.211, …]
@@ -107,7 +107,7 @@ nodes:
 function sharedSections(name: string, kind: HypervisorKind, pool: string): string {
   // A lab pins no version, because the host's kernel decides which Talos can boot.
   const prefix = kind === "lab" ? "# " : "";
-  return `  # Strategic merge patches of one node's Talos machine config.
+  return `  # Strategic merge patches for one node's Talos machine config.
   # patches:
   #   ${name}-worker-1:
   #     - machine: { nodeLabels: { disk: fast } }
@@ -116,21 +116,21 @@ ${prefix}talos:
   ${prefix}version: ${DEFAULT_TALOS}
   # discovery: off # or the address of a discovery service
   # extensions: [siderolabs/qemu-guest-agent]
-  # Strategic merge patches of every node's machine config.
+  # Strategic merge patches for every node's machine config.
   # patches:
   #   - machine: { sysctls: { vm.max_map_count: "262144" } }
 
 ${prefix}kubernetes:
   ${prefix}version: ${DEFAULT_KUBERNETES}
 
-# More of network: dns: [192.168.1.1], ntp: [time.cloudflare.com], vlan: 20.
+# Other network keys: dns: [192.168.1.1], ntp: [time.cloudflare.com], vlan: 20.
 
-# What follows is installed once the nodes are Ready. A section that is absent is not installed; a lab with
-# nothing but "gitops: {}" gets a pool, an ingress with certificates and a site along.
+# The sections below are optional and are installed once the nodes are Ready. In a lab, "gitops: {}" alone
+# also adds an address pool, an ingress with certificates and a site.
 # loadBalancer: { pool: ${pool} }
 # ingress: { tls: { acme: letsencrypt } }
 # gitops: { repository: https://git.lan/tazlab-k8s.git, branch: main, path: clusters/${name} }
-# registry: registry.lan/tazlab # where castle puts images of its own for a rack's nodes; a lab serves them itself
+# registry: registry.lan/tazlab # where castle pushes its own images; not needed in a lab
 # secrets: file # or: { infisical: { project: ID, environment: prod } }
 # storage: { size: 100GiB } # a default storage class, on data disks that outlive their machines
 # disks: { encryption: { key: nodeID, state: true } } # or: static, { kms: https://kms.lan:4443 }

@@ -115,7 +115,7 @@ describe("facts from patches", () => {
   test("must fit network.cni", () => {
     expect(parse(NO_CNI, `${SPEC}network: { cni: cilium }`).network.cni).toBe("cilium");
     expect(() => parse(NO_CNI, `${SPEC}network: { cni: flannel }`)).toThrow(
-      /network.cni is flannel.*1 fault/s,
+      /network.cni is flannel.*1 error/s,
     );
   });
 

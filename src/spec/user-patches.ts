@@ -6,7 +6,7 @@ import { formatPath, type Path } from "./fault.ts";
 import { readReference, readReferencedDocuments } from "./references.ts";
 import { readYamlDocuments } from "./yaml-documents.ts";
 
-const EXPECTED = "a mapping in the shape of Talos' machine config, or a list of JSON patch operations";
+const EXPECTED = "a mapping in the shape of a Talos machine config, or a list of JSON patch operations";
 
 export const patches = z.array(
   z.union([z.record(z.string(), z.unknown()), z.array(z.unknown()), z.string()], {
@@ -100,7 +100,7 @@ function toPatch(draft: Draft, patch: Unchecked): UserPatch | undefined {
   if (parsed.success) return parsed.data.length === 0 ? undefined : { ...patch, content: parsed.data };
   const [index, key = "op"] = parsed.error.issues[0]?.path ?? [];
   reportPatch(draft, origin, {
-    message: `${name} is a JSON patch, and its operation ${Number(index) + 1} has no valid ${String(key)}`,
+    message: `${name} is a JSON patch, but its operation ${Number(index) + 1} has no valid ${String(key)}`,
     hint: "an operation looks like { op: add, path: /machine/nodeLabels/site, value: attic }; separate other patches with ---",
   });
   return undefined;

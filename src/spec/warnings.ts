@@ -76,8 +76,8 @@ function noRedundancy(castle: Castle): SpecWarning | undefined {
   if (controlPlanes(castle).length !== 1) return undefined;
   return {
     id: "single-control-plane",
-    message: "one control plane: the castle falls with it",
-    hint: "three survive the loss of one",
+    message: "one control plane: the cluster goes down if it fails",
+    hint: "use three to tolerate the loss of one",
   };
 }
 
@@ -97,8 +97,8 @@ function noDiscovery({ network, nodes, talos }: Castle): SpecWarning | undefined
   return {
     id: "discovery-off",
     message:
-      "talos.discovery is off: workers know the control planes by the VIP alone, so that each time its holder dies they are without the Kubernetes API until it has moved",
-    hint: "leave talos.discovery out, or name a discovery service of your own",
+      "talos.discovery is off: workers reach the control planes only through the VIP, so they lose the Kubernetes API during every VIP failover",
+    hint: "remove talos.discovery, or set it to your own discovery service",
   };
 }
 
@@ -113,7 +113,7 @@ function nothingInstalls({ gitops, ingress, monitoring, sites }: Castle): SpecWa
   if (sections.length === 0) return undefined;
   return {
     id: "no-gitops",
-    message: `${sections.join(", ")}: installed by Flux, and without gitops there is no Flux`,
+    message: `${sections.join(", ")}: installed by Flux, which requires gitops`,
     hint: "add gitops with a repository",
   };
 }
@@ -141,7 +141,7 @@ function monitoringAlone({ monitoring }: Castle): SpecWarning | undefined {
   if (idle.length === 0) return undefined;
   return {
     id: "monitoring-without-prometheus",
-    message: `monitoring.${idle.join(" and monitoring.")}: nothing to show or to send without Prometheus`,
+    message: `monitoring.${idle.join(" and monitoring.")}: no effect without Prometheus`,
     hint: "set monitoring.prometheus: true",
   };
 }
@@ -151,7 +151,7 @@ function grafanaInLab({ hypervisor, monitoring }: Castle): SpecWarning | undefin
     return undefined;
   return {
     id: "grafana-in-lab",
-    message: "Grafana is left out: hypervisor.lab.internet is false, so its image cannot be pulled",
+    message: "Grafana is not installed: hypervisor.lab.internet is false, so its image cannot be pulled",
   };
 }
 
@@ -160,8 +160,8 @@ function encryptionInLab({ hypervisor, disks }: Castle): SpecWarning | undefined
   return {
     id: "encryption-in-lab",
     message:
-      "disks.encryption is left out: the lab's disks are folders, which Talos cannot encrypt; they are written in clear",
-    hint: "try it on a rack",
+      "disks.encryption is ignored: the lab's disks are folders, which Talos cannot encrypt, so data is stored unencrypted",
+    hint: "try it on Proxmox",
   };
 }
 
@@ -173,7 +173,7 @@ function findPrivateNames(castle: Castle): SpecWarning | undefined {
   if (hosts.length === 0 || !hasPublicAuthority(castle)) return undefined;
   return {
     id: "name-not-public",
-    message: `no public certificate authority can certify ${hosts.join(", ")}: the domain is private or reserved`,
+    message: `no public certificate authority issues certificates for ${hosts.join(", ")}: the domain is private or reserved`,
     hint: "use a domain that you own, or set ingress.tls.acme and ingress.tls.ca to a private authority",
   };
 }

@@ -36,7 +36,7 @@ export function readYamlDocuments(
     } catch {
       return {
         ...place([]),
-        message: "the document has too many aliases, or merges (<<) what is no mapping",
+        message: "the document has too many aliases, or merges (<<) a value that is not a mapping",
       };
     }
   }

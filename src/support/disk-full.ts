@@ -4,7 +4,7 @@ import { CastleError } from "../errors/castle-error.ts";
 import { exists } from "./exists.ts";
 
 /** What to do where a disk is full. */
-export const FREE_DISK = "free some disk, then run the same command again";
+export const FREE_DISK = "free up disk space, then run the same command again";
 
 /** Whether an error, or what caused it, is that a disk or a user's share of it had no room left. */
 export function isDiskFull(error: unknown): boolean {

@@ -129,7 +129,7 @@ describe("proxies", () => {
       socket.end();
     });
     const download = downloadText("https://files.invalid/a", { env: { HTTPS_PROXY: url } });
-    await expect(download).rejects.toThrow("the proxy opens no tunnel");
+    await expect(download).rejects.toThrow("the proxy did not open a tunnel");
     expect(tunnels).toEqual(["files.invalid:443"]);
   });
 

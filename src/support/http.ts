@@ -85,7 +85,7 @@ function failClosedTunnels(proxy: Dispatcher): Dispatcher {
   return Object.assign(proxy, {
     connect: (options: Dispatcher.ConnectOptions) =>
       connect(options).catch((error: unknown) => {
-        throw new Error(`the proxy opens no tunnel (${describeNetworkError(error)})`);
+        throw new Error(`the proxy did not open a tunnel (${describeNetworkError(error)})`);
       }),
   });
 }

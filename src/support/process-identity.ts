@@ -70,7 +70,7 @@ export async function sendSignal(
 export async function endProcess(identity: ProcessIdentity, grace = 2_000): Promise<void> {
   class StillRunning extends Error {}
   const gone = async () => ((await isAlive(identity)) ? undefined : true);
-  const onTimeout = () => new StillRunning(`process ${identity.pid} does not end`);
+  const onTimeout = () => new StillRunning(`process ${identity.pid} did not exit`);
   await sendSignal(identity, "SIGTERM");
   try {
     await poll(gone, { interval: 10, timeout: grace, onTimeout });

@@ -36,7 +36,7 @@ export interface ProcessLock {
  */
 export async function withProcessLock<T>(lock: ProcessLock, action: () => Promise<T>): Promise<T> {
   const process = await identify(pid);
-  if (process === undefined) throw new Error("a process that runs can be identified");
+  if (process === undefined) throw new Error("cannot identify the current process");
   const since = new Date().toISOString();
   const holder: LockHolder = {
     process,

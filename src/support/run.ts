@@ -97,10 +97,10 @@ function commandError(
     return new CastleError("command/timed-out", { message, details });
   }
   if (diskFull) {
-    const message = `${command} found no room on the disk: ${output}`;
+    const message = `${command} ran out of disk space: ${output}`;
     return new CastleError("command/disk-full", { message, hint: FREE_DISK, details });
   }
-  const how = exitCode === undefined ? `was ended by ${endedBy}` : `ended with exit code ${exitCode}`;
+  const how = exitCode === undefined ? `was killed by ${endedBy}` : `failed with exit code ${exitCode}`;
   return new CastleError("command/failed", { message: `${command} ${how}: ${output}`, details });
 }
 

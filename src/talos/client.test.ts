@@ -82,7 +82,7 @@ describe("calls", () => {
     });
     await expect(getVersion(client(port, OURS))).rejects.toMatchObject({
       code: "talos/call-failed",
-      message: "fortress-w-1 answered Version with: connection refused",
+      message: "fortress-w-1 responded to Version with: connection refused",
     });
   });
 
@@ -93,7 +93,7 @@ describe("calls", () => {
     const calling = client(port, OURS);
     await expect(getVersion(calling)).rejects.toMatchObject({
       code: "talos/unreachable",
-      message: `fortress-cp-1 does not answer Version: connect ECONNREFUSED 127.0.0.1:${port}`,
+      message: `fortress-cp-1 does not respond to Version: connect ECONNREFUSED 127.0.0.1:${port}`,
     });
     await node({ machine: { Version } }, { port });
     await expect
@@ -106,7 +106,7 @@ describe("calls", () => {
     const calling = client(port, OURS);
     await expect(getVersion(calling, { deadline: 500 })).rejects.toMatchObject({
       code: "talos/unreachable",
-      message: "fortress-cp-1 did not answer Version within 500 ms",
+      message: "fortress-cp-1 did not respond to Version within 500 ms",
     });
     await expect(getVersion(calling, { deadline: 500 })).rejects.toMatchObject({ code: "talos/unreachable" });
     await expect.poll(() => connections.length).toBe(2);

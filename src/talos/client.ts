@@ -200,7 +200,7 @@ export class TalosClient {
   }
 
   #attempt(method: { path: string }, settings: CallSettings): CallAttempt {
-    const via = settings.node === undefined ? this.name : `${settings.node} (asked through ${this.name})`;
+    const via = settings.node === undefined ? this.name : `${settings.node} (via ${this.name})`;
     const call = method.path.slice(method.path.lastIndexOf("/") + 1);
     return {
       node: via,
@@ -242,7 +242,7 @@ function nodeMetadata(node: string | undefined): Metadata {
 }
 
 function emptyResponseError({ node, call }: CallAttempt): CastleError {
-  return new CastleError("talos/malformed", { message: `${node} answered ${call} with nothing` });
+  return new CastleError("talos/malformed", { message: `${node} returned an empty response to ${call}` });
 }
 
 function isServiceError(error: unknown): error is ServiceError {

@@ -26,7 +26,7 @@ export function clusterIdentity(bundle: Secret): ClusterIdentity {
   } catch {
     // Without the cause: what a parser says may quote a secret.
     throw new CastleError("talos/malformed", {
-      message: "The castle's Talos secrets are no bundle that talosctl wrote",
+      message: "The cluster's Talos secrets are not a valid talosctl secrets bundle",
     });
   }
 }

@@ -41,7 +41,7 @@ interface Conflict {
 const CONFLICTS: readonly Conflict[] = [
   {
     reason: "the host name must be the node's name",
-    hint: "name nodes with the key names of their pool, for example nodes.workers.names",
+    hint: "set node names in their pool, for example in nodes.workers.names",
     isFound: ({ node, get, findDocuments }) => {
       const name = get("machine.network.hostname");
       if (findDocuments("HostnameConfig").length > 0) return true;
@@ -71,7 +71,7 @@ const CONFLICTS: readonly Conflict[] = [
   },
   {
     reason: "it sets the kubelet's taints, and so does castle.yaml",
-    hint: "list all taints in the key taints of the node's pool",
+    hint: "list all taints under taints of the node's pool",
     isFound: ({ node: { taints }, get }) =>
       taints.length > 0 &&
       (get("machine.kubelet.extraArgs.register-with-taints") !== undefined ||
@@ -87,7 +87,7 @@ const CONFLICTS: readonly Conflict[] = [
   },
   {
     reason:
-      "it gives the node's address to a bond, bridge or VLAN, and the first network card has it already",
+      "it gives the node's address to a bond, bridge or VLAN, but the first network card already has it",
     hint: "remove that link: network.vlan, network.mtu and network.vip configure the first card, and nics adds others",
     isFound: ({ node, cards, findDocuments }) =>
       [
@@ -105,7 +105,7 @@ const CONFLICTS: readonly Conflict[] = [
       nics.some(({ address = "" }) => isInSubnets(address, [get("cluster.etcd.advertisedSubnets")].flat())),
   },
   {
-    reason: "it turns flannel on beside another pod network",
+    reason: "it enables flannel alongside another pod network",
     hint: "remove it, or set network.cni: flannel",
     isFound: ({ castle, findDocuments }) =>
       castle.network.cni !== "flannel" && findDocuments("KubeFlannelCNIConfig").length > 0,

@@ -24,12 +24,12 @@ export interface DiscoveryTarget {
  * @throws CastleError talos/unreachable
  */
 export function forgetAffiliate(target: DiscoveryTarget, affiliate: string): Promise<void> {
-  return withDiscoveryService(target, `forget ${affiliate}`, (call) => forget(call, target, affiliate));
+  return withDiscoveryService(target, `remove ${affiliate}`, (call) => forget(call, target, affiliate));
 }
 
 /** The ids of the castle's nodes that the discovery service knows. @throws CastleError talos/unreachable */
 export function knownAffiliates(target: DiscoveryTarget): Promise<readonly string[]> {
-  return withDiscoveryService(target, "list the castle's nodes", (call) => list(call, target));
+  return withDiscoveryService(target, "list the cluster's nodes", (call) => list(call, target));
 }
 
 /**
@@ -38,7 +38,7 @@ export function knownAffiliates(target: DiscoveryTarget): Promise<readonly strin
  * @throws CastleError talos/unreachable
  */
 export function forgetAll(target: DiscoveryTarget): Promise<number> {
-  return withDiscoveryService(target, "forget the castle's nodes", async (call) => {
+  return withDiscoveryService(target, "remove the cluster's nodes", async (call) => {
     const known = await list(call, target);
     await Promise.all(known.map((id) => forget(call, target, id)));
     return known.length;
@@ -82,7 +82,7 @@ async function withDiscoveryService<T>(
         settings,
         (error, answer) => {
           if (error !== null) reject(error);
-          else if (answer === undefined) reject(new Error("it answered nothing"));
+          else if (answer === undefined) reject(new Error("empty response"));
           else resolve(answer);
         },
       );
@@ -91,8 +91,8 @@ async function withDiscoveryService<T>(
     return await work(call);
   } catch (cause) {
     throw new CastleError("talos/unreachable", {
-      message: `The discovery service at ${serverName ?? address} did not ${what}: ${cause instanceof Error ? cause.message : String(cause)}`,
-      hint: "it forgets by itself 30 minutes after a node's last word",
+      message: `The discovery service at ${serverName ?? address} failed to ${what}: ${cause instanceof Error ? cause.message : String(cause)}`,
+      hint: "entries expire 30 minutes after a node's last update",
       cause,
     });
   } finally {

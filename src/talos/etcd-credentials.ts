@@ -78,7 +78,7 @@ function readAuthority(
   } catch {
     // The parsers' own messages would quote the secrets.
     throw new CastleError("talos/malformed", {
-      message: `The castle's secrets hold no certificate authority of ${issuer === "os" ? "Talos" : "etcd"}`,
+      message: `The cluster's secrets contain no certificate authority for ${issuer === "os" ? "Talos" : "etcd"}`,
       hint: "castle secrets shows what the secret store holds",
     });
   }

@@ -48,7 +48,7 @@ it.each([
 it("quotes the cause alone", () => {
   const failure = translateGrpcError(unavailable("connect EHOSTUNREACH 192.168.1.211:50000"), TRUSTED);
   expect(failure.message).toBe(
-    "fortress-cp-1 does not answer Version: connect EHOSTUNREACH 192.168.1.211:50000",
+    "fortress-cp-1 does not respond to Version: connect EHOSTUNREACH 192.168.1.211:50000",
   );
 });
 

@@ -34,39 +34,39 @@ export function translateGrpcError(error: ServiceError, attempt: CallAttempt): C
       if (isExpired(reason)) return expiredError(node, call, error);
       if (isDistrust(reason)) return distrustError(node, call, error);
       if (reason.startsWith("etcdserver:"))
-        return fail("talos/not-ready", `etcd of ${node} is not ready for ${call}: ${reason}`);
-      return fail("talos/unreachable", `${node} does not answer ${call}: ${reason}`, "castle status");
+        return fail("talos/not-ready", `etcd on ${node} is not ready for ${call}: ${reason}`);
+      return fail("talos/unreachable", `${node} does not respond to ${call}: ${reason}`, "castle status");
     },
     [status.DEADLINE_EXCEEDED]: () =>
-      fail("talos/unreachable", `${node} did not answer ${call} within ${deadline} ms`, "castle status"),
+      fail("talos/unreachable", `${node} did not respond to ${call} within ${deadline} ms`, "castle status"),
     // A node that goes down cancels what it was doing for us; that is no wish of ours.
     [status.CANCELLED]: () =>
       signal?.aborted === true
         ? fail("command/interrupted", `${call} to ${node} was interrupted`)
-        : fail("talos/unreachable", `${node} broke off ${call}: ${reason}`, "castle status"),
+        : fail("talos/unreachable", `${node} aborted ${call}: ${reason}`, "castle status"),
     [status.UNAUTHENTICATED]: () => distrustError(node, call, error),
     [status.PERMISSION_DENIED]: () => distrustError(node, call, error),
     [status.FAILED_PRECONDITION]: () =>
       reason.includes("is not supported in")
-        ? fail("talos/unsupported", `${node} does not offer ${call}: ${reason}`)
+        ? fail("talos/unsupported", `${node} does not support ${call}: ${reason}`)
         : fail("talos/not-ready", `${node} is not ready for ${call}: ${reason}`),
-    [status.UNIMPLEMENTED]: () => fail("talos/unsupported", `${node} does not offer ${call}: ${reason}`),
-    [status.NOT_FOUND]: () => fail("talos/not-found", `${node} has no answer to ${call}: ${reason}`),
+    [status.UNIMPLEMENTED]: () => fail("talos/unsupported", `${node} does not support ${call}: ${reason}`),
+    [status.NOT_FOUND]: () => fail("talos/not-found", `${node} found nothing for ${call}: ${reason}`),
   };
   const refusal = refusals[error.code];
   if (refusal !== undefined) return refusal();
   // In maintenance mode a configuration that cannot be parsed is answered with UNKNOWN.
   if (call === "ApplyConfiguration") {
     const hint = "check talos.patches and the node's patches in castle.yaml";
-    return fail("talos/config-rejected", `${node} refused its machine configuration: ${reason}`, hint);
+    return fail("talos/config-rejected", `${node} rejected its machine configuration: ${reason}`, hint);
   }
-  return fail("talos/call-failed", `${node} answered ${call} with ${status[error.code]}: ${reason}`);
+  return fail("talos/call-failed", `${node} responded to ${call} with ${status[error.code]}: ${reason}`);
 }
 
 function distrustError(node: string, call: string, cause: ServiceError): CastleError {
   return new CastleError("talos/refused", {
-    message: `${node} and this castle do not trust each other: it was set up with other secrets, or waits in maintenance mode`,
-    hint: "castle status shows which; a node of another castle has to be wiped before this castle can use it",
+    message: `${node} and castle do not trust each other: the node was set up with different secrets, or is in maintenance mode`,
+    hint: "castle status shows which; a node from another cluster must be wiped before this cluster can use it",
     cause,
     details: { node, call },
   });
@@ -78,8 +78,8 @@ function distrustError(node: string, call: string, cause: ServiceError): CastleE
  */
 function expiredError(node: string, call: string, cause: ServiceError): CastleError {
   return new CastleError("talos/refused", {
-    message: `${node} and this machine disagree on whether a certificate between them is in its time: it has expired, or a clock is wrong`,
-    hint: "compare date here with castle talosctl -- time; castle up writes a fresh talosconfig",
+    message: `A certificate between ${node} and this machine is outside its validity period: it has expired, or a clock is wrong`,
+    hint: "compare this machine's clock with castle talosctl -- time; castle up writes a fresh talosconfig",
     cause,
     details: { node, call, isExpired: true },
   });
@@ -87,7 +87,7 @@ function expiredError(node: string, call: string, cause: ServiceError): CastleEr
 
 function notInMaintenanceError(node: string, call: string, cause: ServiceError): CastleError {
   return new CastleError("talos/not-in-maintenance", {
-    message: `${node} asks for a client certificate: it has a configuration already`,
+    message: `${node} requires a client certificate: it is already configured`,
     hint: "castle status",
     cause,
     details: { node, call },

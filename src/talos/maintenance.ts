@@ -18,7 +18,7 @@ export async function waitForMaintenance(
   client: TalosClient,
   { timeout, signal }: WaitSettings,
 ): Promise<void> {
-  let last = "it never answered";
+  let last = "it never responded";
   await poll(
     async () => {
       try {
@@ -41,7 +41,7 @@ export async function waitForMaintenance(
       onTimeout: () =>
         new CastleError("talos/unreachable", {
           message: `${client.name} did not reach maintenance mode within ${timeout} ms: ${last}`,
-          hint: "look at the machine's console",
+          hint: "check the machine's console",
         }),
     },
   );

@@ -7,7 +7,7 @@ import type { CallSettings, TalosClient } from "./client.ts";
 export async function getTotalMemory(client: TalosClient, settings: CallSettings = {}): Promise<number> {
   const { meminfo } = singleResponse(client, "Memory", await client.call(calls.memory, {}, settings));
   if (meminfo === null) {
-    throw new CastleError("talos/malformed", { message: `${client.name} sent no memory` });
+    throw new CastleError("talos/malformed", { message: `${client.name} sent no memory statistics` });
   }
   return Math.floor(Number(meminfo.memtotal) / 1024);
 }

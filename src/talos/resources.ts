@@ -102,7 +102,7 @@ function decode<Spec>(client: TalosClient, kind: Kind<Spec>, resource: WireResou
   const spec = kind.spec.safeParse(isSeveral ? text : (parse(text) as unknown));
   if (metadata === null || metadata === undefined || !spec.success) {
     throw new CastleError("talos/malformed", {
-      message: `${client.name} sent a ${kind.type} of another form than Talos v1.11 does: ${spec.error?.message ?? "no metadata"}`,
+      message: `${client.name} sent a ${kind.type} that does not match the Talos v1.11 format: ${spec.error?.message ?? "no metadata"}`,
     });
   }
   const { id, version, phase, created } = metadata;

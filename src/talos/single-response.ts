@@ -14,13 +14,13 @@ export function singleResponse<Answer extends NodeResponse>(
   const [answer] = messages;
   if (answer === undefined) {
     throw new CastleError("talos/malformed", {
-      message: `${client.name} answered ${call} with an empty list`,
+      message: `${client.name} responded to ${call} with an empty list`,
     });
   }
   const error = answer.metadata?.error ?? "";
   if (error !== "") {
     const who = answer.metadata?.hostname === "" ? client.name : (answer.metadata?.hostname ?? client.name);
-    throw new CastleError("talos/call-failed", { message: `${who} answered ${call} with: ${error}` });
+    throw new CastleError("talos/call-failed", { message: `${who} responded to ${call} with: ${error}` });
   }
   return answer;
 }

@@ -35,5 +35,5 @@ export function describeStage({ stage, unmet }: MachineState, services: readonly
     ...unmet.map(({ name, reason }) => `${name} (${reason})`),
     ...services.filter(isPending).map(({ id, message }) => `service ${id} (${message})`),
   ];
-  return `it is ${stage}${waits.length === 0 ? "" : ` and waits for ${waits.join(", ")}`}`;
+  return `it is ${stage}${waits.length === 0 ? "" : ` and waiting for ${waits.join(", ")}`}`;
 }

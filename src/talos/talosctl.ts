@@ -24,7 +24,7 @@ export async function runTalosctl(tool: Talosctl, args: readonly string[]): Prom
     if (!(error instanceof CastleError) || error.code !== "command/failed") throw error;
     throw new CastleError("talos/render-failed", {
       message: error.message,
-      hint: "check talos and kubernetes versions and all patches in castle.yaml: castle validate",
+      hint: "run castle validate to check the Talos and Kubernetes versions and the patches in castle.yaml",
       cause: error,
       details: error.details,
     });

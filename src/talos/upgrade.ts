@@ -37,7 +37,7 @@ export async function installSystem(
   settings: CallSettings = {},
 ): Promise<void> {
   const patient = { deadline: INSTALL_TIMEOUT_MS, ...settings };
-  let [last, exitCode]: [string, number | undefined] = ["it said nothing", undefined];
+  let [last, exitCode]: [string, number | undefined] = ["no output", undefined];
   const install = { containerd: SYSTEM_IMAGES, source: { imageName: image } };
   for await (const { progress } of client.stream(calls.installSystem, install, patient)) {
     last = progress?.message ?? last;
@@ -45,7 +45,7 @@ export async function installSystem(
   }
   if (exitCode === 0) return;
   throw new CastleError("talos/call-failed", {
-    message: `The installer ${image} on ${client.name} ended with ${exitCode ?? "no exit code"}: ${last.trim()}`,
+    message: `The installer ${image} on ${client.name} exited with ${exitCode ?? "no exit code"}: ${last.trim()}`,
   });
 }
 

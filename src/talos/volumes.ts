@@ -73,8 +73,7 @@ function key({ key }: Pick<DiskEncryption, "key">, diskKey: Secret | undefined):
   if (typeof key === "object") return { kms: { endpoint: key.kms } };
   switch (key) {
     case "static":
-      if (diskKey === undefined)
-        throw new Error("disks are to be encrypted with a static key, and there is none");
+      if (diskKey === undefined) throw new Error("disk encryption requires a static key, but none exists");
       return { static: { passphrase: diskKey.reveal() } };
     case "nodeID":
       return { nodeID: {} };

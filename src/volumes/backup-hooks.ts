@@ -135,7 +135,7 @@ export async function withHooks<T>(
     if (line.value === "0") return undefined;
     // The command started slightly before this wait.
     if (performance.now() - start > limit * 0.9) return `did not finish in ${timeout} s`;
-    return line.done === true ? "did not finish" : `ended with exit code ${line.value}`;
+    return line.done === true ? "did not finish" : `failed with exit code ${line.value}`;
   };
   const runAfter = () => {
     clearInterval(keepalive);

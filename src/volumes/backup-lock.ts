@@ -73,7 +73,7 @@ export async function lockDisks(
 
 function lockedError(): CastleError {
   return new CastleError("backup/locked", {
-    message: "Another backup of this castle is running",
-    hint: `run the command again when it has ended; kubectl -n ${STORAGE_NAMESPACE} get jobs shows a scheduled one`,
+    message: "Another backup of this cluster is running",
+    hint: `run the command again when it has finished; kubectl -n ${STORAGE_NAMESPACE} get jobs shows a scheduled one`,
   });
 }

@@ -139,7 +139,7 @@ export function assertSucceeded(node: string, { exitCode, stderr }: ExecResult):
 export function diskFullError(node: string, state: string): CastleError {
   return new CastleError("volume/disk-full", {
     message: `The data disk of ${node} ${state}`,
-    hint: "raise storage.size and run castle up, or delete what castle volumes lists as unused; then run the same command again",
+    hint: "increase storage.size and run castle up, or delete what castle volumes lists as unused; then run the same command again",
     details: { node },
   });
 }

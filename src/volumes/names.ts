@@ -27,7 +27,7 @@ export function resolveClaim(name: string, claims: readonly Claim[]): Claim {
   }
   if (matches.length === 1) return match;
   throw new CastleError("volume/ambiguous", {
-    message: `${name} can mean ${matches.map(formatClaim).join(" or ")}`,
-    hint: "give the name with its namespace",
+    message: `${name} is ambiguous: it could be ${matches.map(formatClaim).join(" or ")}`,
+    hint: "specify the name with its namespace",
   });
 }

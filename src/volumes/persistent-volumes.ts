@@ -162,7 +162,7 @@ export async function bindWaitingClaims(api: Api, signal: AbortSignal): Promise<
       await write(api, { path: claimPath(object.metadata), body, signal });
       return "has no data, and gets a new volume";
     }
-    if (others.length > 0 || volume.isTerminating) return "waits for castle up, or for a move to finish";
+    if (others.length > 0 || volume.isTerminating) return "is waiting for castle up, or for a move to finish";
     if (volume.claimUid === uid) return undefined;
     await bindClaim(api, object, volume.name, signal);
     return `bound to its data on ${volume.node}`;
@@ -280,6 +280,6 @@ async function write(api: Api, { method = "PATCH", path, ...call }: ApiCall): Pr
   if (status !== 400 && status !== 422) throw unexpectedResponseError(path, response);
   const reason = z.object({ message: z.string() }).safeParse(body).data?.message ?? `status ${status}`;
   throw new CastleError("kubernetes/rejected", {
-    message: `The Kubernetes API refuses to change ${path}: ${reason}`,
+    message: `The Kubernetes API rejected the change to ${path}: ${reason}`,
   });
 }

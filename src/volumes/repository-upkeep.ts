@@ -68,7 +68,7 @@ export async function prepareRepository(
   if ("folder" in storage.location) await removePartialUploads(describeRepository(repository));
   if (await isInitialized(repository)) return;
   const contents = await Promise.all([listIds(repository, "snapshots"), listIds(repository, "index")]);
-  if (contents.flat().length > 0) throw damagedRepositoryError(repository, "its file config is missing");
+  if (contents.flat().length > 0) throw damagedRepositoryError(repository, "its config file is missing");
   // An interrupted `init` leaves a key that encrypts nothing, and refuses to run beside it.
   for (const id of await listIds(repository, "keys")) await storage.remove(`${castle}.volumes/keys/${id}`);
   await runRestic(api, { repository, node, args: ["init"], signal });

@@ -134,20 +134,20 @@ function opensKeyFile(key: Secret, file: Buffer | undefined): boolean {
 export function missingRepositoryError(repository: VolumeRepository): CastleError {
   return new CastleError("backup/not-found", {
     message: `There is no restic repository at ${describeRepository(repository)}`,
-    hint: `a backup's volumes are in ${repository.castle}.volumes beside its file: copy both together`,
+    hint: `a backup's volumes are in ${repository.castle}.volumes next to its file: copy both together`,
   });
 }
 
 export function wrongKeyError(repository: RepositoryPlace): CastleError {
   return new CastleError("backup/key", {
     message: `The secret volumes-key does not open ${describeRepository(repository)}`,
-    hint: "it may belong to an earlier castle of this name: move it away with its backups, or use another place (castle backup --to PLACE)",
+    hint: "it may belong to an earlier cluster with this name: move it away with its backups, or use another location (castle backup --to PLACE)",
   });
 }
 
 export function damagedRepositoryError(repository: VolumeRepository, reason: string): CastleError {
   return new CastleError("backup/damaged", {
     message: `${describeRepository(repository)} is damaged: ${reason}`,
-    hint: 'castle backups lists the other backups; to repair it, see "A damaged repository" in docs/backup.md',
+    hint: 'castle backups lists the other backups; see "Repair a damaged repository" in docs/backup.md',
   });
 }

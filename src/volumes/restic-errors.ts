@@ -39,7 +39,7 @@ export function resticError(
   if (exitCode === RESTIC_EXIT.locked) {
     return new CastleError("backup/locked", {
       message: `${where} is in use: ${findLine(/already locked/) ?? "it is locked"}`,
-      hint: "run the command again when that restic has ended. If it was killed, its lock expires after 30 minutes; restic unlock --remove-all removes it now",
+      hint: "run the command again when that restic process has finished. If it was killed, its lock expires after 30 minutes; restic unlock --remove-all removes it now",
       details: { ...LOCK.exec(lines.join("\n"))?.groups },
     });
   }
@@ -48,17 +48,17 @@ export function resticError(
   if (backend !== undefined) {
     return new CastleError("backup/place", {
       message: `restic cannot use ${where}: ${backend.replace(/ returned error, retrying after \S+/, ":")}`,
-      hint: "check that the server runs, has free space and can be reached from the nodes, then run the command again",
+      hint: "check that the server is running, has free space and can be reached from the nodes, then run the command again",
     });
   }
   if (full !== undefined) {
     return new CastleError("command/disk-full", {
-      message: `restic found no room on the disk: ${full}`,
-      hint: "free some space (a data disk grows with storage.size and castle up), then run the command again",
+      message: `restic ran out of disk space: ${full}`,
+      hint: "free up space (a data disk grows with storage.size and castle up), then run the command again",
     });
   }
   return new CastleError("command/failed", {
-    message: `restic ended with exit code ${exitCode}: ${lines.slice(-4).join("; ")}`,
+    message: `restic failed with exit code ${exitCode}: ${lines.slice(-4).join("; ")}`,
     hint: "run the command again",
   });
 }

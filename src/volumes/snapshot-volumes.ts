@@ -68,7 +68,7 @@ export function selectSources(
       missing.push({
         node: folder.node,
         claim,
-        reason: `it also has data on ${first.node}, and a backup holds only that`,
+        reason: `it also has data on ${first.node}, and only that copy is backed up`,
       });
   }
   const expected = new Map(

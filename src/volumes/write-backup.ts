@@ -88,7 +88,7 @@ async function findForeign({ cluster, report, signal }: BackupTarget): Promise<B
     report({
       type: "warning",
       message:
-        "The Kubernetes API does not list the volumes of other storage classes; the backup holds none of them",
+        "The Kubernetes API failed to list the volumes of other storage classes; the backup includes none of them",
     });
     return [];
   }
@@ -137,7 +137,7 @@ async function commit(
   const { storage, report, recipient } = target;
   const { bytes } = await runStep(
     report,
-    { id: "keep", title: `Backup kept in ${storage.description}` },
+    { id: "keep", title: `Backup stored in ${storage.description}` },
     async () => {
       const sealed = await sealBackup({ ...draft, manifest: { ...draft.manifest, volumes } }, recipient);
       if (volumes !== undefined)
@@ -161,8 +161,8 @@ async function storeVerified(storage: BackupStorage, name: string, content: Uint
   const stored = await storage.read(name);
   if (stored?.equals(content) === true) return;
   throw new CastleError("backup/place", {
-    message: `${storage.description} did not store the backup correctly: ${name} ${stored === undefined ? "is not there" : "reads back differently"}`,
-    hint: "give another place: castle backup --to FOLDER",
+    message: `${storage.description} did not store the backup correctly: ${name} ${stored === undefined ? "is missing" : "differs from what was written"}`,
+    hint: "choose another location: castle backup --to FOLDER",
   });
 }
 
@@ -180,7 +180,7 @@ async function applyRetention(
     else {
       report({
         type: "warning",
-        message: `${backup.name} has expired but stays: no newer backup has read ${claims.join(", ")} from the same disk`,
+        message: `${backup.name} has expired but is kept: no newer backup has read ${claims.join(", ")} from the same disk`,
         hint: `delete that file in ${storage.description} when you no longer need its data`,
       });
     }

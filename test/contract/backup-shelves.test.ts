@@ -106,7 +106,7 @@ describe("a bucket's server", () => {
     });
     const nobody = bucket("s3://backups", { endpoint: "http://127.0.0.1:9" });
     await expect(nobody.list()).rejects.toMatchObject({
-      message: expect.stringContaining("does not answer"),
+      message: expect.stringContaining("does not respond"),
     });
     expect(() => parseS3Address("s3://No_Bucket/x")).toThrow(
       expect.objectContaining({ code: "backup/place" }),

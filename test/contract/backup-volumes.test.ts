@@ -218,9 +218,9 @@ describe("a hook", () => {
   });
 
   it.each([
-    [{ before: "echo denied >&2; exit 7" }, "backup-before of pod shop/db-0 ended with exit code 7: denied"],
+    [{ before: "echo denied >&2; exit 7" }, "backup-before of pod shop/db-0 failed with exit code 7: denied"],
     [{ before: "sleep 60", timeout: "2" }, "did not finish in 2 s"],
-    [{ after: "echo thaw >>log; false" }, "backup-after of pod shop/db-0 ended with exit code 1"],
+    [{ after: "echo thaw >>log; false" }, "backup-after of pod shop/db-0 failed with exit code 1"],
   ])("reports %o and still thaws", async (change, message) => {
     await expect(withHooks(api, { hooks: [{ ...hook, ...change }], signal }, readLog)).rejects.toThrow(
       message,

@@ -53,7 +53,7 @@ describe.skipIf(!canRunLab)("on a machine that lacks something", () => {
     expect(await here.runFailing(["parts", "build"], { env })).toMatchObject({
       exit: 1,
       code: "parts/tools-missing",
-      message: expect.stringMatching(/go 1\.26\.\d+ or newer \(here is go1\.24\.1\)/),
+      message: expect.stringMatching(/go 1\.26\.\d+ or newer \(found go1\.24\.1\)/),
       hint: expect.stringContaining("install Go 1.26"),
     });
   });

@@ -139,7 +139,7 @@ describe("images", () => {
       "talos.raw",
       "Talos v1.12.0 is not in",
     ],
-    ["no version at all", "https://x/nocloud-amd64.raw", "talos.raw", "names no Talos version"],
+    ["no version at all", "https://x/nocloud-amd64.raw", "talos.raw", "contains no Talos version"],
   ])("refuses %s", async (_what, url, filename, reason) => {
     const reply = await download({ url, filename });
     expect(reply.status).toBe(400);

@@ -141,7 +141,7 @@ describe.skipIf(provider === undefined)("machines on hosts that live their own l
     await rack.terraform(castle).destroy();
     expect(new Set(rack.lab.driver.machines.keys())).toEqual(new Set(stays));
     const warnings = rack.events.filter(({ type }) => type === "warning");
-    expect(JSON.stringify(warnings)).toContain(`VM ${stays[0]} stays: its host pve3 is offline`);
+    expect(JSON.stringify(warnings)).toContain(`VM ${stays[0]} was not deleted: its host pve3 is offline`);
     offline.clear();
     await rack.terraform(castle).destroy();
     expect(rack.lab.driver.machines.size).toBe(0);
@@ -172,7 +172,7 @@ describe.skipIf(provider === undefined)("machines on hosts that live their own l
     const nodes = castle.nodes.map((node, index) => (index === 0 ? { ...node, vmid: 900 } : node));
     const faults = await preflight({ ...castle, nodes }, rack.connection, { client });
     expect(faults).toContainEqual({
-      message: "VM id 900 is held by the container 900 (mail) on pve1",
+      message: "VM id 900 is used by the container 900 (mail) on pve1",
       hint: expect.stringContaining("pct destroy 900"),
     });
   });

@@ -68,7 +68,7 @@ it.each<[string, Partial<CastleNode>]>([
   ["pci device not found", { host: "pve1", pci: [{ mapping: "gone", mdev: "half" }] }],
   ["stick has 0 devices on pve2, expected 1 for fortress-worker-2", { usb: [{ mapping: "stick" }] }],
   ["no bridge vmbr9 on pve1, pve2", { nics: [{ ...card, bridge: "vmbr9" }] }],
-  ["MTU 1500, and a card needs 9000", { nics: [{ ...card, mtu: 9000 }] }],
+  ["MTU 1500, but a network card needs 9000", { nics: [{ ...card, mtu: 9000 }] }],
   ["cannot carry VLAN 40", { nics: [{ ...card, bridge: "inner", vlan: 40 }] }],
   ["lacks SDN.Use", { nics: [{ ...card, vlan: 66 }] }],
   ["no storage fast on pve1, pve2", { datastore: "fast" }],

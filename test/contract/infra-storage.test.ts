@@ -126,7 +126,7 @@ describe("a data disk, step by step", () => {
 
   it("is not confused with a copy that belongs to the machine", async () => {
     await editMachine(rack, worker, { scsi30: "local-lvm:3,wwn=0x5000636173746c65" });
-    expect(await listFaults()).toContain("is not the data disk that castle keeps");
+    expect(await listFaults()).toContain("is not the data disk that castle manages");
     await rack.lab.task("DELETE", `nodes/pve2/qemu/${worker.vmid}`);
   });
 

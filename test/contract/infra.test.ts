@@ -184,7 +184,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
     await raise();
     await rack.lab.call("PUT", "nodes/pve2/qemu/8102/config", { tags: "somebody-else" });
     const destroyed = rack.terraform(castle).destroy();
-    await expect(destroyed).rejects.toThrow(/VM 8102 \(fortress-cp-2\) on pve2 does not carry the tag/);
+    await expect(destroyed).rejects.toThrow(/VM 8102 \(fortress-cp-2\) on pve2 does not have the tag/);
     await expect(destroyed).rejects.toMatchObject({ code: "infra/foreign-machine" });
     expect(existing()).toEqual(ids);
   });
@@ -197,7 +197,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
     // The name is listed once the task that makes the machine has ended.
     await expect
       .poll(listFaults, { timeout: 10_000 })
-      .toMatchObject([{ message: expect.stringContaining("8101 is held by VM 8101 (mail) on pve1") }]);
+      .toMatchObject([{ message: expect.stringContaining("8101 is used by VM 8101 (mail) on pve1") }]);
     await client.close();
     const terraform = rack.terraform(castle);
     await terraform.plan();

@@ -83,7 +83,7 @@ it("leaves no connection open when all of them hang", async () => {
   const { url, connections } = await startHangingServer();
   api = new KubernetesApi(kubeconfig(url, url));
   await expect(api.call({ path: "/", timeout: 3_000 })).rejects.toThrow(
-    /does not answer: nothing in 3000 ms/,
+    /does not respond: timed out after 3000 ms/,
   );
   await expect.poll(() => connections.map(({ closed }) => closed)).toEqual([true, true]);
 });

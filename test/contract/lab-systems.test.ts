@@ -83,7 +83,7 @@ describe("an installation", () => {
   it.each([
     ["a version that the lab has not got", "v1.12.5", "machine/no-image", "v1.12.5 is not in lab"],
     ["a jump over a minor version", "v1.13.9", "lifecycle/upgrade-order", "skip a minor version"],
-    ["an older minor version", "v1.10.9", "lifecycle/upgrade-order", "never goes back"],
+    ["an older minor version", "v1.10.9", "lifecycle/upgrade-order", "downgrades are not supported"],
   ])("refuses %s", async (_, version, code, message) => {
     await add("v1.13.9");
     await add("v1.10.9");

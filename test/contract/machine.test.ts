@@ -229,7 +229,7 @@ describe.skipIf(!canRunLab)("a machine that ends by itself", () => {
     await lab.command(211, "crash");
     expect(await exited()).toEqual([
       211,
-      { kind: "crashed", detail: expect.stringMatching(/exit code 3.*panic: no more/) },
+      { kind: "crashed", detail: expect.stringMatching(/exited with code 3.*panic: no more/) },
     ]);
     // The watch looks five times a second: several more looks have nothing to add.
     await delay(1000);

@@ -89,7 +89,7 @@ describe("a file that sops encrypted", () => {
   });
 
   test.each([
-    ["no key here decrypts it", {}],
+    ["no available key decrypts it", {}],
     ["sops is not on PATH", { PATH: "/nowhere" }],
     ["was changed after", { SOPS_AGE_KEY: key }],
   ])("stops only what configures nodes: %s", async (message, env) => {

@@ -100,7 +100,7 @@ describe.skipIf(!canRunLab)("the upgrade of one node", () => {
     await castle.spec(PLAIN);
     await expect
       .poll(async () => (await castle.try("health")).stdout, EVENTUALLY)
-      .toMatch(/booting and waits for service ext-qemu-guest-agent .*virtio-ports/);
+      .toMatch(/booting and waiting for service ext-qemu-guest-agent .*virtio-ports/);
     await expect.poll(readPlan, EVENTUALLY).toContain(`The guest agent device is removed from ${NODE}`);
     await castle.run("upgrade", "--no-prove");
     expect(await askNode("services")).not.toContain("qemu-guest-agent");

@@ -116,7 +116,7 @@ describe.skipIf(!canRunLab)("the volume of a database", () => {
     expect((await reading).signal).toBe("SIGKILL");
     locks.close();
     await database.insert();
-    for (const step of ["Volumes backed up", "Backup kept", "Unused volume snapshots"]) {
+    for (const step of ["Volumes backed up", "Backup stored", "Unused volume snapshots"]) {
       const backup = castle.start("backup", "--keep=1");
       backup.stderr.on("data", (text) => String(text).includes(step) && backup.kill("SIGKILL"));
       expect((await backup).signal).toBe("SIGKILL");

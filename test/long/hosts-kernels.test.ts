@@ -62,7 +62,7 @@ describe.skipIf(!canRunLab)("a lab on the kernel of Debian 13", { timeout: TIMEO
 
   test("refuses a pinned Talos that cannot boot, and names one that can", async () => {
     const refused = castle("up -f pinned.yaml");
-    await expect(refused).rejects.toThrow("needs Linux 6.15 or newer in a lab, and this host runs 6.12.");
+    await expect(refused).rejects.toThrow("needs Linux 6.15 or newer in a lab, but this host runs 6.12.");
     await expect(refused).rejects.toThrow(`talos: {version: ${VERSIONS.talos}}`);
   });
 

@@ -69,7 +69,7 @@ describe.skipIf(!canRunLab)("a castle with its secrets in Infisical", () => {
       "up",
       "--install-tools",
     );
-    const away = raised.warnings.filter(({ message }) => message.includes("does not answer"));
+    const away = raised.warnings.filter(({ message }) => message.includes("does not respond"));
     expect(away).toEqual([
       {
         message: expect.stringContaining(`Infisical at ${infisical.url}`),

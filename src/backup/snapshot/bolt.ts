@@ -46,7 +46,7 @@ function newestMeta(database: Buffer): { readonly pageSize: number; readonly roo
   const pageSize = first?.pageSize ?? 4096;
   const metas = [first, metaAt(database, pageSize)].filter((meta) => meta !== undefined);
   const [newest] = metas.toSorted((one, other) => Number(other.transaction - one.transaction));
-  if (newest === undefined) throw new RangeError("this is no bbolt database");
+  if (newest === undefined) throw new RangeError("not a bbolt database");
   return newest;
 }
 
@@ -81,7 +81,7 @@ function* elements(tree: Tree, page: Buffer): Generator<BoltEntry & { readonly b
       const bucket = (page.readUInt32LE(at) & BUCKET_ELEMENT) !== 0;
       yield { key: page.subarray(from, middle), value: page.subarray(middle, to), bucket };
     } else {
-      throw new RangeError(`a page of the database is of no known kind (${flags})`);
+      throw new RangeError(`a database page has an unknown type (${flags})`);
     }
   }
 }

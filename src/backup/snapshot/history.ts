@@ -100,7 +100,7 @@ function parseFields(record: Buffer) {
       bytes.set(field, record.subarray(at, at + length));
       at += length;
     } else {
-      throw new RangeError(`a record of etcd's has a field of an unknown kind (${kind})`);
+      throw new RangeError(`an etcd record has a field of an unknown type (${kind})`);
     }
   }
   return { numbers, bytes };

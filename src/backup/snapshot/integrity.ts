@@ -13,17 +13,17 @@ const SECTOR_BYTES = 512;
 export function extractDatabase(snapshot: Buffer, name: string): Buffer {
   const size = snapshot.byteLength - HASH_BYTES;
   if (size <= 0 || size % SECTOR_BYTES !== 0) {
-    throw damagedError(name, `its ${snapshot.byteLength} bytes are no whole database with its hash`);
+    throw damagedError(name, `${snapshot.byteLength} bytes is not a valid size for a database with its hash`);
   }
   const database = snapshot.subarray(0, size);
   const hash = createHash("sha256").update(database).digest();
-  if (!hash.equals(snapshot.subarray(size))) throw damagedError(name, "its SHA-256 does not fit");
+  if (!hash.equals(snapshot.subarray(size))) throw damagedError(name, "its SHA-256 does not match");
   return database;
 }
 
 function damagedError(name: string, why: string): CastleError {
   return new CastleError("backup/damaged", {
-    message: `The etcd snapshot of ${name} is not whole: ${why}`,
+    message: `The etcd snapshot of ${name} is damaged: ${why}`,
     hint: "castle backups lists the others",
   });
 }

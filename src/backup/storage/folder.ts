@@ -9,7 +9,7 @@ export function createFolderStorage(folder: string): BackupStorage {
   const toPlaceError = (work: string) => (cause: NodeJS.ErrnoException) => {
     throw new CastleError("backup/place", {
       message: `${folder} cannot be ${work}: ${cause.message}`,
-      hint: "give another place: castle backup --to FOLDER",
+      hint: "choose another location: castle backup --to FOLDER",
       cause,
     });
   };

@@ -32,7 +32,7 @@ test("a pod that no node takes is named by its workload, with the scheduler's re
       object: "Deployment site-blog/web",
       message:
         "no node takes one of its pods: 0/5 nodes are available: 2 Insufficient memory, 3 node(s) had untolerated taint(s)",
-      fix: "request less, or add a worker: castle scale --workers N",
+      fix: "lower the resource requests, or add a worker: castle scale --workers N",
     },
   ]);
 });

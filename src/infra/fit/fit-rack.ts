@@ -34,7 +34,7 @@ export function fitRack(inventory: Inventory, options: FitOptions): RackFit | Pr
   if (placement === undefined) {
     return {
       message: [
-        "the hosts have no room for a control plane and a worker:",
+        "the hosts lack the capacity for a control plane and a worker:",
         ...network.hosts.map((host) => `${host.name}: ${describeRoom(host)}`),
       ].join("\n    "),
       hint: "each node needs 2 GiB of memory and 10 GiB on a storage for images; each host needs 1 GiB more memory, and 1 GiB on a local directory storage",
@@ -52,7 +52,7 @@ export function fitRack(inventory: Inventory, options: FitOptions): RackFit | Pr
   if (addresses === undefined) {
     return {
       message: `${cidr} has no ${count} consecutive unused addresses near its gateway`,
-      hint: "name another network with --bridge NAME --gateway ADDRESS/PREFIX",
+      hint: "choose another network with --bridge NAME --gateway ADDRESS/PREFIX",
     };
   }
   const omitted = new Map(inventory.unavailable);
@@ -60,7 +60,7 @@ export function fitRack(inventory: Inventory, options: FitOptions): RackFit | Pr
     const reason = network.hosts.includes(host)
       ? findShortage(host, placement)
       : `it has no bridge ${bridge} in ${cidr}`;
-    omitted.set(host.name, reason ?? "the other hosts have more room");
+    omitted.set(host.name, reason ?? "the other hosts have more free capacity");
   }
   const proxmox = {
     endpoint,

@@ -30,7 +30,7 @@ export function chooseNetwork(
   if (allowed.length === 0) {
     return {
       message: `there is no bridge ${choice.bridge ?? "for the nodes"}, found ${bridges.join(", ") || "none"}`,
-      hint: "create it in Proxmox, or name another with --bridge",
+      hint: "create it in Proxmox, or choose another with --bridge",
     };
   }
   const links = hosts.flatMap(listLinks).filter(({ bridge }) => allowed.includes(bridge));
@@ -68,7 +68,7 @@ export function chooseNetwork(
       : `; if a host is the router: --bridge ${link.bridge} --gateway ${formatAddress(link.cidr.address)}/${link.cidr.prefix}`;
   return {
     message: `the hosts have no ${choice.gateway === undefined ? "IPv4 gateway" : "address in the network of --gateway"} on ${allowed.join(", ")}`,
-    hint: `name the nodes' network with --bridge NAME --gateway ADDRESS/PREFIX${example}`,
+    hint: `specify the nodes' network with --bridge NAME --gateway ADDRESS/PREFIX${example}`,
   };
 }
 

@@ -156,7 +156,7 @@ export function findShortage(
     freeMemory(host) >= needed.memory + RESERVE_GIB &&
     freeSpace(host, image) >= imageGib &&
     freeSpace(host, disks) >= needed.disk + (disks === image ? imageGib : 0);
-  return hasRoom ? undefined : `it has too little room (${describeRoom(host)})`;
+  return hasRoom ? undefined : `it has too little free capacity (${describeRoom(host)})`;
 }
 
 export function describeRoom(host: RackHost): string {

@@ -75,13 +75,13 @@ export function listDiskWarnings(
         .filter(isOwn)
         .map(
           ({ volume, host }) =>
-            `${node.name} gets an empty data disk, because ${volume} on ${host} no longer exists. To bring a volume back: castle volumes restore NAME`,
+            `${node.name} gets an empty data disk, because ${volume} on ${host} no longer exists. To restore a volume: castle volumes restore NAME`,
         ),
       ...disks
         .filter((disk) => isOwn(disk) && disk.datastore !== wanted)
         .map(
           ({ datastore }) =>
-            `${node.name} keeps its data disk in ${datastore}: only a new one is created in ${wanted}`,
+            `${node.name} keeps its data disk in ${datastore}: only new disks are created in ${wanted}`,
         ),
     ];
   });

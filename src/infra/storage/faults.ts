@@ -19,7 +19,7 @@ interface DiskCheck extends DiskInventory {
   readonly leaving: readonly CastleNode[];
 }
 
-const RECREATE = "castle backup, castle down --delete-volumes, the edit, then castle restore";
+const RECREATE = "castle backup, castle down --delete-volumes, edit castle.yaml, then castle restore";
 
 /**
  * Finds whatever would leave a node without the data that it has.
@@ -67,13 +67,13 @@ export function checkHolder({
   const { vmid, name, tags } = specifyHolder(castle);
   if (holder === undefined) {
     if ([...guests, ...castle.nodes].every((other) => other.vmid !== vmid)) return [];
-    const message = `VM id ${vmid} is taken, and castle needs it for ${name}, which owns the data disks`;
+    const message = `VM id ${vmid} is taken, but castle needs it for ${name}, which owns the data disks`;
     return [{ message, hint: `free the id; or, if that VM is ${name}: qm set ${vmid} --tags ${tags[0]}` }];
   }
   if (notes !== undefined) return [];
-  const message = `${name} (VM ${holder.vmid}) has the list of data disks, and its host ${holder.host} is offline`;
+  const message = `${name} (VM ${holder.vmid}) stores the list of data disks, but its host ${holder.host} is offline`;
   const move = `mv /etc/pve/nodes/${holder.host}/qemu-server/${holder.vmid}.conf /etc/pve/qemu-server/`;
-  return [{ message, hint: `power ${holder.host} on; or, as root on another host: ${move}` }];
+  return [{ message, hint: `power on ${holder.host}; or run as root on another host: ${move}` }];
 }
 
 export function explainUnreachable(castle: Castle, disk: StoredDisk): PreflightFault {
@@ -103,8 +103,8 @@ function checkNode(check: DiskCheck, node: CastleNode): readonly PreflightFault[
   );
   if (attached !== undefined && !isReused && attached.volume !== disk?.volume) {
     const { slot, volume, machine } = attached;
-    const message = `${slot} of ${node.name} is ${volume}, which is not the data disk that castle keeps for it`;
-    const hint = `if the disk was moved or restored in Proxmox, run castle backup. Then detach it, as root on ${machine.host}: qm set ${node.vmid} --delete ${slot}; after castle up, castle volumes restore brings each volume back`;
+    const message = `${slot} of ${node.name} is ${volume}, which is not the data disk that castle manages for it`;
+    const hint = `if the disk was moved or restored in Proxmox, run castle backup. Then detach it, as root on ${machine.host}: qm set ${node.vmid} --delete ${slot}; then run castle up, and castle volumes restore for each volume`;
     return [{ message, hint }];
   }
   return disk === undefined ? [] : checkDisk(check, node, disk);
@@ -121,7 +121,7 @@ function checkDisk(
   if (!disk.reachableFrom.includes(host)) {
     faults.push({
       message: `${describeDisk(disk)} cannot be attached on ${host}`,
-      hint: `set nodes.overrides.${node.name}.host: ${disk.host}; castle volumes move takes volumes to a node on another host`,
+      hint: `set nodes.overrides.${node.name}.host: ${disk.host}; to move volumes to another host, use castle volumes move`,
     });
   }
   const { size } = node.storage ?? disk;

@@ -30,8 +30,8 @@ export function labControl({ lab, socket, timeout = 120_000 }: LabControlOptions
       if (status === 200) return operationShapes[operation].answer.parse(answer);
       if (status !== 404) throw deserializeError(answer, "lab/refused");
       throw new CastleError("lab/refused", {
-        message: `The daemon of lab ${lab} was started by an older castle, which does not know the operation ${operation}`,
-        hint: "castle up: it starts a new daemon, and the machines go on meanwhile",
+        message: `The daemon of lab ${lab} was started by an older castle, which does not support the operation ${operation}`,
+        hint: "castle up starts a new daemon; the machines keep running",
       });
     },
   };
@@ -58,7 +58,7 @@ function post(
     call.on("error", (cause) => {
       reject(
         new CastleError("lab/not-running", {
-          message: `The lab ${lab} does not answer: ${cause.message}`,
+          message: `The lab ${lab} does not respond: ${cause.message}`,
           hint: `castle lab up ${lab}`,
           cause,
         }),

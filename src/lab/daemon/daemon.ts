@@ -70,7 +70,7 @@ type Closer = () => unknown;
 
 function alreadyRunningError(lab: string, holder: LockHolder | undefined): CastleError {
   return new CastleError("lab/start-failed", {
-    message: `lab ${lab} has a daemon already${holder === undefined ? "" : `: process ${holder.process.pid}`}`,
+    message: `lab ${lab} already has a daemon${holder === undefined ? "" : `: process ${holder.process.pid}`}`,
     hint: `castle lab status ${lab}`,
   });
 }

@@ -18,8 +18,8 @@ export async function assertDiskSpace(
   const wanted = REQUIRED_BYTES[age];
   if (free >= wanted) return;
   throw new CastleError("lab/disk-full", {
-    message: `Lab ${lab} needs ${wanted / MIB} MiB in ${states}, and ${Math.floor(free / MIB)} MiB are free`,
-    hint: "free some disk (castle parts prune), or name another folder with CASTLE_LABS",
+    message: `Lab ${lab} needs ${wanted / MIB} MiB in ${states}, but only ${Math.floor(free / MIB)} MiB are free`,
+    hint: "free up disk space (castle parts prune), or set CASTLE_LABS to another folder",
     details: { free, wanted },
   });
 }

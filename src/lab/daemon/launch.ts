@@ -89,7 +89,9 @@ export async function ensureLab(options: LaunchOptions): Promise<RunningLab> {
       if (lab !== undefined || exited.code === undefined) return lab;
       // Another run's daemon was faster, and serves as well.
       if ((await findLockHolder(folders.daemonLock)) !== undefined) return undefined;
-      throw (await readFailure(folders)) ?? (await startFailedError(folders, `it ended with ${exited.code}`));
+      throw (
+        (await readFailure(folders)) ?? (await startFailedError(folders, `it exited with ${exited.code}`))
+      );
     },
     {
       interval: 50,
@@ -98,7 +100,7 @@ export async function ensureLab(options: LaunchOptions): Promise<RunningLab> {
       onTimeout: () =>
         new CastleError("lab/start-failed", {
           message: `The daemon of lab ${folders.lab} did not come up within 120 s`,
-          hint: `its log: ${folders.log}`,
+          hint: `see its log: ${folders.log}`,
         }),
     },
   );
@@ -126,7 +128,7 @@ async function waitForRunningDaemon(
 ): Promise<RunningLab | undefined> {
   const daemon = await findLockHolder(folders.daemonLock);
   if (daemon === undefined) return undefined;
-  const unresponsive = new Error("it does not answer");
+  const unresponsive = new Error("it does not respond");
   try {
     const found = await poll(
       async () => {
@@ -156,8 +158,8 @@ function assertSameNetwork(folders: LabFolders, wanted: LabSettings, kept: LabSe
   const same = kept.network.cidr === wanted.network.cidr && kept.network.gateway === wanted.network.gateway;
   if (same) return;
   throw new CastleError("lab/other-network", {
-    message: `Lab ${folders.lab} was made for ${kept.network.cidr} behind ${kept.network.gateway}, not for ${wanted.network.cidr} behind ${wanted.network.gateway}`,
-    hint: `give the lab another name in castle.yaml, or: castle lab down ${folders.lab} --yes`,
+    message: `Lab ${folders.lab} was created for ${kept.network.cidr} with gateway ${kept.network.gateway}, not for ${wanted.network.cidr} with gateway ${wanted.network.gateway}`,
+    hint: `rename the lab in castle.yaml, or delete it: castle lab down ${folders.lab} --yes`,
   });
 }
 
@@ -189,6 +191,6 @@ async function startFailedError(folders: LabFolders, how: string): Promise<Castl
   const words = text.trimEnd().split("\n").slice(-6).join("\n");
   return new CastleError("lab/start-failed", {
     message: `The daemon of lab ${folders.lab} did not come up: ${how}\n${words}`,
-    hint: `its log: ${folders.log}`,
+    hint: `see its log: ${folders.log}`,
   });
 }

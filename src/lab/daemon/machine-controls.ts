@@ -66,7 +66,7 @@ export function createMachineControls({ file, power }: Datacenter, driver: Machi
         const vm = find(vmid);
         if (await power.isOn(vmid)) return power.slots.install(vm, talos, guestAgent);
         throw new CastleError("lab/refused", {
-          message: `${vmName(vm)} is off: only a running Talos installs another one`,
+          message: `${vmName(vm)} is powered off, and must be running to install Talos`,
           hint: `castle lab power on ${vmName(vm)}`,
         });
       }),

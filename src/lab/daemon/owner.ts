@@ -32,8 +32,8 @@ export async function assertOwnOrAbandonedLab(folders: LabFolders): Promise<void
 
 function ownedElsewhereError(lab: string, states: string): CastleError {
   return new CastleError("lab/elsewhere", {
-    message: `Lab ${lab} is on this host already, with its state in ${states}`,
-    hint: `give the lab another name in castle.yaml, or take that one away: CASTLE_LABS=${states} castle lab down ${lab} --yes`,
+    message: `Lab ${lab} already exists on this host, with its state in ${states}`,
+    hint: `rename the lab in castle.yaml, or delete the existing one: CASTLE_LABS=${states} castle lab down ${lab} --yes`,
     details: { lab, states },
   });
 }

@@ -32,7 +32,7 @@ export async function mapPodEndpoint(
   if (isIP(host) !== 0) {
     throw refuse(
       "they connect to hosts outside the lab only by name",
-      "use 127.0.0.1 for a server on this machine; else use its name, add NAME:PORT to CASTLE_LAB_UPSTREAMS and run castle up",
+      "use 127.0.0.1 for a server on this machine; otherwise use its name, add NAME:PORT to CASTLE_LAB_UPSTREAMS and run castle up",
     );
   }
   if (uplink?.internet !== true) {

@@ -78,8 +78,8 @@ export async function readSettings(folders: LabFolders): Promise<LabSettings | u
     return settingsShape.parse(JSON.parse(text));
   } catch (cause) {
     throw new CastleError("lab/settings-broken", {
-      message: `${folders.settings} is not what a lab's settings look like`,
-      hint: `castle lab down ${folders.lab} --yes takes the lab away, with its machines' disks`,
+      message: `${folders.settings} is not a valid lab settings file`,
+      hint: `castle lab down ${folders.lab} --yes removes the lab and its machines' disks`,
       cause,
     });
   }

@@ -29,7 +29,7 @@ export function createSystemHandlers({
       if (!versions.includes(version)) {
         throw new CastleError("machine/no-image", {
           message: `Talos ${version} is not in lab ${file.current.name}, which has ${versions.join(", ")}`,
-          hint: "castle upgrade adds what it installs",
+          hint: "castle upgrade adds the version that it installs",
         });
       }
       await controls.install(vmid, version, guestAgent);

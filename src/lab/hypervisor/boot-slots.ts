@@ -43,9 +43,9 @@ export class BootSlots {
     const disk = this.#requireDisk(vm);
     const minors = minorOf(talos) - minorOf(disk.talos);
     if (minors < 0 || minors > 1) {
-      const reason = minors < 0 ? "an installation never goes back" : "it would skip a minor version";
+      const reason = minors < 0 ? "downgrades are not supported" : "it would skip a minor version";
       throw new CastleError("lifecycle/upgrade-order", {
-        message: `${vmName(vm)} runs Talos ${disk.talos}, and does not install ${talos}: ${reason}`,
+        message: `${vmName(vm)} runs Talos ${disk.talos} and cannot install ${talos}: ${reason}`,
         hint: "castle upgrade --dry-run shows the steps",
       });
     }
@@ -68,7 +68,7 @@ export class BootSlots {
     const { talos, otherSystem: other } = disk;
     if (other === undefined) {
       throw new CastleError("lifecycle/upgrade-order", {
-        message: `${vmName(vm)} keeps no other Talos than ${talos} to go back to`,
+        message: `${vmName(vm)} has only Talos ${talos}, and no previous version to roll back to`,
         hint: "castle backups shows what can be restored",
       });
     }
@@ -106,7 +106,7 @@ export class BootSlots {
     const disk = this.#findDisk(vm);
     if (disk?.otherSystem?.role !== "fallback") return false;
     const { otherSystem: old, ...rest } = disk;
-    this.#log(`VM ${vm.vmid} does not boot Talos ${disk.talos}, and goes back to ${old.talos}`);
+    this.#log(`VM ${vm.vmid} failed to boot Talos ${disk.talos}; rolling back to ${old.talos}`);
     await this.#replace(disk, { ...rest, ...pickSystem(old) });
     return true;
   }
@@ -121,7 +121,7 @@ export class BootSlots {
   #requireDisk(vm: VmRecord): SystemDisk {
     const disk = this.#findDisk(vm);
     if (disk !== undefined) return disk;
-    throw new CastleError("lab/refused", { message: `${vmName(vm)} boots no Talos from a disk of its own` });
+    throw new CastleError("lab/refused", { message: `${vmName(vm)} does not boot Talos from its own disk` });
   }
 
   async #replace({ host, volid }: SystemDisk, changed: VolumeRecord): Promise<void> {

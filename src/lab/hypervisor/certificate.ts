@@ -30,7 +30,7 @@ export async function serverCertificate(folder: string, names = LOOPBACK): Promi
   const pem = await make(folder, names);
   await writeFileAtomic(path, pem);
   const made = split(pem);
-  if (made === undefined) throw new Error("openssl made a certificate that does not fit its key");
+  if (made === undefined) throw new Error("openssl created a certificate that does not match its key");
   return made;
 }
 

@@ -113,8 +113,8 @@ export async function startHypervisor(options: HypervisorOptions): Promise<Hyper
 function listenError(port: number, cause: NodeJS.ErrnoException): Error {
   if (cause.code !== "EADDRINUSE") return cause;
   return new CastleError("hypervisor/port-taken", {
-    message: `port ${port} on ${LOOPBACK} is taken by another program`,
-    hint: `ss -ltnp 'sport = :${port}' names it; end it and run the same command again`,
+    message: `port ${port} on ${LOOPBACK} is in use by another program`,
+    hint: `ss -ltnp 'sport = :${port}' shows the program; stop it and run the same command again`,
     cause,
   });
 }

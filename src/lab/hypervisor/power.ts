@@ -199,7 +199,7 @@ export class Power {
           await this.#applyExit(vm, exit, restarts);
       })
       .catch((error: unknown) => {
-        this.#log(`VM ${vmid} after its end: ${error instanceof Error ? error.message : String(error)}`);
+        this.#log(`VM ${vmid} after it stopped: ${error instanceof Error ? error.message : String(error)}`);
       })
       .finally(() => this.#restarting.delete(vmid));
   }

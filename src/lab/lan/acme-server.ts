@@ -100,7 +100,7 @@ async function download(
     call.end();
     const [response] = await once(call, "response");
     if (!(response instanceof IncomingMessage) || response.statusCode !== 200) {
-      throw new Error(`${url} did not answer with a certificate`);
+      throw new Error(`${url} did not return a certificate`);
     }
     return await text(response);
   } finally {

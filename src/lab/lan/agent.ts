@@ -114,8 +114,8 @@ function dial(
 ): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const machine = connect({ host: target.address, port: target.port, allowHalfOpen: true, noDelay: true });
-    const deadline = setTimeout(() => fail(new DialTimeout(`no answer within ${timeout} ms`)), timeout);
-    const onGone = () => fail(new Error("the client went away"));
+    const deadline = setTimeout(() => fail(new DialTimeout(`no response within ${timeout} ms`)), timeout);
+    const onGone = () => fail(new Error("the client disconnected"));
     const stop = () => {
       clearTimeout(deadline);
       client.off("close", onGone);

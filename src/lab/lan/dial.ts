@@ -60,7 +60,7 @@ export async function probeLan(
   const { connection, answer } = await callAgent(socket, { probe: address }, options);
   connection.destroy();
   if (answer.ok && "present" in answer) return { present: answer.present, mac: answer.mac };
-  const reason = answer.ok ? "no answer to the probe" : answer.message;
+  const reason = answer.ok ? "no response to the probe" : answer.message;
   throw new CastleError("lan/agent-unreachable", {
     message: `the LAN agent could not probe ${address}: ${reason}`,
   });
@@ -78,7 +78,7 @@ export async function findHoldersOnLan(
   const { connection, answer } = await callAgent(socket, { holders: [...addresses] }, options);
   connection.destroy();
   if (answer.ok && "holders" in answer) return new Map(Object.entries(answer.holders));
-  const reason = answer.ok ? "no answer to the question" : answer.message;
+  const reason = answer.ok ? "no response to the probe" : answer.message;
   throw new CastleError("lan/agent-unreachable", {
     message: `the LAN agent could not probe ${addresses.join(", ")}: ${reason}`,
   });
@@ -108,12 +108,12 @@ async function callAgent(
     if (late) {
       const target = describeTarget(request);
       throw new CastleError("lan/unreachable", {
-        message: `${target} on the lab's LAN did not answer within ${timeout} ms`,
+        message: `${target} on the lab's LAN did not respond within ${timeout} ms`,
         details: { code: "ETIMEDOUT" },
       });
     }
     throw new CastleError("lan/agent-unreachable", {
-      message: `the LAN agent on ${path} does not answer`,
+      message: `the LAN agent on ${path} does not respond`,
       hint: "castle lab status",
       cause,
     });

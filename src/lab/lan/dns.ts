@@ -110,7 +110,7 @@ function isWildcard([name]: readonly [string, unknown]): boolean {
 function hostLine(name: string, address: string): string {
   if (isIP(address) === 0 || !/^[a-z0-9_]([a-z0-9_.-]{0,251}[a-z0-9])?$/i.test(name)) {
     throw new CastleError("lan/name-invalid", {
-      message: `the LAN's name server cannot say that "${name}" is at "${address}"`,
+      message: `the LAN's name server cannot map "${name}" to "${address}"`,
     });
   }
   return `${address} ${name}\n`;

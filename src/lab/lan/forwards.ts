@@ -121,7 +121,7 @@ export class Forwards {
 
   #describe(name: string): Forward {
     const open = this.#open.get(name);
-    if (open === undefined) throw new Error(`no forward is called ${name}`);
+    if (open === undefined) throw new Error(`there is no port forward named ${name}`);
     return { name, host: "127.0.0.1", port: open.port, targets: open.targets };
   }
 
@@ -134,7 +134,7 @@ export class Forwards {
       const other = await listenOnLoopback(server, 0);
       this.#options.report?.({
         type: "warning",
-        message: `port ${wanted} of the forward ${name} is taken by another program; it is ${other} now`,
+        message: `port ${wanted} of the forward ${name} is in use by another program; using ${other} instead`,
         hint: "castle kubeconfig and castle talosconfig write the new port",
       });
       return other;

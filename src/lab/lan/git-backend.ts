@@ -73,11 +73,11 @@ export async function forwardResponse(output: Readable, response: ServerResponse
   let end: { readonly at: number; readonly length: number } | undefined;
   while (end === undefined) {
     const { done, value } = await chunks.next();
-    if (done === true) throw new Error("git http-backend ended without an answer");
+    if (done === true) throw new Error("git http-backend exited without a response");
     received = Buffer.concat([received, value]);
     end = endOfHeader(received);
     if (end === undefined && received.length > MAX_HEADER_BYTES)
-      throw new Error("git http-backend has no end");
+      throw new Error("the headers from git http-backend are too long");
   }
   const { status, headers } = parseHeader(received.toString("latin1", 0, end.at));
   response.writeHead(status, headers);

@@ -76,13 +76,13 @@ async function handleRequest(
   try {
     const login = [castle, author].find((one) => hasLogin(request.headers.authorization, one));
     if (login === undefined) {
-      sendError(request, response, { status: 401, text: "this needs the user and token of the lab" });
+      sendError(request, response, { status: 401, text: "the lab's user and token are required" });
       return;
     }
     const url = new URL(request.url ?? "/", "http://git.lan");
     const { name, call } = ADDRESS.exec(decodeURI(url.pathname))?.groups ?? {};
     if (name === undefined || call === undefined || name.slice(0, -4).includes(".git/")) {
-      sendError(request, response, { status: 404, text: "expected /NAME.git, by Git's smart protocol" });
+      sendError(request, response, { status: 404, text: "expected /NAME.git over Git's smart protocol" });
       return;
     }
     if (name.startsWith(SOURCES) !== (login === author)) {

@@ -64,7 +64,7 @@ async function waitForMonitor(card: string, log: () => string): Promise<void> {
     {
       interval: 10,
       timeout: MONITOR_TIMEOUT_MS,
-      onTimeout: () => new Error("the kernel's log of neighbours did not open"),
+      onTimeout: () => new Error("the kernel's neighbor monitor did not start"),
     },
   );
 }

@@ -22,7 +22,7 @@ export const kernelFeatures: readonly (KernelFeature & { readonly option: string
   },
   { module: "veth", option: "VETH", purpose: "network cards", isPresent: () => canMakeLink("veth") },
   { module: "bridge", option: "BRIDGE", purpose: "the LAN", isPresent: () => canMakeLink("bridge") },
-  { module: "vxlan", option: "VXLAN", purpose: "the pods' network", isPresent: () => canMakeVxlan() },
+  { module: "vxlan", option: "VXLAN", purpose: "the pod network", isPresent: () => canMakeVxlan() },
   {
     module: "br_netfilter",
     option: "BRIDGE_NETFILTER",

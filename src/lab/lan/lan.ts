@@ -106,7 +106,7 @@ export class Lan {
     const { socket } = endpointsOf(options);
     if (Buffer.byteLength(socket) > MAX_SOCKET_PATH_BYTES) {
       throw new CastleError("lan/name-invalid", {
-        message: `${socket} is too long for a unix socket: ${MAX_SOCKET_PATH_BYTES} bytes is the most`,
+        message: `${socket} is too long for a Unix socket: the limit is ${MAX_SOCKET_PATH_BYTES} bytes`,
         hint: "choose a shorter name for the lab, or a shorter folder",
       });
     }

@@ -22,7 +22,7 @@ export const TUNNEL_PREFIX = "198.19";
 function validNamespace(lab: string): string {
   if (!/^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$/.test(lab)) {
     throw new CastleError("lan/name-invalid", {
-      message: `"${lab}" is no name for a lab: expected 1 to 40 lower-case letters, digits and inner hyphens`,
+      message: `"${lab}" is not a valid lab name: expected 1 to 40 lower-case letters, digits and inner hyphens`,
     });
   }
   return lanNamespace(lab);
@@ -180,7 +180,7 @@ async function removeStaleFile(namespace: string): Promise<void> {
 function assertBridgeName(bridge: string): void {
   if (!/^[A-Za-z][A-Za-z0-9_.-]{0,14}$/.test(bridge)) {
     throw new CastleError("lan/name-invalid", {
-      message: `"${bridge}" is no name for a bridge: expected a letter and up to 14 more letters, digits, _ . -`,
+      message: `"${bridge}" is not a valid bridge name: expected a letter and up to 14 more letters, digits, _ . -`,
     });
   }
 }

@@ -89,7 +89,7 @@ describe("supervised processes", () => {
     const supervised = await processes.start({ name: "broken", command: ["sh", "-c", "echo no; exit 7"] });
     await until(() => supervised.state.kind === "failed");
     expect((await readFile(join(folder, "broken.log"), "utf8")).match(/no\n/g)).toHaveLength(3);
-    expect(events.at(-1)).toMatchObject({ message: expect.stringContaining("exit code 7") });
+    expect(events.at(-1)).toMatchObject({ message: expect.stringContaining("exited with code 7") });
   });
 
   it("say with their log why they never became ready", async () => {

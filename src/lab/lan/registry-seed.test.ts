@@ -112,7 +112,9 @@ describe("seedRegistry", () => {
     const image = await writeLayout(layout, { layers: ["a layer"] });
     const path = join(layout, "blobs", image.manifest.replace(":", "/"));
     await writeFile(path, (await readFile(path, "utf8")).replace("layers", "Layers"));
-    await expect(seed()).rejects.toMatchObject({ message: expect.stringContaining("other content") });
+    await expect(seed()).rejects.toMatchObject({
+      message: expect.stringContaining("does not match its digest"),
+    });
     await rm(join(layout, "index.json"));
     await expect(seed()).rejects.toMatchObject({ message: expect.stringContaining("index.json is missing") });
   });

@@ -92,7 +92,7 @@ async function addManifest(descriptor: Descriptor, target: SeedTarget): Promise<
     throw brokenImageError(image, `the manifest ${descriptor.digest} is missing`);
   });
   if (`sha256:${sha256(content)}` !== descriptor.digest) {
-    throw brokenImageError(image, `the manifest ${descriptor.digest} has other content than its name says`);
+    throw brokenImageError(image, `the manifest ${descriptor.digest} does not match its digest`);
   }
   const text = content.toString("utf8");
   if (INDEX_TYPES.has(descriptor.mediaType)) {
@@ -102,7 +102,8 @@ async function addManifest(descriptor: Descriptor, target: SeedTarget): Promise<
     );
     const children = present.filter((child) => child !== undefined);
     // A layout may leave out platforms, but not all of them.
-    if (children.length === 0) throw brokenImageError(image, `no platform of ${descriptor.digest} is there`);
+    if (children.length === 0)
+      throw brokenImageError(image, `no platform of ${descriptor.digest} is present`);
     await settleAll(children.map((child) => addManifest(child, target)));
   } else {
     const { config, layers } = parse(image, manifestShape, text, descriptor.digest);
@@ -174,7 +175,10 @@ function parse<T>(image: SeedImage, shape: z.ZodType<T>, text: string, what: str
   }
   const parsed = shape.safeParse(content);
   if (parsed.success) return parsed.data;
-  throw brokenImageError(image, `${what} is not what OCI says: ${z.prettifyError(parsed.error)}`);
+  throw brokenImageError(
+    image,
+    `${what} does not follow the OCI specification: ${z.prettifyError(parsed.error)}`,
+  );
 }
 
 /** As Promise.all, but nothing is still writing when it rejects. */

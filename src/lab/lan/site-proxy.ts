@@ -117,7 +117,7 @@ export class SiteProxy {
       sendText(
         response,
         404,
-        `No site or application of this castle is at ${incoming.headers.host}. There are: ${known.join(", ")}`,
+        `This cluster has no site or application at ${incoming.headers.host}. Available: ${known.join(", ")}`,
       );
       return;
     }
@@ -132,7 +132,7 @@ export class SiteProxy {
         signal: closeSignal(response),
       });
       outgoing.on("error", (error) =>
-        sendText(response, 502, `${site.host} does not answer: ${error.message}`),
+        sendText(response, 502, `${site.host} does not respond: ${error.message}`),
       );
       outgoing.on("response", (upstream) => {
         response.writeHead(upstream.statusCode ?? 502, this.#rewriteResponse(site, upstream.headers));

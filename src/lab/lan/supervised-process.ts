@@ -74,7 +74,7 @@ export class SupervisedProcess {
   async ready(check: () => Promise<boolean>, timeout = 20_000, signal?: AbortSignal): Promise<void> {
     const look = async () => {
       if (await check()) return true;
-      if (this.#exitTimes.length > 0) throw await this.#failure("ended before it was ready");
+      if (this.#exitTimes.length > 0) throw await this.#failure("exited before it was ready");
       return undefined;
     };
     let late = false;
@@ -148,14 +148,14 @@ export class SupervisedProcess {
       this.#exitTimes = [...this.#exitTimes.filter((end) => end > now - RESTART_WINDOW_MS), now];
       const attempt = this.#exitTimes.length;
       if (attempt > this.#options.restarts) {
-        this.#giveUp(`${detail}; it ended ${attempt} times within a minute`);
+        this.#giveUp(`${detail}; it exited ${attempt} times within a minute`);
         return;
       }
       this.#state = { kind: "restarting", attempt };
       this.#options.report?.({
         type: "warning",
-        message: `${this.name} of the lab's LAN ${detail}; starting it again`,
-        hint: `its log: ${this.#options.log}`,
+        message: `${this.name} of the lab's LAN ${detail}; restarting it`,
+        hint: `see its log: ${this.#options.log}`,
       });
       const pause = Math.min(100 * 2 ** (attempt - 1), 5_000);
       await delay(pause, undefined, { signal: this.#stopping.signal }).catch(() => {});
@@ -178,8 +178,8 @@ export class SupervisedProcess {
     this.#state = { kind: "failed", detail };
     this.#options.report?.({
       type: "warning",
-      message: `${this.name} of the lab's LAN is given up: it ${detail}`,
-      hint: `its log: ${this.#options.log}`,
+      message: `${this.name} of the lab's LAN will not be restarted: it ${detail}`,
+      hint: `see its log: ${this.#options.log}`,
     });
   }
 
@@ -199,8 +199,8 @@ function waitForExit(child: ChildProcess): Promise<string> {
     const report = () =>
       resolve(
         child.signalCode === null
-          ? `ended with exit code ${child.exitCode}`
-          : `was ended by ${child.signalCode}`,
+          ? `exited with code ${child.exitCode}`
+          : `was killed by ${child.signalCode}`,
       );
     if (child.exitCode !== null || child.signalCode !== null) report();
     else child.once("exit", report);

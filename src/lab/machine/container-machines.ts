@@ -67,7 +67,7 @@ export class ContainerMachines implements MachineDriver {
   static async open(location: LabLocation, parts: MachineParts): Promise<ContainerMachines> {
     if (!(await isSystem(parts))) {
       throw new CastleError("machine/no-image", {
-        message: `${parts.rootfs} is no root file system of a Talos node: usr/sbin/init is missing in it`,
+        message: `${parts.rootfs} is not the root file system of a Talos node: usr/sbin/init is missing`,
         hint: "castle parts build",
       });
     }
@@ -142,7 +142,7 @@ export class ContainerMachines implements MachineDriver {
     await this.#enqueue(vmid, async (names) => {
       if ((await findInit(this.#location.lab, names)) === undefined) {
         throw new CastleError("machine/not-running", {
-          message: `Machine ${vmid} of lab ${this.#location.lab} is off: it has no cable to ${up ? "plug in" : "cut"}`,
+          message: `Machine ${vmid} of lab ${this.#location.lab} is off, so its network cannot be ${up ? "connected" : "disconnected"}`,
           hint: "castle lab power on NODE",
         });
       }
@@ -162,7 +162,7 @@ export class ContainerMachines implements MachineDriver {
     await this.#enqueue(vmid, async (names) => {
       if ((await findInit(this.#location.lab, names)) !== undefined) {
         throw new CastleError("machine/running", {
-          message: `Machine ${vmid} of lab ${this.#location.lab} runs: its disks are in use`,
+          message: `Machine ${vmid} of lab ${this.#location.lab} is running: its disks are in use`,
           hint: "castle lab power off NODE",
         });
       }
@@ -203,7 +203,7 @@ export class ContainerMachines implements MachineDriver {
     const system = this.#parts.findSystem?.(image) ?? this.#parts;
     if (await isSystem(system)) return system;
     throw new CastleError("machine/no-image", {
-      message: `${name} runs Talos ${image}, which is gone from ${system.rootfs}`,
+      message: `${name} runs Talos ${image}, which is missing from ${system.rootfs}`,
       hint: "castle parts build -f FILE, where FILE is its castle.yaml",
     });
   }
@@ -253,7 +253,7 @@ export class ContainerMachines implements MachineDriver {
       onTimeout: () =>
         new CastleError("machine/shutdown-timed-out", {
           message: `Machine ${names.container} of lab ${this.#location.lab} did not shut down within ${timeout} ms`,
-          hint: `Read its console: ${names.console}; or pull the plug: castle lab power off NODE`,
+          hint: `Read its console: ${names.console}; or power it off: castle lab power off NODE`,
         }),
     });
   }

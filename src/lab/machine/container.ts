@@ -143,7 +143,7 @@ async function findStartedInit(lab: string, names: MachineNames, supervisor: num
     return undefined;
   const lastLines = (await readFile(names.console, "utf8")).trimEnd().split("\n").slice(-4).join(" | ");
   throw new CastleError("machine/start-failed", {
-    message: `Machine ${names.container} of lab ${lab} ended before its init began: ${lastLines}`,
+    message: `Machine ${names.container} of lab ${lab} exited before its init started: ${lastLines}`,
     hint: `Read its console: ${names.console}`,
   });
 }
@@ -164,7 +164,7 @@ export async function killContainer(lab: string, names: MachineNames, runc: stri
       timeout: 3 * SUPERVISOR_TIMEOUT_MS,
       onTimeout: () =>
         new CastleError("machine/will-not-die", {
-          message: `Processes of machine ${names.container} of lab ${lab} outlived a kill: cgroup ${names.cgroup}`,
+          message: `Processes of machine ${names.container} of lab ${lab} are still running after SIGKILL: cgroup ${names.cgroup}`,
           hint: "castle lab down",
         }),
     },

@@ -36,7 +36,7 @@ export async function prepareDataDisk({ file, size }: DiskImage): Promise<void> 
     onTimeout: () =>
       new CastleError("machine/disk-in-use", {
         message: `The data disk ${file} is mounted elsewhere`,
-        hint: "stop the machine that has it: castle lab power off NODE",
+        hint: "stop the machine that uses it: castle lab power off NODE",
       }),
   });
   const blocks = (await buffer(createReadStream(file, BLOCK_COUNT_RANGE))).readUInt32LE();

@@ -35,7 +35,7 @@ describe("with the exit code seen", () => {
   test("a crash is reported with the code and the last lines", () => {
     expect(findExitCause(2, `${boot}panic: runtime error\n`)).toEqual({
       kind: "crashed",
-      detail: `init ended with exit code 2; its console ends with: ${boot.trim()} | panic: runtime error`,
+      detail: `init exited with code 2; its console ends with: ${boot.trim()} | panic: runtime error`,
     });
   });
 });

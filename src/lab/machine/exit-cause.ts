@@ -33,7 +33,7 @@ export function findExitCause(exitCode: number | undefined, output: string): Exi
     case RESTART_EXIT_CODE:
       return { kind: "reboot-requested" };
     default:
-      return { kind: "crashed", detail: `init ended with exit code ${code}; ${describeLastLines(output)}` };
+      return { kind: "crashed", detail: `init exited with code ${code}; ${describeLastLines(output)}` };
   }
 }
 

@@ -36,8 +36,8 @@ export async function sweep(scope: SweepScope): Promise<readonly Leftover[]> {
     timeout: 20_000,
     onTimeout: () =>
       new CastleError("machine/will-not-die", {
-        message: `Processes of lab ${lab} outlived a kill for 20 s`,
-        hint: `castle lab down, or look at /sys/fs/cgroup/*/castle/${lab}`,
+        message: `Processes of lab ${lab} are still running 20 s after SIGKILL`,
+        hint: `run castle lab down, or inspect /sys/fs/cgroup/*/castle/${lab}`,
       }),
   });
   await removeSharedCgroup(SHARED_CGROUP);

@@ -84,7 +84,7 @@ it("logs in to a proxy, and keeps the bytes that follow its answer", async () =>
   });
   const dial = (login: string) => hostNetwork.dialProxy(new URL(`http://${login}@${host}`), HOST, 22);
   expect(await text(await dial("me:p%40ss"))).toBe(`${HOST}:22`);
-  await expect(dial("me:wrong")).rejects.toThrow(/^the proxy opens no tunnel \(HTTP 407\)$/);
+  await expect(dial("me:wrong")).rejects.toThrow(/^the proxy did not open a tunnel \(HTTP 407\)$/);
 });
 
 it.each(["a=https://me:secret@b", "a:0", "a=b:65536", "a*", "=b", "a..lan"])(

@@ -46,7 +46,7 @@ function dialProxy(proxy: URL, host: string, port: number): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const fail = (why: string) => {
       request.destroy();
-      reject(new Error(`the proxy opens no tunnel (${why})`));
+      reject(new Error(`the proxy did not open a tunnel (${why})`));
     };
     request.on("error", ({ message }) => fail(message)).on("timeout", () => fail("timed out"));
     request.on("connect", ({ statusCode }: IncomingMessage, socket: Socket, head: Buffer) => {

@@ -23,6 +23,6 @@ test("pages that answer and commands that end well are no findings; the others s
   const found = await findFailingUserChecks([{ url: sick }, { command: "echo slow >&2; exit 3" }], signal);
   expect(found.map(({ object, message }) => `${object}: ${message}`)).toEqual([
     `${sick}: it returns HTTP 503`,
-    expect.stringMatching(/^echo slow.*ended with exit code 3: slow$/),
+    expect.stringMatching(/^echo slow.*failed with exit code 3: slow$/),
   ]);
 });

@@ -31,18 +31,18 @@ const castle: Dashboard = {
   name: "castle",
   title: "Castle",
   panels: [
-    number("Control planes that may still be lost", "castle:etcd_fault_tolerance:count"),
-    number("Holder of the VIP", "castle:vip_holder", "short", "{{node}}"),
-    number("Targets that answer", "sum(up)"),
-    number("Flux objects that are Ready", "sum(castle_flux_ready)"),
+    number("Control plane failures tolerated", "castle:etcd_fault_tolerance:count"),
+    number("VIP holder", "castle:vip_holder", "short", "{{node}}"),
+    number("Targets up", "sum(up)"),
+    number("Ready Flux objects", "sum(castle_flux_ready)"),
     number("Alerts", 'sum(ALERTS{alertstate="firing"}) or vector(0)'),
     lines(
-      "CPU of the nodes",
+      "CPU by node",
       '1 - avg by (node) (rate(node_cpu_seconds_total{mode="idle"}[5m]))',
       "percentunit",
       "{{node}}",
     ),
-    lines("Memory of the nodes that is free", "node_memory_MemAvailable_bytes", "bytes", "{{node}}"),
+    lines("Free memory by node", "node_memory_MemAvailable_bytes", "bytes", "{{node}}"),
     lines(
       "CPU by pool",
       '1 - avg by (pool) (rate(node_cpu_seconds_total{mode="idle"}[5m]))',
@@ -64,12 +64,12 @@ const castle: Dashboard = {
     ),
     lines("Pods", "kubelet_running_pods", "short", "{{node}}"),
     lines(
-      "Received by the nodes",
+      "Network traffic received by node",
       "sum by (node) (rate(node_network_receive_bytes_total[5m]))",
       "Bps",
       "{{node}}",
     ),
-    lines("Requests to the API", "sum by (code) (rate(apiserver_request_total[5m]))", "reqps", "{{code}}"),
+    lines("API requests", "sum by (code) (rate(apiserver_request_total[5m]))", "reqps", "{{code}}"),
   ],
 };
 
@@ -81,22 +81,22 @@ const etcd: Dashboard = {
     number("Healthy voters", "castle:etcd_healthy_voters:count"),
     number("Members", "castle_etcd_member", "short", "{{name}} {{address}}, known: {{known}}"),
     number("Leader", "etcd_server_is_leader == 1", "short", "{{node}}"),
-    lines("Changes of the leader", "etcd_server_leader_changes_seen_total", "short", "{{node}}"),
-    lines("Size of the database", "etcd_mvcc_db_total_size_in_bytes", "bytes", "{{node}}"),
+    lines("Leader changes", "etcd_server_leader_changes_seen_total", "short", "{{node}}"),
+    lines("Database size", "etcd_mvcc_db_total_size_in_bytes", "bytes", "{{node}}"),
     lines(
-      "Slowest hundredth of the writes to disk",
+      "WAL fsync duration (p99)",
       "histogram_quantile(0.99, sum by (node, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])))",
       "s",
       "{{node}}",
     ),
     lines(
-      "Slowest hundredth of the round trips",
+      "Peer round-trip time (p99)",
       "histogram_quantile(0.99, sum by (node, le) (rate(etcd_network_peer_round_trip_time_seconds_bucket[5m])))",
       "s",
       "{{node}}",
     ),
     lines("Proposals applied", "rate(etcd_server_proposals_applied_total[5m])", "ops", "{{node}}"),
-    lines("Proposals waiting", "etcd_server_proposals_pending", "short", "{{node}}"),
+    lines("Proposals pending", "etcd_server_proposals_pending", "short", "{{node}}"),
   ],
 };
 
@@ -104,12 +104,17 @@ const ingress: Dashboard = {
   name: "ingress",
   title: "Ingress",
   panels: [
-    number("Replicas of Traefik", 'count(up{job="traefik"} == 1)'),
-    number("Requests a second", "sum(castle:ingress_requests:rate5m)", "reqps"),
-    lines("Requests by door and code", "castle:ingress_requests:rate5m", "reqps", "{{entrypoint}} {{code}}"),
+    number("Traefik replicas", 'count(up{job="traefik"} == 1)'),
+    number("Requests per second", "sum(castle:ingress_requests:rate5m)", "reqps"),
+    lines(
+      "Requests by entry point and code",
+      "castle:ingress_requests:rate5m",
+      "reqps",
+      "{{entrypoint}} {{code}}",
+    ),
     lines("Open connections", "sum by (entrypoint) (traefik_open_connections)", "short", "{{entrypoint}}"),
     lines(
-      "Mean time of an answer",
+      "Mean response time",
       "sum by (entrypoint) (rate(traefik_entrypoint_request_duration_seconds_sum[5m])) / sum by (entrypoint) (rate(traefik_entrypoint_request_duration_seconds_count[5m]))",
       "s",
       "{{entrypoint}}",
@@ -120,7 +125,7 @@ const ingress: Dashboard = {
       "reqps",
       "{{service}}",
     ),
-    number("Addresses that MetalLB gave away", "sum(metallb_allocator_addresses_in_use_total)"),
+    number("MetalLB addresses in use", "sum(metallb_allocator_addresses_in_use_total)"),
   ],
 };
 
@@ -130,14 +135,14 @@ const site: Dashboard = {
   panels: [
     number("Up", "castle_site_up", "short", "{{host}}"),
     number(
-      "Days that the certificate has left",
+      "Days until the certificate expires",
       "(castle_site_certificate_not_after_seconds - time()) / 86400",
       "d",
       "{{host}}",
     ),
     number("Status", "castle_site_status", "none", "{{host}}"),
-    lines("Share of the last five minutes that it was up", "castle:site_up:avg5m", "percentunit", "{{host}}"),
-    lines("Time of an answer", "castle_site_seconds", "s", "{{host}}"),
+    lines("Availability over five minutes", "castle:site_up:avg5m", "percentunit", "{{host}}"),
+    lines("Response time", "castle_site_seconds", "s", "{{host}}"),
     lines(
       "Memory",
       'sum by (namespace) (container_memory_working_set_bytes{container!="",namespace=~"site-.+"})',

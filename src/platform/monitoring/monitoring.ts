@@ -30,12 +30,12 @@ const NOBODY = "65534:65534";
 const IMAGES = {
   prometheus: describeServer("--storage.tsdb.path", {
     ...describeProgram("prometheus/cmd/prometheus", PROMETHEUS),
-    purpose: "Collects the measurements and evaluates the alerts",
+    purpose: "Collects metrics and evaluates alerts",
     seconds: 240,
   }),
   alertmanager: describeServer("--storage.path", {
     ...describeProgram("alertmanager/cmd/alertmanager", ALERTMANAGER),
-    purpose: "Brings alerts to a webhook",
+    purpose: "Sends alerts to a webhook",
     seconds: 100,
   }),
   nodeExporter: {
@@ -44,7 +44,7 @@ const IMAGES = {
     lab: {
       program: {
         ...describeProgram("node_exporter", NODE_EXPORTER),
-        purpose: "Measures the nodes",
+        purpose: "Exports node metrics",
         seconds: 15,
       },
       path: "/bin/node_exporter",
@@ -60,7 +60,7 @@ const IMAGES = {
       program: {
         name: "exporter",
         version: EXPORTER,
-        purpose: "Measures what has no ready metric: members of etcd, Flux, sites",
+        purpose: "Exports metrics for etcd members, Flux and sites",
         seconds: 20,
         group: "exporter",
         package: ".",
@@ -82,7 +82,7 @@ export const monitoring: Descriptor<typeof IMAGES> = {
   testParts: [
     {
       ...describeProgram("prometheus/cmd/promtool", PROMETHEUS),
-      purpose: "Tests the alerts' rules",
+      purpose: "Tests the alerting rules",
       seconds: 40,
     },
   ],

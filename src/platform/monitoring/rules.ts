@@ -69,26 +69,27 @@ function alerts(castle: Castle): readonly AlertRule[] {
   return [
     critical("EtcdQuorumLost", "castle:etcd_fault_tolerance:count < 0", "30s", {
       summary: "etcd has no quorum: nothing in Kubernetes can be changed",
-      description: "Bring control planes back: castle status says which do not answer.",
+      description: "Bring the control planes back up. castle status shows which ones do not respond.",
     }),
     // One control plane alone can never lose one; that is the spec's choice and no fault.
     ...(planes < 3
       ? []
       : [
           critical("EtcdQuorumAtRisk", "castle:etcd_fault_tolerance:count == 0", "1m", {
-            summary: "The loss of one more member ends etcd's quorum",
+            summary: "etcd loses quorum if one more member fails",
             description:
-              "{{ $value }} more members may be lost. castle status says which one does not answer.",
+              "etcd tolerates {{ $value }} more failures. castle status shows which member does not respond.",
           }),
         ]),
     critical("EtcdGhostMember", 'castle_etcd_member{known="false"}', "30s", {
-      summary: "etcd counts a member that is no control plane of the spec",
+      summary: "etcd has a member that is not a control plane in castle.yaml",
       description:
-        "Member {{ $labels.id }} ({{ $labels.name }}, {{ $labels.address }}) takes part in the quorum and never answers. Remove it by its id where the quorum stays.",
+        "Member {{ $labels.id }} ({{ $labels.name }}, {{ $labels.address }}) counts toward quorum but never responds. Remove it by its ID if that keeps quorum.",
     }),
     warning("EtcdMemberMissing", "castle_control_plane_member == 0", "5m", {
-      summary: "{{ $labels.name }} is no member of etcd",
-      description: "It runs without a vote, or waits to join. castle status, then its etcd's log.",
+      summary: "{{ $labels.name }} is not a member of etcd",
+      description:
+        "It is running without a vote, or is waiting to join. Run castle status, then check its etcd log.",
     }),
     ...(castle.network.vip === undefined ? [] : buildVipAlerts(castle.network.vip)),
     warning(
@@ -97,12 +98,13 @@ function alerts(castle: Castle): readonly AlertRule[] {
       "1m",
       {
         summary:
-          "{{ $labels.host }} shows a certificate with {{ $value | humanizePercentage }} of its life left",
-        description: "It is renewed with a third of its life left: castle certs says what that waits for.",
+          "{{ $labels.host }} serves a certificate with {{ $value | humanizePercentage }} of its lifetime left",
+        description:
+          "Renewal starts when a third of the lifetime is left. castle certs shows what is blocking it.",
       },
     ),
     warning("FluxStalled", "castle_flux_ready == 0", "3m", {
-      summary: "{{ $labels.kind }} {{ $labels.name }} is not Ready: the cluster is not what Git says",
+      summary: "{{ $labels.kind }} {{ $labels.name }} is not Ready: the cluster is out of sync with Git",
       description:
         "castle kubectl -- -n {{ $labels.namespace }} describe {{ $labels.kind }} {{ $labels.name }}",
     }),
@@ -111,19 +113,19 @@ function alerts(castle: Castle): readonly AlertRule[] {
       ["source-controller", "kustomize-controller", "helm-controller"].map(targetDownExpression).join(" or "),
       "3m",
       {
-        summary: "{{ $labels.job }} does not run: the cluster is not what Git says",
+        summary: "{{ $labels.job }} is not running: the cluster is out of sync with Git",
         description: "castle kubectl -- -n flux-system get pods",
       },
     ),
     critical("SiteDown", "castle_site_up == 0", "30s", {
-      summary: "{{ $labels.host }} does not answer as it should",
-      description: "castle kubectl -- -n site-{{ $labels.site }} get pods, then Traefik's log.",
+      summary: "{{ $labels.host }} does not respond as expected",
+      description: "castle kubectl -- -n site-{{ $labels.site }} get pods, then check Traefik's log.",
     }),
     ...buildDiskAlerts(castle),
     ...buildBackupAlerts(castle),
     warning("TargetDown", "up == 0", "5m", {
-      summary: "{{ $labels.job }} on {{ $labels.instance }} cannot be measured",
-      description: "What is not measured raises no alert. castle status",
+      summary: "{{ $labels.job }} on {{ $labels.instance }} cannot be scraped",
+      description: "Alerts cannot fire without its metrics. Run castle status.",
     }),
     ...(castle.monitoring?.exporter === false
       ? []
@@ -133,7 +135,7 @@ function alerts(castle: Castle): readonly AlertRule[] {
             'castle_source_up == 0 or absent(castle_source_up{source="etcd"})',
             "5m",
             {
-              summary: "castle's exporter sees nothing of {{ $labels.source }}",
+              summary: "castle's exporter gets no data from {{ $labels.source }}",
               description: "castle kubectl -- -n monitoring logs deployment/exporter",
             },
           ),
@@ -200,12 +202,12 @@ function buildVipAlerts(vip: string) {
       {
         summary: `No control plane holds the VIP ${vip}`,
         description:
-          "The API answers on each control plane's own address only. After a crash Talos gives the VIP away within a minute.",
+          "The API is reachable only at each control plane's own address. After a crash, Talos moves the VIP within a minute.",
       },
     ),
     critical("VipHeldTwice", "count(castle:vip_holder) > 1", "1m", {
       summary: `{{ $value }} control planes hold the VIP ${vip}`,
-      description: "Connections to the API reach one or the other at random. castle status names them.",
+      description: "Connections to the API reach one or the other at random. castle status lists them.",
     }),
   ];
 }

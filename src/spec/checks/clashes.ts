@@ -81,8 +81,8 @@ function checkPool(draft: Draft): void {
     ),
   ];
   if (met.length === 0) return;
-  const message = `loadBalancer.pool is ${text}, which holds the address of ${met.join(", ")}`;
-  draft.fault(path, { message, hint: "take a range that nothing else uses" });
+  const message = `loadBalancer.pool is ${text}, which includes the address of ${met.join(", ")}`;
+  draft.fault(path, { message, hint: "choose a range that nothing else uses" });
 }
 
 /** The router may give any machine an address of its range, also one that the castle uses. */
@@ -111,10 +111,10 @@ function checkDhcp(draft: Draft): void {
       : []),
   ];
   if (met.length === 0) return;
-  const message = `network.dhcp is ${text}, which the router may give to others, and which holds ${met.join(", ")}`;
+  const message = `network.dhcp is ${text}, which the router may assign to other devices, but it includes ${met.join(", ")}`;
   draft.fault(path, {
     message,
-    hint: "make the range smaller in the router and here, or move what it holds",
+    hint: "shrink the range in the router and here, or move these addresses out of it",
   });
 }
 
@@ -141,7 +141,7 @@ function suggestFreeAddress({ cidr, gateway, vip, pool, groups }: Outline): stri
     nodes.includes(address) ||
     (pool !== undefined && address >= pool.first && address <= pool.last);
   for (let address = Math.max(cidr.base + 1, ...nodes); isUsable(cidr, address); address++) {
-    if (!isTaken(address)) return `this castle uses nothing from ${formatAddress(address)} on`;
+    if (!isTaken(address)) return `this cluster uses no addresses from ${formatAddress(address)} onward`;
   }
   return undefined;
 }

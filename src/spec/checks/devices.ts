@@ -69,7 +69,7 @@ export function checkCardAddresses(draft: Draft): void {
         continue;
       }
       const message = `${formatPath(path)} is ${draft.text(path)}, an address of ${holder}`;
-      draft.fault(path, { message, hint: "use an address that nothing else has" });
+      draft.fault(path, { message, hint: "choose an unused address" });
     }
   }
 }

@@ -10,7 +10,7 @@ export function checkDuplicates(draft: Draft, path: Path): void {
     const item = formatPath([...path, index]);
     draft.fault([...path, index], {
       message: `${item} is ${text}, the same as ${formatPath([...path, first])}`,
-      hint: "name it once",
+      hint: "remove the duplicate",
     });
   }
 }

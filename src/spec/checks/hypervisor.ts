@@ -10,7 +10,7 @@ export function checkHypervisor(draft: Draft): void {
   const lab = [...hypervisor, "lab"];
   if (draft.has(proxmox) && draft.has(lab)) {
     const message = "hypervisor has both lab and proxmox, expected one of them";
-    draft.fault(hypervisor, { message, hint: "a castle stands on one hypervisor", part: "key" });
+    draft.fault(hypervisor, { message, hint: "a cluster runs on one hypervisor", part: "key" });
     return;
   }
   if (
@@ -25,7 +25,7 @@ export function checkHypervisor(draft: Draft): void {
   const nodes = [...proxmox, "nodes"];
   if (draft.has(node) && draft.has(nodes)) {
     const message = "hypervisor.proxmox has both node and nodes, expected one of them";
-    draft.fault(nodes, { message, hint: "one host: node; several: nodes", part: "key" });
+    draft.fault(nodes, { message, hint: "use node for one host, or nodes for several", part: "key" });
   } else if (hypervisorKind(draft) === "proxmox" && !draft.has(node) && !draft.has(nodes)) {
     if (draft.isIntact(node) && draft.isIntact(nodes)) {
       draft.fault(node, {
@@ -36,7 +36,7 @@ export function checkHypervisor(draft: Draft): void {
   const ca = [...proxmox, "ca"];
   if (draft.has(ca) && draft.is([...proxmox, "insecure"], true)) {
     const message = "hypervisor.proxmox has both ca and insecure: true, expected one of them";
-    draft.fault(ca, { message, hint: "keep ca: the certificate is verified then", part: "key" });
+    draft.fault(ca, { message, hint: "keep ca, so that the certificate is verified", part: "key" });
   }
   checkDuplicates(draft, nodes);
   checkDuplicates(draft, [...lab, "hosts"]);

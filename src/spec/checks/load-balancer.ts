@@ -29,7 +29,7 @@ export function checkLoadBalancer(draft: Draft): void {
     });
   }
   if (draft.text(CLASS) !== undefined) {
-    const message = `ingress.service.loadBalancerClass selects another load balancer than ${provider}`;
+    const message = `ingress.service.loadBalancerClass selects a load balancer other than ${provider}`;
     draft.fault(CLASS, { message, hint: USE_EXTERNAL });
   }
   if (provider === "cilium") checkCilium(draft);

@@ -72,7 +72,7 @@ function checkReferences(draft: Draft, section: Path): void {
     const meant = nearest(name, names);
     const hint = meant === undefined ? `nodes: ${names.join(", ")}` : `did you mean ${meant}?`;
     draft.fault(path, {
-      message: `${name} in ${formatPath(section)} is no node of this castle`,
+      message: `${name} in ${formatPath(section)} is not a node of this cluster`,
       hint,
       part: "key",
     });

@@ -13,7 +13,7 @@ const MAX_PREFIX = 29;
 /** No machine has a home address in these. */
 const unusable: Readonly<Record<string, string>> = {
   "0.0.0.0/8": "has no hosts",
-  "127.0.0.0/8": "is every machine's own loopback",
+  "127.0.0.0/8": "is for loopback addresses",
   "169.254.0.0/16": "is for link-local addresses",
   "224.0.0.0/3": "is for multicast",
 };
@@ -40,12 +40,12 @@ function checkCidr(draft: Draft): void {
   const bad = Object.keys(unusable).find((other) => overlapsText(cidr, other));
   if (bad !== undefined) {
     const message = `network.cidr is ${text}, but ${bad} ${unusable[bad]}`;
-    draft.fault(CIDR, { message, hint: "take a private network such as 192.168.1.0/24" });
+    draft.fault(CIDR, { message, hint: "use a private network such as 192.168.1.0/24" });
   } else if (cidr.prefix < MIN_PREFIX || cidr.prefix > MAX_PREFIX) {
     const message = `network.cidr is ${text}, expected a prefix length from ${MIN_PREFIX} to ${MAX_PREFIX}`;
-    draft.fault(CIDR, { message, hint: "most networks at home are a /24" });
+    draft.fault(CIDR, { message, hint: "most home networks are a /24" });
   } else if (cidr.address !== cidr.base) {
-    const message = `network.cidr is ${text}, which is an address inside of a network`;
+    const message = `network.cidr is ${text}, which is a host address, not a network address`;
     draft.fault(CIDR, { message, hint: `did you mean ${right}?` });
   } else {
     checkInside(draft, cidr);
@@ -62,7 +62,7 @@ function checkInside(draft: Draft, cidr: Cidr): void {
     const met = other.find((network) => overlapsText(cidr, network));
     if (met === undefined) continue;
     const message = `network.cidr is ${draft.text(CIDR)}, which overlaps ${met}, the network of the ${what}`;
-    const hint = `take another network, or move the ${what} with a patch of cluster.network.${patch}`;
+    const hint = `use another network, or move the ${what} with a patch of cluster.network.${patch}`;
     draft.fault(CIDR, { message, hint });
     return;
   }
@@ -98,13 +98,13 @@ function checkOutside(draft: Draft): void {
   const outside = named.filter(({ addresses }) => addresses.some((address) => !isUsable(cidr, address)));
   if (outside.length * 2 > named.length && outside.length > 1) {
     const names = outside.map(({ name }) => name).join(", ");
-    const message = `network.cidr is ${network}, which does not hold ${names}`;
-    draft.fault(CIDR, { message, hint: `usable are ${formatUsableRange(cidr)}` });
+    const message = `network.cidr is ${network}, which does not contain ${names}`;
+    draft.fault(CIDR, { message, hint: `usable addresses: ${formatUsableRange(cidr)}` });
     return;
   }
   for (const outsider of outside.flatMap((one) => describe(one, cidr))) {
-    const message = `${outsider.message}, expected an address that ${network} can give to a machine`;
-    draft.fault(outsider.path, { message, hint: `usable are ${formatUsableRange(cidr)}` });
+    const message = `${outsider.message}, expected a host address in ${network}`;
+    draft.fault(outsider.path, { message, hint: `usable addresses: ${formatUsableRange(cidr)}` });
   }
 }
 

@@ -37,7 +37,7 @@ export function checkNodes(draft: Draft): void {
 }
 
 function checkTotals(draft: Draft): void {
-  const hint = "split them into several castles";
+  const hint = "split them into several clusters";
   const pools = draft.keys(POOLS).length;
   if (pools > MAX_POOLS) {
     draft.fault(POOLS, {
@@ -49,7 +49,7 @@ function checkTotals(draft: Draft): void {
   const nodes = listMembers(draft).length;
   if (nodes > MAX_NODES) {
     draft.fault(POOLS, {
-      message: `the castle has ${nodes} nodes, expected at most ${MAX_NODES}`,
+      message: `the cluster has ${nodes} nodes, expected at most ${MAX_NODES}`,
       hint,
       part: "key",
     });
@@ -94,7 +94,7 @@ function checkOneWay(draft: Draft, section: Path): void {
   const addresses = [...section, "addresses"];
   const others = ["count", "from"].filter((key) => draft.has([...section, key]));
   if (!draft.has(addresses) || others.length === 0) return;
-  const message = `${formatPath(addresses)} stands beside ${others.join(" and ")}, expected one of the two ways`;
+  const message = `${formatPath(addresses)} cannot be combined with ${others.join(" and ")}`;
   draft.fault(addresses, { message, hint: "keep addresses, or count and from", part: "key" });
 }
 
@@ -104,15 +104,14 @@ function checkQuorum(draft: Draft, section: Path): void {
   const path = [...section, key];
   const count = listed ? draft.texts(path)?.length : draft.number(path);
   if (count === undefined || !draft.isIntact(path)) return;
-  const hint = "take an odd number: 1, 3 or 5";
+  const hint = "use an odd number: 1, 3 or 5";
   const name = formatPath(path);
   if (count % 2 === 0) {
-    const why =
-      count === 0 ? "etcd needs a member" : `${count} of them survive no more losses than ${count - 1}`;
-    const description = listed ? `holds ${count} control planes` : `is ${count}`;
+    const why = count === 0 ? "etcd needs a member" : `${count} tolerate no more failures than ${count - 1}`;
+    const description = listed ? `lists ${count} control planes` : `is ${count}`;
     draft.fault(path, { message: `${name} ${description}, expected an odd number: ${why}`, hint });
   } else if (count > MAX_CONTROL_PLANES) {
-    const message = `${name} makes ${count} control planes, expected at most ${MAX_CONTROL_PLANES}`;
+    const message = `${name} specifies ${count} control planes, expected at most ${MAX_CONTROL_PLANES}`;
     draft.fault(path, { message, hint: "etcd gets slower with every member; add workers instead" });
   }
 }
@@ -150,7 +149,7 @@ function checkWholeGib(draft: Draft, disk: Path): void {
   const text = draft.text(disk);
   const mebibytes = text === undefined ? undefined : parseSize(text);
   if (mebibytes !== undefined && mebibytes % 1024 !== 0) {
-    const hint = `the next one is ${formatSize(Math.ceil(mebibytes / 1024) * 1024)}`;
+    const hint = `round up to ${formatSize(Math.ceil(mebibytes / 1024) * 1024)}`;
     draft.fault(disk, { message: `${formatPath(disk)} is ${text}, expected whole GiB`, hint });
   }
 }

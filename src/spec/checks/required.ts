@@ -36,7 +36,7 @@ function checkVip(draft: Draft): void {
   if (count < 2 || !(isOff || isMissing)) return;
   draft.fault(path, {
     message: `network.vip is ${isOff ? "off" : "missing"}, expected a free address for the Kubernetes API`,
-    hint: "only a castle with one control plane works without a VIP; to give a running one a VIP, set network.vip and run castle rebuild, which wipes its nodes",
+    hint: "only a cluster with one control plane works without a VIP; to give a running one a VIP, set network.vip and run castle rebuild, which wipes its nodes",
   });
 }
 
@@ -72,14 +72,14 @@ function checkRegistry(draft: Draft): void {
   reportMissing(
     draft,
     ["registry"],
-    "where castle puts images of its own for the nodes, such as registry.lan/tazlab",
+    "the registry folder for castle's own images, such as registry.lan/tazlab",
   );
 }
 
-const NO_DEFAULT = "a rack has no default for it";
+const NO_DEFAULT = "it has no default on Proxmox";
 
 const networkKeys = {
-  cidr: "the network that the nodes live in, such as 192.168.1.0/24",
+  cidr: "the nodes' network, such as 192.168.1.0/24",
   gateway: "the address of the router",
 } as const;
 
@@ -92,7 +92,7 @@ function checkAddresses(draft: Draft, section: Path): void {
   } else if (isAbsent(draft, from)) {
     reportMissing(draft, from, "the first node's address");
   } else if (isAbsent(draft, count) && isAbsent(draft, [...section, "names"])) {
-    reportMissing(draft, count, "how many nodes there are");
+    reportMissing(draft, count, "the number of nodes");
   }
 }
 

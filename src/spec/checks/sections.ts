@@ -57,8 +57,8 @@ function checkWildcards(draft: Draft): void {
   const index = hosts.findIndex((host) => host.startsWith("*."));
   if (index < 0 || !draft.has(["ingress", "tls"]) || draft.has(["ingress", "tls", "dns"])) return;
   draft.fault(["ingress", "hosts", index], {
-    message: `ingress.hosts[${index}] is ${hosts[index]}, whose certificate has to be proved by DNS`,
-    hint: "say who serves the zone, such as ingress: { tls: { dns: { provider: cloudflare } } }",
+    message: `ingress.hosts[${index}] is ${hosts[index]}, whose certificate requires a DNS challenge`,
+    hint: "set the zone's DNS provider, such as ingress: { tls: { dns: { provider: cloudflare } } }",
   });
 }
 
@@ -81,8 +81,8 @@ function checkTpm(draft: Draft): void {
   if (hypervisorKind(draft) !== "proxmox" || draft.text(path) !== "tpm") return;
   draft.fault(path, {
     message:
-      "disks.encryption.key is tpm, which needs Talos' secure boot image and a virtual TPM; castle does not create such machines",
-    hint: "take static (kept in castle's secret store), nodeID, or a kms",
+      "disks.encryption.key is tpm, which needs the Talos Secure Boot image and a virtual TPM; castle does not create such machines",
+    hint: "use static (stored in castle's secret store), nodeID, or a kms",
   });
 }
 
@@ -91,8 +91,9 @@ function checkDisks(draft: Draft): void {
   const path: Path = ["disks", "encryption", "state"];
   if (!draft.is(path, true) || draft.text(["disks", "encryption", "key"]) !== "static") return;
   draft.fault(path, {
-    message: "disks.encryption.state is true, and a static key for STATE would lie in clear on the same disk",
-    hint: "set disks.encryption.key to nodeID or a kms, or leave STATE as it is",
+    message:
+      "disks.encryption.state is true, but a static key for STATE would be stored unencrypted on the same disk",
+    hint: "set disks.encryption.key to nodeID or a kms, or leave STATE unencrypted",
   });
 }
 
@@ -108,7 +109,7 @@ function checkSites(draft: Draft, key: string): void {
       seen.set(text, path);
     } else {
       const message = `${formatPath(path)} is ${text}, the same as ${formatPath(first)}`;
-      draft.fault(path, { message, hint: `every site has a ${key} of its own` });
+      draft.fault(path, { message, hint: `give each site its own ${key}` });
     }
   }
 }

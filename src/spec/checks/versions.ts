@@ -22,7 +22,7 @@ export function checkVersions(draft: Draft): void {
   if (span === undefined) {
     const known = [...kubernetesOfTalos.keys()].map((known) => `1.${known}`);
     const message = `talos.version is ${talos}, expected one of Talos ${known.join(", ")}`;
-    draft.fault(TALOS, { message, hint: `castle is measured with ${DEFAULT_TALOS}` });
+    draft.fault(TALOS, { message, hint: `castle is tested with ${DEFAULT_TALOS}` });
     return;
   }
   if (kubernetes === undefined) return;
@@ -31,16 +31,16 @@ export function checkVersions(draft: Draft): void {
   const fitting = `1.${span.oldest} to 1.${span.newest}`;
   // The version that the user wrote is the one to look at.
   if (named === "") {
-    const message = `talos.version is ${talos}, which runs Kubernetes ${fitting} and not ${kubernetes}`;
+    const message = `talos.version is ${talos}, which supports Kubernetes ${fitting}, not ${kubernetes}`;
     draft.fault(TALOS, {
       message,
-      hint: `set kubernetes.version to one of ${fitting}, or take Talos ${DEFAULT_TALOS}`,
+      hint: `set kubernetes.version to one of ${fitting}, or use Talos ${DEFAULT_TALOS}`,
     });
   } else {
     const message = `kubernetes.version is ${kubernetes}, expected ${fitting} with Talos ${talos}`;
     draft.fault(KUBERNETES, {
       message,
-      hint: `Talos ${DEFAULT_TALOS} and Kubernetes ${DEFAULT_KUBERNETES} go together`,
+      hint: `Talos ${DEFAULT_TALOS} and Kubernetes ${DEFAULT_KUBERNETES} are compatible`,
     });
   }
 }

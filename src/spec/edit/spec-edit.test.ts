@@ -103,7 +103,7 @@ describe("shift", () => {
 
   it("reports what would be wrong with the new addresses", () => {
     expect(() => shifted(shortest, "192.168.1.2")).toThrow(/192\.168\.1\.1/);
-    expect(() => shifted(shortest, "192.168.2.11")).toThrow(/does not hold network.vip/);
+    expect(() => shifted(shortest, "192.168.2.11")).toThrow(/does not contain network.vip/);
   });
 });
 

@@ -36,7 +36,7 @@ export function editLayout(text: string, file: string, wanted: Layout, files?: S
   }
   const edited = editYaml(text, changesFor(spec, castle, wanted, BUILT_IN_POOLS));
   parseOrThrow(edited, file, files);
-  throw new Error("the edited spec has no fault and another layout");
+  throw new Error("the edited castle.yaml is valid but has an unexpected layout");
 }
 
 /**
@@ -85,8 +85,8 @@ export function parseOrThrow(text: string, file: string, files?: SpecFiles): { c
   const parsed = parseSpec(text, file, files);
   if (!("faults" in parsed)) return parsed;
   throw new CastleError("spec/invalid", {
-    message: `${file} would be this then, and would not be valid:\n${formatFaults(parsed.faults, text)}`,
-    hint: "nothing was changed; mend what is named, or ask for something else",
+    message: `${file} would not be valid after this change:\n${formatFaults(parsed.faults, text)}`,
+    hint: "nothing was changed; fix these errors, or request a different change",
     details: { faults: parsed.faults },
   });
 }

@@ -26,7 +26,7 @@ export function editVersions(
   if ("castle" in after) return { text: edited, castle: after.castle };
   throw new CastleError("spec/invalid", {
     message: `${file} would not be valid with these versions:\n${formatFaults(after.faults, edited)}`,
-    hint: "fix what is named, and run the same command again",
+    hint: "fix these errors, and run the same command again",
     details: { faults: after.faults },
   });
 }

@@ -247,8 +247,8 @@ function notEditableError(changes: readonly YamlChange[]): CastleError {
       : `${formatPath(path)}: ${typeof value === "object" ? `[${value.join(", ")}]` : value}`,
   );
   return new CastleError("spec/not-editable", {
-    message: `castle.yaml is written in a way that castle does not edit: an anchor, an alias or a value over several lines stands where this would go: ${lines.join("; ")}`,
-    hint: "write it there by hand, and run the same command again",
+    message: `castle.yaml cannot be edited automatically, because this change touches an anchor, an alias or a multiline value: ${lines.join("; ")}`,
+    hint: "make the change by hand, and run the same command again",
     details: { changes: changes.map(({ path, value }) => ({ path, value: value ?? null })) },
   });
 }

@@ -58,7 +58,7 @@ export class S3Client {
       if (retryDelay === undefined || ("status" in answer && answer.status < 500)) throw failure;
       await delay(retryDelay, undefined, { signal: this.#place.signal });
     }
-    throw new Error("the last try ends the loop");
+    throw new Error("unreachable: the last attempt returns or throws");
   }
 
   async #once(request: S3Request): Promise<S3Response> {
@@ -79,8 +79,8 @@ export class S3Client {
 
   #silent(cause: unknown): CastleError {
     return new CastleError("backup/place", {
-      message: `${this.#place.endpoint} does not answer: ${errorReason(cause)}`,
-      hint: "AWS_ENDPOINT_URL_S3 names the server, AWS_REGION its region",
+      message: `${this.#place.endpoint} does not respond: ${errorReason(cause)}`,
+      hint: "check AWS_ENDPOINT_URL_S3 and AWS_REGION",
       cause,
     });
   }
@@ -92,8 +92,8 @@ export class S3Client {
       (part) => part !== undefined,
     );
     return new CastleError("backup/place", {
-      message: `${endpoint} refuses ${method} in bucket ${bucket}: ${status}${reported.length === 0 ? "" : ` ${reported.join(": ")}`}`,
-      hint: "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY authenticate castle, AWS_REGION says where the bucket is",
+      message: `${endpoint} rejected ${method} in bucket ${bucket}: ${status}${reported.length === 0 ? "" : ` ${reported.join(": ")}`}`,
+      hint: "check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION",
       details: { status, path: url.pathname },
     });
   }

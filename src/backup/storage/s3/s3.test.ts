@@ -22,7 +22,7 @@ it("ends where a server gives the same page again and again", async () => {
     });
     await expect(shelf.list()).rejects.toMatchObject({
       code: "backup/place",
-      message: expect.stringContaining("without an end"),
+      message: expect.stringContaining("keeps returning the same page"),
     });
   } finally {
     server.closeAllConnections();

@@ -14,7 +14,7 @@ export function parseS3Address(text: string): S3Address {
     /^s3:\/\/(?<bucket>[a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:\/(?<prefix>.*))?$/.exec(text)?.groups ?? {};
   if (bucket === undefined) {
     throw new CastleError("backup/place", {
-      message: `${text} is no place in S3`,
+      message: `${text} is not a valid S3 location`,
       hint: "s3://BUCKET/PREFIX",
     });
   }
@@ -30,12 +30,12 @@ export function createS3Storage({ now, signal, ...place }: S3Connection & S3Loca
   const missingBucketError = () =>
     new CastleError("backup/place", {
       message: `${place.endpoint} has no bucket ${place.bucket}`,
-      hint: "make it, or name another: castle backup --to s3://BUCKET/PREFIX",
+      hint: "create it, or choose another: castle backup --to s3://BUCKET/PREFIX",
     });
   const endlessListError = () =>
     new CastleError("backup/place", {
-      message: `${place.endpoint} lists ${description} without an end: it gives the same page again and again`,
-      hint: "look at the server's version, or name another place: castle backup --to s3://BUCKET/PREFIX",
+      message: `${place.endpoint} keeps returning the same page when listing ${description}`,
+      hint: "check the server's version, or choose another location: castle backup --to s3://BUCKET/PREFIX",
     });
   return {
     description,

@@ -107,7 +107,7 @@ export class Fleet {
       try {
         await this.remove(vm);
       } catch (error) {
-        log(`VM ${vm.vmid} is half-made and could not be removed: ${String(error)}`);
+        log(`VM ${vm.vmid} was only partly created and could not be removed: ${String(error)}`);
       }
     }
   }

@@ -135,7 +135,7 @@ function parse(path: string, text: string): z.infer<typeof fileSchema> {
   } catch (cause) {
     throw new CastleError("hypervisor/state-damaged", {
       message: `${path} is not a state file of this version of castle's lab`,
-      hint: "copy what you need from the folder data-disks beside it; castle lab down LAB --yes --delete-volumes removes the lab with all data; then castle up",
+      hint: "copy what you need from the data-disks folder next to it; castle lab down LAB --yes --delete-volumes removes the lab and all its data; then run castle up",
       cause,
     });
   }

@@ -87,7 +87,7 @@ export function imageRoutes(datacenter: Datacenter): readonly Route[] {
             created: Math.floor(Date.now() / 1000),
           };
           log(
-            `lab: ${volid} stands for the lab's own Talos ${talos}; nothing was downloaded, no checksum verified`,
+            `lab: ${volid} represents the lab's own Talos ${talos}; nothing was downloaded, no checksum verified`,
           );
           file.state.volumes = [...file.state.volumes, volume];
           await file.save();
@@ -128,7 +128,7 @@ function assertKnownTalos({ settings }: Datacenter, url: string, name: string): 
   const known = settings.talosVersions.join(", ");
   if (version === undefined) {
     throw parameterError({
-      url: `names no Talos version; a lab downloads no disk images, and has Talos ${known}`,
+      url: `contains no Talos version; a lab does not download disk images, and has Talos ${known}`,
     });
   }
   if (!settings.talosVersions.includes(version)) {

@@ -88,6 +88,6 @@ it("a pod that no node takes is reported once all nodes are ready, with what to 
   await expect(stalls.assertProgress(116_000)).rejects.toMatchObject({
     code: "platform/stalled",
     message: "Pod site-blog/web-1 cannot be scheduled: 0/1 nodes are available: 1 Insufficient memory",
-    hint: "request less, or add a worker: castle scale --workers N",
+    hint: "lower the resource requests, or add a worker: castle scale --workers N",
   });
 });

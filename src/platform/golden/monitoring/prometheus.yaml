@@ -436,31 +436,31 @@ data:
               severity: critical
             annotations:
               summary: "etcd has no quorum: nothing in Kubernetes can be changed"
-              description: "Bring control planes back: castle status says which do not answer."
+              description: Bring the control planes back up. castle status shows which ones do not respond.
           - alert: EtcdQuorumAtRisk
             expr: castle:etcd_fault_tolerance:count == 0
             for: 1m
             labels:
               severity: critical
             annotations:
-              summary: The loss of one more member ends etcd's quorum
-              description: "{{ $value }} more members may be lost. castle status says which one does not answer."
+              summary: etcd loses quorum if one more member fails
+              description: etcd tolerates {{ $value }} more failures. castle status shows which member does not respond.
           - alert: EtcdGhostMember
             expr: castle_etcd_member{known="false"}
             for: 30s
             labels:
               severity: critical
             annotations:
-              summary: etcd counts a member that is no control plane of the spec
-              description: Member {{ $labels.id }} ({{ $labels.name }}, {{ $labels.address }}) takes part in the quorum and never answers. Remove it by its id where the quorum stays.
+              summary: etcd has a member that is not a control plane in castle.yaml
+              description: Member {{ $labels.id }} ({{ $labels.name }}, {{ $labels.address }}) counts toward quorum but never responds. Remove it by its ID if that keeps quorum.
           - alert: EtcdMemberMissing
             expr: castle_control_plane_member == 0
             for: 5m
             labels:
               severity: warning
             annotations:
-              summary: "{{ $labels.name }} is no member of etcd"
-              description: It runs without a vote, or waits to join. castle status, then its etcd's log.
+              summary: "{{ $labels.name }} is not a member of etcd"
+              description: It is running without a vote, or is waiting to join. Run castle status, then check its etcd log.
           - alert: VipWithoutHolder
             expr: count(up{job="node",role="controlplane"} == 1) unless on () castle:vip_holder
             for: 30s
@@ -468,7 +468,7 @@ data:
               severity: critical
             annotations:
               summary: No control plane holds the VIP 192.168.1.210
-              description: The API answers on each control plane's own address only. After a crash Talos gives the VIP away within a minute.
+              description: The API is reachable only at each control plane's own address. After a crash, Talos moves the VIP within a minute.
           - alert: VipHeldTwice
             expr: count(castle:vip_holder) > 1
             for: 1m
@@ -476,22 +476,22 @@ data:
               severity: critical
             annotations:
               summary: "{{ $value }} control planes hold the VIP 192.168.1.210"
-              description: Connections to the API reach one or the other at random. castle status names them.
+              description: Connections to the API reach one or the other at random. castle status lists them.
           - alert: CertificateExpiring
             expr: (castle_site_certificate_not_after_seconds - time()) / (castle_site_certificate_not_after_seconds - castle_site_certificate_not_before_seconds) < 0.2
             for: 1m
             labels:
               severity: warning
             annotations:
-              summary: "{{ $labels.host }} shows a certificate with {{ $value | humanizePercentage }} of its life left"
-              description: "It is renewed with a third of its life left: castle certs says what that waits for."
+              summary: "{{ $labels.host }} serves a certificate with {{ $value | humanizePercentage }} of its lifetime left"
+              description: Renewal starts when a third of the lifetime is left. castle certs shows what is blocking it.
           - alert: FluxStalled
             expr: castle_flux_ready == 0
             for: 3m
             labels:
               severity: warning
             annotations:
-              summary: "{{ $labels.kind }} {{ $labels.name }} is not Ready: the cluster is not what Git says"
+              summary: "{{ $labels.kind }} {{ $labels.name }} is not Ready: the cluster is out of sync with Git"
               description: castle kubectl -- -n {{ $labels.namespace }} describe {{ $labels.kind }} {{ $labels.name }}
           - alert: FluxStopped
             expr: absent(up{job="source-controller"} == 1) or absent(up{job="kustomize-controller"} == 1) or absent(up{job="helm-controller"} == 1)
@@ -499,7 +499,7 @@ data:
             labels:
               severity: warning
             annotations:
-              summary: "{{ $labels.job }} does not run: the cluster is not what Git says"
+              summary: "{{ $labels.job }} is not running: the cluster is out of sync with Git"
               description: castle kubectl -- -n flux-system get pods
           - alert: SiteDown
             expr: castle_site_up == 0
@@ -507,23 +507,23 @@ data:
             labels:
               severity: critical
             annotations:
-              summary: "{{ $labels.host }} does not answer as it should"
-              description: castle kubectl -- -n site-{{ $labels.site }} get pods, then Traefik's log.
+              summary: "{{ $labels.host }} does not respond as expected"
+              description: castle kubectl -- -n site-{{ $labels.site }} get pods, then check Traefik's log.
           - alert: TargetDown
             expr: up == 0
             for: 5m
             labels:
               severity: warning
             annotations:
-              summary: "{{ $labels.job }} on {{ $labels.instance }} cannot be measured"
-              description: What is not measured raises no alert. castle status
+              summary: "{{ $labels.job }} on {{ $labels.instance }} cannot be scraped"
+              description: Alerts cannot fire without its metrics. Run castle status.
           - alert: MonitoringBlind
             expr: castle_source_up == 0 or absent(castle_source_up{source="etcd"})
             for: 5m
             labels:
               severity: warning
             annotations:
-              summary: castle's exporter sees nothing of {{ $labels.source }}
+              summary: castle's exporter gets no data from {{ $labels.source }}
               description: castle kubectl -- -n monitoring logs deployment/exporter
 ---
 apiVersion: apps/v1
