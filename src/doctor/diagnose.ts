@@ -10,6 +10,8 @@ import { etcdAlarm } from "./diseases/etcd-alarm.ts";
 import { etcdSlowDisk } from "./diseases/etcd-slow-disk.ts";
 import { etcdStuck } from "./diseases/etcd-stuck.ts";
 import { flux } from "./diseases/flux.ts";
+import { fluxReference } from "./diseases/flux-reference.ts";
+import { fluxVariable } from "./diseases/flux-variable.ts";
 import { helmRelease } from "./diseases/helm-release.ts";
 import { imagePull } from "./diseases/image-pull.ts";
 import { ingressPort } from "./diseases/ingress-port.ts";
@@ -17,11 +19,14 @@ import { kubeletEnded } from "./diseases/kubelet-ended.ts";
 import { loadBalancerAddress } from "./diseases/load-balancer-address.ts";
 import { loadBalancerSilent } from "./diseases/load-balancer-silent.ts";
 import { missingConfig } from "./diseases/missing-config.ts";
+import { missingIssuer } from "./diseases/missing-issuer.ts";
+import { missingNamespace } from "./diseases/missing-namespace.ts";
 import { outOfMemory } from "./diseases/out-of-memory.ts";
 import { podNetwork } from "./diseases/pod-network.ts";
 import { podPending } from "./diseases/pod-pending.ts";
 import { podSecurity } from "./diseases/pod-security.ts";
 import { poolClash } from "./diseases/pool-clash.ts";
+import { poolReference } from "./diseases/pool-reference.ts";
 import { privilegedPort } from "./diseases/privileged-port.ts";
 import { refusedObject } from "./diseases/refused-object.ts";
 import { rootImage } from "./diseases/root-image.ts";
@@ -34,12 +39,13 @@ import { siteName } from "./diseases/site-name.ts";
 import { staleNeighbour } from "./diseases/stale-neighbour.ts";
 import { staticTag } from "./diseases/static-tag.ts";
 import { timeSkew } from "./diseases/time-skew.ts";
+import { traefikMiddleware } from "./diseases/traefik-middleware.ts";
 import { unboundClaim } from "./diseases/unbound-claim.ts";
 import { versionSkew } from "./diseases/version-skew.ts";
 import { explainMissingArp, isOffNetwork } from "./address-holders.ts";
 import { reduceToCauses } from "./root-causes.ts";
 
-/** What keeps an application from running. The objects of its namespace are enough to find these. */
+/** Problems that stop an application from running. These rules need only the objects in its namespace. */
 export const applicationDiseases: readonly Disease[] = [
   flux,
   helmRelease,
@@ -54,7 +60,7 @@ export const applicationDiseases: readonly Disease[] = [
   crashLoop,
 ];
 
-/** From the ground up, so that the cause comes before its consequences. */
+/** Lower layers first, so that a cause is listed before its effects. */
 export const diseases: readonly Disease[] = [
   timeSkew,
   addressConflict,
@@ -67,8 +73,12 @@ export const diseases: readonly Disease[] = [
   secretsOutOfStep,
   podNetwork,
   clusterDns,
+  fluxReference,
+  fluxVariable,
+  missingNamespace,
   ...applicationDiseases,
   poolClash,
+  poolReference,
   loadBalancerAddress,
   loadBalancerSilent,
   servicePods,
@@ -78,20 +88,22 @@ export const diseases: readonly Disease[] = [
   privilegedPort,
   ingressPort,
   routeParent,
+  traefikMiddleware,
   siteName,
+  missingIssuer,
   certificateStuck,
   certificateName,
   certificateExpiry,
   staticTag,
 ];
 
-/** A disease that cannot be diagnosed, and why. */
+/** A rule that could not be checked, and why. */
 export interface Undiagnosed {
   readonly disease: string;
   readonly reason: string;
 }
 
-/** Every disease that what was read shows, in the order of the diseases, then of the places. */
+/** All findings, ordered by rule and then by location. */
 export function diagnose(input: DoctorInput): readonly Diagnosis[] {
   return diagnoseAmong(diseases, input);
 }
@@ -109,7 +121,7 @@ export function diagnoseAmong(selection: readonly Disease[], input: DoctorInput)
   return reduceToCauses(input, candidates);
 }
 
-/** A cluster whose data is missing is not called healthy. */
+/** Rules that lack data. Missing data never counts as healthy. */
 export function findUndiagnosed(input: DoctorInput): readonly Undiagnosed[] {
   const { examination } = input;
   const arpError = examination === undefined ? undefined : explainMissingArp(examination);
@@ -119,12 +131,12 @@ export function findUndiagnosed(input: DoctorInput): readonly Undiagnosed[] {
   });
 }
 
-/** What can never be seen from this machine, in sentences: the castle cannot change that. */
+/** Describes what cannot be checked from this machine, regardless of the cluster's state. */
 export function listBlindSpots({ examination }: DoctorInput): readonly string[] {
   if (examination === undefined || !isOffNetwork(examination)) return [];
   const ids = diseases.flatMap(({ id, byArp }) => (byArp === true ? [id] : []));
   return [
-    `this machine is not on the castle's network, where ARP shows the holder of an address: ${ids.join(", ")} are seen in part or not at all`,
+    `this machine is not on the cluster's network and cannot use ARP, so these checks are limited or skipped: ${ids.join(", ")}`,
   ];
 }
 

@@ -4,9 +4,9 @@ import type { Finding } from "./finding.ts";
 import type { ObjectKind, PodDetails } from "./manifests/cluster-objects.ts";
 import type { LooseDocument, Manifest } from "./manifests/manifest.ts";
 
-/** Objects that a cluster gets beside those that were read, and that no file names: a Helm chart's, a remote base's. */
+/** Objects that reach the cluster but are not in the files, such as those of a Helm chart or a remote base. */
 export interface UnseenObjects {
-  /** Undefined: any. */
+  /** Undefined means any namespace. */
   readonly namespace?: string | undefined;
   /** For example "Helm chart grafana". */
   readonly source: string;
@@ -14,49 +14,54 @@ export interface UnseenObjects {
   readonly origin: string;
 }
 
-/** The doctor's input: objects, values that become objects, and the data of a castle around them. */
+/** The objects, Helm values and cluster state that the rules check. */
 export interface DoctorInput {
   readonly manifests: readonly Manifest[];
-  /** Helm values and the like. */
+  /** Other YAML documents, such as Helm values. */
   readonly others: readonly LooseDocument[];
-  /** See `findUnseenObjects` of unseen.ts, which knows HelmReleases and the like among the manifests as well. */
+  /** Use `findUnseenObjects`, which adds the charts that `manifests` refer to. */
   readonly unseen?: readonly UnseenObjects[];
-  /**
-   * Objects of other apps of the same repository, which may or may not run in the same cluster: they count as present.
-   */
+  /** Objects of other apps in the repository. They may run in the same cluster, so they count as present. */
   readonly elsewhere?: readonly Manifest[];
   /** The Flux or Argo CD objects that the cluster starts from. They are not in `manifests` unless an app applies them. */
   readonly roots?: readonly Manifest[];
-  /** In a repository whose apps bring others, none brings these: they may never reach a cluster, and nothing is critical. */
+  /** Set when reading files. */
+  readonly repository?: {
+    /** False if the given path is a subfolder or a single file. */
+    readonly isWhole: boolean;
+    /** All YAML documents that are not Kubernetes objects. */
+    readonly documents: readonly LooseDocument[];
+  };
+  /** The repository has apps, but none applies these objects. Their findings are never critical. */
   readonly isLeftOver?: boolean;
-  /** When a cluster returned its objects; undefined: they lie in files, and no cluster was queried. */
+  /** When the objects were read from a cluster; undefined if they come from files. */
   readonly at?: Date;
   /** Kinds that the cluster did not return, with its reason. */
   readonly unread?: ReadonlyMap<ObjectKind, string>;
   readonly details?: PodDetails | undefined;
-  /** The castle whose cluster this is. */
+  /** The cluster's configuration, if castle manages it. */
   readonly castle?: Castle;
   readonly examination?: Examination;
 }
 
-/** A finding with its cause proved: what was read, word by word. */
+/** A finding with the evidence for its cause. */
 export interface Diagnosis extends Finding {
-  /** The disease's id. */
+  /** The rule's ID. */
   readonly disease: string;
   readonly evidence: readonly string[];
-  /** The command that mends it, or that leads to the place where it is mended. */
+  /** The command that fixes the problem or opens the place to fix it. */
   readonly command?: string;
-  /** Objects that suffer from it: this diagnosis explains what is wrong with them. */
+  /** Other objects that fail because of this problem. */
   readonly symptoms?: readonly string[];
 }
 
-/** A diagnosis without the name of its disease, and with its relations to others. */
+/** A diagnosis as a rule returns it: without the rule's ID, and with its relations to other diagnoses. */
 export interface DiagnosisBody extends Omit<Diagnosis, "disease"> {
-  /** Identifies what keeps the object from becoming ready. A disease is reported once for each cause. */
+  /** Identifies why the object is not ready. A rule reports each cause once. */
   readonly cause?: string;
   /** Diagnoses that replace this one: "OBJECT" for any with a `cause`, or "DISEASE OBJECT". */
   readonly explainedBy?: readonly string[];
-  /** It is not reported by itself, because the object may just be waiting. */
+  /** Never reported alone, because the object may just be waiting. */
   readonly isOnlySymptom?: boolean;
 }
 
@@ -64,11 +69,11 @@ export interface Disease {
   /** Stable, for scripts. */
   readonly id: string;
   readonly title: string;
-  /** Kinds of a cluster without which the disease cannot be diagnosed. */
+  /** Kinds that the rule must be able to list in a running cluster. */
   readonly requiredKinds?: readonly ObjectKind[];
-  /** Why the disease cannot be diagnosed, if it needs more of a castle than its cluster's objects. */
+  /** Why the rule cannot be checked, if it needs more than Kubernetes objects. */
   readonly unknown?: (examination: Examination) => string | undefined;
-  /** ARP on the castle's network shows it, or more of it. */
+  /** The rule relies fully or partly on ARP in the cluster's network. */
   readonly byArp?: true;
   readonly diagnose: (input: DoctorInput) => readonly DiagnosisBody[];
 }

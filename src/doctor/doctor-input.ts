@@ -2,9 +2,7 @@ import type { DoctorInput } from "./disease.ts";
 import type { Examination } from "./examination.ts";
 import type { ClusterObjects } from "./manifests/cluster-objects.ts";
 
-/**
- * A running cluster's data as diseases read it. A silent cluster has no objects, and its castle may still have data.
- */
+/** The input for a running cluster. If its Kubernetes API does not respond, node data may still be available. */
 export function createDoctorInput(
   objects: ClusterObjects | { readonly silent: string },
   examination: Examination | undefined,

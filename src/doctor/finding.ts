@@ -1,15 +1,15 @@
-/** Something that is not as it should be. Not an error: `castle health` prints it, with exit code 3. */
+/** A problem in the cluster. It is not thrown: `castle health` prints it and exits with code 3. */
 export interface Finding {
-  /** `critical`: the castle, or a part of it, does not serve. `warning`: it will not for long, or has no reserve. */
+  /** `critical`: all or part of the cluster is down. `warning`: it may fail soon or has no redundancy. */
   readonly severity: "critical" | "warning";
-  /** What it is about, for example a node's name or Deployment kube-system/coredns. */
+  /** The affected object, for example a node's name or Deployment kube-system/coredns. */
   readonly object: string;
   readonly message: string;
   /** The next command, or the change to make. */
   readonly fix?: string;
-  /** The application that it is about; undefined: the nodes or the platform. */
+  /** The affected application; undefined for nodes and the platform. */
   readonly application?: string;
 }
 
-/** The result of a check: its findings (none: all is well), or why it has no result. */
+/** A check's findings (empty if it passed), or the reason it has no result. */
 export type Verdict = readonly Finding[] | { readonly unknown: string };

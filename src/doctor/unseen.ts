@@ -17,7 +17,7 @@ const Application = z.object({
   }),
 });
 
-/** What may lie in a namespace although no file shows it. A cluster that returned its objects has nothing unseen. */
+/** Sources that may add objects to a namespace. Empty for a running cluster, whose objects are all visible. */
 export function findUnseenObjects(
   chart: Pick<DoctorInput, "at" | "manifests" | "unseen">,
   namespace: string,
@@ -28,7 +28,7 @@ export function findUnseenObjects(
   );
 }
 
-/** What files name and do not show, in every namespace. */
+/** Sources that the files refer to but do not contain, in all namespaces. */
 export function unseenObjects({
   manifests,
   unseen,
@@ -36,9 +36,9 @@ export function unseenObjects({
   return [...(unseen ?? []), ...manifests.flatMap((manifest) => chartObjects(manifest))];
 }
 
-/** Objects that name a Helm chart: Flux', k3s' and Argo CD's. */
+/** The Helm charts that a Flux, k3s or Argo CD object installs. */
 function chartObjects({ name, namespace, body, origin }: Manifest): readonly UnseenObjects[] {
-  // Its folders are read.
+  // This release only deploys folders, which are read directly.
   if (name === APPS) return [];
   const release = Release.safeParse(body).data;
   if (release !== undefined) {

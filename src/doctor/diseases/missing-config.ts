@@ -73,7 +73,7 @@ function diagnoseReference(input: DoctorInput, pod: LivePod, reference: Referenc
   ];
 }
 
-/** Without permission to read the object, the kubelet's messages tell. They name one fault at a time, and may be old. */
+/** Falls back to the kubelet's messages if the object cannot be read. They report one error at a time and may be stale. */
 function inferKeys({ containers, warnings }: LivePod, reference: Reference): readonly string[] | "absent" {
   const messages = [
     ...containers.flatMap(({ state }) => state.waiting?.message ?? []),

@@ -3,7 +3,12 @@ import { conditionShape } from "../../kubernetes/conditions.ts";
 import { measureAge } from "../age.ts";
 import type { DiagnosisBody, Disease, DoctorInput } from "../disease.ts";
 import { type Warning, indexWarnings } from "../manifests/events.ts";
+import { selectMap, selectValues } from "../manifests/fields.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
+import { podTemplates } from "../manifests/pods.ts";
+import { isSuspended, locate } from "../references/inventory.ts";
+import { indexPolicies } from "../references/pod-admission.ts";
+import { findViolations } from "../references/pod-standards.ts";
 import { editCommand } from "../remedy.ts";
 
 const DENIED = /violates PodSecurity "([^"]+)": (.*)/s;
@@ -20,19 +25,19 @@ const Workload = z.object({
     active: count,
   }),
 });
-/** Events stay for an hour. A controller that is refused tries again after 1000 s at the latest. */
+/** Events last an hour. A controller retries a rejected pod within 1000 s. */
 const RECENT_MS = 20 * 60_000;
 
 export const POD_SECURITY_FIX =
-  "change the pod as the violations say, or label its Namespace pod-security.kubernetes.io/enforce with a level that allows it";
+  "fix the listed violations, or set the namespace's pod-security.kubernetes.io/enforce label to a level that allows them";
 
-/** The workload is there, its pods never come, and `get pods` shows nothing at all. */
+/** The workload exists, but its pods are never created, so `get pods` shows nothing. */
 export const podSecurity: Disease = {
   id: "pod-security",
-  title: "A namespace's Pod Security does not let a workload's pods in",
+  title: "Pod Security rejects a workload's pods",
   requiredKinds: ["Deployment", "DaemonSet", "StatefulSet", "Event"],
   diagnose: (input) => {
-    if (input.at === undefined) return [];
+    if (input.at === undefined) return diagnoseFiles(input);
     const findWarnings = indexWarnings(input.manifests);
     return input.manifests
       .filter(({ kind }) => WORKLOADS.has(kind))
@@ -45,7 +50,7 @@ export const podSecurity: Disease = {
             severity: "critical",
             object: objectName(workload),
             cause: `${workload.namespace} ${violations}`,
-            message: `its pods are refused: Pod Security "${level}" of namespace ${workload.namespace}`,
+            message: `its pods are rejected by Pod Security "${level}" in namespace ${workload.namespace}`,
             evidence: violations.split(/(?<=\)), /),
             fix: POD_SECURITY_FIX,
             command: editCommand(input, workload),
@@ -54,6 +59,27 @@ export const podSecurity: Disease = {
       });
   },
 };
+
+function diagnoseFiles(input: DoctorInput): readonly DiagnosisBody[] {
+  const findPolicy = indexPolicies(input);
+  return podTemplates(input.manifests).flatMap(({ manifest }): DiagnosisBody[] => {
+    const policy = findPolicy(manifest);
+    if (policy === undefined) return [];
+    const { kind, body, namespace } = manifest;
+    const path = kind === "CronJob" ? "spec.jobTemplate.spec.template" : "spec.template";
+    const violations = findViolations(kind === "Pod" ? body : selectMap(body, path), policy);
+    if (violations.length === 0) return [];
+    const isIdle = isSuspended(manifest) || selectValues(body, "spec.replicas").includes(0);
+    return [
+      {
+        severity: policy.isCertain && !isIdle ? "critical" : "warning",
+        message: `its pods are rejected by Pod Security "${policy.level}" in namespace ${namespace}`,
+        ...locate(manifest, `violates ${policy.level}`, [...violations, policy.evidence]),
+        fix: POD_SECURITY_FIX,
+      },
+    ];
+  });
+}
 
 /** A Deployment has the error in a condition. Other workloads have events, which outlast the error. */
 function findCreateError(

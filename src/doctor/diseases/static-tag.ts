@@ -8,25 +8,22 @@ import { isVariable } from "../manifests/variables.ts";
 import { editCommand } from "../remedy.ts";
 import { objectName } from "../manifests/manifest.ts";
 
-/**
- * The registry from which a lab serves castle's own images: they come with castle's program, and nothing else is pushed
- * there.
- */
+/** The lab registry for castle's own images. Nothing else is pushed there. */
 const LAB_REGISTRY_PREFIX = "castle.local/";
 
-/** A tag that moves: it does not say what runs, and offers no way back. */
+/** A mutable tag does not identify the running version and cannot be rolled back. */
 export const staticTag: Disease = {
   id: "static-tag",
-  title: "An image is named by a tag that moves",
+  title: "An image uses a mutable tag",
   requiredKinds: ["Deployment", "DaemonSet", "StatefulSet"],
   diagnose: (input) => {
     const castle = input.examination?.castle;
-    // What castle itself names, it pushed.
+    // castle controls the tags of the platform images.
     const own = new Set<string>(castle === undefined ? [] : Object.values(platformImages(castle)));
     const inPods = podTemplates(input.manifests).flatMap(({ manifest, spec }) =>
       [...spec.initContainers, ...spec.containers].flatMap(({ name, image }) => {
         if (image === "" || image.startsWith(LAB_REGISTRY_PREFIX) || own.has(image)) return [];
-        // A digest never moves; a variable is filled in elsewhere.
+        // A digest is immutable, and a variable's value is unknown.
         if (image.includes("@") || isVariable(image)) return [];
         const [, repository, tag] = /^(.*?)(?::([^/:]+))?$/.exec(image) ?? [];
         if (tag !== undefined && !isMovingTag(tag, repository)) return [];
@@ -34,7 +31,7 @@ export const staticTag: Disease = {
           {
             severity: "warning" as const,
             object: objectName(manifest),
-            message: `container ${name} runs ${image}: ${tag === undefined ? "no tag means latest, and that" : `the tag ${tag}`} moves`,
+            message: `container ${name} uses ${image}, ${tag === undefined ? "which defaults to the mutable tag latest" : "a mutable tag"}`,
             evidence: [`${manifest.origin}: image ${image}`],
             command: editCommand(input, manifest),
             fix: FIX,
@@ -46,7 +43,7 @@ export const staticTag: Disease = {
   },
 };
 
-const FIX = "name a release: a version or a commit, best with its digest (NAME:TAG@sha256:…)";
+const FIX = "pin a version or a commit, preferably with its digest (NAME:TAG@sha256:…)";
 
 const Image = z.object({
   registry: z.string().nullish(),
@@ -56,10 +53,10 @@ const Image = z.object({
   digest: z.string().nullish(),
 });
 
-/** The form of images in charts' values: `image: {repository, tag}`, at the top or inside a component. */
+/** Charts specify images as `image: {repository, tag}`, at the top level or inside a component. */
 function diagnoseValues({ values, origin, command }: HelmValues): DiagnosisBody[] {
   return findImages(values, []).flatMap(({ path, image: { registry, repository, tag, digest } }) => {
-    // Without a tag a chart takes the one of its own release.
+    // Without a tag, a chart uses its appVersion.
     if (tag === "" || tag.includes("@") || isVariable(tag)) return [];
     if (typeof digest === "string" && digest !== "") return [];
     const name = [registry, repository].filter((part) => typeof part === "string" && part !== "").join("/");
@@ -68,7 +65,7 @@ function diagnoseValues({ values, origin, command }: HelmValues): DiagnosisBody[
       {
         severity: "warning" as const,
         object: `Helm values, ${path}`,
-        message: `the tag ${tag}${name === "" ? "" : ` of ${name}`} moves`,
+        message: `the tag ${tag}${name === "" ? "" : ` of ${name}`} is mutable`,
         evidence: [`${origin}: ${path}.tag ${tag}`],
         command,
         fix: FIX,

@@ -1,19 +1,13 @@
 import { z } from "zod";
 import { type AddressRange, parseCidr, parseRange } from "../../spec/address.ts";
+import { selectMap, selectString, selectStrings, selectValues } from "./fields.ts";
 import type { Manifest } from "./manifest.ts";
 import { objectName } from "./manifest.ts";
+import { isVariable } from "./variables.ts";
 
 const Pool = z.object({ spec: z.object({ addresses: z.array(z.string()).default([]) }) });
-const Advertisement = z.object({
-  spec: z
-    .object({
-      ipAddressPools: z.array(z.string()).default([]),
-      ipAddressPoolSelectors: z.array(z.unknown()).default([]),
-    })
-    .default({ ipAddressPools: [], ipAddressPoolSelectors: [] }),
-});
 
-/** A pool of MetalLB. */
+/** A MetalLB address pool. */
 export interface AddressPool {
   readonly manifest: Manifest;
   /** IPAddressPool NAMESPACE/NAME */
@@ -43,13 +37,32 @@ function rangeOf(text: string): AddressRange | undefined {
   return network === undefined ? parseRange(text) : { first: network.base, last: network.last };
 }
 
-/** Whether some L2Advertisement makes the nodes answer for a pool; a selector may match any. */
+/** Whether an L2Advertisement selects the pool. */
 export function isAdvertised({ manifest }: AddressPool, manifests: readonly Manifest[]): boolean {
-  return manifests.some((other) => {
-    if (other.kind !== "L2Advertisement" || other.namespace !== manifest.namespace) return false;
-    const spec = Advertisement.safeParse(other.body).data?.spec;
-    if (spec === undefined) return false;
-    if (spec.ipAddressPools.length === 0) return true;
-    return spec.ipAddressPoolSelectors.length > 0 || spec.ipAddressPools.includes(manifest.name);
-  });
+  return manifests.some((other) => other.kind === "L2Advertisement" && advertises(other, manifest));
+}
+
+/** An advertisement without names or selectors selects every pool in its namespace. A variable may match anything. */
+export function advertises({ body }: Manifest, pool: Manifest): boolean {
+  const namespaces = selectStrings([body, pool.body], "metadata.namespace");
+  const names = selectStrings(body, "spec.ipAddressPools");
+  const selectors = selectValues(body, "spec.ipAddressPoolSelectors");
+  if (isVariable(JSON.stringify([namespaces, names, selectors, pool.name, pool.labels]))) return true;
+  if (new Set(namespaces).size > 1) return false;
+  if (names.length + selectors.length === 0) return true;
+  return names.includes(pool.name) || selectors.some((selector) => matchesSelector(pool, selector));
+}
+
+function matchesSelector({ labels }: Manifest, selector: unknown): boolean {
+  return (
+    Object.entries(selectMap(selector, "matchLabels")).every(([key, value]) => labels[key] === value) &&
+    selectValues(selector, "matchExpressions").every((expression) => {
+      const value = labels[selectString(expression, "key") ?? ""];
+      const operator = selectString(expression, "operator") ?? "";
+      const isMatch = operator.endsWith("In")
+        ? selectValues(expression, "values").includes(value)
+        : value !== undefined;
+      return operator.includes("Not") ? !isMatch : isMatch;
+    })
+  );
 }

@@ -2,11 +2,11 @@ import { z } from "zod";
 import { lenientList } from "./lenient.ts";
 import type { Manifest } from "./manifest.ts";
 
-/** Where an Ingress, an IngressRoute of Traefik or a route of the Gateway API sends its visitors. */
+/** The target of an Ingress, a Traefik IngressRoute or a Gateway API route. */
 export interface Backend {
   readonly service: string;
   readonly namespace: string;
-  /** Of the Service; undefined: whichever it has. */
+  /** The Service port; undefined means any. */
   readonly port: string | number | undefined;
 }
 

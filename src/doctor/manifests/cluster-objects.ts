@@ -1,6 +1,6 @@
 import type { Manifest } from "./manifest.ts";
 
-/** The kinds that are read of a cluster; diseases name these. */
+/** The kinds that are read from a cluster. Rules list them in `requiredKinds`. */
 export type ObjectKind =
   | "APIService"
   | "Certificate"
@@ -46,16 +46,16 @@ export interface ClusterObjects {
   /** With the leading v. */
   readonly version: string;
   readonly objects: readonly Manifest[];
-  /** Kinds that the API did not return, with its reason: nothing is known of them. */
+  /** Kinds that the API did not return, with the error. */
   readonly unread: ReadonlyMap<ObjectKind, string>;
   /** Only read for a diagnosis. */
   readonly details?: PodDetails;
 }
 
-/** What explains failing pods. What could not be read has no entry. */
+/** Details about failing pods. Anything unreadable has no entry. */
 export interface PodDetails {
   /** The keys of Secrets and ConfigMaps, by KIND NAMESPACE/NAME. */
   readonly keys: ReadonlyMap<string, readonly string[] | "absent">;
-  /** The last lines, masked, by the key of a crash. */
+  /** The last log lines, masked, by crash key. */
   readonly logs: ReadonlyMap<string, readonly string[]>;
 }

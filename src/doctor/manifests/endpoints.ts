@@ -32,20 +32,20 @@ const EndpointSlice = z.object({
 
 const SERVICE_LABEL = "kubernetes.io/service-name";
 
-/** Where Kubernetes sends a Service's connections: one pod, and the ports that were found in it. */
+/** A pod behind a Service, with its resolved ports. */
 export interface Endpoint {
   /** NAMESPACE/NAME */
   readonly pod: string;
   readonly node: string | undefined;
   readonly address: string;
   readonly ready: boolean;
-  /** Of the slice that it is in: EndpointSlice NAMESPACE/NAME. */
+  /** EndpointSlice NAMESPACE/NAME */
   readonly slice: string;
   /** The pod's port by the Service port's name; the name of a lone port may be empty. */
   readonly ports: ReadonlyMap<string, number>;
 }
 
-/** The pods that Kubernetes itself found for a Service. */
+/** The pods in a Service's EndpointSlices. */
 export function endpointsOf(
   { manifest }: ServiceObject,
   manifests: readonly Manifest[],

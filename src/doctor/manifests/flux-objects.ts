@@ -41,21 +41,21 @@ const Flux = z.object({
     .prefault({}),
 });
 
-/** A source, a Kustomization or a HelmRelease of Flux. */
+/** A Flux source, Kustomization or HelmRelease. */
 export interface FluxObject {
   readonly manifest: Manifest;
   /** KIND NAMESPACE/NAME */
   readonly object: string;
   readonly suspended: boolean;
   readonly created: Date | undefined;
-  /** Its controller has looked at it at least once. */
+  /** Its controller has reconciled it at least once. */
   readonly seen: boolean;
   readonly verdict: Verdict;
   /** When its Ready condition last changed. */
   readonly since: Date | undefined;
-  /** Helm's own error, where the verdict only reports a rollback or the number of attempts. */
+  /** The Helm error, if the verdict only reports a rollback or the number of attempts. */
   readonly releaseError: string | undefined;
-  /** What was fetched, or applied, last. */
+  /** The last fetched or applied revision. */
   readonly revision: string | undefined;
   readonly branch: string | undefined;
   /** KIND NAMESPACE/NAME, like the dependencies. */
@@ -68,7 +68,7 @@ export function fluxObjects(
   kind: "GitRepository" | "HelmRepository" | "OCIRepository" | "HelmChart" | "HelmRelease" | "Kustomization",
 ): readonly FluxObject[] {
   return manifests.flatMap((manifest): FluxObject[] => {
-    // Kustomize's own file is of that kind as well.
+    // A kustomization.yaml has the same kind.
     if (manifest.kind !== kind || !manifest.apiVersion.includes(".toolkit.fluxcd.io/")) return [];
     const found = Flux.safeParse(manifest.body).data;
     if (found === undefined) return [];

@@ -50,18 +50,18 @@ export function gateways(manifests: readonly Manifest[]): readonly GatewayObject
   });
 }
 
-/** The Gateway that a route names as its parent. */
+/** A route's parent Gateway. */
 export interface ParentReference {
   readonly name: string;
   readonly namespace: string;
-  /** The only listener that it wants; undefined: all of them. */
+  /** The listener to attach to; undefined means all. */
   readonly sectionName: string | undefined;
   readonly port: number | undefined;
 }
 
 export interface GatewayRoute {
   readonly manifest: Manifest;
-  /** None: every host of the listener. */
+  /** Empty means all of the listener's hosts. */
   readonly hostnames: readonly string[];
   readonly parents: readonly ParentReference[];
 }
@@ -82,7 +82,7 @@ export function gatewayRoutes(manifests: readonly Manifest[]): readonly GatewayR
   });
 }
 
-/** Whether a ReferenceGrant lets a route send to a Service of another namespace. */
+/** Whether a ReferenceGrant allows a route to use a Service in another namespace. */
 export function isGranted(
   manifests: readonly Manifest[],
   route: Manifest,
@@ -105,7 +105,7 @@ export function isGranted(
   });
 }
 
-/** Whether a route's host and a listener's have hosts in common; `*.` stands for one label or more. */
+/** Whether a route's hostname overlaps a listener's. `*.` matches one or more labels. */
 export function hostsOverlap(one: string, other: string): boolean {
   const [left, right] = [one.toLowerCase(), other.toLowerCase()];
   if (left === right) return true;

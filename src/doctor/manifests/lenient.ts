@@ -1,8 +1,8 @@
 import { z } from "zod";
 
 /**
- * A list as Kubernetes reads it, where null is none. Items of another shape are left out: the API server refuses them, or
- * they are variables that Flux fills in.
+ * A list that treats null as empty, as Kubernetes does. Invalid items are dropped: either the API server rejects them, or
+ * they are variables that Flux substitutes.
  */
 export function lenientList<Item extends z.ZodType>(item: Item) {
   return z

@@ -78,7 +78,7 @@ export interface LiveContainer extends z.infer<typeof Status> {
   readonly mayComplete: boolean;
 }
 
-/** Several diseases read the same pods. */
+/** Several rules read the same pods. */
 const parsed = new WeakMap<readonly Manifest[], readonly LivePod[]>();
 
 export function listLivePods(manifests: readonly Manifest[]): readonly LivePod[] {
@@ -131,7 +131,7 @@ function findWorkload(object: Manifest, byName: ReadonlyMap<string, Manifest>): 
   const named = owner.name.endsWith(suffix)
     ? { kind: "Deployment", name: owner.name.slice(0, -suffix.length) }
     : owner;
-  // Of an operator's resource, such as a database, only kind and name are known.
+  // For an operator's resource, such as a database, only the kind and name are known.
   const unread = { ...object, ...named, body: {} };
   const workload = byName.get(objectName(unread)) ?? unread;
   return object.kind === "Pod" && workload.kind === "Job" ? findWorkload(workload, byName) : workload;

@@ -45,7 +45,7 @@ export interface Reference {
   readonly kind: "Secret" | "ConfigMap";
   readonly namespace: string;
   readonly name: string;
-  /** The keys that are asked for by name. */
+  /** The keys that the pod refers to by name. */
   readonly keys: readonly string[];
   readonly optional: boolean;
   /** For example "volume config". */

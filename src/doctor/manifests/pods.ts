@@ -26,7 +26,7 @@ const Container = z.object({
   command: lenientList(z.string()),
   ports: lenientList(Port),
   securityContext: Security,
-  /** Always, in `initContainers`: a sidecar. */
+  /** `Always` on an init container marks a sidecar. */
   restartPolicy: z.string().nullish().catch(undefined),
 });
 const PodSpec = z.object({
@@ -53,7 +53,7 @@ const Template = z.object({
 
 export type Container = z.infer<typeof Container>;
 
-/** Pods that run, or that a workload makes. */
+/** A pod, or a workload's pod template. */
 export interface PodTemplate {
   readonly manifest: Manifest;
   readonly labels: Readonly<Record<string, string>>;
@@ -74,10 +74,10 @@ const WORKLOADS: ReadonlySet<string> = new Set([
 
 const MADE_BY_WORKLOADS: ReadonlySet<string> = new Set(["Pod", "ReplicaSet", "Job"]);
 
-/** The pods of every workload, and pods that stand alone. */
+/** The pod templates of all workloads, and standalone pods. */
 export function podTemplates(manifests: readonly Manifest[]): readonly PodTemplate[] {
   return manifests.flatMap((manifest): PodTemplate[] => {
-    // What a workload made is reported as that workload's.
+    // Owned objects are reported through their workload.
     if (MADE_BY_WORKLOADS.has(manifest.kind) && isOwned(manifest)) return [];
     const template = templateOf(manifest);
     return template === undefined
@@ -94,7 +94,7 @@ function templateOf({ kind, labels, body }: Manifest): z.infer<typeof Template> 
   return spec === undefined ? undefined : { metadata: { labels }, spec };
 }
 
-/** Containers that run as long as their pod does: sidecars stand among the `initContainers`. */
+/** Containers that run for the pod's lifetime, including sidecars in `initContainers`. */
 export function runningContainers({ spec }: Pick<PodTemplate, "spec">): readonly Container[] {
   return [
     ...spec.containers,
@@ -102,7 +102,7 @@ export function runningContainers({ spec }: Pick<PodTemplate, "spec">): readonly
   ];
 }
 
-/** The ports that a pod's containers say they listen on. */
+/** The ports that a pod's containers declare. */
 export function listDeclaredPorts(pod: Pick<PodTemplate, "spec">): readonly Port[] {
   return runningContainers(pod).flatMap(({ ports }) => ports);
 }
@@ -126,14 +126,14 @@ function isOwned({ body }: Manifest): boolean {
   return (owners.data?.metadata.ownerReferences.length ?? 0) > 0;
 }
 
-/** Whether a container may not be root, by its own settings or its pod's. */
+/** Whether the container's or the pod's settings require a non-root user. */
 export function isNonRoot({ spec }: PodTemplate, { securityContext }: Container): boolean {
   const user = securityContext?.runAsUser ?? spec.securityContext?.runAsUser;
   if (typeof user === "number") return user !== 0;
   return (securityContext?.runAsNonRoot ?? spec.securityContext?.runAsNonRoot) === true;
 }
 
-/** Whether a container was given the right to ports below 1024. */
+/** Whether a container has the capability to bind ports below 1024. */
 export function mayBindLowPorts({ securityContext }: Pick<Container, "securityContext">): boolean {
   return (securityContext?.capabilities?.add ?? []).some((name) =>
     /^((CAP_)?NET_BIND_SERVICE|ALL)$/.test(name),

@@ -39,15 +39,15 @@ const Service = z.object({
 export interface ServiceObject {
   readonly manifest: Manifest;
   readonly type: string;
-  /** Empty: the Service's endpoints are written by hand. */
+  /** Empty if the endpoints are managed manually. */
   readonly selector: Readonly<Record<string, string>>;
   readonly clusterIP: string;
-  /** Local: only nodes with a pod of it announce its address. */
+  /** With `Local`, only nodes that run one of its pods announce the address. */
   readonly externalTrafficPolicy: string;
-  /** Of the load balancer; none where it has not got any. */
+  /** The load balancer addresses; empty until one is assigned. */
   readonly addresses: readonly string[];
   readonly ports: readonly z.infer<typeof ServicePort>[];
-  /** It has others beside `ports`, whose numbers are variables or none at all. */
+  /** Some ports are not in `ports` because their numbers are variables or invalid. */
   readonly hasUnreadablePorts: boolean;
 }
 
@@ -63,7 +63,7 @@ export function services(manifests: readonly Manifest[]): readonly ServiceObject
   });
 }
 
-/** The pods that a Service sends to. Without a selector it names none; an ExternalName is a name of another host. */
+/** The pods that a Service selects. An ExternalName Service or one without a selector has none. */
 export function podsOf(
   { manifest, selector, type }: ServiceObject,
   templates: readonly PodTemplate[],

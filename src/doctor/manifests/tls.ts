@@ -28,7 +28,7 @@ export interface TlsSecret {
   readonly certificate: X509Certificate;
 }
 
-/** Certificates of a cluster; what holds none that can be read is left out. */
+/** The TLS Secrets that contain a readable certificate. */
 export function tlsSecrets(manifests: readonly Manifest[]): readonly TlsSecret[] {
   return manifests.flatMap((manifest): TlsSecret[] => {
     const found = manifest.kind === "Secret" ? TlsSecret.safeParse(manifest.body).data : undefined;
@@ -46,9 +46,9 @@ function read(base64: string): X509Certificate | undefined {
   }
 }
 
-/** A host that shows a Secret's certificate to its visitors. */
+/** A host that serves a Secret's certificate. */
 export interface SecretUse {
-  /** Of the Ingress or the IngressRoute. */
+  /** The Ingress or IngressRoute. */
   readonly manifest: Manifest;
   readonly host: string;
   readonly namespace: string;
@@ -75,7 +75,7 @@ export function secretUses(manifests: readonly Manifest[]): readonly SecretUse[]
   });
 }
 
-/** Host(`a`) || Host(`b`), or Host(`a`, `b`) as Traefik 2 wrote it. */
+/** Host(`a`) || Host(`b`), or Host(`a`, `b`) in Traefik 2. */
 function hostsOf(rule: string): readonly string[] {
   return [...rule.matchAll(/\bHost\(([^)]*)\)/g)].flatMap(([, names = ""]) =>
     [...names.matchAll(/[`"]([^`"]+)[`"]/g)].map(([, host = ""]) => host),

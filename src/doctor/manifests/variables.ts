@@ -1,6 +1,6 @@
 /**
- * Whether a text is filled in on its way to the cluster: by Flux' postBuild or a shell (`${NAME}`, `$NAME`), a template
- * (`{{ .name }}`), Argo CD's vault plugin (`<path:…>`) or SOPS (`ENC[…]`). What it will say is not known.
+ * Whether a string is replaced before it reaches the cluster: by Flux or a shell (`${NAME}`, `$NAME`), a template
+ * (`{{ .name }}`), the Argo CD Vault plugin (`<path:…>`) or SOPS (`ENC[…]`). Its final value is unknown.
  */
 export function isVariable(text: string): boolean {
   return /\$[{(A-Za-z_]|\{\{|<path:|^ENC\[/.test(text);

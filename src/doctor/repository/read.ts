@@ -60,6 +60,7 @@ export function readPath(path: string, cwd: string): ReadPath {
     (part): DoctorInput => ({
       ...part,
       others: [],
+      repository: { isWhole: files.given === files.root, documents: plain.others },
       elsewhere: parts.flatMap((other) => (other === part ? [] : other.manifests)),
     }),
   );

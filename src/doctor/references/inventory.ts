@@ -1,0 +1,62 @@
+import { APPS } from "../../platform/app-names.ts";
+import type { DiagnosisBody, DoctorInput } from "../disease.ts";
+import { isTrue, selectString } from "../manifests/fields.ts";
+import { type Manifest, objectName } from "../manifests/manifest.ts";
+import { openCommand } from "../remedy.ts";
+
+/** The objects that the files define for one cluster. */
+export interface Inventory {
+  readonly input: DoctorInput;
+  readonly objects: readonly Manifest[];
+  /**
+   * - `cluster`: the files include the Flux entry point, so they define everything that Flux applies.
+   * - `repository`: a whole GitOps repository, whose entry point is configured elsewhere.
+   * - `partial`: a subfolder or plain manifests. An object that is not in them may well exist.
+   */
+  readonly coverage: "cluster" | "repository" | "partial";
+}
+
+/** Runs a rule only on files that reach a cluster. In a running cluster, the controllers report broken references. */
+export function checkFiles(rule: (inventory: Inventory) => readonly DiagnosisBody[]) {
+  return (input: DoctorInput): readonly DiagnosisBody[] => {
+    if (input.at !== undefined || input.isLeftOver === true) return [];
+    const { manifests, roots = [] } = input;
+    const unapplied = roots.filter((root) => !manifests.some(({ origin }) => origin === root.origin));
+    const found = rule({ input, objects: [...manifests, ...unapplied], coverage: assessCoverage(input) });
+    return [...new Map(found.map((one) => [`${one.object} ${one.message}`, one])).values()];
+  };
+}
+
+function assessCoverage({ manifests, roots = [], repository }: DoctorInput): Inventory["coverage"] {
+  const appliesItself = manifests.some((one) => isKustomization(one) && one.appliedBy?.origin === one.origin);
+  if (appliesItself || roots.some(({ kind }) => kind === "FluxInstance")) return "cluster";
+  return repository?.isWhole === true && roots.length > 0 ? "repository" : "partial";
+}
+
+export function isKustomization({ kind, apiVersion }: Manifest): boolean {
+  return kind === "Kustomization" && apiVersion.startsWith("kustomize.toolkit.fluxcd.io/");
+}
+
+export function isSuspended({ body, appliedBy }: Manifest): boolean {
+  return isTrue([body, appliedBy?.body], "spec.suspend");
+}
+
+/** The Flux object that applies a manifest, unless it is suspended or a parent outside the files may patch it. */
+export function findFluxApp({ coverage }: Inventory, { appliedBy: app }: Manifest): Manifest | undefined {
+  if (app === undefined || coverage === "partial" || isSuspended(app)) return undefined;
+  return isKustomization(app) || app.kind === "FluxInstance" || app.name === APPS ? app : undefined;
+}
+
+/** Undefined if the object leaves the choice to the tool that applies it. */
+export function readNamespace({ body }: Manifest): string | undefined {
+  return selectString(body, "metadata.namespace");
+}
+
+/** The fields of a finding that point to an object in a file. */
+export function locate(manifest: Manifest, detail: string, more: readonly string[] = []) {
+  return {
+    object: objectName(manifest),
+    evidence: [`${manifest.origin}: ${detail}`, ...more],
+    command: openCommand(manifest.origin),
+  };
+}
