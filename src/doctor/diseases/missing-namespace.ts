@@ -74,6 +74,8 @@ function checkCreated(inventory: Inventory, objects: readonly Manifest[]): reado
   if (listCharts(inventory, undefined).some((chart) => /namespace|tenant/.test(chart))) return [];
   const known = new Set([
     ...PREEXISTING,
+    // A helmfile, which often bootstraps the cluster, creates the namespaces of its releases.
+    ...(input.repository?.documents ?? []).flatMap(({ body }) => selectStrings(body, "releases.namespace")),
     ...(input.roots ?? []).map(({ namespace }) => namespace),
     ...[...inventory.objects, ...(input.elsewhere ?? [])].flatMap(listImplicitNamespaces),
   ]);
@@ -88,7 +90,7 @@ function checkCreated(inventory: Inventory, objects: readonly Manifest[]): reado
       {
         // It may have been created by hand.
         severity: "warning",
-        message: `nothing in the repository creates namespace ${name}, so applying to a new cluster fails`,
+        message: `no manifest creates namespace ${name}, so it must already exist in the cluster`,
         ...locate(manifest, `uses namespace ${name}`),
         fix: "add a Namespace manifest, or correct the namespace",
       },

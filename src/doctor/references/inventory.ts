@@ -11,15 +11,15 @@ export interface Inventory {
   /**
    * - `cluster`: the files include the Flux entry point, so they define everything that Flux applies.
    * - `repository`: a whole GitOps repository, whose entry point is configured elsewhere.
-   * - `partial`: a subfolder or plain manifests. An object that is not in them may well exist.
+   * - `partial`: a subfolder, plain manifests or unused apps. An object that is not in them may well exist.
    */
   readonly coverage: "cluster" | "repository" | "partial";
 }
 
-/** Runs a rule only on files that reach a cluster. In a running cluster, the controllers report broken references. */
+/** Runs a rule only on files. In a running cluster, the controllers report broken references. */
 export function checkFiles(rule: (inventory: Inventory) => readonly DiagnosisBody[]) {
   return (input: DoctorInput): readonly DiagnosisBody[] => {
-    if (input.at !== undefined || input.isLeftOver === true) return [];
+    if (input.at !== undefined) return [];
     const { manifests, roots = [] } = input;
     const unapplied = roots.filter((root) => !manifests.some(({ origin }) => origin === root.origin));
     const found = rule({ input, objects: [...manifests, ...unapplied], coverage: assessCoverage(input) });
@@ -27,7 +27,13 @@ export function checkFiles(rule: (inventory: Inventory) => readonly DiagnosisBod
   };
 }
 
-function assessCoverage({ manifests, roots = [], repository }: DoctorInput): Inventory["coverage"] {
+function assessCoverage({
+  manifests,
+  roots = [],
+  repository,
+  isLeftOver,
+}: DoctorInput): Inventory["coverage"] {
+  if (isLeftOver === true) return "partial";
   const appliesItself = manifests.some((one) => isKustomization(one) && one.appliedBy?.origin === one.origin);
   if (appliesItself || roots.some(({ kind }) => kind === "FluxInstance")) return "cluster";
   return repository?.isWhole === true && roots.length > 0 ? "repository" : "partial";

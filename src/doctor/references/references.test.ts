@@ -20,7 +20,7 @@ async function expectFinding(rule: string, [, files, pattern]: Case) {
   expect([...diagnoses, ...unread]).toEqual([]);
   const found = charts.flatMap(diagnose).filter(({ disease }) => disease === rule);
   expect(found.map((one) => `${one.severity} ${one.message} ${one.evidence.join()} ${one.fix}`)).toEqual(
-    pattern === undefined ? [] : [expect.stringMatching(pattern)],
+    [pattern ?? []].flat().map((one) => expect.stringMatching(one)),
   );
 }
 

@@ -35,6 +35,7 @@ spec:
   path: ${path}
   sourceRef: {kind: GitRepository, name: flux-system}
   ${rest}
+  ${rest.includes("targetNamespace") ? "" : "targetNamespace: default"}
 `;
 const argo = (name: string, path: string) => `
 apiVersion: argoproj.io/v1alpha1
@@ -202,6 +203,11 @@ describe("a castle's repository", () => {
   const fresh = Object.fromEntries([
     ...[...platform].map(([path, text]) => [`clusters/fortress/castle/${path}`, text] as const),
     ...renderOverrides(castle),
+    // Unlike the real upstream manifests, the small ones have no namespace.
+    [
+      "clusters/fortress/overrides/metallb/kustomization.yaml",
+      "apiVersion: kustomize.config.k8s.io/v1alpha1\nkind: Component\nnamespace: metallb-system",
+    ],
   ]);
   const apps = "clusters/fortress/apps";
 
@@ -214,7 +220,7 @@ describe("a castle's repository", () => {
   test("deploys each folder in PATH/apps that is not ignored", () => {
     const { diagnoses } = read({
       ...fresh,
-      [`${apps}/shop/deep/web.yaml`]: app("shop", "web"),
+      [`${apps}/shop/deep/web.yaml`]: app("shop", "web").replaceAll("{name: shop", "$&, namespace: default"),
       [`${apps}/wiki/kustomization.yaml`]: "resources: [absent.yaml]\n",
       [`${apps}/old/web.yaml`]: app("old", "web"),
       [`${apps}/.helmignore`]: "# not deployed\n/old/\n",
