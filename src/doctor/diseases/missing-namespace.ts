@@ -69,7 +69,9 @@ function checkSpecified(inventory: Inventory, manifest: Manifest): readonly Diag
 
 function checkCreated(inventory: Inventory, objects: readonly Manifest[]): readonly DiagnosisBody[] {
   const { coverage, input } = inventory;
-  const managesNamespaces = inventory.objects.some(({ kind }) => kind === "Namespace");
+  const managesNamespaces = inventory.objects.some(
+    ({ kind, name }) => kind === "Namespace" && !PREEXISTING.includes(name),
+  );
   if (coverage === "partial" || (coverage === "repository" && !managesNamespaces)) return [];
   if (listCharts(inventory, undefined).some((chart) => /namespace|tenant/.test(chart))) return [];
   const known = new Set([
@@ -86,6 +88,8 @@ function checkCreated(inventory: Inventory, objects: readonly Manifest[]): reado
     if (known.has(name)) return [];
     known.add(name);
     if (mayExist(inventory, { kind: "Namespace", name })) return [];
+    // Argo CD applies a chart's output itself, so the chart can contain its own Namespace.
+    if (findFluxApp(inventory, manifest) === undefined && listCharts(inventory, name).length > 0) return [];
     return [
       {
         // It may have been created by hand.

@@ -86,8 +86,11 @@ function checkId(
     (one) => one.name === id || formatId(one) === `${normalize(id)}${PROVIDER}`,
   );
   const match = matches.find(({ namespace }) => namespace === from.namespace) ?? matches[0];
+  const plausible = targets.findLast(({ namespace }) =>
+    inventory.objects.some((one) => usesNamespace(one, namespace)),
+  );
   if (targets.length === 0 || match !== undefined) {
-    const isCertain = match !== undefined && from.kind !== "HelmRelease";
+    const isCertain = match !== undefined && plausible === undefined && from.kind !== "HelmRelease";
     return [
       {
         severity: isCertain ? "critical" : "warning",
@@ -98,9 +101,7 @@ function checkId(
     ];
   }
   const target =
-    targets.findLast(({ namespace }) => inventory.objects.some((one) => usesNamespace(one, namespace))) ??
-    targets.find(({ name }) => middlewares.some((one) => one.name === name)) ??
-    targets[0];
+    plausible ?? targets.find(({ name }) => middlewares.some((one) => one.name === name)) ?? targets[0];
   if (target === undefined) return [];
   return checkReference(inventory, {
     from,

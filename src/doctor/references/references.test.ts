@@ -85,7 +85,19 @@ const crd = define("apiextensions.k8s.io/v1", "CustomResourceDefinition")(
   "widgets.example.org",
   "group: example.org, names: {kind: Widget}, scope: Namespaced",
 );
+const application = (name: string, source: string, spec = "") =>
+  define("argoproj.io/v1alpha1", "Application")(
+    `argocd/${name}`,
+    `source: {repoURL: "https://git.lan/${name}", ${source}}, destination: {namespace: post}, ${spec}`,
+  );
+const argo = (spec: string, more = ""): Files => ({
+  "app.yaml": application("post", "path: post", spec),
+  "post/all.yaml": namespace("mail") + service("smtp") + more,
+});
 test.for<Case>([
+  ["Argo CD destination", argo(""), /^warning.*namespace post/],
+  ["created by Argo CD", argo("syncPolicy: {syncOptions: [CreateNamespace=true]}")],
+  ["possibly in an Argo CD chart", argo("", application("db", "chart: db"))],
   ["none under Flux", flux(service("smtp")), /^critical.*namespace not specified/],
   ["targetNamespace", flux(service("smtp"), "targetNamespace: mail")],
   ["kubectl", plain(service("smtp"), service("post/smtp"))],
