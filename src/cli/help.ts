@@ -49,6 +49,7 @@ function wrapLine(line: string): string {
   const indent = /^ */.exec(line)?.[0] ?? "";
   // The padding before a flag's default value is not a column.
   const row = line.replace(/(?<=\S) {2,}(?=\[(?!-))/, " ");
+  if (row.length <= COLUMNS) return row;
   const column = /^ +\S.* {2}(?=\S)/.exec(row)?.[0];
   const head = column ?? indent;
   const margin = column === undefined ? indent.repeat(3) : " ".repeat(textWidth(column));

@@ -10,7 +10,7 @@ const FLAGS_ONLY =
   /^castle (backups?|certs|down|events|ghosts|health|init|kubeconfig|plan|rebuild|reconcile|status|talosconfig|up|upgrade|validate)(?= [^-])/;
 /** Words that start the prose after a command: "castle status shows which machines are on". */
 const PROSE =
-  /^(&&|again|and|as|brings|builds|checks|compiles|continues|creates|deletes|does|downloads|ends|for|from|goes|identifies|if|includes|installs|is|lists|looks|makes|moves|needs|once|only|or|proves|recreates|removes|reports|restores|resumes|says|scales|shows?|starts|takes|tells|then|to|which|while|wipes|without|with|writes|adds)$/;
+  /^(&&|again|and|as|brings|builds|checks|compiles|continues|creates|deletes|does|downloads|ends|for|from|goes|identifies|if|includes|installs|is|lists|looks|makes|moves|needs|once|only|or|proves|provides|recreates|removes|reports|restores|resumes|says|scales|shows?|starts|takes|tells|then|to|which|while|wipes|without|with|writes|adds)$/;
 
 export interface TextPart {
   readonly text: string;
