@@ -13,7 +13,6 @@ import { buildEnvironment, type BuildFolders, buildFolders, runSiteProgram } fro
 import type { Delivery } from "./delivery/delivery.ts";
 import { assertSupportedLayout, CASTLE_BASE_IMAGE } from "./lock/site-lock.ts";
 import { assertArchitecture, findBase } from "./pack/base-image.ts";
-import { PagePacker, withGzip } from "./pack/gzip-pool.ts";
 import { isPage, packRelease } from "./pack/pack-release.ts";
 import type { PublishHost } from "./publish-site.ts";
 import type { PackedRelease, SiteLock, SourceFacts } from "./release.ts";
@@ -58,21 +57,17 @@ export async function buildRelease(options: ReleaseOptions): Promise<PackedRelea
   program.catch(() => {});
   const folders = { ...empty, tree: await exportCommit(source, empty.tree, options) };
   const { pages, warnings } = await buildPages(options, folders, await program);
-  return withGzip(async (gzip) => {
-    const packer = new PagePacker(gzip);
-    const output = readOutput({
-      folder: pages,
-      onFile: (path, content) => packer.begin(path, content),
-      machinePaths: [work],
-      notSecret: lock.notSecret ?? [],
-      ...(lock.build.kind === "none" ? { leftOut: REPOSITORY_FILES } : {}),
-    });
-    checkPages({ ...output, warnings }, await options.livePages, options);
-    const built = performance.now();
-    const packed = await packRelease({ ...options, output, packer, layout: join(work, "image") });
-    const times = { build: Math.round(built - start), pack: Math.round(performance.now() - built) };
-    return { ...packed, times, warnings: [...warnings, ...output.warnings] };
+  const output = readOutput({
+    folder: pages,
+    machinePaths: [work],
+    notSecret: lock.notSecret ?? [],
+    ...(lock.build.kind === "none" ? { leftOut: REPOSITORY_FILES } : {}),
   });
+  checkPages({ ...output, warnings }, await options.livePages, options);
+  const built = performance.now();
+  const packed = await packRelease({ ...options, output, layout: join(work, "image") });
+  const times = { build: Math.round(built - start), pack: Math.round(performance.now() - built) };
+  return { ...packed, times, warnings: [...warnings, ...output.warnings] };
 }
 
 /** The program that builds the pages; empty if the files are the pages. @throws CastleError build/hugo-missing */

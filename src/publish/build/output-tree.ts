@@ -30,8 +30,6 @@ interface OutputOptions {
   readonly notSecret?: readonly string[];
   /** Top-level names that belong to the repository and not to the site. */
   readonly leftOut?: ReadonlySet<string>;
-  /** Receives each file's content, so that it need not be read again. */
-  readonly onFile?: (path: string, content: Uint8Array) => void;
 }
 
 /**
@@ -48,7 +46,6 @@ export function readOutput(options: OutputOptions): OutputTree {
   const files = found.files.map((path): OutputFile => {
     const content = readFileSync(join(folder, path));
     if (isRedirect(path, content)) redirects.add(path);
-    options.onFile?.(path, content);
     for (const rule of findSecrets(content)) {
       if (options.notSecret?.includes(`${path}: ${rule}`) === true) continue;
       found.faults.push({ code: "build/secret", path, why: rule });

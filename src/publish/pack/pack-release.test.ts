@@ -12,7 +12,6 @@ import { blobFile, readLayoutImage } from "../../image/layout-image.ts";
 import { sha1 } from "../../support/sha1.ts";
 import { readOutput } from "../build/output-tree.ts";
 import { LAYOUT, type PackedRelease, type SiteLock, type SourceFacts } from "../release.ts";
-import { gzip, PagePacker } from "./gzip-pool.ts";
 import { packRelease } from "./pack-release.ts";
 import { parseSbomFiles } from "./sbom.ts";
 
@@ -64,12 +63,10 @@ async function pack(pages: Pages, cache = "cache", of = source): Promise<Packed>
   return packFolder(folder, cache, of);
 }
 
-async function packFolder(folder: string, cache: string, of = source, early = true): Promise<Packed> {
-  const packer = new PagePacker(async (content) => gzip(content));
+async function packFolder(folder: string, cache: string, of = source): Promise<Packed> {
   const output = readOutput({
     folder,
     machinePaths: [],
-    ...(early ? { onFile: (path, content) => packer.begin(path, content) } : {}),
   });
   runs += 1;
   return packRelease({
@@ -80,7 +77,6 @@ async function packFolder(folder: string, cache: string, of = source, early = tr
     output,
     layout: join(home, `layout-${runs}`),
     cache: join(home, cache),
-    packer,
   });
 }
 
@@ -230,15 +226,6 @@ describe("the digest", () => {
     await chmod(join(folder, "index.html"), 0o755);
     expect((await packFolder(folder, "another cache")).digest).toBe(first.digest);
     expect((await packFolder(folder, "cache")).digest).toBe(first.digest);
-  });
-
-  it("does not hang on whether its pages were packed while others were still read", async () => {
-    await pack(PAGES);
-    const folder = join(home, `pages-${runs - 1}`);
-    const early = await packFolder(folder, "one");
-    const later = await packFolder(folder, "other", source, false);
-    expect(early.digest).toBe(later.digest);
-    expect(early.layers.every(({ reused, kind }) => kind === "base" || !reused)).toBe(true);
   });
 
   it("is another for another commit, with the same layers of pages", async () => {

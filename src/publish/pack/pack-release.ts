@@ -14,7 +14,6 @@ import {
 } from "../release.ts";
 import { type BaseImage, readBaseImage } from "./base-image.ts";
 import { type CachedLayer, LayerCache } from "./layer-cache.ts";
-import type { PagePacker } from "./gzip-pool.ts";
 import { type LayerEntry, writeReleaseLayer } from "./release-layer.ts";
 import { renderSbom } from "./sbom.ts";
 import { renderServerConfiguration, SITE_PORT, SITE_ROOT } from "./server-configuration.ts";
@@ -30,7 +29,6 @@ interface PackOptions {
   /** Folder for the image's OCI layout; empty or missing. */
   readonly layout: string;
   readonly cache: string;
-  readonly packer: PagePacker;
 }
 
 /**
@@ -96,14 +94,14 @@ interface SiteLayer extends CachedLayer {
 }
 
 async function packSiteLayers(
-  { lock, output, cache, packer }: PackOptions,
+  { lock, output, cache }: PackOptions,
   tag: string,
   basePort: number,
 ): Promise<readonly SiteLayer[]> {
   const kept = new LayerCache(cache);
   const texts = renderServerConfiguration({ release: tag, basePort });
   const config = await kept.layer({ layout: lock.layout, texts }, (blobs) =>
-    writeReleaseLayer(blobs, textEntries(texts), packer.gzip),
+    writeReleaseLayer(blobs, textEntries(texts)),
   );
   const layers: SiteLayer[] = [{ kind: "config", ...config }];
   for (const kind of ["assets", "html"] as const) {
@@ -111,7 +109,7 @@ async function packSiteLayers(
     // An empty layer would only cost a request.
     if (content.files.length === 0 && content.links.length === 0) continue;
     const made = await kept.layer({ layout: lock.layout, ...content }, (blobs) =>
-      writeReleaseLayer(blobs, siteEntries(output.folder, content, packer), packer.gzip),
+      writeReleaseLayer(blobs, siteEntries(output.folder, content)),
     );
     layers.push({ kind, ...made });
   }

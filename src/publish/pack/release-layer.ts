@@ -1,11 +1,16 @@
 import { createHash, randomBytes } from "node:crypto";
 import { open, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { gzipSync } from "fflate";
 import { mediaTypes } from "../../image/descriptor.ts";
 import type { Layer } from "../../image/layer.ts";
 import type { TarEntry } from "../../image/tar-entry.ts";
 import { tarEnd, tarHeader, tarPadding } from "../../image/tar-header.ts";
-import { type Gzip, gzipStored } from "./gzip-pool.ts";
+
+/** Compresses to the same bytes everywhere. Node's zlib differs between versions (nodejs/node#48690). */
+export function gzip(content: Uint8Array, level: 0 | 6 = 6): Uint8Array {
+  return gzipSync(content, { level, mtime: 0 });
+}
 
 /** An entry of a layer, whose content is loaded when needed. */
 export interface LayerEntry {
@@ -22,27 +27,21 @@ export interface LayerEntry {
 const MIN_MEMBER_BYTES = 256 * 1024;
 /** Bytes for one write; other tasks run between two writes. */
 const MIN_WRITE_BYTES = 1024 * 1024;
-/** Limit for content that waits for compression. */
-const MAX_PENDING_BYTES = 16 * 1024 * 1024;
 
 /**
  * Writes a layer as a blob named by its digest. The blob is a sequence of gzip members, which the format allows and
  * tools for lazy pulling use too. So each page is compressed once, for nginx and for the layer.
  */
-export async function writeReleaseLayer(
-  blobs: string,
-  entries: AsyncIterable<LayerEntry> | Iterable<LayerEntry>,
-  gzip: Gzip,
-): Promise<Layer> {
+export async function writeReleaseLayer(blobs: string, entries: Iterable<LayerEntry>): Promise<Layer> {
   const temporary = join(blobs, `.${randomBytes(6).toString("hex")}.tmp`);
   const file = await open(temporary, "wx", 0o644);
   try {
-    const writer = new MemberWriter(gzip, (bytes) => file.write(bytes));
-    for await (const { entry, content, packed, incompressible } of entries) {
+    const writer = new MemberWriter((bytes) => file.write(bytes));
+    for (const { entry, content, packed, incompressible } of entries) {
       writer.small(tarHeader(entry));
       if (content === undefined) continue;
       if (packed !== undefined) writer.member(content, packed);
-      else if (incompressible === true) writer.member(content, gzipStored(content));
+      else if (incompressible === true) writer.member(content, gzip(content, 0));
       else writer.small(content);
       writer.small(tarPadding(content.byteLength));
       await writer.advance();
@@ -61,26 +60,17 @@ export async function writeReleaseLayer(
   }
 }
 
-interface Member {
-  readonly weight: number;
-  readonly packed: Uint8Array | Promise<Uint8Array>;
-}
-
 class MemberWriter {
-  readonly #gzip: Gzip;
   readonly #write: (bytes: Uint8Array) => Promise<unknown>;
   readonly #plain = createHash("sha256");
   readonly #packed = createHash("sha256");
   #size = 0;
   #waiting: Uint8Array[] = [];
   #weight = 0;
-  readonly #members: Member[] = [];
-  #ahead = 0;
   #unwritten: Uint8Array[] = [];
   #unwrittenSize = 0;
 
-  constructor(gzip: Gzip, write: (bytes: Uint8Array) => Promise<unknown>) {
-    this.#gzip = gzip;
+  constructor(write: (bytes: Uint8Array) => Promise<unknown>) {
     this.#write = write;
   }
 
@@ -98,13 +88,12 @@ class MemberWriter {
   /** Called between two entries. */
   async advance(): Promise<void> {
     if (this.#weight >= MIN_MEMBER_BYTES) this.#flush();
-    await this.#settle(MAX_PENDING_BYTES);
+    if (this.#unwrittenSize >= MIN_WRITE_BYTES) await this.#drain();
   }
 
   /** Writes everything that is still in memory. */
   async end(): Promise<void> {
     this.#flush();
-    await this.#settle(0);
     await this.#drain();
   }
 
@@ -121,28 +110,15 @@ class MemberWriter {
     const bytes = Buffer.concat(this.#waiting);
     this.#waiting = [];
     this.#weight = 0;
-    this.#add(bytes, this.#gzip(bytes));
+    this.#add(bytes, gzip(bytes));
   }
 
-  #add(content: Uint8Array, packed: Member["packed"]): void {
+  #add(content: Uint8Array, packed: Uint8Array): void {
     this.#plain.update(content);
-    this.#members.push({ weight: content.byteLength, packed });
-    this.#ahead += content.byteLength;
-  }
-
-  /** Writes the oldest members until the remaining ones fit into this limit. */
-  async #settle(ahead: number): Promise<void> {
-    while (this.#ahead > ahead) {
-      const member = this.#members.shift();
-      if (member === undefined) return;
-      this.#ahead -= member.weight;
-      const packed = member.packed instanceof Uint8Array ? member.packed : await member.packed;
-      this.#packed.update(packed);
-      this.#size += packed.byteLength;
-      this.#unwritten.push(packed);
-      this.#unwrittenSize += packed.byteLength;
-      if (this.#unwrittenSize >= MIN_WRITE_BYTES) await this.#drain();
-    }
+    this.#packed.update(packed);
+    this.#size += packed.byteLength;
+    this.#unwritten.push(packed);
+    this.#unwrittenSize += packed.byteLength;
   }
 
   async #drain(): Promise<void> {

@@ -3,8 +3,7 @@ import { join } from "node:path";
 import type { TarEntry } from "../../image/tar-entry.ts";
 import type { OutputTree } from "../build/output-tree.ts";
 import type { LayerKind, ReleaseFile } from "../release.ts";
-import type { PackingText, PagePacker } from "./gzip-pool.ts";
-import type { LayerEntry } from "./release-layer.ts";
+import { gzip, type LayerEntry } from "./release-layer.ts";
 import { contentTime, isCompressible, layerKind } from "./served-file.ts";
 import { SITE_ROOT } from "./server-configuration.ts";
 
@@ -21,27 +20,15 @@ export function selectContent(kind: SiteLayer, { files, links }: OutputTree): Si
   return { files: files.filter(isOurs), links: links.filter(isOurs) };
 }
 
-function isText({ path, bytes }: ReleaseFile): boolean {
-  return isCompressible(path, bytes);
-}
-
 /** The entries of a layer: folders first, each file followed by its compressed copy. */
-export async function* siteEntries(
-  folder: string,
-  { files, links }: SiteContent,
-  packer: PagePacker,
-): AsyncGenerator<LayerEntry> {
+export function* siteEntries(folder: string, { files, links }: SiteContent): Generator<LayerEntry> {
   const known = new Set<string>();
   const names = new Set(files.map(({ path }) => path));
-  const texts = readPackedTexts(folder, files.filter(isText), packer);
   for (const file of files) {
     yield* parentFolders(`${SITE_ROOT}/${file.path}`, known);
-    const text = isText(file) ? await texts.next() : undefined;
-    if (text === undefined || text.done === true) {
-      yield plainEntry(file, readFileSync(join(folder, file.path)));
-    } else {
-      yield* packedEntries(file, text.value, names);
-    }
+    const content = readFileSync(join(folder, file.path));
+    if (isCompressible(file.path, file.bytes)) yield* packedEntries(file, content, names);
+    else yield plainEntry(file, content);
   }
   for (const { path, target } of links) {
     yield* parentFolders(`${SITE_ROOT}/${path}`, known);
@@ -60,9 +47,10 @@ function plainEntry({ path, sha256 }: ReleaseFile, content: Uint8Array): LayerEn
 /** @param names all paths of the layer */
 function* packedEntries(
   { path, sha256 }: ReleaseFile,
-  { content, packed }: PackedText,
+  content: Uint8Array,
   names: ReadonlySet<string>,
 ): Generator<LayerEntry> {
+  const packed = gzip(content);
   const modified = contentTime(sha256);
   yield { entry: file(path, content, modified), content, packed };
   // The site may contain its own compressed copy.
@@ -82,39 +70,4 @@ export function* parentFolders(path: string, known: Set<string>): Generator<Laye
     known.add(folder);
     yield { entry: { type: "directory", path: folder, mode: 0o755 } };
   }
-}
-
-/** A file and its gzip stream. */
-interface PackedText {
-  readonly content: Uint8Array;
-  readonly packed: Uint8Array;
-}
-
-/** Limit for files that are read in advance, to keep other cores busy. */
-const READ_AHEAD_BYTES = 8 * 1024 * 1024;
-
-/** Reads the files in order. */
-async function* readPackedTexts(
-  folder: string,
-  texts: readonly ReleaseFile[],
-  packer: PagePacker,
-): AsyncGenerator<PackedText> {
-  const ahead: PackingText[] = [];
-  let held = 0;
-  for (const { path } of texts) {
-    const text = packer.take(path, () => readFileSync(join(folder, path)));
-    ahead.push(text);
-    held += text.content.byteLength;
-    while (held > READ_AHEAD_BYTES) {
-      const [first] = ahead.splice(0, 1);
-      if (first === undefined) break;
-      held -= first.content.byteLength;
-      yield packedText(first);
-    }
-  }
-  for (const text of ahead) yield packedText(text);
-}
-
-async function packedText({ content, packed }: PackingText): Promise<PackedText> {
-  return { content, packed: await packed };
 }
