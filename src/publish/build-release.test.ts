@@ -121,3 +121,30 @@ it("publishes what only looks like a secret where the lock says so", async () =>
   const release = await build(none, { notSecret: ["keys.html: private-key"] });
   expect(release.pages).toBe(2);
 });
+
+it.each([
+  ["a script", "<script src=/app/v2/main.js></script>", "app/v2/"],
+  ["a stylesheet", '<link rel="stylesheet" href="https://me.test/caf%C3%A9/main.css?v=1">', "café/"],
+  ["a base element", '<base href="/app/"><script src="main.js"></script>', "app/"],
+  ["links, with a section named like the path", "<a href=/blog/blog/first/>", "blog/"],
+  ["a section at the root", "<a href=/blog/first/><a href=/blog/>", ""],
+  ["links to other applications", "<a href=/grafana/><a href=/wiki/index.html>", ""],
+  ["a CDN", "<script src=https://cdn.test/lib/main.js></script>", ""],
+  ["a path that leaves the site", "<script src=/..%2Fup/main.js></script>", ""],
+])("infers the base path from %s", async (_what, home, prefix) => {
+  const others = ["main.js", "main.css", "blog/first/index.html", ".well-known/security.txt"];
+  await source.commit({ "index.html": home, ...Object.fromEntries(others.map((path) => [path, "x"])) });
+  for (const siteBuild of [command("mkdir dist && cp -r *.md *.html main.* blog .well-known dist"), none]) {
+    const { files, warnings } = await build(siteBuild, { host: "me.test" });
+    expect(files.map(({ path }) => path)).toEqual(
+      ["README.md", "index.html", ...others].map((path) => `${prefix}${path}`).toSorted(),
+    );
+    expect(warnings).toEqual([]);
+  }
+});
+
+it("warns if a custom build is for another host", async () => {
+  await source.commit({ "sitemap.xml": "<loc>https://old.test/</loc>" });
+  const { warnings } = await build(command("mkdir dist && cp *ml dist"), { host: "me.test" });
+  expect(warnings).toEqual([expect.stringContaining("built for old.test but is served at me.test")]);
+});

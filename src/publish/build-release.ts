@@ -6,10 +6,18 @@ import { openRegistry, openUpstream } from "../image/open-registry.ts";
 import { versions } from "../versions.ts";
 import { findHugo } from "./build/find-hugo.ts";
 import { isMissingHomeLayout } from "./build/hugo-messages.ts";
-import { buildWithHugo } from "./build/hugo.ts";
+import { buildWithHugo, createPageLister } from "./build/hugo.ts";
+import { placeOutput } from "./build/output-address.ts";
 import { REPOSITORY_FILES } from "./build/output-rules.ts";
 import { type OutputTree, readOutput } from "./build/output-tree.ts";
-import { buildEnvironment, type BuildFolders, buildFolders, runSiteProgram } from "./build/site-program.ts";
+import {
+  buildEnvironment,
+  type BuildFolders,
+  buildFolders,
+  type BuiltPages,
+  runSiteProgram,
+} from "./build/site-program.ts";
+import { warnOfDatedPages } from "./build/unpublished-pages.ts";
 import type { Delivery } from "./delivery/delivery.ts";
 import { assertSupportedLayout, CASTLE_BASE_IMAGE } from "./lock/site-lock.ts";
 import { assertArchitecture, findBase } from "./pack/base-image.ts";
@@ -56,18 +64,28 @@ export async function buildRelease(options: ReleaseOptions): Promise<PackedRelea
   const program = findSiteProgram(options);
   program.catch(() => {});
   const folders = { ...empty, tree: await exportCommit(source, empty.tree, options) };
-  const { pages, warnings } = await buildPages(options, folders, await program);
-  const output = readOutput({
-    folder: pages,
-    machinePaths: [work],
-    notSecret: lock.notSecret ?? [],
-    ...(lock.build.kind === "none" ? { leftOut: REPOSITORY_FILES } : {}),
-  });
-  checkPages({ ...output, warnings }, await options.livePages, options);
-  const built = performance.now();
-  const packed = await packRelease({ ...options, output, layout: join(work, "image") });
-  const times = { build: Math.round(built - start), pack: Math.round(performance.now() - built) };
-  return { ...packed, times, warnings: [...warnings, ...output.warnings] };
+  const site = await buildPages(options, folders, await program);
+  const { pages, prefix } = site;
+  // Hugo lists the pages while they are packed.
+  const dated = warnOfDatedPages(site, source.committedAt);
+  const listed = dated.catch(() => {});
+  try {
+    const output = readOutput({
+      folder: pages,
+      prefix,
+      machinePaths: [work],
+      notSecret: lock.notSecret ?? [],
+      ...(lock.build.kind === "none" ? { leftOut: REPOSITORY_FILES } : {}),
+    });
+    const built = performance.now();
+    const packed = await packRelease({ ...options, output, layout: join(work, "image") });
+    const warnings = [...site.warnings, ...(await dated)];
+    checkPages({ ...output, warnings }, await options.livePages, options);
+    const times = { build: Math.round(built - start), pack: Math.round(performance.now() - built) };
+    return { ...packed, times, warnings: [...warnings, ...output.warnings] };
+  } finally {
+    await listed;
+  }
 }
 
 /** The program that builds the pages; empty if the files are the pages. @throws CastleError build/hugo-missing */
@@ -75,12 +93,6 @@ async function findSiteProgram({ lock, environment, hugo }: ReleaseOptions): Pro
   const { build, hugo: version = "" } = lock;
   if (build.kind === "hugo") return findHugo(version, environment, hugo);
   return build.kind === "command" ? (build.command[0] ?? "") : "";
-}
-
-interface BuiltPages {
-  /** Folder with the pages. */
-  readonly pages: string;
-  readonly warnings: readonly string[];
 }
 
 async function buildPages(
@@ -93,8 +105,7 @@ async function buildPages(
   const { build, hugo: version = "" } = lock;
   if (build.kind === "hugo") {
     const { cache } = options;
-    const { remote } = lock;
-    const warnings = await buildWithHugo({
+    return buildWithHugo({
       program,
       version,
       source,
@@ -102,16 +113,18 @@ async function buildPages(
       env,
       cache,
       host,
-      remote,
+      remote: lock.remote,
       signal,
     });
-    return { pages: folders.output, warnings };
   }
   if (build.kind === "command") {
     const args = build.command.slice(1);
     await runSiteProgram({ file: program, args, tree: folders.tree, env, signal });
   }
-  return { pages: join(folders.tree, build.output), warnings: [] };
+  const pages = join(folders.tree, build.output);
+  const listPages =
+    build.kind === "command" ? await createPageLister(pages, { folders, env, signal }) : undefined;
+  return { pages, listPages, ...(await placeOutput(pages, options)) };
 }
 
 /** Warnings that an error repeats. */

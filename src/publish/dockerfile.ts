@@ -47,7 +47,7 @@ COPY . .
 ARG COMMITTED
 ${renderBuildStep(lock)}
 # Hidden files, which no server shows, and what desktops leave behind.
-RUN cd ${STAGE}/${SITE_ROOT} && find . -mindepth 1 \\( -name '.*' ! -path ./.well-known ${VISIBLE_IGNORED_FILES.map((name) => `-o -iname ${name}`).join(" ")} \\) \\
+RUN cd ${STAGE}/${SITE_ROOT} && find . -mindepth 1 \\( -name '.*' ! -name .well-known ${VISIBLE_IGNORED_FILES.map((name) => `-o -iname ${name}`).join(" ")} \\) \\
       -prune -exec rm -rf {} +
 RUN chmod -R u=rwX,go=rX ${STAGE}
 # A time made from the content: nginx makes its ETag from time and size, and an edit may keep the size.

@@ -46,9 +46,9 @@ export function collectReleases(site: string, past: readonly FileCommit[]): read
   for (const release of past.toReversed().flatMap((commit) => parseReleases(site, commit))) {
     const { tag, digest } = release;
     const known = releases.get(tag);
-    // A manual commit may lack the digest that a later one has.
+    // The last digest counts: a manual commit may have none, and an image that the registry lost is built again.
     if (known === undefined) releases.set(tag, { ...release, before });
-    else if (known.digest === undefined) releases.set(tag, { ...known, digest });
+    else if (digest !== undefined) releases.set(tag, { ...known, digest });
     before = tag;
   }
   return [...releases.values()];

@@ -2,10 +2,11 @@ import { CastleError } from "../errors/castle-error.ts";
 import { readLayoutImage } from "../image/layout-image.ts";
 import type { Delivery } from "./delivery/delivery.ts";
 import { runPreflight } from "./delivery/preflight.ts";
+import { adoptPushedImage, compareFiles } from "./delivery/pushed-image.ts";
 import { readReleaseFacts, type ReleaseFacts } from "./delivery/release-facts.ts";
 import { DeliveryRun, ReleaseProgress } from "./delivery/run.ts";
 import type { PublishOptions } from "./publish.ts";
-import { type ReleaseFile, releaseTag } from "./release.ts";
+import { type PackedRelease, releaseTag } from "./release.ts";
 
 /** What a publication would do. */
 export interface PublishPlan {
@@ -51,30 +52,27 @@ export async function planRelease(
   });
   const warnings = [...source.warnings, ...preflight.warnings, ...packed.warnings];
   for (const message of warnings) delivery.report({ type: "warning", message });
-  const { registry, image } = delivery;
-  const { config } = await readLayoutImage(packed.layout);
-  const missing = await run.phase({ phase: "registry", step: "registry", title: "Registry" }, async () => {
-    const blobs = [...new Map([...packed.layers, config].map((blob) => [blob.digest, blob])).values()];
-    const there = await Promise.all(blobs.map(({ digest }) => registry.hasBlob(image.repository, digest)));
-    const wanting = blobs.filter((_, index) => there[index] !== true);
-    return { blobs: wanting, detail: `${wanting.length} of ${blobs.length} blobs are missing` };
-  });
+  const current = preflight.current === undefined ? undefined : liveFacts;
+  const push = await run.phase({ phase: "registry", step: "registry", title: "Registry" }, () =>
+    planPush(delivery, packed, current),
+  );
+  const { digest, files, pages = packed.pages } = push.facts;
   return {
     site: delivery.site.name,
     commit: source.commit,
     tag,
-    digest: packed.digest,
+    digest,
     live: live.tag,
-    same: live.digest === packed.digest,
-    ...compareFiles(liveFacts?.files ?? [], packed.files),
+    same: live.digest === digest,
+    ...compareFiles(liveFacts?.files ?? [], files),
     unlisted: live.digest !== undefined && (liveFacts === undefined || liveFacts.files.length === 0),
-    pages: packed.pages,
+    pages,
     bytes: packed.files.reduce((sum, { bytes }) => sum + bytes, 0),
     push: {
-      blobs: missing.blobs.length,
-      bytes: missing.blobs.reduce((sum, { size }) => sum + size, 0),
+      blobs: push.blobs.length,
+      bytes: push.blobs.reduce((sum, { size }) => sum + size, 0),
     },
-    warnings,
+    warnings: [...warnings, ...push.warnings],
   };
 }
 
@@ -89,17 +87,16 @@ async function readLiveFacts(
   });
 }
 
-function compareFiles(
-  before: readonly ReleaseFile[],
-  after: readonly ReleaseFile[],
-): Pick<PublishPlan, "added" | "changed" | "gone"> {
-  const old = new Map(before.map(({ path, sha256 }) => [path, sha256]));
-  const fresh = new Set(after.map(({ path }) => path));
-  return {
-    added: after.filter(({ path }) => !old.has(path)).map(({ path }) => path),
-    changed: after
-      .filter(({ path, sha256 }) => old.has(path) && old.get(path) !== sha256)
-      .map(({ path }) => path),
-    gone: before.filter(({ path }) => !fresh.has(path)).map(({ path }) => path),
-  };
+/** @param current the live release, if it is that of this commit */
+async function planPush(delivery: Delivery, packed: PackedRelease, current: ReleaseFacts | undefined) {
+  const { registry, image } = delivery;
+  const nothing = { blobs: [], warnings: [], detail: "already has the release" };
+  if (current !== undefined) return { ...nothing, facts: current };
+  const tagged = (await registry.digest(image.repository, packed.tag)) ?? packed.digest;
+  if (tagged !== packed.digest) return { ...nothing, ...(await adoptPushedImage(delivery, packed, tagged)) };
+  const { config } = await readLayoutImage(packed.layout);
+  const all = [...new Map([...packed.layers, config].map((blob) => [blob.digest, blob])).values()];
+  const present = await Promise.all(all.map(({ digest }) => registry.hasBlob(image.repository, digest)));
+  const blobs = all.filter((_, index) => present[index] !== true);
+  return { facts: packed, blobs, warnings: [], detail: `${blobs.length} of ${all.length} blobs are missing` };
 }

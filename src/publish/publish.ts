@@ -10,6 +10,7 @@ import { type ManifestCommit, runCommitPhase } from "./delivery/manifest-commit.
 import { type PreflightResult, runPreflight } from "./delivery/preflight.ts";
 import { type Proof, proveRollout } from "./delivery/prove-rollout.ts";
 import { ensurePullAccess } from "./delivery/pull-access.ts";
+import { adoptPushedImage, assertStillTagged } from "./delivery/pushed-image.ts";
 import { createReceipt, type Receipt } from "./delivery/receipt.ts";
 import { pushRelease, type PushSummary } from "./delivery/registry-push.ts";
 import {
@@ -67,7 +68,10 @@ export async function publish(delivery: Delivery, options: PublishOptions): Prom
       kind: "publish",
       subject: source.subject,
       known: { tip: { commit: preflight.tip }, live: preflight.live },
-      guard: (live) => assertForward(release.commit, live.commit, delivery.ancestry),
+      guard: (live) =>
+        live.tag === release.tag
+          ? assertStillTagged(delivery, release)
+          : assertForward(release.commit, live.commit, delivery.ancestry),
     }));
   const { cluster } = delivery;
   if (cluster === undefined) {
@@ -143,18 +147,23 @@ async function ensureInRegistry(
   });
   // Reported before the push, so that the user can still stop it.
   for (const message of packed.warnings) delivery.report({ type: "warning", message });
-  const pushed = await run.phase({ phase: "registry", step: "registry", title: "Registry" }, async () => {
-    const done = await pushRelease(delivery, packed, {
-      mountFrom,
-      onProgress: (done, total) =>
-        delivery.report({ type: "progress", id: "publish-registry", message: "bytes", done, total }),
-    });
-    return { ...done, detail: describePush(done) };
-  });
+  const { adopted, ...pushed } = await run.phase(
+    { phase: "registry", step: "registry", title: "Registry" },
+    async () => {
+      const { tagged, ...done } = await pushRelease(delivery, packed, {
+        mountFrom,
+        onProgress: (done, total) =>
+          delivery.report({ type: "progress", id: "publish-registry", message: "bytes", done, total }),
+      });
+      const adopted = tagged === packed.digest ? undefined : await adoptPushedImage(delivery, packed, tagged);
+      return { ...done, adopted, detail: describePush(done) };
+    },
+  );
   run.progress.pushed = packed.tag;
   const { config } = await readLayoutImage(packed.layout);
-  const facts = toReleaseFacts(packed, config.digest);
-  return { release: packed, facts: Promise.resolve(facts), pushed, warnings: packed.warnings };
+  const facts = adopted?.facts ?? toReleaseFacts(packed, config.digest);
+  const warnings = [...packed.warnings, ...(adopted?.warnings ?? [])];
+  return { release: facts, facts: Promise.resolve(facts), pushed, warnings };
 }
 
 function describePush({ written, uploaded, mounted, present }: PushSummary): string {

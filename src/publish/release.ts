@@ -43,7 +43,7 @@ export interface ReleaseLayer extends Descriptor {
   readonly reused: boolean;
 }
 
-/** The image of a commit: an OCI layout on disk whose digest is the same on every machine. */
+/** The image of a commit, as an OCI layout on disk. */
 export interface PackedRelease {
   readonly site: string;
   readonly commit: string;
@@ -80,6 +80,8 @@ export const releaseAnnotations = {
   /** Digest of the SPDX document: one blob, readable without the referrers' API, with every file's hash. */
   sbom: "castle.release.sbom",
   layout: "castle.release.layout",
+  /** Hash of `skipSubmodules`, the only build input outside of the commit. Older images lack it. */
+  skipped: "castle.release.skipped-submodules",
 } as const;
 
 /** Digits of the commit in a tag. A fixed number, because Git's short form grows with the repository. */
@@ -105,7 +107,7 @@ export type SiteBuild =
   | { readonly kind: "command"; readonly command: readonly string[]; readonly output: string };
 
 /**
- * Version of the image format. Every change to the image's bytes needs a new number: docs/decisions/release-bytes.md.
+ * Version of the image format. For the changes that need a new number, see docs/decisions/release-bytes.md.
  */
 export const LAYOUT = 2;
 

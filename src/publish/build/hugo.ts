@@ -1,10 +1,17 @@
 import { readdir, readFile, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
 import type { SourceFacts } from "../release.ts";
+import { findHugoOnPath } from "./find-hugo.ts";
 import { hugoHint, parseHugoWarnings, remoteWarnings } from "./hugo-messages.ts";
-import { parseHugoSettings, readSettingFiles, remoteFolder, remoteUrls } from "./hugo-settings.ts";
+import {
+  isHugoSite,
+  parseHugoSettings,
+  readSettingFiles,
+  remoteFolder,
+  remoteUrls,
+} from "./hugo-settings.ts";
 import {
   assertOneHost,
   assertSiteHost,
@@ -12,8 +19,11 @@ import {
   moveIntoFolder,
   parseBaseURL,
 } from "./site-address.ts";
-import { type BuildFolders, runSiteProgram } from "./site-program.ts";
+import { type BuildFolders, type BuiltPages, runSiteProgram } from "./site-program.ts";
 import { assertNoUnpublishedPages, maySetUnpublished } from "./unpublished-pages.ts";
+
+/** Hugo omits the path of the base URL from the output, so listed URLs match the files only without one. */
+const AT_ROOT = { HUGO_BASEURL: "http://site/" };
 
 interface HugoBuild {
   readonly program: string;
@@ -33,10 +43,9 @@ interface HugoBuild {
 /**
  * Builds the pages with the clock set to the commit's time, so that `now` and future posts depend on the commit only.
  * From the network Hugo only gets modules, whose hashes are in go.sum, and files from hosts in castle.lock.
- * @returns Hugo's warnings
  * @throws CastleError build/failed with file and line, build/unpublished-page, build/base-url, build/timed-out
  */
-export async function buildWithHugo(build: HugoBuild): Promise<readonly string[]> {
+export async function buildWithHugo(build: HugoBuild): Promise<BuiltPages> {
   const { source, folders } = build;
   const { tree, output } = folders;
   const env = { ...build.env, ...(await castleSettings(build)) };
@@ -59,10 +68,7 @@ export async function buildWithHugo(build: HugoBuild): Promise<readonly string[]
   );
   const settings = asking === undefined ? undefined : parseHugoSettings((await asking).stdout);
   if (settings !== undefined) {
-    // If the site's address has a path, Hugo leaves it out of the output. Without a path, its addresses match the
-    // files.
-    const atRoot = { HUGO_BASEURL: "http://site/" };
-    await assertNoUnpublishedPages(output, settings, async (...args) => (await run(args, atRoot)).stdout);
+    await assertNoUnpublishedPages(output, settings, async (...args) => (await run(args, AT_ROOT)).stdout);
     const { languages } = settings;
     if (languages.length > 1 && !(await exists(join(output, "index.html")))) {
       const addressOf = async (language: string) =>
@@ -76,7 +82,26 @@ export async function buildWithHugo(build: HugoBuild): Promise<readonly string[]
   const address = parseBaseURL(settings?.baseurl ?? known ?? "");
   const elsewhere = build.host === undefined ? [] : await assertSiteHost(output, address, build.host);
   if (address.folder !== "") await moveIntoFolder(output, address.folder);
-  return [...parseHugoWarnings(all, tree), ...remoteWarnings(all), ...elsewhere];
+  return {
+    pages: output,
+    prefix: address.folder,
+    warnings: [...parseHugoWarnings(all, tree), ...remoteWarnings(all), ...elsewhere],
+    listPages: async () => (await run(["list", "all"], AT_ROOT)).stdout,
+  };
+}
+
+/** Lists the pages of a Hugo site that a custom command built, with the Hugo from npm or PATH. */
+export async function createPageLister(
+  pages: string,
+  { folders, env, signal }: Pick<HugoBuild, "folders" | "env" | "signal">,
+): Promise<BuiltPages["listPages"]> {
+  const tree = (await isHugoSite(folders.tree)) ? folders.tree : dirname(pages);
+  if (!(await isHugoSite(tree))) return undefined;
+  const PATH = [join(tree, "node_modules", ".bin"), env["PATH"]].join(delimiter);
+  const settings = { ...env, ...AT_ROOT, PATH, HUGO_PUBLISHDIR: folders.output };
+  const file = await findHugoOnPath(PATH);
+  return async () =>
+    (await runSiteProgram({ file, args: ["list", "all"], tree, env: settings, signal })).stdout;
 }
 
 /** @returns the error with a hint */

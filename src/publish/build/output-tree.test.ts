@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { CastleError } from "../../errors/castle-error.ts";
+import { parseSiteLock } from "../lock/site-lock.ts";
 import { findCollisions, readOutput } from "./output-tree.ts";
 
 const execute = promisify(execFile);
@@ -34,7 +35,7 @@ function refusal(): CastleError {
 /** Made here, so that no scanner takes this file for a leak. */
 const secrets: Readonly<Record<string, string>> = {
   "private-key": `-----BEGIN OPENSSH PRIVATE KEY-----\n${"b3Bl".repeat(16)}\n`,
-  "age-identity": `AGE-SECRET-KEY-1${"Q".repeat(58)}`,
+  "age-identity": `AGE-SECRET-KEY-1${"Q7".repeat(29)}`,
   "aws-access-key": `AKIA${"Q5".repeat(8)}`,
   "github-token": `ghp_${"a1".repeat(18)}`,
   "gitlab-token": `glpat-${"a1".repeat(10)}`,
@@ -63,16 +64,50 @@ describe("row: secret, .git, .env, key in layer bytes", () => {
   });
 
   it.each([
-    ".env",
-    ".git/config",
-    "a/.env.local",
-    "id_ed25519",
-    "x/kubeconfig",
-    "store.p12",
-    "terraform.tfstate",
-  ])("refuses a file of the name %s", async (path) => {
-    await put(path, "x");
-    expect(refusal()).toMatchObject({ code: "build/secret" });
+    [".env", "DB_PASSWORD=tr0ub4dor\r\n"],
+    [".git/config", "[core]"],
+    ["a/.env.local", 'export API_KEY="9f3k2m8q1z"'],
+    [".netrc", "machine git.lan login me password tr0ub4dor"],
+    [".aws/credentials", "aws_secret_access_key = 9f3k2m8q1z"],
+    ["id_ed25519", secrets["private-key"] ?? ""],
+    ["x/kubeconfig", "user:\n  token: 9f3k2m.8q1z7w4e"],
+    ["kubeconfig/admin.yaml", "user:\n  password: tr0ub4dor"],
+    ["store.p12", "0\u0000\u0002"],
+    ["terraform.tfstate", '{ "lineage": "7c1" }'],
+  ])("rejects credentials in %s, and the hint allows the file", async (path, content) => {
+    await put(path, content);
+    const { code, hint = "" } = refusal();
+    expect(code).toBe("build/secret");
+    const line = hint.slice(hint.indexOf("notSecret:"));
+    for (const text of [line, line.replaceAll('"', "")]) {
+      const parsed = parseSiteLock(`layout: 2\nbase: a/b@sha256:${"0".repeat(64)}\nbuild: none\n${text}`);
+      const notSecret = (parsed.ok ? parsed.lock.notSecret : undefined) ?? [];
+      const { files } = readOutput({ folder, machinePaths: [], notSecret });
+      expect(files).toHaveLength(/(?:^|\/)\./.test(path) ? 1 : 2);
+    }
+  });
+
+  it.each([
+    ["topics/talosconfig/index.html", "<p>token: something</p>"],
+    ["posts/id_rsa/diagram.png", "\u0000PNG"],
+    ["posts/terraform.tfstate.html", "<p>password: anything</p>"],
+    ["files/kubeconfig", "token: <your token>\nclient-key-data: REDACTED\npassword: LS0tLS1C..."],
+    ["topics/.env/index.html", "<h1>.env</h1>"],
+    ["topics/.gitignore/index.html", "<h1>.gitignore</h1>"],
+    ["topics/.ssh.html", "<h1>.ssh</h1>"],
+  ])("publishes %s, which only has the name of a secret", async (path, content) => {
+    await put("index.html", `<a href=/${path.replace("index.html", "")}>link</a>`);
+    await put(path, content);
+    expect(readOutput({ folder, machinePaths: [] }).files.map((file) => file.path)).toContain(path);
+  });
+
+  it("leaves out a hidden example and a hidden folder without links to it", async () => {
+    await put(".env.example", "TOKEN=changeme\nPASSWORD=\nPORT=8080");
+    await put(".drafts/index.html", "<h1>Later</h1>");
+    expect(readOutput({ folder, machinePaths: [] })).toMatchObject({
+      files: [{ path: "index.html" }],
+      warnings: [expect.stringContaining(".drafts, .env.example")],
+    });
   });
 
   it("lets a text about secrets be", async () => {

@@ -4,12 +4,16 @@ import { CastleError } from "../../errors/castle-error.ts";
 import type { ErrorCode } from "../../errors/catalogue.ts";
 import { sha1 } from "../../support/sha1.ts";
 import { sha256 } from "../../support/sha256.ts";
+import { sniffMediaType } from "../pack/media-types.ts";
 import type { ReleaseFile } from "../release.ts";
-import { findSecrets, isIgnoredFile, matchSecretName, warnOfHiddenFiles } from "./output-rules.ts";
+import { isIgnoredFile, warnOfHiddenFiles } from "./output-rules.ts";
+import { findSecrets, hasCredentialName, SECRET_FILE_RULE } from "./secret-rules.ts";
 
 export interface OutputFile extends ReleaseFile {
   /** Hex; SPDX identifies files by it. */
   readonly sha1: string;
+  /** Media type, if only the content shows it. */
+  readonly sniffedType?: string | undefined;
 }
 
 /** The checked output of a site's program, sorted by path in byte order. */
@@ -24,6 +28,8 @@ export interface OutputTree {
 
 interface OutputOptions {
   readonly folder: string;
+  /** The subfolder that the site was moved into for its base URL. Paths in the other options may omit it. */
+  readonly prefix?: string;
   /** Paths of this machine that must not appear in a page. */
   readonly machinePaths: readonly string[];
   /** "PATH: RULE" for findings that are not secrets. */
@@ -42,18 +48,18 @@ export function readOutput(options: OutputOptions): OutputTree {
   const found: FoundOutput = { files: [], links: [], hidden: [], faults: [] };
   // A missing folder is reported later, as a site without pages.
   if (existsSync(folder)) walkFolder(options, "", found);
+  addLinkedHiddenPages(options, found);
+  for (const path of found.hidden) checkHiddenEntry(options, path, found);
   const redirects = new Set<string>();
   const files = found.files.map((path): OutputFile => {
     const content = readFileSync(join(folder, path));
     if (isRedirect(path, content)) redirects.add(path);
-    for (const rule of findSecrets(content)) {
-      if (options.notSecret?.includes(`${path}: ${rule}`) === true) continue;
-      found.faults.push({ code: "build/secret", path, why: rule });
-    }
+    found.faults.push(...toSecretFaults(options, path, findSecrets(path, content)));
     if (machinePaths.some((name) => content.includes(name))) {
       found.faults.push({ code: "build/machine-path", path, why: "contains the path of its build folder" });
     }
-    return { path, sha256: sha256(content), sha1: sha1(content), bytes: content.byteLength };
+    const sniffedType = sniffMediaType(path, content);
+    return { path, sha256: sha256(content), sha1: sha1(content), bytes: content.byteLength, sniffedType };
   });
   // A redirect may differ from its target in case only: both lead to the same page.
   const own = found.files.filter((path) => !redirects.has(path));
@@ -64,7 +70,7 @@ export function readOutput(options: OutputOptions): OutputTree {
     folder,
     files: files.toSorted(byPath),
     links: found.links.toSorted(byPath),
-    warnings: warnOfHiddenFiles(found.hidden),
+    warnings: warnOfHiddenFiles(found.hidden.filter((path) => !isIgnoredFile(posix.basename(path)))),
   };
 }
 
@@ -81,24 +87,17 @@ interface FoundOutput {
   readonly files: string[];
   readonly links: { readonly path: string; readonly target: string }[];
   /** Left out. */
-  readonly hidden: string[];
+  hidden: string[];
   readonly faults: OutputFault[];
 }
 
 function walkFolder(options: OutputOptions, below: string, found: FoundOutput): void {
   for (const entry of readdirSync(join(options.folder, below), { withFileTypes: true })) {
     const { name } = entry;
-    if (below === "" && options.leftOut?.has(name) === true) continue;
+    if ((below === "" || below === options.prefix) && options.leftOut?.has(name) === true) continue;
     const path = below === "" ? name : `${below}/${name}`;
-    const rule = matchSecretName(path);
-    if (rule !== undefined) {
-      found.faults.push({ code: "build/secret", path, why: rule });
-    } else if (isIgnoredFile(name)) {
-      continue;
-    } else if (name.startsWith(".") && path !== ".well-known") {
-      if (/\.html?$/i.test(name))
-        found.faults.push({ code: "build/hidden-file", path, why: "is a hidden page" });
-      else found.hidden.push(path);
+    if (isIgnoredFile(name) || (name.startsWith(".") && name !== ".well-known")) {
+      found.hidden.push(path);
     } else if (entry.isDirectory()) {
       walkFolder(options, path, found);
     } else if (entry.isSymbolicLink()) {
@@ -111,6 +110,57 @@ function walkFolder(options: OutputOptions, below: string, found: FoundOutput): 
       found.files.push(path);
     }
   }
+}
+
+/** A tag such as ".env" or ".NET" produces a hidden page, which belongs to the site if a page or sitemap links to it. */
+function addLinkedHiddenPages(options: OutputOptions, found: FoundOutput): void {
+  const inspect = (path: string) => lstatSync(join(options.folder, path));
+  const isLinked = (path: string) => {
+    const url = encodeURI(stripPrefix(options, path)).replaceAll(/[^\w/]/g, String.raw`\$&`);
+    const link = new RegExp(String.raw`(?:href=["']?|<loc>)(?:[^\s"'<>]*/)?${url}[/"'<>\s]`);
+    return found.files.some(
+      (file) => /\.(?:html?|xml)$/.test(file) && link.test(readFileSync(join(options.folder, file), "utf8")),
+    );
+  };
+  const pages = found.hidden.filter((path) =>
+    inspect(path).isDirectory()
+      ? existsSync(join(options.folder, path, "index.html"))
+      : inspect(path).isFile() && /\.html?$/i.test(path),
+  );
+  for (const path of pages.filter(isLinked)) {
+    found.hidden = found.hidden.filter((other) => other !== path);
+    if (inspect(path).isDirectory()) walkFolder(options, path, found);
+    else found.files.push(path);
+  }
+}
+
+/** Hidden files are never published, but credentials among them show that the build copies too much. */
+function checkHiddenEntry(options: OutputOptions, path: string, found: FoundOutput): void {
+  const [file, name] = [join(options.folder, path), posix.basename(path)];
+  const entry = lstatSync(file);
+  if (isIgnoredFile(name) || entry.isSymbolicLink()) return;
+  if (name.toLowerCase() === ".git") {
+    found.faults.push(...toSecretFaults(options, path, [SECRET_FILE_RULE]));
+  } else if (/^\..*\.html?$/i.test(name)) {
+    found.faults.push({ code: "build/hidden-file", path, why: "is a hidden page" });
+  } else if (hasCredentialName(path) && entry.isDirectory()) {
+    for (const child of readdirSync(file)) checkHiddenEntry(options, `${path}/${child}`, found);
+  } else if (hasCredentialName(path) && entry.isFile()) {
+    found.faults.push(...toSecretFaults(options, path, findSecrets(path, readFileSync(file))));
+  }
+}
+
+function toSecretFaults(options: OutputOptions, path: string, rules: readonly string[]): OutputFault[] {
+  const { notSecret = [] } = options;
+  return rules
+    .filter(
+      (rule) => ![path, stripPrefix(options, path)].some((name) => notSecret.includes(`${name}: ${rule}`)),
+    )
+    .map((rule) => ({ code: "build/secret", path, why: rule }));
+}
+
+function stripPrefix({ prefix = "" }: OutputOptions, path: string): string {
+  return path.startsWith(`${prefix}/`) ? path.slice(prefix.length + 1) : path;
 }
 
 function addLink(folder: string, path: string, { links, faults }: FoundOutput): void {
@@ -165,9 +215,16 @@ const MAX_SHOWN_FAULTS = 10;
 function outputError(faults: readonly [OutputFault, ...OutputFault[]]): CastleError {
   const shown = faults.slice(0, MAX_SHOWN_FAULTS).map(({ path, why }) => `${path} (${why})`);
   const more = faults.length > MAX_SHOWN_FAULTS ? ` and ${faults.length - MAX_SHOWN_FAULTS} more` : "";
+  const entries = faults
+    .filter(({ code }) => code === "build/secret")
+    .map(({ path, why }) => JSON.stringify(`${path}: ${why}`));
+  const allow =
+    entries.length === 0
+      ? ""
+      : `; if they contain no real secret, allow them in castle.lock: notSecret: [${entries.join(", ")}]`;
   return new CastleError(faults[0].code, {
     message: `the site's output cannot be published: ${shown.join(", ")}${more}. Nothing was pushed, what is live stays live`,
-    hint: "remove the files from the site or fix them, commit and push",
+    hint: `fix or remove the files, then commit and push${allow}`,
     details: { faults },
   });
 }

@@ -13,7 +13,7 @@ interface PageAddress {
 }
 
 /** Placeholder host for relative addresses. */
-const ANY_HOST = "any-host.invalid";
+export const ANY_HOST = "any-host.invalid";
 
 /** @throws CastleError build/base-url for an address that browsers would take for a relative one */
 export function parseBaseURL(baseURL: string): PageAddress {
@@ -113,7 +113,7 @@ interface Reference {
 }
 
 /** The first address of that host that a browser would load or open, by the name of the page. */
-async function findReference(output: string, host: string): Promise<Reference | undefined> {
+export async function findReference(output: string, host: string): Promise<Reference | undefined> {
   const names = await readdir(output, { recursive: true });
   const tag = /<(?:a|area|audio|form|iframe|img|input|link|script|source|track|video)\b[^>]*>/gi;
   const address = new RegExp(
@@ -121,7 +121,8 @@ async function findReference(output: string, host: string): Promise<Reference | 
     "i",
   );
   for (const page of names.filter((name) => /\.html?$/i.test(name)).toSorted()) {
-    const text = await readFile(join(output, page), "utf8");
+    // A folder may be named like a page.
+    const text = await readFile(join(output, page), "utf8").catch(() => "");
     for (const [element] of text.matchAll(tag)) {
       if (/^<link\b/i.test(element) && !LOADED.test(element)) continue;
       const found = address.exec(element)?.[1];
@@ -132,4 +133,4 @@ async function findReference(output: string, host: string): Promise<Reference | 
 }
 
 /** Links in a page's head that affect its appearance; the others are for machines. */
-const LOADED = /\srel\s*=\s*["']?[^"'>]*\b(?:stylesheet|preload|modulepreload|icon|manifest)\b/i;
+export const LOADED = /\srel\s*=\s*["']?[^"'>]*\b(?:stylesheet|preload|modulepreload|icon|manifest)\b/i;

@@ -13,6 +13,16 @@ export interface BuildFolders {
   readonly home: string;
 }
 
+export interface BuiltPages {
+  /** Folder with the pages. */
+  readonly pages: string;
+  /** Its subfolder for the path of the site's base URL; empty if there is none. */
+  readonly prefix: string;
+  readonly warnings: readonly string[];
+  /** Runs `hugo list all`; undefined for other sites. */
+  readonly listPages?: (() => Promise<string>) | undefined;
+}
+
 export function buildFolders(work: string): BuildFolders {
   return { tree: join(work, "tree"), output: join(work, "output"), home: join(work, "home") };
 }

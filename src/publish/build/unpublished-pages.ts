@@ -1,8 +1,11 @@
 import { join } from "node:path";
+import { unescape } from "node:querystring";
 import { CastleError } from "../../errors/castle-error.ts";
+import { isFailure } from "../../errors/failure.ts";
 import { exists } from "../../support/exists.ts";
 import { formatPaths } from "../source/source-fault.ts";
 import type { HugoSettings } from "./hugo-settings.ts";
+import type { BuiltPages } from "./site-program.ts";
 
 /** Each with the setting that publishes such pages, and Hugo's name for their list. */
 const KINDS = [
@@ -32,8 +35,7 @@ export async function assertNoUnpublishedPages(
   for (const { setting, list, name } of KINDS) {
     if (!settings[setting]) continue;
     const there: string[] = [];
-    for (const { path, address } of parseHugoList(await hugo("list", list))) {
-      const file = address.endsWith("/") ? `${address}index.html` : address;
+    for (const { path, file } of parseHugoList(await hugo("list", list))) {
       if (await exists(join(output, file))) there.push(path);
     }
     if (there.length === 0) continue;
@@ -45,10 +47,50 @@ export async function assertNoUnpublishedPages(
   }
 }
 
+/** Lists the pages that Hugo left out because of their dates, and those that expired after the commit. */
+export async function warnOfDatedPages(
+  { pages, prefix, listPages }: BuiltPages,
+  committedAt: string,
+  now = Date.now(),
+): Promise<readonly string[]> {
+  let list: string;
+  try {
+    list = (await listPages?.()) ?? "";
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    // Other generators have a config.toml too.
+    if (error.code === "command/missing") return [];
+    return ["Could not check for future and expired pages; to see why, run: hugo list all"];
+  }
+  const committed = Date.parse(committedAt);
+  const future: string[] = [];
+  const expired: string[] = [];
+  const overdue: string[] = [];
+  for (const { path, file, isDraft, publishDate, expiryDate } of parseHugoList(list)) {
+    // Hugo prints the year 1 for "never".
+    const isExpired = !expiryDate.startsWith("0001") && Date.parse(expiryDate) < Math.max(now, committed);
+    if (isDraft || !(isExpired || Date.parse(publishDate) > committed)) continue;
+    const isBuilt = await exists(join(pages, prefix, file));
+    if (isExpired) (isBuilt ? overdue : expired).push(`${path} (${expiryDate})`);
+    else if (!isBuilt) future.push(`${path} (${publishDate})`);
+  }
+  const commit = 'git commit --allow-empty -m "Publish" && git push && castle publish';
+  return [
+    future.length > 0 &&
+      `Pages dated after the commit (${committedAt}) were left out: ${future.join(", ")}. Once their date has passed, run: ${commit}`,
+    expired.length > 0 && `Expired pages were left out: ${expired.join(", ")}`,
+    overdue.length > 0 &&
+      `Expired pages are still published: ${overdue.join(", ")}. To rebuild without them, run: ${commit}`,
+  ].filter((warning) => warning !== false);
+}
+
 interface ListedPage {
   readonly path: string;
-  /** Decoded path of its URL. */
-  readonly address: string;
+  /** Its path in the output. */
+  readonly file: string;
+  readonly isDraft: boolean;
+  readonly publishDate: string;
+  readonly expiryDate: string;
 }
 
 /** Hugo's CSV: path, slug, title, date, expiryDate, publishDate, draft, permalink, kind, section. */
@@ -56,11 +98,17 @@ function parseHugoList(text: string): ListedPage[] {
   const all = parseCsv(text);
   // A launcher may print lines before Hugo's output.
   const [head = [], ...rows] = all.slice(all.findIndex((row) => row.includes("permalink")));
-  const [path, permalink] = [head.indexOf("path"), head.indexOf("permalink")];
   return rows.flatMap((row) => {
-    const address = row[permalink];
-    if (address === undefined || address === "") return [];
-    return [{ path: row[path] ?? "", address: decodeURIComponent(new URL(address, "http://site").pathname) }];
+    const read = (column: string) => row[head.indexOf(column)] ?? "";
+    const url = read("permalink");
+    if (url === "" || !URL.canParse(url, "http://site")) return [];
+    return {
+      path: read("path"),
+      file: unescape(new URL(url, "http://site").pathname).replace(/\/$/, "/index.html"),
+      isDraft: read("draft") === "true",
+      publishDate: read("publishDate"),
+      expiryDate: read("expiryDate"),
+    };
   });
 }
 

@@ -14,7 +14,7 @@ import type { Delivery } from "./delivery.ts";
 
 /** The uploaded data, without blobs that the registry had already. */
 export interface PushSummary {
-  /** False if the registry already had this image under the tag. */
+  /** False if the registry already had the tag. */
   readonly written: boolean;
   readonly uploaded: { readonly blobs: number; readonly bytes: number };
   readonly mounted: number;
@@ -39,16 +39,19 @@ const MAX_PARALLEL_PUSHES = 4;
 /**
  * Pushes blobs, config and manifest by digest, the SBOM beside them, and the tag last, so that a tag always has a
  * complete image. Each upload is retried on its own.
- * @throws CastleError publish/tag-taken, image/registry-*
+ * @returns also the digest under the tag, which is not that of the release if another run wrote the tag
+ * @throws CastleError image/registry-*
  */
 export async function pushRelease(
   delivery: RegistryDelivery,
   release: PackedRelease,
   options: PushOptions = {},
-): Promise<PushSummary> {
+): Promise<PushSummary & { readonly tagged: string }> {
   const { registry, image } = delivery;
   const nothing = { uploaded: { blobs: 0, bytes: 0 }, mounted: 0, present: 0 };
-  if (await isTagged(delivery, release)) return { written: false, ...nothing };
+  const readTag = () => registry.digest(image.repository, release.tag);
+  const existing = await readTag();
+  if (existing !== undefined) return { written: false, ...nothing, tagged: existing };
   const { manifest, config, layers } = await readLayoutImage(release.layout);
   const blobs = uniqueBlobs([...layers, config, ...release.sbomBlobs]);
   const total = blobs.reduce((sum, { size }) => sum + size, 0);
@@ -69,20 +72,27 @@ export async function pushRelease(
     registry.pushManifest(repository, release.digest, manifest).then(() => pushSbom(delivery, release)),
     pushBase(delivery, release),
   ]);
+  // Registries cannot create a tag exclusively, so it is read immediately before and after the write.
+  const concurrent = await readTag();
+  if (concurrent !== undefined) return { written: false, ...pushed, tagged: concurrent };
   await registry.pushManifest(repository, release.tag, manifest);
-  // Another run may have pushed the tag at the same time: it has the same image, or this throws.
-  const isKnown = await tryPoll(async () => (await isTagged(delivery, release)) || undefined, {
+  const tagged = await tryPoll(readTag, {
     interval: TAG_POLL_INTERVAL_MS,
     timeout: TAG_TIMEOUT_MS,
     signal: delivery.signal,
   });
-  if (isKnown === undefined) {
+  if (tagged === undefined) {
     throw new CastleError("image/registry-refused", {
       message: `${registry.host} took the tag ${release.tag} and does not know it ${TAG_TIMEOUT_MS / 1_000} s later`,
       hint: "look at the registry's own retention rules, and publish again",
     });
   }
-  return { written: true, ...pushed, ...(sbomWarning === undefined ? {} : { warnings: [sbomWarning] }) };
+  return {
+    written: true,
+    ...pushed,
+    tagged,
+    ...(sbomWarning === undefined ? {} : { warnings: [sbomWarning] }),
+  };
 }
 
 async function pushBlob(
@@ -122,26 +132,6 @@ function uniqueBlobs(blobs: readonly Descriptor[]): readonly Descriptor[] {
 
 /** The part of a delivery that concerns the registry. */
 type RegistryDelivery = Pick<Delivery, "registry" | "image" | "site" | "report" | "signal">;
-
-/**
- * Tags are never overwritten. Registries cannot create a tag exclusively, so castle checks it before and after the
- * push.
- * @returns whether the registry has the release under its tag already
- * @throws CastleError publish/tag-taken
- */
-async function isTagged(
-  { registry, image, site }: Pick<RegistryDelivery, "registry" | "image" | "site">,
-  { tag, digest }: { readonly tag: string; readonly digest: string },
-): Promise<boolean> {
-  const found = await registry.digest(image.repository, tag);
-  if (found === undefined) return false;
-  if (found === digest) return true;
-  throw new CastleError("publish/tag-taken", {
-    message: `${site.image}:${tag} is ${found} in the registry, and the same commit was built as ${digest} here`,
-    hint: "the difference is the base image, Hugo or the layout in castle.lock: commit that change, so that the release gets its own tag",
-    details: { tag, found, built: digest },
-  });
-}
 
 const referrerShape = z.object({
   artifactType: z.string().optional(),

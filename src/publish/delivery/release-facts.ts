@@ -51,7 +51,7 @@ export async function readPageCount(
   return parsePageCount(annotationsOf((await registry.manifest(image.repository, digest)).bytes));
 }
 
-function annotationsOf(manifest: Uint8Array): Readonly<Record<string, string>> {
+export function annotationsOf(manifest: Uint8Array): Readonly<Record<string, string>> {
   return annotated.parse(JSON.parse(Buffer.from(manifest).toString("utf8"))).annotations ?? {};
 }
 

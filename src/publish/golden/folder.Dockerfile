@@ -13,7 +13,7 @@ COPY . .
 ARG COMMITTED
 RUN mkdir -p /site/srv/site && cp -R './.' /site/srv/site
 # Hidden files, which no server shows, and what desktops leave behind.
-RUN cd /site/srv/site && find . -mindepth 1 \( -name '.*' ! -path ./.well-known -o -iname __macosx -o -iname desktop.ini -o -iname ehthumbs.db -o -iname thumbs.db \) \
+RUN cd /site/srv/site && find . -mindepth 1 \( -name '.*' ! -name .well-known -o -iname __macosx -o -iname desktop.ini -o -iname ehthumbs.db -o -iname thumbs.db \) \
       -prune -exec rm -rf {} +
 RUN chmod -R u=rwX,go=rX /site
 # A time made from the content: nginx makes its ETag from time and size, and an edit may keep the size.
@@ -32,7 +32,7 @@ RUN mkdir -p /site/etc/nginx/castle && printf '%s\n' \
       '# A file'\''s time is made from its content: it says nothing about when. The ETag that comes from it stays.' \
       'add_header Last-Modified "";' \
       'add_header X-Content-Type-Options "nosniff" always;' \
-      'add_header X-Frame-Options "DENY" always;' \
+      'add_header X-Frame-Options "SAMEORIGIN" always;' \
       'add_header Referrer-Policy "strict-origin-when-cross-origin" always;' \
     | sed "s/@RELEASE@/${RELEASE:?docker build --build-arg RELEASE=TAG}/" > /site/etc/nginx/castle/headers.conf
 RUN mkdir -p /site/etc/nginx/conf.d && printf '%s\n' \
@@ -83,7 +83,7 @@ RUN mkdir -p /site/etc/nginx/conf.d && printf '%s\n' \
       '  location ~* "\.(?:avif|css|gif|ico|jpe?g|js|json|map|mjs|mp3|mp4|ogg|pdf|png|svg|ttf|wasm|webm|webmanifest|webp|woff2?)$" {' \
       '    include /etc/nginx/castle/headers.conf;' \
       '    add_header Cache-Control "no-cache" always;' \
-      '    try_files $uri @another-release;' \
+      '    try_files $uri $uri/ @another-release;' \
       '  }' \
       '' \
       '  # While an old and a new release run side by side, a page of one may ask the other for its assets.' \
@@ -116,11 +116,6 @@ RUN mkdir -p /site/etc/nginx/conf.d && printf '%s\n' \
       '    proxy_intercept_errors on;' \
       '  }' \
       '' \
-      '  location ~ "/\.(?!well-known/)" {' \
-      '    include /etc/nginx/castle/headers.conf;' \
-      '    return 404;' \
-      '  }' \
-      '' \
       '  location = /404.html {' \
       '    include /etc/nginx/castle/headers.conf;' \
       '    add_header Cache-Control "no-cache" always;' \
@@ -147,7 +142,97 @@ RUN mkdir -p /site/etc/nginx && printf '%s\n' \
       '}' \
       '' \
       'http {' \
-      '  include /etc/nginx/mime.types;' \
+      '  types_hash_max_size 4096;' \
+      '  types_hash_bucket_size 128;' \
+      '  types {' \
+      '    application/atom+xml atom;' \
+      '    application/dash+xml mpd;' \
+      '    application/epub+zip epub;' \
+      '    application/geo+json geojson;' \
+      '    application/gpx+xml gpx;' \
+      '    application/gzip gz tgz;' \
+      '    application/java-archive jar;' \
+      '    application/json json map;' \
+      '    application/ld+json jsonld;' \
+      '    application/manifest+json webmanifest;' \
+      '    application/msword doc;' \
+      '    application/pdf pdf;' \
+      '    application/postscript ps eps ai;' \
+      '    application/rdf+xml rdf;' \
+      '    application/rss+xml rss;' \
+      '    application/rtf rtf;' \
+      '    application/toml toml;' \
+      '    application/vnd.android.package-archive apk;' \
+      '    application/vnd.apple.mpegurl m3u8;' \
+      '    application/vnd.google-earth.kml+xml kml;' \
+      '    application/vnd.google-earth.kmz kmz;' \
+      '    application/vnd.ms-excel xls;' \
+      '    application/vnd.ms-fontobject eot;' \
+      '    application/vnd.ms-powerpoint ppt;' \
+      '    application/vnd.oasis.opendocument.presentation odp;' \
+      '    application/vnd.oasis.opendocument.spreadsheet ods;' \
+      '    application/vnd.oasis.opendocument.text odt;' \
+      '    application/vnd.openxmlformats-officedocument.presentationml.presentation pptx;' \
+      '    application/vnd.openxmlformats-officedocument.spreadsheetml.sheet xlsx;' \
+      '    application/vnd.openxmlformats-officedocument.wordprocessingml.document docx;' \
+      '    application/wasm wasm;' \
+      '    application/x-subrip srt;' \
+      '    application/x-tar tar;' \
+      '    application/x-x509-ca-cert crt der pem;' \
+      '    application/x-xpinstall xpi;' \
+      '    application/xhtml+xml xhtml;' \
+      '    application/yaml yaml yml;' \
+      '    application/zip zip;' \
+      '    audio/aac aac;' \
+      '    audio/flac flac;' \
+      '    audio/midi mid midi;' \
+      '    audio/mp4 m4a m4b;' \
+      '    audio/mpeg mp3;' \
+      '    audio/ogg oga ogg opus;' \
+      '    audio/wav wav;' \
+      '    audio/webm weba;' \
+      '    font/collection ttc;' \
+      '    font/otf otf;' \
+      '    font/ttf ttf;' \
+      '    font/woff woff;' \
+      '    font/woff2 woff2;' \
+      '    image/apng apng;' \
+      '    image/avif avif;' \
+      '    image/bmp bmp;' \
+      '    image/gif gif;' \
+      '    image/heic heic;' \
+      '    image/heif heif;' \
+      '    image/jpeg jpg jpeg jpe jfif;' \
+      '    image/jxl jxl;' \
+      '    image/png png;' \
+      '    image/svg+xml svg svgz;' \
+      '    image/tiff tif tiff;' \
+      '    image/webp webp;' \
+      '    image/x-icon ico;' \
+      '    model/gltf+json gltf;' \
+      '    model/gltf-binary glb;' \
+      '    text/calendar ics;' \
+      '    text/css css;' \
+      '    text/csv csv;' \
+      '    text/html html htm shtml;' \
+      '    text/javascript js cjs jsm mjs;' \
+      '    text/markdown md markdown;' \
+      '    text/plain txt asc;' \
+      '    text/tab-separated-values tsv;' \
+      '    text/vcard vcf;' \
+      '    text/vtt vtt;' \
+      '    text/xml xml opml xsd xsl xslt;' \
+      '    video/3gpp 3gp;' \
+      '    video/mp2t ts;' \
+      '    video/mp4 mp4 m4v;' \
+      '    video/mpeg mpeg mpg;' \
+      '    video/ogg ogv;' \
+      '    video/quicktime mov;' \
+      '    video/webm webm;' \
+      '    video/x-matroska mkv;' \
+      '    video/x-msvideo avi;' \
+      '  }' \
+      '  charset_types application/rss+xml text/calendar text/css text/csv text/javascript text/markdown text/plain text/tab-separated-values text/vcard text/vtt text/xml;' \
       '  default_type application/octet-stream;' \
       '' \
       '  # All scratch files in the one place that can be written to.' \

@@ -1,4 +1,4 @@
-import { readdir, readFile, writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { ignoreFailure } from "../../errors/failure.ts";
@@ -7,6 +7,7 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { readResource } from "../../kubernetes/read-resource.ts";
 import { versions } from "../../versions.ts";
 import { findHugoOnPath, readHugoVersion } from "../build/find-hugo.ts";
+import { isHugoSite } from "../build/hugo-settings.ts";
 import type { Architecture } from "../pack/base-image.ts";
 import type { PublishHost } from "../publish-site.ts";
 import { LAYOUT, type SiteBuild, type SiteLock } from "../release.ts";
@@ -122,10 +123,5 @@ export async function planSiteLock({
 
 /** A folder with a configuration of Hugo is built by Hugo; any other is served unchanged. */
 async function detectBuild(folder: string): Promise<SiteBuild> {
-  const names = await readdir(folder);
-  const settings = await readdir(join(folder, "config", "_default")).catch((): string[] => []);
-  const isHugo =
-    names.some((name) => /^(?:hugo|config)\.(?:toml|ya?ml|json)$/.test(name)) ||
-    settings.some((name) => /\.(?:toml|ya?ml|json)$/.test(name));
-  return isHugo ? { kind: "hugo" } : { kind: "none", output: "." };
+  return (await isHugoSite(folder)) ? { kind: "hugo" } : { kind: "none", output: "." };
 }

@@ -11,6 +11,17 @@ const output = z
   .string()
   .regex(/^(?!\/)(?!.*(?:^|\/)\.\.(?:\/|$)).+$/, "a folder inside the repository, such as dist");
 
+/** Without quotes, YAML reads `PATH: RULE` as a mapping. */
+const finding = z.union(
+  [
+    z.string(),
+    z
+      .record(z.string(), z.string())
+      .transform((entry) => Object.entries(entry).map((pair) => pair.join(": "))),
+  ],
+  "PATH: RULE",
+);
+
 const shape = z
   .strictObject({
     layout: z.int("the number of a layout").positive("the number of a layout"),
@@ -29,7 +40,10 @@ const shape = z
       .regex(/^\d+\.\d+\.\d+$/, "an exact version, such as 0.165.0")
       .optional(),
     output: output.optional(),
-    notSecret: z.array(z.string(), "a list of PATH: RULE").optional(),
+    notSecret: z
+      .array(finding, "a list of PATH: RULE")
+      .transform((entries) => entries.flat())
+      .optional(),
     remote: z
       .array(
         z

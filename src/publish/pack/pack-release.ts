@@ -2,6 +2,7 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { type Descriptor, mediaTypes } from "../../image/descriptor.ts";
 import { writeBlob, writeConfiguredLayout } from "../../image/image-layout.ts";
+import { sha256 } from "../../support/sha256.ts";
 import type { OutputTree } from "../build/output-tree.ts";
 import {
   type PackedRelease,
@@ -32,7 +33,7 @@ interface PackOptions {
 }
 
 /**
- * Adds the pages to the base image. The digest only depends on commit, base image, Hugo and image format.
+ * Adds the pages to the base image. The same pages and commit give the same digest on every machine.
  * @throws CastleError build/base, image/layout-broken
  */
 export async function packRelease(options: PackOptions): Promise<Omit<PackedRelease, "times" | "warnings">> {
@@ -99,7 +100,7 @@ async function packSiteLayers(
   basePort: number,
 ): Promise<readonly SiteLayer[]> {
   const kept = new LayerCache(cache);
-  const texts = renderServerConfiguration({ release: tag, basePort });
+  const texts = renderServerConfiguration({ release: tag, basePort, files: output.files });
   const config = await kept.layer({ layout: lock.layout, texts }, (blobs) =>
     writeReleaseLayer(blobs, textEntries(texts)),
   );
@@ -139,11 +140,12 @@ function buildAnnotations(
   { tag, pages, spdx }: Facts,
 ): Record<string, string> {
   const [repository = "", digest = ""] = lock.base.split("@");
-  const { pages: pageCount, sbom: document, layout } = releaseAnnotations;
+  const { pages: pageCount, sbom: document, layout, skipped } = releaseAnnotations;
   return {
     [layout]: String(lock.layout),
     [pageCount]: String(pages),
     [document]: spdx.digest,
+    [skipped]: sha256(JSON.stringify((source.skipSubmodules ?? []).toSorted())),
     "org.opencontainers.image.base.digest": digest,
     "org.opencontainers.image.base.name": repository,
     "org.opencontainers.image.created": source.committedAt,

@@ -1,3 +1,5 @@
+import type { OutputFile } from "../build/output-tree.ts";
+import { MEDIA_TYPES } from "./media-types.ts";
 import { fingerprint } from "./served-file.ts";
 
 /** Folder of the pages, on every base image; the base image's own pages are not served. */
@@ -11,6 +13,7 @@ interface ServerOptions {
   readonly release: string;
   /** Port of the base image's own nginx. */
   readonly basePort: number;
+  readonly files?: readonly OutputFile[];
 }
 
 /**
@@ -20,16 +23,20 @@ interface ServerOptions {
 export function renderServerConfiguration({
   release,
   basePort,
+  files = [],
 }: ServerOptions): Readonly<Record<string, string>> {
   return {
     "etc/nginx/castle/headers.conf": headers(release),
-    "etc/nginx/conf.d/default.conf": server(release),
+    "etc/nginx/conf.d/default.conf": server(release, renderSniffedTypes(files)),
     "etc/nginx/nginx.conf": main,
     // Deployments for the base image also reach the site on its original port. A castle replaces this file with its
     // own, because that port may need privileges.
     ...(basePort === SITE_PORT ? {} : { "etc/nginx/peers/peers.conf": `listen ${basePort};\n` }),
   };
 }
+
+/** nginx always includes text/html, and warns if it is listed. */
+const CHARSET_TYPES = Object.keys(MEDIA_TYPES).filter((type) => /^text\/(?!html)|\/rss/.test(type));
 
 const main = `worker_processes 2;
 pid /tmp/nginx.pid;
@@ -40,7 +47,14 @@ events {
 }
 
 http {
-  include /etc/nginx/mime.types;
+  types_hash_max_size 4096;
+  types_hash_bucket_size 128;
+  types {
+${Object.entries(MEDIA_TYPES)
+  .map(([type, extensions]) => `    ${type} ${extensions};`)
+  .join("\n")}
+  }
+  charset_types ${CHARSET_TYPES.join(" ")};
   default_type application/octet-stream;
 
   # All scratch files in the one place that can be written to.
@@ -62,12 +76,35 @@ function headers(release: string): string {
 # A file's time is made from its content: it says nothing about when. The ETag that comes from it stays.
 add_header Last-Modified "";
 add_header X-Content-Type-Options "nosniff" always;
-add_header X-Frame-Options "DENY" always;
+add_header X-Frame-Options "SAMEORIGIN" always;
 add_header Referrer-Policy "strict-origin-when-cross-origin" always;
 `;
 }
 
-function server(release: string): string {
+/** Each location costs nginx some memory. */
+const MAX_SNIFFED_FILES = 500;
+
+/** A location for each file whose type follows from its content, unless nginx would interpret its name. */
+function renderSniffedTypes(files: readonly OutputFile[]): string {
+  return files
+    .filter(
+      ({ path, sniffedType }) => sniffedType !== undefined && /^(?!healthz$)[\w ./@+~-]{1,200}$/.test(path),
+    )
+    .filter(({ path }) => !fingerprint.test(path.toLowerCase()))
+    .slice(0, MAX_SNIFFED_FILES)
+    .map(
+      ({ path, sniffedType }) => `  location = "/${path}" {
+    default_type ${sniffedType};
+    include /etc/nginx/castle/headers.conf;
+    add_header Cache-Control "no-cache" always;
+  }
+
+`,
+    )
+    .join("");
+}
+
+function server(release: string, locations: string): string {
   return `# How often an asset was asked for again, and the next count; empty: that is enough.
 map $arg_again $castle_again {
   default "";
@@ -115,7 +152,7 @@ server {
   location ~* "\\.(?:avif|css|gif|ico|jpe?g|js|json|map|mjs|mp3|mp4|ogg|pdf|png|svg|ttf|wasm|webm|webmanifest|webp|woff2?)$" {
     include /etc/nginx/castle/headers.conf;
     add_header Cache-Control "no-cache" always;
-    try_files $uri @another-release;
+    try_files $uri $uri/ @another-release;
   }
 
   # While an old and a new release run side by side, a page of one may ask the other for its assets.
@@ -148,12 +185,7 @@ server {
     proxy_intercept_errors on;
   }
 
-  location ~ "/\\.(?!well-known/)" {
-    include /etc/nginx/castle/headers.conf;
-    return 404;
-  }
-
-  location = /404.html {
+${locations}  location = /404.html {
     include /etc/nginx/castle/headers.conf;
     add_header Cache-Control "no-cache" always;
     internal;

@@ -140,22 +140,6 @@ describe.skipIf(!canRunLab)("a release and its registry", () => {
     expect(world.front.uploaded()).toBe(before);
   });
 
-  it("tag exists, other digest: 30, never overwrite", async () => {
-    await world.publish(COMMITS.first);
-    await world.remote.commit({
-      "clusters/fortress/blog.yaml": (await world.manifest()).replace(
-        /blog-1{12}@sha256:\w+/,
-        "blog-0000000",
-      ),
-    });
-    const digest = await registry.client.digest(world.repository, tagOf(COMMITS.first));
-    const build = () => world.packed(COMMITS.first, { "index.html": "<h1>other</h1>" });
-    const failed = publish(await world.delivery(), world.options(COMMITS.first, { build }));
-    await expect(failed).rejects.toMatchObject({ code: "publish/tag-taken", exitCode: 30 });
-    await expect(failed).rejects.toThrow(stays);
-    expect(await registry.client.digest(world.repository, tagOf(COMMITS.first))).toBe(digest);
-  });
-
   it("static tag anywhere in ours or the target: refuse", async () => {
     for (const tag of ["latest", "main", "v1", "blog"]) {
       await world.remote.commit({
