@@ -54,8 +54,8 @@ export async function commitToTip<Stop = never>(
   return {
     kind: "refused",
     reason: new CastleError("gitops/race", {
-      message: `Others pushed to ${url} (branch ${branch}) between castle's fetch and push, ${MAX_ATTEMPTS} times in a row`,
-      hint: `run the command again when the branch is calm: git log ${branch}`,
+      message: `${url} (branch ${branch}) changed between castle's fetch and push, ${MAX_ATTEMPTS} times in a row`,
+      hint: `run the command again when the branch is less busy: git log ${branch}`,
       details: { remote: url, branch, attempts: MAX_ATTEMPTS },
     }),
   };

@@ -20,9 +20,9 @@ const lsRemoteCommand = ({ url }: Pick<RemoteName, "url">) => `git ls-remote ${u
 /** For the castle's own repository, or one that the user's Git has to be able to use, such as a site's source. */
 function credentialsHint({ url }: RemoteName): string {
   const own = url.startsWith("https://")
-    ? "for the castle's GitOps repository, once: CASTLE_GIT_TOKEN=USER:TOKEN castle up, with a token that may read and push; for any other: "
+    ? "for the cluster's GitOps repository, run CASTLE_GIT_TOKEN=USER:TOKEN castle up once, with a read-write token; for other repositories: "
     : isSshAddress(url)
-      ? "let castle's deploy key, which castle up names, or your own key read and push there, then: "
+      ? "grant read and write access to your own key or to the deploy key that castle up shows, then run: "
       : "";
   return `${own}${lsRemoteCommand({ url })}`;
 }
@@ -32,61 +32,61 @@ const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
     code: "command/missing",
     pattern: /cannot run ssh/i,
-    description: "is reached by ssh, which is not installed or not on PATH",
-    hint: () => "install OpenSSH's client, then run the command again",
+    description: "requires ssh, which is not installed or not on PATH",
+    hint: () => "install the OpenSSH client, then run the command again",
   },
   {
     code: "gitops/untrusted",
     pattern: /host key verification failed|host key is known|no .* host key is known/i,
-    description: "shows an SSH host key that is not among the known hosts",
-    hint: ({ url }) => `compare with the server's own: ssh-keyscan ${hostOf(url)}`,
+    description: "presented an unknown SSH host key",
+    hint: ({ url }) => `verify the server's key: ssh-keyscan ${hostOf(url)}`,
   },
   {
     code: "gitops/untrusted",
     pattern:
       /ssl certificate|certificate verif|self.signed certificate|ssl_cacert|unable to get local issuer/i,
-    description: "shows a certificate that this machine does not trust",
+    description: "presented a certificate that this machine does not trust",
     hint: ({ url }) =>
-      `its authority's root: for the castle's GitOps repository as gitops.ca in castle.yaml; for any other: git config --global http.${url}.sslCAInfo /path/to/ca.pem`,
+      `add its root CA: for the cluster's GitOps repository, set gitops.ca in castle.yaml; for other repositories: git config --global http.${url}.sslCAInfo /path/to/ca.pem`,
   },
   {
     code: "gitops/declined",
     pattern: /repository (?:was|is|has been) archived|archived (?:project|repository)/i,
-    description: "is archived and takes no changes",
-    hint: () => "unarchive it at its host, or set gitops.repository to another",
+    description: "is archived and read-only",
+    hint: () => "unarchive it, or change gitops.repository",
   },
   {
     code: "gitops/credentials",
     pattern: WRITE_REFUSED,
-    description: "lets these credentials read, and not write",
+    description: "is read-only for these credentials",
     hint: ({ url }) => writeAccessHint(url),
   },
   {
     code: "gitops/credentials",
     pattern:
       /authentication failed|could not read (username|password)|terminal prompts disabled|permission denied|requested url returned error: 40[13]|access denied|invalid (username|credentials)|load key/i,
-    description: "refuses the credentials",
+    description: "rejected the credentials",
     hint: credentialsHint,
   },
   {
     code: "gitops/not-a-repository",
     pattern:
       /repository .*not found|does not appear to be a git repository|is this a git repository|not a git repository|requested url returned error: 404|no such file or directory|repository .*does not exist/i,
-    description: "is not a Git repository, or none that these credentials may see",
+    description: "is not a Git repository, or these credentials cannot access it",
     hint: lsRemoteCommand,
   },
   {
     code: "gitops/remote-invalid",
     pattern:
       /unable to find remote helper|no path specified|port number .*ended|url .*malformed|protocol .*not supported|strange hostname/i,
-    description: "is not an address that Git understands",
-    hint: () => "set gitops.repository to an https:// or ssh:// address",
+    description: "is not a valid Git URL",
+    hint: () => "set gitops.repository to an https:// or ssh:// URL",
   },
   {
     code: "gitops/unreachable",
     pattern:
       /could not resolve|failed to connect|couldn't connect|connection (refused|timed out|reset|closed)|network is unreachable|no route to host|timed out|empty reply|recv failure|remote end hung up|unexpected disconnect|early eof|rpc failed|operation too slow|requested url returned error: 5\d\d|unable to access/i,
-    description: "does not answer",
+    description: "does not respond",
     hint: lsRemoteCommand,
   },
 ];
@@ -117,7 +117,7 @@ export function toRemoteError(remote: RemoteName, result: GitResult): CastleErro
   const details = { remote: remote.url, branch: remote.branch, exitCode: result.exitCode };
   if (result.late) {
     return new CastleError("gitops/unreachable", {
-      message: `${remote.url} (branch ${remote.branch}) did not answer in time${last === "" ? "" : `: ${last}`}`,
+      message: `${remote.url} (branch ${remote.branch}) did not respond in time${last === "" ? "" : `: ${last}`}`,
       hint: lsRemoteCommand(remote),
       details,
     });
@@ -143,20 +143,20 @@ export function toRemoteError(remote: RemoteName, result: GitResult): CastleErro
 export function checkRemote({ url, branch }: RemoteName): void {
   if (url === "" || url.startsWith("-") || url.includes("::") || /[\s\0]/.test(url)) {
     throw new CastleError("gitops/remote-invalid", {
-      message: `"${url}" is not the address of a Git repository`,
-      hint: "set gitops.repository to an https:// or ssh:// address",
+      message: `"${url}" is not a Git repository URL`,
+      hint: "set gitops.repository to an https:// or ssh:// URL",
     });
   }
   if (/^[a-z+]+:\/\/[^/@]*:[^/@]*@/i.test(url)) {
     throw new CastleError("gitops/remote-invalid", {
-      message: `The address of the GitOps repository at ${hostOf(url)} holds a password`,
-      hint: "take the password out of gitops.repository and keep it in the secret store",
+      message: `The URL of the GitOps repository at ${hostOf(url)} contains a password`,
+      hint: "move the password from gitops.repository to the secret store",
     });
   }
   if (!/^(?![-/.])(?!.*(\.\.|\/\/|\/\.|@\{|\.lock(\/|$)))[^\s~^:?*[\\\p{Cc}]+(?<![/.])$/u.test(branch)) {
     throw new CastleError("gitops/remote-invalid", {
-      message: `"${branch}" cannot be the name of a branch`,
-      hint: "set gitops.branch to the branch that Flux shall follow, for example main",
+      message: `"${branch}" is not a valid branch name`,
+      hint: "set gitops.branch to the branch that Flux should track, for example main",
     });
   }
 }

@@ -124,7 +124,7 @@ export function isUnknownKind(message: string): boolean {
 export function adviseOnFailure(message: string): string | undefined {
   const webhook = /failed calling webhook "([^"]+)"/.exec(message)?.[1];
   if (webhook !== undefined)
-    return `the admission webhook ${webhook} does not answer: repair the application that serves it, or delete its webhook configuration; castle health names both`;
+    return `the admission webhook ${webhook} does not respond: repair the application that serves it, or delete its webhook configuration; castle health shows both`;
   if (isInvalidManifest(message) || isUnknownKind(message))
     return "correct or remove the manifest in the GitOps repository, push, and run the command again";
   return undefined;

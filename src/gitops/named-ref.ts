@@ -87,8 +87,8 @@ export class NamedRef {
     const answer = parsePushResult(this.#remote, result);
     if (answer.kind === "declined") {
       throw new CastleError("gitops/declined", {
-        message: `${url} does not take ${ref}: ${answer.reason.message}`,
-        hint: "let castle's user push refs/castle/*",
+        message: `${url} rejected ${ref}: ${answer.reason.message}`,
+        hint: "allow castle's Git user to push refs/castle/*",
         cause: answer.reason,
       });
     }

@@ -39,7 +39,7 @@ export function parsePushResult(remote: RemoteName, result: GitResult): PushResu
     kind: "declined",
     reason: new CastleError("gitops/declined", {
       message: [`${remote.url} declined the push to ${remote.branch}: ${summary}`, ...stderr].join("\n"),
-      hint: `let castle's user push to ${remote.branch}, or set gitops.branch to one that it may push to`,
+      hint: `allow castle's Git user to push to ${remote.branch}, or set gitops.branch to a branch it can push to`,
       details: { remote: remote.url, branch: remote.branch, summary },
     }),
   };

@@ -59,8 +59,8 @@ export function assertNoCollisions(
     const blocker = folders.has(path) ? path : listParentFolders(path).find((folder) => there.has(folder));
     if (blocker === undefined) continue;
     throw new CastleError("gitops/path-taken", {
-      message: `castle has to write ${path} in ${remote.url} (branch ${remote.branch}), but ${blocker} is ${folders.has(path) ? "a folder" : "not a folder"} there`,
-      hint: `move ${blocker} away in the repository, or set gitops.path to another folder`,
+      message: `castle needs to write ${path} in ${remote.url} (branch ${remote.branch}), but ${blocker} is ${folders.has(path) ? "a folder" : "not a folder"} there`,
+      hint: `move or rename ${blocker} in the repository, or set gitops.path to another folder`,
       details: { remote: remote.url, branch: remote.branch, path: blocker },
     });
   }

@@ -33,8 +33,8 @@ export async function ensureClone({ folder, remote, environment, signal }: Clone
   const env = { GIT_WORK_TREE: folder };
   if (isNew ? (await readdir(folder).catch(() => [])).length > 0 : !(await isCloneOf(git, url))) {
     throw new CastleError("command/usage", {
-      message: `${folder} holds something else than a clone of ${url}: nothing was written`,
-      hint: "name a new folder",
+      message: `${folder} exists and is not a clone of ${url}; nothing was written`,
+      hint: "specify a new folder",
     });
   }
   if (isNew) {

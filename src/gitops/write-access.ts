@@ -27,26 +27,26 @@ export function writeAccessHint(url: string): string {
   const hint = hostHint(url, isKey);
   return isKey || !url.startsWith("https://")
     ? hint
-    : `${hint}; another token for the castle's GitOps repository, once: CASTLE_GIT_TOKEN=USER:TOKEN castle up`;
+    : `${hint}; to replace the token for the cluster's GitOps repository, run: CASTLE_GIT_TOKEN=USER:TOKEN castle up`;
 }
 
 function hostHint(url: string, isKey: boolean): string {
   if (/(?:^|[@/.])github\.com[:/]/i.test(url)) {
     return isKey
       ? "GitHub cannot change a deploy key: delete it under Settings > Deploy keys, add it again with Allow write access, then run the command again"
-      : "give the token the permission Contents: Read and write for this repository (a classic one: repo), then run the command again";
+      : "give the token the permission Contents: Read and write for this repository (classic tokens: repo), then run the command again";
   }
   if (/(?:^|[@/.])gitlab\./i.test(url)) {
     return isKey
-      ? "tick Grant write permissions to this key under Settings > Repository > Deploy keys, then run the command again"
-      : "give castle a token with write_repository and at least the role Developer, then run the command again";
+      ? "select Grant write permissions to this key under Settings > Repository > Deploy keys, then run the command again"
+      : "give castle a token with write_repository and at least the Developer role, then run the command again";
   }
   if (/(?:^|[@/.])bitbucket\.org[:/]/i.test(url)) {
     return isKey
-      ? "Bitbucket's access keys only read: add the key to an account that may write, then run the command again"
+      ? "Bitbucket access keys are read-only: add the key to an account with write access, then run the command again"
       : "give castle a token with repository:write, then run the command again";
   }
   return isKey
-    ? "give the key write access at the repository's host (GitHub: Allow write access; Gitea and Forgejo: Enable write access; GitLab: Grant write permissions), then run the command again"
-    : "give castle's user or token the right to write to the repository, then run the command again";
+    ? "give the key write access on the Git server (GitHub: Allow write access; Gitea and Forgejo: Enable write access; GitLab: Grant write permissions), then run the command again"
+    : "give castle's user or token write access to the repository, then run the command again";
 }

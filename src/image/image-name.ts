@@ -22,8 +22,8 @@ export function parseImageName(text: string): ImageName {
   const repository = registry === HUB && !named.includes("/") ? `library/${named}` : named;
   if (!HOST.test(registry) || !REPOSITORY.test(repository)) {
     throw new CastleError("image/reference-invalid", {
-      message: `"${text}" is not the name of an image: expected registry/repository, or a name at Docker Hub`,
-      hint: "write it without tag and digest, for example registry.lan/tazlab/blog",
+      message: `"${text}" is not a valid image name: expected registry/repository or a Docker Hub name`,
+      hint: "omit the tag and digest, for example registry.lan/tazlab/blog",
     });
   }
   return { registry: registry.toLowerCase(), repository };

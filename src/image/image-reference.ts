@@ -23,7 +23,7 @@ export function parseImageReference(text: string): ImageReference {
   if (!isHost || repository === undefined || reference === undefined) {
     throw new CastleError("image/reference-invalid", {
       message: `"${text}" is not an image reference: expected registry/repository:tag`,
-      hint: "write the registry's host as well, for example registry.lan/tazlab/blog:v1",
+      hint: "include the registry host, for example registry.lan/tazlab/blog:v1",
     });
   }
   return { registry, repository, reference };

@@ -109,7 +109,7 @@ async function* verify(
   const found = `sha256:${hash.digest("hex")}`;
   await onEnd(found === digest);
   if (found !== digest) {
-    throw new CastleError("image/digest-mismatch", { message: `asked for ${digest} and got ${found}` });
+    throw new CastleError("image/digest-mismatch", { message: `requested ${digest} but received ${found}` });
   }
   if (last !== undefined) yield last;
 }

@@ -128,7 +128,7 @@ export class RegistryClient {
   saveBlob(repository: string, blob: Descriptor, file: string, signal = this.#options.signal): Promise<void> {
     const mismatchError = (found: string) =>
       new CastleError("image/digest-mismatch", {
-        message: `${repository}: asked for ${blob.digest} and got ${found}`,
+        message: `${repository}: requested ${blob.digest} but received ${found}`,
       });
     async function* limitSize({ start, content }: Transfer) {
       let size = start;
@@ -188,7 +188,7 @@ export class RegistryClient {
     }).catch((error: unknown) => {
       if (!(error instanceof CastleError) || error.code !== "image/not-found") throw error;
       throw new CastleError(error.code, {
-        message: `${this.host} has no repository ${repository}, and makes none by itself`,
+        message: `${this.host} has no repository ${repository} and does not create one automatically`,
         hint: `create ${repository} at ${this.host}, then run the command again`,
       });
     });

@@ -89,7 +89,7 @@ async function readConfig(path: string): Promise<Config | undefined> {
   if (parsed.success) return parsed.data;
   const where = parsed.error.issues[0]?.path.map(String).join(".") ?? "";
   throw credentialsError(
-    `${path} is not a login file of Docker's shape${where === "" ? "" : `: look at ${where}`}`,
+    `${path} is not a login file in Docker's format${where === "" ? "" : `: check ${where}`}`,
   );
 }
 
@@ -101,7 +101,7 @@ function readJson(text: string, path: string): unknown {
     const position = /position (\d+)/.exec(String(error))?.[1];
     const where = position === undefined ? "" : ` at line ${lineAt(text, Number(position))}`;
     throw credentialsError(
-      `${path} is not a login file: its JSON cannot be read${where} (a comma too many, a comment or a missing quote)`,
+      `${path} is not a login file: invalid JSON${where} (check for an extra comma, a comment or a missing quote)`,
     );
   }
 }
@@ -156,7 +156,7 @@ function fromEntry(
   if (auth === undefined || auth === "") return undefined;
   const [name, ...rest] = Buffer.from(auth, "base64").toString("utf8").replace(/\0+$/, "").split(":");
   if (name === undefined || rest.length === 0)
-    throw credentialsError(`${path} holds an auth that is not USER:PASSWORD`);
+    throw credentialsError(`${path} contains an auth value that is not USER:PASSWORD`);
   return { username: name, password: new Secret(rest.join(":")) };
 }
 
@@ -171,7 +171,7 @@ async function runCredentialHelper(
   { path, search }: Place,
 ): Promise<FoundCredentials | undefined> {
   const program = `docker-credential-${helper}`;
-  const source = `${program} (named in ${path})`;
+  const source = `${program} (configured in ${path})`;
   const result = await run(program, ["get"], {
     input: `${key}\n`,
     timeout: HELPER_TIMEOUT_MS,
@@ -190,7 +190,7 @@ async function runCredentialHelper(
   }
   const answer = helperAnswer.safeParse(parseJson(result.stdout)).data;
   if (answer === undefined)
-    throw credentialsError(`The credential helper ${source} gave an answer that is not JSON of its kind`);
+    throw credentialsError(`The credential helper ${source} did not return the expected JSON`);
   const secret = new Secret(answer.Secret);
   if (answer.Username === "<token>") return { credentials: { identityToken: secret }, source };
   return { credentials: { username: answer.Username, password: secret }, source };
@@ -198,7 +198,7 @@ async function runCredentialHelper(
 
 function helperFault({ code, message }: CastleError): string {
   if (code === "command/missing") return "is not installed or not on PATH";
-  if (code === "command/timed-out") return `did not answer in ${HELPER_TIMEOUT_MS / 1_000} s`;
+  if (code === "command/timed-out") return `did not respond in ${HELPER_TIMEOUT_MS / 1_000} s`;
   return `failed: ${message}`;
 }
 

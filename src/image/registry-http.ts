@@ -115,12 +115,11 @@ export class RegistryHttp {
       const response = await this.#follow(wanted);
       const { statusCode, headers } = response;
       if (statusCode !== 401 && statusCode !== 403) return response;
-      const refused = `refuses ${wanted.scope} (HTTP ${statusCode}${reasonText(await readReason(response))})`;
+      const refused = `denied ${wanted.scope} (HTTP ${statusCode}${reasonText(await readReason(response))})`;
       if (statusCode === 403 || renewals >= (wanted.renewals ?? MAX_RENEWALS))
         return this.#throwRefused(refused);
       const challenge = parseRegistryChallenge(headerText(headers["www-authenticate"]));
-      if (challenge === undefined)
-        return this.#throwRefused("asks for an authorization that castle does not know");
+      if (challenge === undefined) return this.#throwRefused("requires an unsupported authentication scheme");
       // The token is new and does not hold the right: another one will not either.
       if (renewals > 0 && challenge.isInsufficient === true) return this.#throwRefused(refused);
       // A name and password that were refused once are refused again; a token may only have expired.
@@ -176,7 +175,7 @@ export class RegistryHttp {
     if (challenge.scheme === "basic") {
       const basic = basicOf(credentials);
       if (basic === undefined)
-        return this.#throwRefused("asks for a user name and password, and none are set");
+        return this.#throwRefused("requires a user name and password, but none are set");
       return basic;
     }
     const scopes = new Set([...(challenge.scope ?? "").split(" "), ...scope.split(" ")].filter(Boolean));
@@ -184,13 +183,13 @@ export class RegistryHttp {
     const { host } = new URL(challenge.realm);
     if (answer.statusCode !== 200) {
       const reason = reasonText(await readReason(answer));
-      const why = `gives no token for ${scope} (HTTP ${answer.statusCode} from ${host}${reason})`;
+      const why = `issued no token for ${scope} (HTTP ${answer.statusCode} from ${host}${reason})`;
       const busy = busyError(answer, `the registry ${this.host} ${why}`);
       if (busy !== undefined) throw busy;
       return this.#throwRefused(why);
     }
     const token = tokenOf(parseJson(await text(limitDocument(this.content(answer)))));
-    if (token === undefined) return this.#throwRefused(`sends an answer without a token from ${host}`);
+    if (token === undefined) return this.#throwRefused(`returned a response without a token from ${host}`);
     return `Bearer ${token}`;
   }
 
@@ -208,7 +207,7 @@ export class RegistryHttp {
     if (this.#access.signal?.aborted === true) return error;
     const why = describeNetworkError(error);
     return new CastleError("image/registry-unreachable", {
-      message: `the registry ${host} does not answer: ${why}`,
+      message: `the registry ${host} does not respond: ${why}`,
       hint: NOT_TLS.has(why)
         ? `if it uses plain HTTP, add --insecure-registry ${host}`
         : "check the network and the name of the registry",
@@ -224,7 +223,7 @@ export class RegistryHttp {
   async #throwRefused(what: string): Promise<never> {
     const source = (await this.#foundLogin())?.source;
     throw new CastleError("image/registry-refused", {
-      message: `the registry ${this.host} ${what}${source === undefined ? "" : `; asked with ${source}`}`,
+      message: `the registry ${this.host} ${what}${source === undefined ? "" : `; tried with ${source}`}`,
       ...(source === undefined ? {} : { hint: loginHint(this.host) }),
     });
   }
@@ -275,7 +274,7 @@ function tokenOf(answer: unknown): string | undefined {
 
 /** The command that logs Docker, and castle with it, in at a registry. */
 export function loginHint(host: string): string {
-  if (host === "registry-1.docker.io") return "docker login, with an access token that may read and write";
+  if (host === "registry-1.docker.io") return "docker login, with a read-write access token";
   if (host === "ghcr.io") return "docker login ghcr.io, with a personal access token that has write:packages";
   const region = /^\d+\.dkr\.ecr\.([-a-z0-9]+)\.amazonaws\.com(?:\.cn)?$/.exec(host)?.[1];
   if (region !== undefined) {

@@ -51,11 +51,11 @@ export async function assertStatus(
   if (codes.includes(statusCode)) return;
   const text = await readText(limitDocument(response.body)).catch(() => "");
   const reason = extractReason(text);
-  const message = `${host} answers HTTP ${statusCode} for ${what}${reason === "" ? "" : `: ${reason}`}`;
+  const message = `${host} returned HTTP ${statusCode} for ${what}${reason === "" ? "" : `: ${reason}`}`;
   if (isManifest && /BLOB_UNKNOWN|unknown blob/i.test(text)) {
     throw new CastleError("image/registry-busy", {
       message,
-      hint: "run the command again: what is uploaded stays uploaded",
+      hint: "run the command again; completed uploads are reused",
       details: { status: statusCode, retryAfter: SETTLE_DELAY_MS },
     });
   }
@@ -66,7 +66,9 @@ export async function assertStatus(
   throw new CastleError("image/registry-refused", {
     message,
     ...(statusCode === 413
-      ? { hint: `a proxy before ${host} limits the size of a request: raise it above the largest layer` }
+      ? {
+          hint: `a proxy in front of ${host} limits the request size: increase the limit to fit the largest layer`,
+        }
       : {}),
     details: { status: statusCode },
   });
@@ -81,14 +83,14 @@ export function busyError(
   if (/pull rate limit/i.test(message)) {
     return new CastleError("image/registry-busy", {
       message,
-      hint: "docker login: a registry that counts pulls allows an account more of them; the limit is lifted within hours",
+      hint: "run docker login to get a higher pull limit, or wait a few hours for it to reset",
       details: { status: statusCode, isLasting: true },
     });
   }
   const wait = retryAfter(headerText(headers["retry-after"]), Date.now());
   return new CastleError("image/registry-busy", {
     message,
-    hint: "run the command again in a while: what is uploaded stays uploaded",
+    hint: "run the command again later; completed uploads are reused",
     details: { status: statusCode, ...(wait === undefined ? {} : { retryAfter: wait }) },
   });
 }

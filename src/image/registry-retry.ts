@@ -41,7 +41,7 @@ export async function withRetries<T>(
       const retryAfterMs = error.details["retryAfter"];
       const pause = Math.min(MAX_DELAY_MS, typeof retryAfterMs === "number" ? retryAfterMs : backoffMs);
       await delay(pause, undefined, signal === undefined ? {} : { signal }).catch(() => {
-        throw new CastleError("command/interrupted", { message: "the call to the registry was interrupted" });
+        throw new CastleError("command/interrupted", { message: "the registry request was interrupted" });
       });
     }
   }

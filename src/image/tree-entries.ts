@@ -46,7 +46,7 @@ function walk({ folder, prefix, entries, inodes }: Walk): void {
       }
     } else {
       throw new CastleError("image/unsupported-file", {
-        message: `${file} is neither a file, a folder nor a link and cannot go into an archive`,
+        message: `${file} cannot be archived: it is not a file, folder or link`,
       });
     }
   }

@@ -141,23 +141,23 @@ function checkPages(
   const hasHome = [...files, ...links].some(({ path }) => path === "index.html");
   const isBare = !hasHome && warnings.some(isMissingHomeLayout);
   if (pages === 0 || isBare) {
-    const what = pages === 0 ? "no page (*.html)" : "no first page";
+    const what = pages === 0 ? "no pages (*.html)" : "no home page";
     throw new CastleError("build/no-pages", {
       message: [
-        `the site's build left ${what}${where}; nothing was pushed, what is live stays live`,
+        `the build produced ${what}${where}; nothing was pushed`,
         ...warnings.slice(0, MAX_SHOWN_WARNINGS),
       ].join("\n"),
       hint:
         lock.build.kind === "hugo"
-          ? "look whether the site's theme is there: git submodule update --init, or theme in its configuration"
-          : "look whether castle.lock names the right build and folder",
+          ? "check that the theme is present (git submodule update --init) and set in the site's configuration"
+          : "check build and output in castle.lock",
       details: { files: files.length, folder },
     });
   }
   if (pages * 2 <= livePages && allowFewerPages !== true) {
     throw new CastleError("build/pages-halved", {
-      message: `the site would have ${pages} pages, and ${livePages} are live; nothing was pushed, what is live stays live`,
-      hint: "if it is meant: castle publish --allow-fewer-pages",
+      message: `the site would have ${pages} pages, down from ${livePages}; nothing was pushed`,
+      hint: "if this is intended: castle publish --allow-fewer-pages",
       details: { pages, livePages },
     });
   }

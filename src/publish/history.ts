@@ -96,15 +96,15 @@ export async function resolvePastRelease(
   if (digest !== undefined && found === digest) return { commit, tag, digest };
   if (found === undefined) {
     throw new CastleError("publish/digest-changed", {
-      message: `${registry.host} has no ${image.repository}:${tag} any more`,
-      hint: `check out that commit and publish it under a new one, or choose another release: castle releases`,
+      message: `${registry.host} no longer has ${image.repository}:${tag}`,
+      hint: `restore its content in a new commit and publish that, or choose another release: castle releases`,
     });
   }
   // Releases from before castle have no recorded digest.
   if (digest === undefined) return { commit, tag, digest: found };
   throw new CastleError("publish/digest-changed", {
-    message: `${image.repository}:${tag} is ${found} in the registry, and ${digest} in the manifests' history: it was overwritten`,
-    hint: "castle releases shows which releases are untouched",
+    message: `${image.repository}:${tag} is ${found} in the registry but ${digest} in the GitOps history: it was overwritten`,
+    hint: "castle releases shows which releases are intact",
     details: { tag, found, recorded: digest },
   });
 }

@@ -110,7 +110,7 @@ async function retryPulls(
 /** The preflight has just read the commit, so there is no need to read it again. */
 function reuseCommit(run: DeliveryRun, { current, tip, live }: PreflightResult): ManifestCommit | undefined {
   if (current === undefined || tip === undefined) return undefined;
-  run.skip({ phase: "gitops", step: "gitops", title: "GitOps repository" }, "names the release already");
+  run.skip({ phase: "gitops", step: "gitops", title: "GitOps repository" }, "already up to date");
   run.progress.committed = tip;
   return { commit: tip, previous: undefined, pushed: false, file: live.place.file, place: live.place };
 }
@@ -131,7 +131,7 @@ async function ensureInRegistry(
 ): Promise<PushedRelease> {
   const { current } = preflight;
   if (current !== undefined) {
-    run.skip({ phase: "build", step: "build", title: "Build" }, `${current.tag} is what the manifests name`);
+    run.skip({ phase: "build", step: "build", title: "Build" }, `${current.tag} is already in the manifests`);
     run.progress.pushed = current.tag;
     const facts = readReleaseFacts(delivery, current);
     facts.catch(() => {});
@@ -167,8 +167,8 @@ async function ensureInRegistry(
 }
 
 function describePush({ written, uploaded, mounted, present }: PushSummary): string {
-  if (!written) return "has the release already";
-  return `${uploaded.blobs} blobs uploaded (${formatBytes(uploaded.bytes)}), ${present} there, ${mounted} mounted`;
+  if (!written) return "already has the release";
+  return `${uploaded.blobs} blobs uploaded (${formatBytes(uploaded.bytes)}), ${present} present, ${mounted} mounted`;
 }
 
 /** Number of pages in the live release; undefined for images that castle did not build. */

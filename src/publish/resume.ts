@@ -10,7 +10,7 @@ import { readReleaseHistory } from "./history.ts";
  * @throws CastleError as a publication does from its rollout on
  */
 export async function proveCurrentRelease(delivery: Delivery): Promise<Receipt> {
-  const run = new DeliveryRun(delivery, new ReleaseProgress("what the manifests name"));
+  const run = new DeliveryRun(delivery, new ReleaseProgress("the current release"));
   const { release, committed } = await run.phase(
     { phase: "gitops", step: "gitops", title: "GitOps repository" },
     async () => {
@@ -18,7 +18,7 @@ export async function proveCurrentRelease(delivery: Delivery): Promise<Receipt> 
       const { tag, digest, commit } = live;
       if (digest === undefined || tip.commit === undefined) {
         throw new CastleError("publish/unknown-release", {
-          message: `The manifests name no release of ${delivery.site.name} by its digest: there is nothing to prove`,
+          message: `The manifests do not pin a release of ${delivery.site.name} by digest, so there is nothing to verify`,
           hint: "castle publish",
         });
       }
@@ -40,7 +40,7 @@ export async function proveCurrentRelease(delivery: Delivery): Promise<Receipt> 
     throw run.failed(
       new CastleError("publish/unverified", {
         message: "There is no kubeconfig, so the release cannot be checked",
-        hint: "set KUBECONFIG, or run it where the castle's home is",
+        hint: "set KUBECONFIG, or run the command on the machine that manages the cluster",
       }),
       "rollout",
     );

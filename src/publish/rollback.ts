@@ -25,7 +25,7 @@ import {
  *   all that a publication throws
  */
 export async function rollback(delivery: Delivery, digits: string | undefined, seen?: Tip): Promise<Receipt> {
-  const run = new DeliveryRun(delivery, new ReleaseProgress(digits ?? "the release before"));
+  const run = new DeliveryRun(delivery, new ReleaseProgress(digits ?? "the previous release"));
   const findSync = createSyncLookup(delivery);
   const target = await run.phase({ phase: "source", step: "history", title: "History" }, async () => {
     const history = await readReleaseHistory(delivery, seen).catch((error: unknown) => {
@@ -90,9 +90,9 @@ function chooseRelease(history: ReleaseHistory, digits: string | undefined): Pas
   const found = releases.filter(({ commit }) => commit.startsWith(wanted) || wanted.startsWith(commit));
   const [match] = found;
   if (match === undefined)
-    throw unknownReleaseError(`The manifests' history has no release of ${digits}`, releases);
+    throw unknownReleaseError(`The GitOps history has no release of ${digits}`, releases);
   if (found.length > 1 && new Set(found.map(({ commit }) => commit.slice(0, 7))).size > 1) {
-    throw unknownReleaseError(`${digits} means ${found.length} releases`, found);
+    throw unknownReleaseError(`${digits} matches ${found.length} releases`, found);
   }
   // If a commit has an old and a new tag, the newer one has a digest.
   return found.at(-1) ?? match;
@@ -101,7 +101,7 @@ function chooseRelease(history: ReleaseHistory, digits: string | undefined): Pas
 function unknownReleaseError(what: string, releases: readonly PastRelease[]): CastleError {
   const list = releases.slice(-8).map(({ tag, at }) => `  ${tag} ${at}`);
   return new CastleError("publish/unknown-release", {
-    message: `${what}${list.length === 0 ? "" : "; it has:"}${list.map((line) => `\n${line}`).join("")}`,
+    message: `${what}${list.length === 0 ? "" : "; available releases:"}${list.map((line) => `\n${line}`).join("")}`,
     hint: "castle releases",
   });
 }
@@ -141,21 +141,21 @@ async function commitPreviousRelease(
     await guard(history.live);
     const past = findPreviousRelease(history);
     if (past === undefined) {
-      return `There is nothing to go back to: the manifests' history has no release before ${failed.tag}`;
+      return `Cannot roll back: the GitOps history has no release before ${failed.tag}`;
     }
     const release = await resolvePastRelease(delivery, past);
     const { tag } = release;
     progress = new ReleaseProgress(tag);
     progress.live = history.live.tag;
     const rollbackRun = new DeliveryRun(delivery, progress, run.times);
-    const title = `Back to ${tag}`;
+    const title = `Rollback to ${tag}`;
     const committed = await rollbackRun.phase({ phase: "gitops", step: "rollback", title }, async () => {
       const done = await commitRelease(delivery, { release, kind: "rollback", guard, known: history });
       return { ...done, detail: tag };
     });
     progress.committed = committed.commit;
     await proveRelease(delivery, rollbackRun, { release, committed });
-    return `Rolled back: ${tag} is live again and proven in every pod`;
+    return `Rolled back: ${tag} is live again and verified in every pod`;
   } catch (error) {
     const why = error instanceof CastleError ? error.message : String(error);
     return progress?.committed === undefined

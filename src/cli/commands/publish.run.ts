@@ -195,7 +195,7 @@ function summarizeReceipt(receipt: Receipt, url: string | undefined): readonly s
   }
   const files = pods.reduce((sum, pod) => sum + pod.files, 0);
   return [
-    `${tag} is live: proven in ${pods.length} ${pods.length === 1 ? "pod" : "pods"} (${files} files compared) after ${formatElapsed(milliseconds)}`,
+    `${tag} is live: verified in ${pods.length} ${pods.length === 1 ? "pod" : "pods"} (${files} files compared) after ${formatElapsed(milliseconds)}`,
     ...(publicProof === undefined ? [] : [url ?? publicProof.url]),
   ];
 }
@@ -209,9 +209,9 @@ function formatPublishPlan(plan: PublishPlan): ResultOf<"PublishPlan"> {
     kind: "PublishPlan",
     data: { ...plan, ...(live === undefined ? {} : { live }) },
     text: [
-      same ? `${tag} is already live` : `castle publish would publish ${tag}: ${live ?? "nothing"} is live`,
+      same ? `${tag} is already live` : `castle publish would publish ${tag}; ${live ?? "nothing"} is live`,
       `  ${pages} pages, ${formatBytes(bytes)}; ${push.blobs} blobs (${formatBytes(push.bytes)}) would be pushed`,
-      ...(unlisted ? ["  the live image does not list its files: all count as added"] : []),
+      ...(unlisted ? ["  the live image does not list its files, so all are shown as added"] : []),
       ...formatPaths("+", added),
       ...formatPaths("~", changed),
       ...formatPaths("-", gone),

@@ -18,20 +18,20 @@ const targetFlags = {
 
 export const publishCommand = buildCommand({
   docs: {
-    brief: "Publish a site from its commit, and prove it in every pod",
+    brief: "Publish a site from its commit and verify it in every pod",
     fullDescription:
-      "Builds the commit of the site's repository, pushes the image under its own tag, commits the tag to the GitOps repository, and waits until every pod and the site's address serve the new content. After an interruption, run it again to continue. The file is a castle.yaml, or one with only gitops and sites; then KUBECONFIG names the cluster, and without it nothing is proved. Exit codes: 0 live, 10 the source or Flux is not ready, 20 the build failed, 30 the registry, 40 the GitOps repository, 50 the rollout, 60 the proof; --plan ends with 3 if anything would change.",
+      "Builds the site's current commit, pushes the image with a unique tag, commits the tag to the GitOps repository, and waits until every pod and the site's URL serve the new content. After an interruption, run it again to continue.\n\nInstead of a castle.yaml, you can use a file with only gitops and sites. In that case KUBECONFIG selects the cluster; if it is not set, the release is not verified.\n\nExit codes show the phase that failed: 10 source or Flux, 20 build, 30 registry, 40 GitOps repository, 50 rollout, 60 verification. --plan exits with 3 if anything would change.",
   },
   parameters: {
     positional: { kind: "tuple", parameters: [sitePositional] },
     flags: {
       ...targetFlags,
-      plan: switchFlag("Build the site and compare it with the live release, and change nothing"),
-      resume: switchFlag("Only prove the release that the GitOps repository names"),
+      plan: switchFlag("Only build the site and compare it with the live release"),
+      resume: switchFlag("Only verify the release in the GitOps repository"),
       lock: switchFlag("Only pin the base image and Hugo in the site's castle.lock"),
-      dockerfile: switchFlag("Only write a Dockerfile and .dockerignore that make the same image"),
-      autoRollback: switchFlag("If the rollout fails, commit the previous release again"),
-      allowFewerPages: switchFlag("Accept a site that loses half of its pages or more"),
+      dockerfile: switchFlag("Only write a Dockerfile and .dockerignore for the site"),
+      autoRollback: switchFlag("If the rollout fails, roll back to the previous release"),
+      allowFewerPages: switchFlag("Allow a release that removes half of the pages or more"),
     },
     aliases,
   },
@@ -40,9 +40,9 @@ export const publishCommand = buildCommand({
 
 export const rollbackCommand = buildCommand({
   docs: {
-    brief: "Go back to an earlier release of a site, without building anything",
+    brief: "Roll a site back to an earlier release",
     fullDescription:
-      "Commits an earlier release to the GitOps repository and proves it like castle publish. The image must still be the one that the repository's history names. Without COMMIT: the release before the live one. Exit codes are those of castle publish.",
+      "Commits an earlier release to the GitOps repository and verifies it. Nothing is built; the image must still match the digest in the repository's history. COMMIT defaults to the previous release. Exit codes are the same as for castle publish.",
   },
   parameters: {
     positional: {
@@ -50,7 +50,7 @@ export const rollbackCommand = buildCommand({
       parameters: [
         sitePositional,
         {
-          brief: "First digits of the site's commit",
+          brief: "Hash of the site's commit, or a prefix of it",
           placeholder: "COMMIT",
           parse: String,
           optional: true,
@@ -65,9 +65,9 @@ export const rollbackCommand = buildCommand({
 
 export const releasesCommand = buildCommand({
   docs: {
-    brief: "Show a site's releases: commit, digest, time, live or not",
+    brief: "List a site's releases",
     fullDescription:
-      "Reads the GitOps repository's history and the registry: which release is live, which ones a rollback can restore, and which images were overwritten or deleted.",
+      "Reads the GitOps repository's history and the registry to show which release is live, which ones a rollback can restore, and which images were overwritten or deleted.",
   },
   parameters: {
     positional: { kind: "tuple", parameters: [sitePositional] },

@@ -44,10 +44,10 @@ export function findImage(files: readonly YamlFile[], wanted: WantedImage): Imag
   if (others.length === 0) return match;
   throw new CastleError("gitops/image-ambiguous", {
     message: [
-      `${matches.length} places name the image ${wanted.name}, and castle does not choose:`,
+      `${matches.length} places reference the image ${wanted.name}; expected exactly one:`,
       ...matches.map(line),
     ].join("\n"),
-    hint: "set gitops.path to the folder of one of them, or take the image out of the others",
+    hint: "set gitops.path to the folder of one of them, or remove the image from the others",
     details: { image: wanted.name, places: matches.map(placeText) },
   });
 }
@@ -77,13 +77,13 @@ export function assertNotAutomated(place: ImagePlace): void {
   if (place.policy === undefined) return;
   throw new CastleError("gitops/image-automated", {
     message: describeAutomation(place),
-    hint: `take the comment {"$imagepolicy": …} off ${place.file}:${place.line}, commit and push; castle publish writes the line from then on`,
+    hint: `remove the comment {"$imagepolicy": …} from ${place.file}:${place.line}, then commit and push; castle publish will update that line`,
     details: { file: place.file, line: place.line, policy: place.policy },
   });
 }
 
 export function describeAutomation(place: ImagePlace): string {
-  return `${placeText(place)} is marked for Flux' image policy ${place.policy ?? ""}: Flux would write that policy's newest tag over this release`;
+  return `${placeText(place)} is marked for the Flux image policy ${place.policy ?? ""}: Flux would replace this release with the policy's latest tag`;
 }
 
 /**
@@ -180,10 +180,10 @@ function imageMissingError(image: string, places: readonly ImagePlace[]): Castle
     .slice(0, MAX_SHOWN_PLACES);
   return new CastleError("gitops/image-missing", {
     message: [
-      `No manifest names the image ${image}${nearest.length === 0 ? ": none names an image at all" : "; the nearest are:"}`,
+      `No manifest references the image ${image}${nearest.length === 0 ? " or any other image" : "; closest matches:"}`,
       ...nearest.map(line),
     ].join("\n"),
-    hint: "commit a manifest that runs this image to the GitOps repository, or mend the site's image",
+    hint: "commit a manifest that runs this image to the GitOps repository, or correct the site's image",
     details: { image, nearest: nearest.map(placeText) },
   });
 }
@@ -196,20 +196,20 @@ function countSharedWords(one: string, other: string): number {
 }
 
 const RULE_REASONS: Readonly<Record<PlaceRule, string>> = {
-  alias: "it is an alias of something written elsewhere",
-  anchor: "it carries an anchor, or lies in one that is used elsewhere: it would change there as well",
-  "duplicate-key": "a key stands twice in this document, so it is unclear which one counts",
-  "multi-line": "its value goes over several lines",
-  "not-yaml": "the document is not YAML that can be read",
-  sops: "the file is sealed by SOPS, whose checksum an edit would break",
-  tagged: "it has a YAML tag of its own",
-  template: "a template stands there: what the cluster gets is made from it",
+  alias: "it is a YAML alias",
+  anchor: "it has or is inside a YAML anchor, so the edit would also apply elsewhere",
+  "duplicate-key": "the document has a duplicate key",
+  "multi-line": "its value spans multiple lines",
+  "not-yaml": "the document is not valid YAML",
+  sops: "the file is encrypted with SOPS, and an edit would break its checksum",
+  tagged: "it has an explicit YAML tag",
+  template: "the value is a template",
 };
 
 function imageUnwritableError(place: ImagePlace, rule: PlaceRule): CastleError {
   return new CastleError("gitops/image-unwritable", {
     message: `${placeText(place)} cannot be written (rule ${rule}): ${RULE_REASONS[rule]}`,
-    hint: "write the image out as a plain value in a plain manifest, or in a Kustomization's images",
+    hint: "specify the image as a literal value in a plain manifest, or in a Kustomization's images",
     details: { file: place.file, line: place.line, rule },
   });
 }

@@ -21,7 +21,7 @@ export async function findHugo(
   const own = await part(version).catch((cause: unknown) => {
     if (!isFailure(cause)) throw cause;
     throw new CastleError("build/hugo-missing", {
-      message: `castle.lock names Hugo ${version}, which is not on PATH and cannot be downloaded: ${cause.message}. Nothing was built or pushed`,
+      message: `castle.lock requires Hugo ${version}, which is not on PATH and cannot be downloaded: ${cause.message}. Nothing was built or pushed`,
       hint: `put Hugo ${version} on PATH${cause.hint === undefined ? "" : `, or ${cause.hint}`}`,
       details: { wanted: version, found },
       cause,
@@ -29,8 +29,8 @@ export async function findHugo(
   });
   if (own !== undefined) return own;
   throw new CastleError("build/hugo-missing", {
-    message: `castle.lock names Hugo ${version}; ${found === undefined ? "there is none on PATH" : `PATH has ${found}`}, and castle brings another. Nothing was built or pushed`,
-    hint: `put Hugo ${version} on PATH, or lock the one that is here: castle publish --lock`,
+    message: `castle.lock requires Hugo ${version}; ${found === undefined ? "there is none on PATH" : `PATH has ${found}`}, and castle provides a different version. Nothing was built or pushed`,
+    hint: `put Hugo ${version} on PATH, or pin the installed version: castle publish --lock`,
     details: { wanted: version, found },
   });
 }

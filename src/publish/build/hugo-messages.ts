@@ -2,7 +2,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { messagesOf, stripFolder } from "./site-program.ts";
 
-const FIX = "fix the site, commit and push it";
+const FIX = "fix the site, then commit and push";
 const PUBLISH = "then commit and push";
 
 interface FailedBuild {
@@ -22,29 +22,29 @@ export async function hugoHint(build: FailedBuild): Promise<string> {
   const { message, version } = build;
   const hosts = deniedHosts(message);
   if (hosts.length > 0) {
-    return `what lies on the network is no part of the commit: put it into the site's assets; or let the build fetch it, with a line more in castle.lock: remote: [${hosts.join(", ")}]; ${PUBLISH}`;
+    return `the build cannot download files by default: add them to the site's assets, or allow their hosts in castle.lock: remote: [${hosts.join(", ")}]; ${PUBLISH}`;
   }
   const [, theme] = /module "([^"]+)" not found in "[^"]*themes/.exec(message) ?? [];
   if (theme !== undefined) {
-    return `the theme is not in the commit: git submodule add ADDRESS-OF-THE-THEME themes/${theme}; ${PUBLISH}`;
+    return `the theme is not in the commit: git submodule add THEME-URL themes/${theme}; ${PUBLISH}`;
   }
   const [, shortcode] = /template for shortcode "([^"]+)" not found/.exec(message) ?? [];
   if (shortcode !== undefined) {
-    return `the shortcode ${shortcode} comes from a theme that is not in the commit, or that the site's configuration does not name: git submodule update --init, theme in the configuration; ${PUBLISH}`;
+    return `the shortcode ${shortcode} comes from a theme that is missing or not enabled: run git submodule update --init and set theme in the site's configuration; ${PUBLISH}`;
   }
   if (/failed to (?:download modules|get \[)/.test(message)) {
-    const go = /"go" not found/.test(message) ? "put Go on PATH, which fetches them" : "look at what Go says";
-    return `the site has modules: ${go}; or make them a part of the commit: hugo mod vendor && git add -f _vendor; ${PUBLISH}`;
+    const go = /"go" not found/.test(message) ? "put Go on PATH to download them" : "check the error from Go";
+    return `the site uses Hugo modules: ${go}, or vendor them: hugo mod vendor && git add -f _vendor; ${PUBLISH}`;
   }
   if (/\b(?:POSTCSS|TAILWINDCSS|BABEL): .*(?:not found|not whitelisted)/.test(message)) {
-    return `the site needs packages of npm, which are no part of the commit: let castle.lock name the whole build, in place of build and hugo: build: [sh, -c, "npm ci && hugo --minify"] and output: public; ${PUBLISH}`;
+    return `the site needs npm packages: in castle.lock, replace build and hugo with build: [sh, -c, "npm ci && hugo --minify"] and output: public; ${PUBLISH}`;
   }
   const named = await namedVersion(build.tree);
   if (named !== undefined && named.version !== version) {
-    return `${FIX}; or build it with the Hugo that ${named.file} names: hugo: "${named.version}" in castle.lock, and that Hugo on PATH`;
+    return `${FIX}; or use the Hugo version from ${named.file}: set hugo: "${named.version}" in castle.lock and put that version on PATH`;
   }
   if (!REMOVED.test(message)) return FIX;
-  return `the site may be older than Hugo ${version}: update its theme; or write the version that it was made for into castle.lock, as hugo: "VERSION", and put that Hugo on PATH; ${PUBLISH}`;
+  return `the site may be older than Hugo ${version}: update its theme, or set hugo: "VERSION" in castle.lock to the version it needs and put that version on PATH; ${PUBLISH}`;
 }
 
 /** Messages of Hugo about features that it has removed. */
@@ -59,7 +59,7 @@ export function remoteWarnings(output: string): readonly string[] {
   const hosts = deniedHosts(output);
   if (hosts.length === 0) return [];
   return [
-    `The pages lack files of the network. To let the build fetch them, add a line to castle.lock: remote: [${hosts.join(", ")}]`,
+    `The build was not allowed to download some files. To allow it, add this line to castle.lock: remote: [${hosts.join(", ")}]`,
   ];
 }
 

@@ -167,7 +167,7 @@ function addLink(folder: string, path: string, { links, faults }: FoundOutput): 
   const target = readlinkSync(join(folder, path));
   const end = posix.join(posix.dirname(path), target);
   if (target.startsWith("/") || end === ".." || end.startsWith("../")) {
-    faults.push({ code: "build/unsafe-file", path, why: "is a link that leaves the site" });
+    faults.push({ code: "build/unsafe-file", path, why: "links outside the site" });
   } else {
     links.push({ path, target });
   }
@@ -185,7 +185,11 @@ export function findCollisions(paths: readonly string[]): OutputFault[] {
       const other = seen.get(folded);
       if (other === undefined) seen.set(folded, name);
       else if (other !== name) {
-        faults.set(name, { code: "build/case-collision", path: name, why: `is ${other} but for its case` });
+        faults.set(name, {
+          code: "build/case-collision",
+          path: name,
+          why: `differs from ${other} only in case`,
+        });
         break;
       }
     }
@@ -223,7 +227,7 @@ function outputError(faults: readonly [OutputFault, ...OutputFault[]]): CastleEr
       ? ""
       : `; if they contain no real secret, allow them in castle.lock: notSecret: [${entries.join(", ")}]`;
   return new CastleError(faults[0].code, {
-    message: `the site's output cannot be published: ${shown.join(", ")}${more}. Nothing was pushed, what is live stays live`,
+    message: `the site's output cannot be published: ${shown.join(", ")}${more}. Nothing was pushed`,
     hint: `fix or remove the files, then commit and push${allow}`,
     details: { faults },
   });

@@ -23,8 +23,8 @@ export function parseBaseURL(baseURL: string): PageAddress {
     : undefined;
   if (parsed === undefined || (isRelative && baseURL !== "" && !baseURL.startsWith("/"))) {
     throw new CastleError("build/base-url", {
-      message: `the site's baseURL is ${baseURL}, without https:// before it: no link of its pages would lead anywhere. Nothing was pushed, what is live stays live`,
-      hint: `set baseURL to https://${baseURL.replace(/^[a-z]*:\/*/i, "")} in the site's configuration, commit and push`,
+      message: `the site's baseURL is ${baseURL}, which lacks https://, so its links would be broken. Nothing was pushed`,
+      hint: `set baseURL to https://${baseURL.replace(/^[a-z]*:\/*/i, "")} in the site's configuration, then commit and push`,
       details: { baseURL },
     });
   }
@@ -76,8 +76,8 @@ export function assertOneHost(baseURLs: ReadonlyMap<string, string>): void {
   if (new Set(baseURLs.values()).size < 2) return;
   const list = [...baseURLs].map(([language, baseURL]) => `${language} at ${baseURL}`);
   throw new CastleError("build/base-url", {
-    message: `the site's languages have addresses of their own (${list.join(", ")}), and castle serves one host a site. Nothing was pushed, what is live stays live`,
-    hint: "take baseURL out of the languages: each is then served in a folder, such as /fr/; commit and push",
+    message: `the site's languages have different base URLs (${list.join(", ")}), but castle supports one host per site. Nothing was pushed`,
+    hint: "remove baseURL from the languages to serve each under a path such as /fr/, then commit and push",
     details: { baseURLs: Object.fromEntries(baseURLs) },
   });
 }
@@ -93,15 +93,15 @@ export async function assertSiteHost(
   host: string,
 ): Promise<readonly string[]> {
   if (named === undefined || named.toLowerCase() === host.toLowerCase()) return [];
-  const hint = `set baseURL to https://${host}/ in the site's configuration, commit and push; or publish under ${named}, as the site's host`;
+  const hint = `set baseURL to https://${host}/ in the site's configuration, then commit and push; or set the site's host to ${named}`;
   const found = await findReference(output, named);
   if (found === undefined) {
     return [
-      `The site's baseURL is ${baseURL}, and it is served at ${host}: its pages work, and its feed, sitemap and canonical addresses name ${named}`,
+      `The site's baseURL is ${baseURL}, but it is served at ${host}: the pages work, but the feed, sitemap and canonical URLs point to ${named}`,
     ];
   }
   throw new CastleError("build/base-url", {
-    message: `the site's baseURL is ${baseURL}, and it is served at ${host}: ${found.page} leads to ${found.address}. Nothing was pushed, what is live stays live`,
+    message: `the site's baseURL is ${baseURL}, but it is served at ${host}: ${found.page} links to ${found.address}. Nothing was pushed`,
     hint,
     details: { baseURL, host, ...found },
   });

@@ -113,8 +113,8 @@ export async function runSiteProgram({
     }
     const reason = extractCause(typeof error.all === "string" ? error.all : "", tree);
     throw new CastleError(error.timedOut ? "build/timed-out" : "build/failed", {
-      message: `${name} ${error.timedOut ? `did not finish in ${PROGRAM_TIMEOUT_MS / 60_000} minutes` : "failed"}: ${reason}. Nothing was pushed, what is live stays live`,
-      hint: "fix the site, commit and push it",
+      message: `${name} ${error.timedOut ? `did not finish in ${PROGRAM_TIMEOUT_MS / 60_000} minutes` : "failed"}: ${reason}. Nothing was pushed`,
+      hint: "fix the site, then commit and push",
       details: { exitCode: error.exitCode, said: reason },
     });
   }

@@ -10,7 +10,7 @@ import type { BuiltPages } from "./site-program.ts";
 /** Each with the setting that publishes such pages, and Hugo's name for their list. */
 const KINDS = [
   { setting: "builddrafts", list: "drafts", name: "a draft" },
-  { setting: "buildfuture", list: "future", name: "of the future" },
+  { setting: "buildfuture", list: "future", name: "dated in the future" },
   { setting: "buildexpired", list: "expired", name: "expired" },
 ] as const;
 
@@ -40,8 +40,8 @@ export async function assertNoUnpublishedPages(
     }
     if (there.length === 0) continue;
     throw new CastleError("build/unpublished-page", {
-      message: `${formatPaths(there)} would be published and ${there.length === 1 ? "is" : "are"} ${name}: the site's configuration sets ${setting}. Nothing was pushed, what is live stays live`,
-      hint: `set ${setting} to false in the site's configuration, commit and push`,
+      message: `${formatPaths(there)} would be published but ${there.length === 1 ? "is" : "are"} ${name}: the site's configuration sets ${setting}. Nothing was pushed`,
+      hint: `set ${setting} to false in the site's configuration, then commit and push`,
       details: { paths: there, setting },
     });
   }

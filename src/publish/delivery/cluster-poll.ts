@@ -50,13 +50,13 @@ export async function queryCluster<T>(query: () => Promise<T>, signal: AbortSign
 }
 
 function unanswered(): Error {
-  return new Error("a cluster that is not away has answered");
+  return new Error("the cluster query timed out without an error");
 }
 
 function unverified(cause: CastleError): CastleError {
   return new CastleError("publish/unverified", {
     message: `The release is committed, but its rollout could not be checked: ${cause.message}`,
-    hint: "castle publish --resume only proves, as soon as the cluster answers",
+    hint: "when the cluster is reachable, run: castle publish --resume",
     cause,
   });
 }

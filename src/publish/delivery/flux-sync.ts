@@ -74,7 +74,7 @@ export function findFluxSync(
   const nearest = following.toSorted((one, other) => other.depth - one.depth)[0];
   if (nearest === undefined) {
     throw fluxError(
-      `No Kustomization applies what ${candidates.map(fluxObjectName).join(" or ")} fetches`,
+      `No Kustomization uses ${candidates.map(fluxObjectName).join(" or ")} as its source`,
       "flux get kustomizations -A",
     );
   }
@@ -128,7 +128,7 @@ export async function waitForFluxSync(
       interval: 500,
       timeout: FLUX_GRACE_PERIOD_MS,
       signal,
-      onTimeout: () => refusal ?? new Error("a failed check has a reason"),
+      onTimeout: () => refusal ?? new Error("the Flux check failed without a reason"),
     },
   );
 }
@@ -160,7 +160,7 @@ function chooseSources(
   if (following.length > 0) return following.slice(0, 1);
   const existing = sources.map((one) => `${fluxObjectName(one)} ${one.spec.url}`);
   throw fluxError(
-    `No GitRepository of the cluster follows ${remote.url}${existing.length === 0 ? ": Flux has none" : `; there are ${existing.join(", ")}`}`,
+    `No GitRepository in the cluster follows ${remote.url}${existing.length === 0 ? ": Flux has none" : `; there are ${existing.join(", ")}`}`,
     "flux create source git, or fix gitops.repository",
   );
 }
@@ -177,7 +177,7 @@ function checkSource(source: FluxGitRepository, { branch }: RemoteName): void {
   const isAppliedFrom = spec.ref?.branch;
   if (isAppliedFrom !== branch) {
     throw fluxError(
-      `${fluxObjectName(source)} follows ${isAppliedFrom === undefined ? "no branch" : `the branch ${isAppliedFrom}`}, and castle commits to ${branch}`,
+      `${fluxObjectName(source)} follows ${isAppliedFrom === undefined ? "no branch" : `the branch ${isAppliedFrom}`}, but castle commits to ${branch}`,
       `set gitops.branch to ${isAppliedFrom ?? "the branch that Flux follows"}`,
     );
   }

@@ -42,7 +42,7 @@ export async function readLiveRelease(
   const files = await yamlFiles(manifests, tip);
   const place = findImageInCandidates(files, wanted, site.image);
   const file = files.find(({ path }) => path === place.file);
-  if (file === undefined) throw new Error(`${place.file} was read and is not there`);
+  if (file === undefined) throw new Error(`${place.file} is missing from the files that were read`);
   const isPlaceholder = placeholder(place);
   if (!isPlaceholder) assertReleaseTag(place);
   const tag = isPlaceholder ? undefined : place.tag;
@@ -108,7 +108,7 @@ function assertReleaseTag(place: ImagePlace): void {
   if (why === undefined) return;
   throw new CastleError("publish/static-tag", {
     message: `${placeText(place)} has ${why}: the running release is unknown, so no rollback can restore it`,
-    hint: "write the tag of the release that runs there, or any commit's such as SITE-0000000, and publish again",
+    hint: "set the tag of the running release, or a placeholder such as SITE-0000000, then publish again",
     details: { file: place.file, line: place.line },
   });
 }
@@ -126,8 +126,8 @@ export async function assertForward(
   if (live === undefined || commit.startsWith(live)) return;
   if ((await ancestry(commit, live)) === "ancestor") {
     throw new CastleError("publish/ancestor", {
-      message: `${commit.slice(0, 12)} comes before ${live}, which is live: that is a rollback`,
-      hint: `castle rollback SITE ${commit.slice(0, 12)}, which builds nothing`,
+      message: `${commit.slice(0, 12)} is older than the live commit ${live}, so this is a rollback`,
+      hint: `castle rollback SITE ${commit.slice(0, 12)}`,
       details: { commit, live },
     });
   }
@@ -136,11 +136,11 @@ export async function assertForward(
   throw new CastleError("publish/diverged", {
     message:
       way === "unknown"
-        ? `${live} is live, and the site's repository does not know that commit: publishing ${commit.slice(0, 12)} might undo it`
+        ? `${live} is live, but that commit is not in the site's repository: publishing ${commit.slice(0, 12)} might undo it`
         : `${live} is live and is not contained in ${commit.slice(0, 12)}: publishing would undo it`,
     hint:
       way === "unknown"
-        ? "git fetch --all in the site's repository; if that commit is gone for good: castle rollback to a release that is known, then publish"
+        ? "git fetch --all in the site's repository; if that commit no longer exists, castle rollback to a known release, then publish"
         : `git merge ${live}, push, and publish again`,
     details: { commit, live },
   });

@@ -62,7 +62,7 @@ export async function commitRelease(delivery: Delivery, request: CommitRequest):
   if (outcome.kind === "refused") throw outcome.reason;
   if (seen === undefined || outcome.commit === undefined) {
     throw new CastleError("gitops/image-missing", {
-      message: `${manifests.repository.remote.url} is empty: no manifest names the image ${site.image}`,
+      message: `${manifests.repository.remote.url} is empty: no manifest references the image ${site.image}`,
       hint: "commit a manifest that runs this image to the GitOps repository",
     });
   }
@@ -125,7 +125,7 @@ export async function runCommitPhase(
       const done = await commitRelease(delivery, request);
       return {
         ...done,
-        detail: done.pushed ? `commit ${done.commit.slice(0, 12)}` : "names the release already",
+        detail: done.pushed ? `commit ${done.commit.slice(0, 12)}` : "already up to date",
       };
     },
   );

@@ -74,7 +74,7 @@ export async function runPreflight(
     sync: found,
     current: isCurrentRelease(place, release) ? release : undefined,
     warnings: [...automationWarnings(place), ...(found?.warnings ?? [])],
-    detail: place.tag === undefined ? "nothing is live yet" : `live is ${place.tag}`,
+    detail: place.tag === undefined ? "nothing is live yet" : `current release: ${place.tag}`,
   };
 }
 
@@ -83,7 +83,7 @@ function automationWarnings({ place, watched }: LiveRelease): readonly string[] 
   if (place.policy !== undefined) return [describeAutomation(place)];
   return watched.map(
     (one) =>
-      `${one.file}:${one.line} lets Flux look for new tags of ${one.name}: a release's tag is its commit, which no image policy can put in order, so keep {"$imagepolicy": …} off ${place.file}:${place.line}`,
+      `${one.file}:${one.line} makes Flux scan for new tags of ${one.name}. Image policies cannot sort commit hashes, so do not add {"$imagepolicy": …} to ${place.file}:${place.line}`,
   );
 }
 

@@ -60,7 +60,7 @@ async function provePod(
   const imageId = status?.imageID ?? "";
   if (!facts.imageIds.some((digest) => imageId.endsWith(digest))) {
     throw wrongBytesError(
-      `${subject} runs ${imageId === "" ? "an image that it does not name" : imageId}, not ${facts.digest}`,
+      `${subject} runs ${imageId === "" ? "an unknown image" : imageId}, not ${facts.digest}`,
       subject,
     );
   }
@@ -153,11 +153,11 @@ async function checkReleaseHeader(
   const home = toUrlPath(findHomePage(facts.files)?.path ?? "");
   const response = await request(home, signal);
   if (response.status !== 200)
-    throw wrongBytesError(`${subject} answers ${response.status} for ${home}`, subject);
+    throw wrongBytesError(`${subject} returned ${response.status} for ${home}`, subject);
   if (!facts.isNamed) return;
   const found = response.header(RELEASE_HEADER);
   if (found !== facts.tag)
-    throw wrongBytesError(`${subject} says that it is ${found ?? "no release"}, not ${facts.tag}`, subject);
+    throw wrongBytesError(`${subject} reports ${found ?? "no release"}, not ${facts.tag}`, subject);
 }
 
 /** The API server's proxy changes links in HTML, but not in compressed pages, so those are compared. */
@@ -172,7 +172,7 @@ async function proveThroughApi(
   // Small pages have no compressed copy, so castle can only check that they exist.
   if (response.status === 404) return provePresence(request, file, subject, signal);
   if (response.status !== 200)
-    throw wrongBytesError(`${subject} answers ${response.status} for ${file.path}.gz`, subject);
+    throw wrongBytesError(`${subject} returned ${response.status} for ${file.path}.gz`, subject);
   compareHash(gunzip(response, subject, file), file, subject);
 }
 
@@ -183,7 +183,7 @@ async function provePresence(
   signal: AbortSignal,
 ): Promise<void> {
   const { status } = await request(toUrlPath(file.path), signal);
-  if (status !== 200) throw wrongBytesError(`${subject} answers ${status} for /${file.path}`, subject);
+  if (status !== 200) throw wrongBytesError(`${subject} returned ${status} for /${file.path}`, subject);
 }
 
 async function proveBytes(
@@ -194,7 +194,7 @@ async function proveBytes(
 ): Promise<void> {
   const response = await request(toUrlPath(file.path), signal);
   if (response.status !== 200)
-    throw wrongBytesError(`${subject} answers ${response.status} for ${toUrlPath(file.path)}`, subject);
+    throw wrongBytesError(`${subject} returned ${response.status} for ${toUrlPath(file.path)}`, subject);
   compareHash(response.bytes, file, subject);
 }
 
@@ -202,7 +202,7 @@ function compareHash(bytes: Uint8Array, { path, sha256 }: ReleaseFile, subject: 
   const found = createHash("sha256").update(bytes).digest("hex");
   if (found === sha256) return;
   throw wrongBytesError(
-    `${subject} serves other bytes than the release for /${path}: ${found.slice(0, 12)}…, expected ${sha256.slice(0, 12)}…`,
+    `${subject} serves unexpected content for /${path}: ${found.slice(0, 12)}…, expected ${sha256.slice(0, 12)}…`,
     subject,
   );
 }
@@ -243,7 +243,7 @@ function parseBody(bytes: Buffer): unknown {
 function wrongBytesError(message: string, subject: string): CastleError {
   return new CastleError("publish/wrong-bytes", {
     message,
-    hint: "check what is in between: a cache, a mounted folder, another ingress; castle publish --resume proves again",
+    hint: "check for a cache, a mounted volume or another ingress, then run: castle publish --resume",
     details: { at: subject },
   });
 }

@@ -47,18 +47,18 @@ export async function ensurePullAccess(
     const { credentials, source } = await pull.login();
     if (credentials === undefined) return { detail: source, incomplete: true };
     if ("identityToken" in credentials) {
-      const message = `${source} holds an identity token, which no kubelet understands: nodes need a login of their own for ${delivery.site.image}`;
+      const message = `${source} contains an identity token, which the kubelet does not support: nodes need separate credentials for ${delivery.site.image}`;
       report({ type: "warning", message });
       return { detail: "none: the login is an identity token", incomplete: true };
     }
     const login = { ...credentials, scope: pullScope(delivery.image) };
     const places = await findPullPlaces(delivery, cluster, live);
-    if (places.length === 0) return { detail: "the manifests name their own" };
+    if (places.length === 0) return { detail: "set in the manifests" };
     await pull.save?.(login);
     const warning = await writePullSecrets(cluster, places, login, delivery.signal);
     if (warning !== undefined) report({ type: "warning", message: warning });
     return {
-      detail: warning === undefined ? places.map(formatPlace).join(", ") : "not put",
+      detail: warning === undefined ? places.map(formatPlace).join(", ") : "not created",
       incomplete: warning !== undefined,
     };
   });
@@ -79,7 +79,7 @@ async function writePullSecrets(
     return undefined;
   } catch (error) {
     if (!(error instanceof CastleError) || error.details["status"] !== 403) throw error;
-    return `The image is private, and this kubeconfig may not write its pull secret: ${error.message}`;
+    return `The image is private, but this kubeconfig is not allowed to write its pull secret: ${error.message}`;
   }
 }
 
@@ -98,7 +98,7 @@ async function isPublic(
   } catch (error) {
     if (!isFailure(error)) throw error;
     if (error.code === "image/registry-refused") return false;
-    const message = `Whether nodes need a login for ${site.image} could not be checked, so none was created: ${error.message}`;
+    const message = `Could not check whether ${site.image} needs a pull secret, so none was created: ${error.message}`;
     report({ type: "warning", message });
     return undefined;
   }

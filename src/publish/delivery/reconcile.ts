@@ -234,7 +234,7 @@ export class RevisionChecker {
     const { place } = await readLiveRelease(this.#delivery, { commit: revision });
     if (showsRelease(place, this.#release)) return true;
     throw new CastleError("publish/superseded", {
-      message: `${this.#release.tag} was superseded: ${revision.slice(0, 12)} came after it and names ${place.tag ?? place.digest ?? "another image"}`,
+      message: `${this.#release.tag} was superseded: the later commit ${revision.slice(0, 12)} specifies ${place.tag ?? place.digest ?? "another image"}`,
       hint: "castle releases shows what is live",
       details: { revision, commit: this.#commit, tag: place.tag },
     });

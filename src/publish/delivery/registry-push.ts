@@ -83,8 +83,8 @@ export async function pushRelease(
   });
   if (tagged === undefined) {
     throw new CastleError("image/registry-refused", {
-      message: `${registry.host} took the tag ${release.tag} and does not know it ${TAG_TIMEOUT_MS / 1_000} s later`,
-      hint: "look at the registry's own retention rules, and publish again",
+      message: `${registry.host} accepted the tag ${release.tag} but still does not list it ${TAG_TIMEOUT_MS / 1_000} s later`,
+      hint: "check the registry's retention rules, then publish again",
     });
   }
   return {
@@ -158,7 +158,7 @@ async function pushSbom(delivery: RegistryDelivery, release: PackedRelease): Pro
     return undefined;
   } catch (error) {
     if (!isFailure(error)) throw error;
-    const message = `The release goes on without its SBOM, which ${registry.host} does not take: ${error.message}`;
+    const message = `Publishing without the SBOM, which ${registry.host} rejected: ${error.message}`;
     report({ type: "warning", message });
     return message;
   }
@@ -207,7 +207,7 @@ async function readReferrers(registry: RegistryDelivery["registry"], repository:
   const found = referrersShape.safeParse(parseJson(Buffer.from(bytes).toString("utf8"))).data;
   if (found === undefined) {
     throw new CastleError("image/registry-refused", {
-      message: `${repository}:${tag} exists already and is not a list of referrers`,
+      message: `${repository}:${tag} already exists and is not a list of referrers`,
     });
   }
   return found.manifests;

@@ -111,7 +111,7 @@ function podFault(pod: Pod): RolloutFault | undefined {
       return { reason: waiting.reason, message: waiting.message ?? "", pod };
     }
     if (terminated !== undefined && restartCount > 0) {
-      const description = `ended with exit code ${terminated.exitCode ?? "?"} ${terminated.message ?? ""}`;
+      const description = `exited with code ${terminated.exitCode ?? "?"} ${terminated.message ?? ""}`;
       return { reason: terminated.reason ?? "Error", message: description.trim(), pod };
     }
   }
@@ -150,7 +150,7 @@ export async function rolloutError(
     hint:
       pod === undefined
         ? `kubectl -n ${namespace} describe replicasets`
-        : `${fix ?? `kubectl -n ${namespace} describe pod ${pod.metadata.name}`}; castle rollback goes back`,
+        : `${fix ?? `kubectl -n ${namespace} describe pod ${pod.metadata.name}`}; to undo the release: castle rollback`,
     details: {
       reason,
       namespace,

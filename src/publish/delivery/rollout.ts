@@ -79,7 +79,7 @@ export async function waitForRollout(
       onTimeout: () =>
         new CastleError("publish/rollout", {
           message: `${site.name} is not rolled out after ${Math.round(timeout / 1_000)} s: ${lastProgress}`,
-          hint: "kubectl get deployments,pods -A; castle publish --resume looks again",
+          hint: "kubectl get deployments,pods -A; to keep waiting: castle publish --resume",
         }),
     },
   );
@@ -120,7 +120,7 @@ class RolloutWatcher {
     if (workloads.length === 0)
       return { done: undefined, progress: "no Deployment runs the site's image yet" };
     if (this.#isAway) {
-      return { done: undefined, progress: "Flux has not brought the release to the Deployment yet" };
+      return { done: undefined, progress: "Flux has not updated the Deployment yet" };
     }
     const all = await Promise.all(current.map((workload) => this.#one(workload)));
     const done = all.every(({ isDone }) => isDone) ? all : undefined;

@@ -47,10 +47,10 @@ export class ReleaseProgress {
       this.live === undefined ? "no release of this site was live before" : `${this.live} stays live`;
     if (this.isServed) return `${this.#release} is live: every pod serves it`;
     if (this.committed !== undefined) {
-      return `${this.#release} is committed (${this.committed.slice(0, 12)}), not verified: the cluster may serve it, or still ${this.live ?? "what it had"}`;
+      return `${this.#release} is committed (${this.committed.slice(0, 12)}), not verified: the cluster may still be serving ${this.live ?? "the previous content"}`;
     }
     if (this.pushed !== undefined) {
-      return `${this.#release} is in the registry and not in the GitOps repository: ${before}`;
+      return `${this.#release} is in the registry but not in the GitOps repository: ${before}`;
     }
     return `${this.#release} is not live and nothing was changed: ${before}`;
   }
@@ -143,7 +143,7 @@ export class DeliveryRun {
     if (error instanceof CastleError) return error;
     return new CastleError("command/unexpected", {
       message: error instanceof Error ? `${error.name}: ${error.message}` : String(error),
-      hint: "this is a bug in castle; CASTLE_DEBUG=1 shows where",
+      hint: "this is a bug in castle; set CASTLE_DEBUG=1 for a stack trace",
       cause: error,
     });
   }

@@ -83,15 +83,15 @@ function createWebRequester({
       const fail = (cause: Error) =>
         reject(
           signal.aborted
-            ? new CastleError("command/interrupted", { message: "the visit was interrupted", cause })
+            ? new CastleError("command/interrupted", { message: "the request was interrupted", cause })
             : new CastleError("publish/no-answer", {
-                message: `${secure ? "https" : "http"}://${host}${path} does not answer: ${cause.message}`,
-                hint: "fix DNS, ingress or certificate (NODE_EXTRA_CA_CERTS adds your own authority); castle publish --resume proves again",
+                message: `${secure ? "https" : "http"}://${host}${path} does not respond: ${cause.message}`,
+                hint: "fix DNS, ingress or certificate (NODE_EXTRA_CA_CERTS adds a custom CA), then run: castle publish --resume",
                 cause,
               }),
         );
       sent.on("error", fail);
-      sent.on("timeout", () => sent.destroy(new Error(`nothing in ${idleTimeout} ms`)));
+      sent.on("timeout", () => sent.destroy(new Error(`no data for ${idleTimeout} ms`)));
       sent.on("response", (response) => {
         const chunks: Buffer[] = [];
         let length = 0;

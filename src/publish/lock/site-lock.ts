@@ -24,7 +24,7 @@ const finding = z.union(
 
 const shape = z
   .strictObject({
-    layout: z.int("the number of a layout").positive("the number of a layout"),
+    layout: z.int("a layout number").positive("a layout number"),
     base: z
       .string("an image with its digest")
       .regex(
@@ -59,15 +59,15 @@ const shape = z
   })
   .refine(({ build, hugo }) => (build === "hugo") === (hugo !== undefined), {
     path: ["hugo"],
-    error: "the version of Hugo with `build: hugo`, and only there",
+    error: "required with `build: hugo`, and not allowed otherwise",
   })
   .refine(({ build, remote }) => build === "hugo" || remote === undefined, {
     path: ["remote"],
-    error: "hosts that Hugo may fetch from; another program asks whom it likes",
+    error: "only allowed with `build: hugo`; custom commands can reach any host",
   })
   .refine(({ build, output }) => Array.isArray(build) === (output !== undefined) || build === "none", {
     path: ["output"],
-    error: "the folder that the command leaves the pages in; Hugo needs none",
+    error: "required with a build command, and not allowed with `build: hugo`",
   });
 
 interface LockFault {
@@ -163,7 +163,7 @@ export async function readSiteLock(
   if (parsed.ok) return parsed.lock;
   const faults = parsed.faults.map(({ line, message }) => `${LOCK_FILE}:${line}: ${message}`);
   throw new CastleError("source/lock-invalid", {
-    message: `${LOCK_FILE} of commit ${short} has faults: ${faults.join("; ")}. Nothing was built or pushed`,
+    message: `${LOCK_FILE} of commit ${short} is invalid: ${faults.join("; ")}. Nothing was built or pushed`,
     hint: `fix it, or run castle publish --lock; then commit and push`,
     details: { faults: parsed.faults },
   });
@@ -176,11 +176,11 @@ export async function readSiteLock(
 export function assertSupportedLayout({ layout }: SiteLock): void {
   if (layout === LAYOUT) return;
   throw new CastleError("source/lock-layout", {
-    message: `${LOCK_FILE} pins layout ${layout}, and this castle makes images of layout ${LAYOUT}. Nothing was built or pushed`,
+    message: `${LOCK_FILE} pins layout ${layout}, but this version of castle builds layout ${LAYOUT}. Nothing was built or pushed`,
     hint:
       layout > LAYOUT
-        ? "publish with a newer castle"
-        : "castle publish --lock, commit and push; castle rollback SITE COMMIT brings a release back as it was built",
+        ? "upgrade castle"
+        : "castle publish --lock, then commit and push; to restore an existing release: castle rollback SITE COMMIT",
     details: { layout },
   });
 }

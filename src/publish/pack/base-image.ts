@@ -75,8 +75,8 @@ async function pullFromAny(
     if (found.digest === digest) return;
     // With an index, each machine would use its own platform, and a commit would get several images.
     throw new CastleError("build/base", {
-      message: `castle.lock names a list of images for several platforms: ${base}. Nothing was pushed`,
-      hint: `name the one for linux/${architecture} in castle.lock: ${found.digest}`,
+      message: `castle.lock pins a multi-platform image index: ${base}. Nothing was pushed`,
+      hint: `pin the image for linux/${architecture} in castle.lock: ${found.digest}`,
       details: { digest, platform: found.digest },
     });
   }
@@ -85,7 +85,7 @@ async function pullFromAny(
       ? "build it with castle parts build nginx-base, or "
       : "";
   throw new CastleError("image/not-found", {
-    message: `no registry has the base image that castle.lock names: ${base}. Nothing was pushed`,
+    message: `no registry has the base image pinned in castle.lock: ${base}. Nothing was pushed`,
     hint: `${build}publish once from the machine that pinned it; for another base, ${PIN_AGAIN}`,
     cause: missing,
   });
@@ -121,7 +121,7 @@ export async function readBaseImage(folder: string): Promise<BaseImage> {
   const text = await readFile(blobFile(folder, image.config.digest), "utf8");
   const parsed = document.safeParse(JSON.parse(text));
   if (!parsed.success) {
-    throw baseImageError(digest, `its configuration is of another kind: ${z.prettifyError(parsed.error)}`);
+    throw baseImageError(digest, `its configuration is not supported: ${z.prettifyError(parsed.error)}`);
   }
   const { config, rootfs } = parsed.data;
   if (![...(config.Entrypoint ?? []), ...(config.Cmd ?? [])].some((word) => /(?:^|\/)nginx$/.test(word))) {
@@ -136,7 +136,7 @@ export async function readBaseImage(folder: string): Promise<BaseImage> {
   const layers = image.layers.map((descriptor, index): Layer => {
     const diffId = rootfs.diff_ids[index];
     if (diffId === undefined)
-      throw baseImageError(digest, "its configuration knows fewer layers than its manifest");
+      throw baseImageError(digest, "its configuration lists fewer layers than its manifest");
     return { descriptor, diffId, file: blobFile(folder, descriptor.digest) };
   });
   return { digest, layers, document: parsed.data, port };
@@ -146,12 +146,12 @@ export async function readBaseImage(folder: string): Promise<BaseImage> {
 export async function assertArchitecture(folder: string, nodes: Architecture): Promise<void> {
   const { digest, document } = await readBaseImage(folder);
   if (document.architecture === nodes) return;
-  throw baseImageError(digest, `it is for ${document.architecture}, and the nodes are ${nodes}`);
+  throw baseImageError(digest, `it is for ${document.architecture}, but the nodes are ${nodes}`);
 }
 
 function baseImageError(digest: string, why: string): CastleError {
   return new CastleError("build/base", {
-    message: `the base image ${digest} cannot carry a site: ${why}. Nothing was pushed`,
+    message: `the base image ${digest} cannot be used: ${why}. Nothing was pushed`,
     hint: PIN_AGAIN,
     details: { digest },
   });

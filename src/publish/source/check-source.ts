@@ -35,7 +35,7 @@ export async function checkSource(access: SourceAccess): Promise<SourceFacts> {
   const [first, ...others] = [...operations, ...workTree, ...branch.faults, ...shallow, ...content.faults];
   if (first !== undefined) throw sourceError(folder, [first, ...others]);
   const { upstream } = branch;
-  if (name === undefined || upstream === undefined) throw new Error("a branch without a fault has its facts");
+  if (name === undefined || upstream === undefined) throw new Error("the branch has no name or upstream");
   const { skipSubmodules } = access;
   return {
     folder,
@@ -76,12 +76,12 @@ async function checkBranch(
   name: string | undefined,
 ): Promise<BranchFacts> {
   if (name === undefined) {
-    const message = `it is on no branch (HEAD is at ${commit.slice(0, 12)})`;
+    const message = `HEAD is detached at ${commit.slice(0, 12)}`;
     return { faults: [{ code: "source/detached", message, hint: "git switch BRANCH" }] };
   }
   const followed = await findTrackedBranch(repository, name);
   if (followed === undefined) {
-    const message = `its branch ${name} follows no branch of a remote`;
+    const message = `its branch ${name} has no upstream`;
     const hint = `git push -u origin ${name}`;
     return { faults: [{ code: "source/no-upstream", message, hint }] };
   }
@@ -103,7 +103,7 @@ async function checkContent(
   const warnings =
     unknown.length === 0
       ? []
-      : [`skipSubmodules names what is no submodule of the site: ${formatPaths(unknown)}`];
+      : [`skipSubmodules lists paths that are not submodules of the site: ${formatPaths(unknown)}`];
   return { bytes, warnings, faults: [...faults, ...large.faults] };
 }
 
@@ -113,7 +113,7 @@ async function checkShallow(repository: SourceRepository): Promise<SourceFault[]
   return [
     {
       code: "source/shallow",
-      message: "it lacks its older commits (a shallow clone)",
+      message: "it is a shallow clone",
       hint: "git fetch --unshallow; in CI, fetch with depth 0",
     },
   ];

@@ -72,7 +72,7 @@ async function createRepository(options: NewRepository): Promise<void> {
   if (there.length > 0) {
     throw new CastleError("source/not-a-repository", {
       message: `${folder} exists and is not a repository; nothing was overwritten`,
-      hint: `git init ${folder}, or name another folder as the site's source`,
+      hint: `git init ${folder}, or set the site's source to another folder`,
     });
   }
   const draft = `${folder}.${randomBytes(6).toString("hex")}`;
@@ -88,7 +88,7 @@ async function createRepository(options: NewRepository): Promise<void> {
     };
     await git.bytes(["init", "--quiet", "--template=", `--initial-branch=${BRANCH}`], { env });
     await git.bytes(["add", "--all", "."], { env });
-    const message = `${basename(folder)}: as ${basename(from)} was\n`;
+    const message = `${basename(folder)}: import ${basename(from)}\n`;
     await git.bytes(["commit", "--quiet", "--no-verify", "-F", "-"], { env, input: message });
     await rename(draft, folder);
   } finally {

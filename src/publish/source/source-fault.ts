@@ -23,7 +23,7 @@ export function formatPaths(paths: readonly string[]): string {
 export function sourceError(folder: string, faults: readonly [SourceFault, ...SourceFault[]]): CastleError {
   const [first] = faults;
   return new CastleError(first.code, {
-    message: `${folder} cannot be published from: ${faults.map(({ message }) => message).join("; ")}. Nothing was built or pushed, what is live stays live`,
+    message: `Cannot publish from ${folder}: ${faults.map(({ message }) => message).join("; ")}. Nothing was built or pushed`,
     hint: faults.map(({ hint }) => hint).join("; "),
     cause: first.cause,
     details: {

@@ -56,10 +56,10 @@ async function collectTrees(
     if (submodule === undefined || here?.exitCode !== 0) {
       faults.push({
         code: "source/submodule-missing",
-        message: `the submodule ${place} is not there at commit ${id.slice(0, 12)} (if the site does not need it: skipSubmodules: [${place}] beside its source)`,
+        message: `the submodule ${place} is missing commit ${id.slice(0, 12)} (if it is not needed, add skipSubmodules: [${place}] to the site)`,
         hint: (await hasAddress(repository, commit, `${prefix}${path}`))
           ? "git submodule update --init --recursive"
-          : `.gitmodules does not say where it comes from: git clone ADDRESS ${place} && git -C ${place} checkout ${id.slice(0, 12)}`,
+          : `.gitmodules has no URL for it: git clone URL ${place} && git -C ${place} checkout ${id.slice(0, 12)}`,
         paths: [place],
       });
       continue;
@@ -121,7 +121,7 @@ async function checkPushed({ git }: SourceRepository, commit: string, place: str
   return [
     {
       code: "source/unpushed",
-      message: `commit ${commit.slice(0, 12)} of the submodule ${place} is on none of its remotes`,
+      message: `commit ${commit.slice(0, 12)} of the submodule ${place} has not been pushed`,
       hint: `git -C ${place} push`,
       paths: [place],
     },

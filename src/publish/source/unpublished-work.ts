@@ -27,7 +27,7 @@ export async function checkWorkTree(
       : [
           {
             code: "source/dirty" as const,
-            message: `changes that no commit has: ${formatPaths(changed)}`,
+            message: `uncommitted changes: ${formatPaths(changed)}`,
             hint: CLEAN_UP_COMMAND,
             paths: changed,
           },
@@ -37,8 +37,8 @@ export async function checkWorkTree(
       : [
           {
             code: "source/dirty" as const,
-            message: `files that Git does not know: ${formatPaths(untracked)}`,
-            hint: `${CLEAN_UP_COMMAND}, or name them in .gitignore`,
+            message: `untracked files: ${formatPaths(untracked)}`,
+            hint: `${CLEAN_UP_COMMAND}, or add them to .gitignore`,
             paths: untracked,
           },
         ]),
@@ -85,7 +85,7 @@ export async function checkOperations({ gitFolder }: SourceRepository): Promise<
   );
   return found.flat().map(({ name, finish }) => ({
     code: "source/operation-under-way",
-    message: `${name} is under way`,
+    message: `${name} is in progress`,
     hint: finish,
   }));
 }
@@ -102,7 +102,7 @@ export async function warnOfHiddenEdits(repository: SourceRepository): Promise<s
   if (lines.length === 0) return [];
   const paths = lines.map((line) => line.slice(2));
   return [
-    `Git ignores edits of ${formatPaths(paths)} (assume-unchanged, skip-worktree): the commit's content is published`,
+    `Git ignores changes to ${formatPaths(paths)} (assume-unchanged, skip-worktree): the commit's content is published`,
   ];
 }
 
@@ -165,7 +165,7 @@ export async function checkPushed(
     return [
       {
         code: "source/remote",
-        message: `it cannot be checked whether the commit is pushed: ${error.message}`,
+        message: `cannot check whether the commit is pushed: ${error.message}`,
         hint: error.hint ?? `git fetch ${upstream.remote}`,
         cause: error,
       },
