@@ -183,7 +183,7 @@ exec sh -c "$2"
     await expect((await open("locked")).fetchTip()).rejects.toMatchObject({ code: "gitops/credentials" });
     await expect((await open("stranger")).fetchTip()).rejects.toMatchObject({
       code: "gitops/untrusted",
-      hint: "compare with the server's own: ssh-keyscan stranger",
+      hint: "verify the server's key: ssh-keyscan stranger",
     });
   });
 });

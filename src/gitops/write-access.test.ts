@@ -42,7 +42,7 @@ it.each([
     "git@bitbucket.org:me/k8s.git",
     `repository access denied. access via a deployment key is read-only.\n${UNREAD}`,
     /deployment key is read-only/,
-    /an account that may write/,
+    /an account with write access/,
   ],
 ])("credentials for %s that only read are reported, with what helps", (url, stderr, reason, hint) => {
   const failure = toRemoteError({ url, branch: "main" }, failed(stderr));
@@ -51,7 +51,7 @@ it.each([
     message: expect.stringMatching(reason),
     hint: expect.stringMatching(hint),
   });
-  expect(failure.message).toContain("lets these credentials read, and not write");
+  expect(failure.message).toContain("is read-only for these credentials");
   expect(failure.message).not.toMatch(/====|correct access rights/);
 });
 
@@ -79,7 +79,7 @@ const parseRefusal = (stderr: string) =>
 
 it("is a matter of the credentials where they may write nowhere, and of the branch where it is protected", () => {
   expect(() => parseRefusal("You are not allowed to push code to this project.")).toThrow(
-    /read, and not write/,
+    /read-only for these credentials/,
   );
   expect(
     parseRefusal("You are not allowed to push code to protected branches on this project."),

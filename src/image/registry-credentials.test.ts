@@ -43,7 +43,7 @@ describe("a login file as people save it", () => {
     [
       "a list where names should be",
       FILE.replace(/"auths": .*}\n {2}}/s, '"auths": ["ghcr.io"]'),
-      /look at auths/,
+      /check auths/,
     ],
   ])("%s is named with its place, and no secret is quoted", async (_what, content, message) => {
     const failed = read(content);

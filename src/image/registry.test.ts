@@ -180,7 +180,7 @@ describe("a registry that is not there or lies", () => {
     const client = new RegistryClient({ endpoint: "http://127.0.0.1:1", attempts: 1 });
     await expect(client.manifest("a", "b")).rejects.toMatchObject({
       code: "image/registry-unreachable",
-      message: expect.stringContaining("127.0.0.1:1 does not answer: ECONNREFUSED"),
+      message: expect.stringContaining("127.0.0.1:1 does not respond: ECONNREFUSED"),
     });
   });
 

@@ -105,7 +105,7 @@ it("refuses the lock of a castle that makes images in another way, before anythi
   });
   await expect(build(command("false"), { layout: LAYOUT + 1 })).rejects.toMatchObject({
     code: "source/lock-layout",
-    hint: "publish with a newer castle",
+    hint: "upgrade castle",
   });
 });
 

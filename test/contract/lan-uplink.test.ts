@@ -111,7 +111,7 @@ describe.skipIf(!canRunLab)("a LAN's internet access", () => {
     expect(await twin.pull("library/web/manifests/1", "-I")).toContain(manifest);
     expect(await twin.pull(`library/web/blobs/${layer}`)).toBe("two");
     expect(await twin.pull("library/web/manifests/2", "-I")).toMatch(
-      /502 .*registry-1.docker.io does not answer/,
+      /502 .*registry-1.docker.io does not respond/,
     );
   });
 

@@ -65,7 +65,7 @@ describe.skipIf(!canRunLab)("a release that goes wrong in the cluster", () => {
     await kubectl("rollout", "status", "deployment/web", "--timeout=120s");
     const { exitCode, stderr } = await castle.try("publish", "--resume");
     expect(exitCode).toBe(60);
-    expect(stderr).toMatch(/Pod site-blog\/web-\S+ serves other bytes than the release for \/index\.html/);
+    expect(stderr).toMatch(/Pod site-blog\/web-\S+ serves unexpected content for \/index\.html/);
   });
 
   /** The Git server commits something of its own behind the next push to the castle's repository, once. */

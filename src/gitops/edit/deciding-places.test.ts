@@ -65,7 +65,7 @@ ${more}images:
       ...base.slice(1),
       file(images("2", "resources: [../base]\n"), "home/kustomization.yaml"),
     ];
-    expect(() => findImage(files, wanted)).toThrow(/2 places name the image/);
+    expect(() => findImage(files, wanted)).toThrow(/2 places reference the image/);
   });
 });
 

@@ -241,7 +241,7 @@ describe("castle refuses to write", () => {
   it("and files that are no text say nothing", () => {
     const files = [{ path: "x.yaml", bytes: Buffer.from([0xff, 0xfe, 0x61, 0x00]) }];
     expect(() => findImage(files, wanted)).toThrowError(
-      expect.objectContaining({ message: expect.stringContaining("none names an image at all") }),
+      expect.objectContaining({ message: expect.stringContaining("or any other image") }),
     );
   });
 });

@@ -34,7 +34,7 @@ describe("an error of Hugo has a hint", () => {
     [
       "a theme that is not in the commit",
       'failed to load modules: module "terminal" not found in "themes/terminal"; either add it as a Hugo Module',
-      "git submodule add ADDRESS-OF-THE-THEME themes/terminal",
+      "git submodule add THEME-URL themes/terminal",
     ],
     [
       "a theme that the configuration does not name",
@@ -44,12 +44,12 @@ describe("an error of Hugo has a hint", () => {
     [
       "modules without Go",
       'failed to load modules: failed to download modules: binary with name "go" not found in PATH',
-      "put Go on PATH, which fetches them; or make them a part of the commit: hugo mod vendor",
+      "put Go on PATH to download them, or vendor them: hugo mod vendor",
     ],
     [
       "modules that Go does not get",
       'failed to load modules: failed to get ["example.org/theme@upgrade"]: exit status 1',
-      "look at what Go says; or make them a part of the commit: hugo mod vendor",
+      "check the error from Go, or vendor them: hugo mod vendor",
     ],
     [
       "stylesheets made by npm's packages",
@@ -57,7 +57,7 @@ describe("an error of Hugo has a hint", () => {
       'build: [sh, -c, "npm ci && hugo --minify"]',
     ],
     ["a theme of another age", 'no such template "_internal/disqus.html"', "older than Hugo 0.165.0"],
-    ["anything else", '"content/a.md:5:1": no such shortcode', "fix the site, commit and push it"],
+    ["anything else", '"content/a.md:5:1": no such shortcode', "fix the site, then commit and push"],
   ])("%s", async (_what, message, hint) => {
     expect(await hintFor(message)).toContain(hint);
   });
@@ -75,12 +75,12 @@ describe("an error of Hugo has a hint", () => {
     await mkdir(dirname(join(tree, file)), { recursive: true });
     await writeFile(join(tree, file), text);
     const hint = await hintFor('no such template "_internal/disqus.html"');
-    expect(hint).toContain(`that ${file} names: hugo: "${version}" in castle.lock`);
+    expect(hint).toContain(`from ${file}: set hugo: "${version}" in castle.lock`);
   });
 
   it("but not where that is the one that failed", async () => {
     await writeFile(join(tree, ".tool-versions"), "hugo 0.165.0\n");
-    expect(await hintFor('"content/a.md:5:1": no such shortcode')).toBe("fix the site, commit and push it");
+    expect(await hintFor('"content/a.md:5:1": no such shortcode')).toBe("fix the site, then commit and push");
   });
 });
 

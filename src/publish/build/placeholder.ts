@@ -1,6 +1,6 @@
 /** Marks that practically never occur in a short random value, and the sample values of GitHub, Stripe and jwt.io. */
 const MARKS =
-  /example|redacted|placeholder|change.?me|replace|xxxxxx|your.{0,30}(?:here|token|key|secret|pass)|16C7e42F292c|4eC39HqLyjWD|SflKxwRJSMeK/i;
+  /example|redacted|placeholder|change.?me|replace|opensesame|xxxxxx|your.{0,30}(?:here|token|key|secret|pass)|16C7e42F292c|4eC39HqLyjWD|SflKxwRJSMeK/i;
 /** A longer value, such as a whole key, may contain a mark by chance. */
 const MAX_MARKED_LENGTH = 120;
 

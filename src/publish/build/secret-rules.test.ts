@@ -25,6 +25,7 @@ it.each([
   ["secretboxEncryptionSecret: ", "ENC[AES256_GCM,data:9f3k2m8q1z]"],
   ["client-key-data: ", `${random(2, 64)}&hellip;`],
   [BEGIN, `${random(3, 64)}\n[...]`],
+  [BEGIN, `${random(4, 64)}\n&lt;omitted&gt;\n${random(5, 20)}`],
   [BEGIN, `${"X".repeat(64)}\n`.repeat(9)],
   ...[
     "mysecretpassword",

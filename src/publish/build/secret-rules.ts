@@ -64,12 +64,13 @@ const RULES: readonly SecretRule[] = [
     mark: String.raw`://[\w.-]{1,64}:`,
     // A password that repeats the user name is a default, as in postgres://keycloak:keycloak@db.
     pattern:
-      /\b(?:https?|ssh|postgres(?:ql)?|mysql|redis|amqp):\/\/[\w.-]{1,64}:(?!pass|secret|xxxx|\*|[a-z_-]*pass(?:word)?\d{0,4}@)([^\s@/"'<>:$&;]{8,64})(?<!\/\1:\1)@[\w.-]+/gi,
+      /\b(?:https?|ssh|postgres(?:ql)?|mysql|redis|amqp):\/\/[\w.-]{1,64}:(?!pass(?:w|phrase|[^a-z])|secret|xxxx|\*|[a-z_-]*pass(?:word)?\d{0,4}@)([^\s@/"'<>:$&;]{8,64})(?<!\/\1:\1)@[\w.-]+/gi,
   },
 ];
 
 const MARKS = new RegExp(RULES.map(({ mark }) => mark).join("|"));
-const ELLIPSIS = /^ ?(?:[[(<]|&lt;)? ?(?:\.{3}|…|&hellip;|\*{3}|snip|truncated|redacted)/i;
+const ELLIPSIS =
+  /^ ?(?:[[(<]|&lt;)? ?(?:\.{3}|…|&hellip;|\*{3}|snip|skip|omit|truncated|redacted|removed|rest of|more )/i;
 /** Up to three lines of a key, followed by an ellipsis, are an excerpt. */
 const MAX_EXCERPT_LENGTH = 210;
 

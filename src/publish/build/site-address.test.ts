@@ -37,7 +37,7 @@ describe("a site's own address", () => {
   });
 
   it("needs its https://", () => {
-    expect(() => parseBaseURL("blog.example.org")).toThrow(/without https:\/\//);
+    expect(() => parseBaseURL("blog.example.org")).toThrow(/lacks https:\/\//);
   });
 
   it("is read from the site's files where they leave no doubt", () => {
@@ -81,7 +81,7 @@ describe("a site whose pages name another host", () => {
     await expect(assertSiteHost(output, address, "blog.example.org")).rejects.toMatchObject({
       code: "build/base-url",
       exitCode: 20,
-      message: expect.stringMatching(/posts\/index\.html leads to .*www\.example\.org\/notes\//),
+      message: expect.stringMatching(/posts\/index\.html links to .*www\.example\.org\/notes\//),
     });
   });
 
@@ -91,7 +91,7 @@ describe("a site whose pages name another host", () => {
       '<link rel=canonical href=https://www.example.org/notes/><link href="https://www.example.org/notes/index.xml" rel="alternate"><a href=/notes/one/>One</a> https://www.example.org/notes/ <a href=https://www.example.org.evil.test/>x</a>',
     );
     expect(await assertSiteHost(output, address, "blog.example.org")).toEqual([
-      expect.stringContaining("its feed, sitemap and canonical addresses name www.example.org"),
+      expect.stringContaining("the feed, sitemap and canonical URLs point to www.example.org"),
     ]);
     expect(await assertSiteHost(output, address, "WWW.example.org")).toEqual([]);
   });

@@ -62,7 +62,7 @@ it("is refused where nobody follows the branch", () => {
   const kustomizations = [kustomization("x", "./", "old")];
   expect(() => found({ sources: [source("old", "old")], kustomizations })).toThrow("follows the branch old");
   expect(() => found({ sources: [source("flux-system")], kustomizations: [] })).toThrow(
-    "No Kustomization applies what GitRepository flux-system/flux-system fetches",
+    "No Kustomization uses GitRepository flux-system/flux-system as its source",
   );
 });
 

@@ -55,7 +55,7 @@ describe("a pod, asked through the API server", () => {
   it("is blamed for its own words", async () => {
     await expect(prove({ status: 503, body: "no page" })).rejects.toMatchObject({
       code: "publish/wrong-bytes",
-      message: expect.stringContaining("Pod blog/web-1 answers 503"),
+      message: expect.stringContaining("Pod blog/web-1 returned 503"),
     });
   });
 });
@@ -97,7 +97,7 @@ describe("the site's own address", () => {
     const at = { host: "127.0.0.1", port: address.port };
     const door = createWebEndpoint({ host: "blog.lan", secure: false, at, idleTimeout: 5 * PAUSE });
     expect((await door.request("/slow", signal)).bytes).toHaveLength(10);
-    await expect(door.request("/silent", signal)).rejects.toThrow(/does not answer: nothing in 200 ms/);
+    await expect(door.request("/silent", signal)).rejects.toThrow(/does not respond: no data for 200 ms/);
     server.closeAllConnections();
     server.close();
   });

@@ -57,7 +57,7 @@ export async function proveRollout(
     const pods = workloads.reduce((sum, one) => sum + one.pods.length, 0);
     return { detail: `${pods} ${pods === 1 ? "pod" : "pods"}` };
   });
-  return run.phase({ phase: "proof", step: "proof", title: "Proof" }, async () => {
+  return run.phase({ phase: "proof", step: "proof", title: "Verification" }, async () => {
     const found = await pendingFacts;
     const provingPublic = provePublic(delivery, found);
     provingPublic.catch(() => {});

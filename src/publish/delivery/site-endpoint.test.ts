@@ -22,7 +22,7 @@ it("a response that is longer than wanted fails, and is not read to its end", as
   try {
     expect(await request("/", signal)).toMatchObject({ status: 200 });
     await expect(request("/long", signal)).rejects.toMatchObject({
-      message: "http://blog.example/long does not answer: more than 1000 bytes",
+      message: "http://blog.example/long does not respond: more than 1000 bytes",
     });
   } finally {
     server.close();

@@ -1,10 +1,10 @@
-# Made by castle publish --dockerfile for those who build with buildah or Docker; castle publish needs neither.
+# Made by castle publish --dockerfile for use with buildah or Docker; castle publish needs neither.
 #   docker build --build-arg RELEASE=SITE-$(git rev-parse --short=12 HEAD) \
 #     --build-arg COMMITTED=$(TZ=UTC git log -1 --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd) .
 ARG BUILDER=docker.io/library/busybox:1.36.1
 ARG BASE=docker.io/library/nginx@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
-# Stage 1: the pages, and what nginx is told of them.
+# Stage 1: build the pages and the nginx configuration.
 FROM ${BUILDER} AS builder
 USER 0
 ENV TZ=UTC LC_ALL=C LANG=C CI=true GOPROXY=off HUGO_SECURITY_HTTP_URLS=none
@@ -12,11 +12,11 @@ WORKDIR /src
 COPY . .
 ARG COMMITTED
 RUN mkdir -p /site/srv/site && cp -R './.' /site/srv/site
-# Hidden files, which no server shows, and what desktops leave behind.
+# Remove hidden files and desktop metadata.
 RUN cd /site/srv/site && find . -mindepth 1 \( -name '.*' ! -name .well-known -o -iname __macosx -o -iname desktop.ini -o -iname ehthumbs.db -o -iname thumbs.db \) \
       -prune -exec rm -rf {} +
 RUN chmod -R u=rwX,go=rX /site
-# A time made from the content: nginx makes its ETag from time and size, and an edit may keep the size.
+# Derive modification times from the content: nginx computes its ETag from time and size, and an edit may keep the size.
 RUN cd /site/srv/site && find . -type f | while read -r file; do \
       hash=$(sha256sum "$file" | cut -c 1-8) && \
       touch -d "@$((1000000000 + 0x$hash % 536870912))" "$file" || exit 1; \

@@ -1,10 +1,10 @@
-# Made by castle publish --dockerfile for those who build with buildah or Docker; castle publish needs neither.
+# Made by castle publish --dockerfile for use with buildah or Docker; castle publish needs neither.
 #   docker build --build-arg RELEASE=SITE-$(git rev-parse --short=12 HEAD) \
 #     --build-arg COMMITTED=$(TZ=UTC git log -1 --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd) .
 ARG BUILDER=docker.io/hugomods/hugo:0.165.0
 ARG BASE=docker.io/library/nginx@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
-# Stage 1: the pages, and what nginx is told of them.
+# Stage 1: build the pages and the nginx configuration.
 FROM ${BUILDER} AS builder
 USER 0
 ENV TZ=UTC LC_ALL=C LANG=C CI=true GOPROXY=off HUGO_SECURITY_HTTP_URLS=none
@@ -13,7 +13,7 @@ COPY . .
 ARG COMMITTED
 RUN hugo --minify --noBuildLock --clock "$COMMITTED" --destination /site/srv/site && \
     find /site/srv/site -name '*.map' -exec sed -i 's#"sourceRoot": "/src#"sourceRoot": ".#; s#"file:///src/#"./#g' {} +
-# A site that lives below a folder of its host lies there, and at the root by links.
+# If baseURL has a path, move the site there and link to it from the root.
 RUN folder=$(hugo config | tr "'" '"' | sed -nE \
       's#^baseurl = "([a-z]+:)?//[^/"]*#baseurl = "#; s#^baseurl = "/*(.*[^/])/*"$#\1#p') && \
     if [ -n "$folder" ]; then \
@@ -22,11 +22,11 @@ RUN folder=$(hugo config | tr "'" '"' | sed -nE \
         [ "$name" = "${folder%%/*}" ] || ln -s "$folder/$name" "/site/srv/site/$name" || exit 1; \
       done; \
     fi
-# Hidden files, which no server shows, and what desktops leave behind.
+# Remove hidden files and desktop metadata.
 RUN cd /site/srv/site && find . -mindepth 1 \( -name '.*' ! -name .well-known -o -iname __macosx -o -iname desktop.ini -o -iname ehthumbs.db -o -iname thumbs.db \) \
       -prune -exec rm -rf {} +
 RUN chmod -R u=rwX,go=rX /site
-# A time made from the content: nginx makes its ETag from time and size, and an edit may keep the size.
+# Derive modification times from the content: nginx computes its ETag from time and size, and an edit may keep the size.
 RUN cd /site/srv/site && find . -type f | while read -r file; do \
       hash=$(sha256sum "$file" | cut -c 1-8) && \
       touch -d "@$((1000000000 + 0x$hash % 536870912))" "$file" || exit 1; \

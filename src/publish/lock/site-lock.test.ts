@@ -48,18 +48,18 @@ it("comes back as it was written (property)", () => {
 
 it.each([
   ["layout: 1\nbase: nginx:stable-alpine\nbuild: none\n", 2, "an image with its digest"],
-  [`layout: new\nbase: ${BASE}\nbuild: none\n`, 1, "the number of a layout"],
+  [`layout: new\nbase: ${BASE}\nbuild: none\n`, 1, "a layout number"],
   [`layout: 1\nbase: ${BASE}\nbuild: jekyll\n`, 3, "hugo, none, or a command"],
   [`layout: 1\nbase: ${BASE}\nbuild: hugo\nhugo: latest\n`, 4, "an exact version"],
   [`layout: 1\nbase: ${BASE}\nbuild: none\noutput: ../..\n`, 4, "inside the repository"],
-  [`layout: 1\nbase: ${BASE}\nbuild: hugo\n`, 1, "the version of Hugo"],
-  [`layout: 1\nbase: ${BASE}\nbuild: [make]\n`, 1, "the folder that the command leaves"],
+  [`layout: 1\nbase: ${BASE}\nbuild: hugo\n`, 1, "required with `build: hugo`"],
+  [`layout: 1\nbase: ${BASE}\nbuild: [make]\n`, 1, "required with a build command"],
   [
     `layout: 1\nbase: ${BASE}\nbuild: hugo\nhugo: "0.165.0"\nremote: ["https://a.lan/"]\n`,
     5,
     "without https://",
   ],
-  [`layout: 1\nbase: ${BASE}\nbuild: none\nremote: [a.lan]\n`, 4, "hosts that Hugo may fetch from"],
+  [`layout: 1\nbase: ${BASE}\nbuild: none\nremote: [a.lan]\n`, 4, "only allowed with `build: hugo`"],
   [`layout: 1\nlayout: 1\n`, 2, "unique"],
 ])("names the line of a fault: %s", (text, line, message) => {
   const parsed = parseSiteLock(text);

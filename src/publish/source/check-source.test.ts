@@ -156,7 +156,7 @@ describe("a source that cannot be published", () => {
     await source.git("switch", "-q", "main");
     await source.commit({ "index.md": "ours\n" });
     await expect(source.git("rebase", "-q", "other")).rejects.toThrow(/./);
-    expect((await refusal()).message).toContain("a rebase is under way");
+    expect((await refusal()).message).toContain("a rebase is in progress");
   });
 
   it("is on no branch (row: detached HEAD)", async () => {
@@ -216,7 +216,7 @@ describe("a source that cannot be published", () => {
     const clone = join(source.home, "clone");
     await run("git", ["clone", "-q", source.remote, clone]);
     const { hint = "" } = await refusal(clone);
-    expect(hint).toContain("git clone ADDRESS themes/plain");
+    expect(hint).toContain("git clone URL themes/plain");
     await run("git", ["clone", "-q", join(source.folder, "themes/plain"), join(clone, "themes/plain")]);
     await run("git", ["-C", join(clone, "themes/plain"), "checkout", "-q", commit]);
     expect(await checkSource({ ...source.access, folder: clone })).toMatchObject({ warnings: [] });
@@ -243,7 +243,7 @@ describe("a source that cannot be published", () => {
     await source.gitIn(join(source.folder, "themes/plain"), "commit", "-q", "--allow-empty", "-m", "Here");
     await source.git("commit", "-q", "-a", "-m", "Theme of here");
     await source.git("push", "-q");
-    expect((await refusal()).message).toContain("submodule themes/plain is on none of its remotes");
+    expect((await refusal()).message).toContain("submodule themes/plain has not been pushed");
   });
 
   it("has only the pointer of a large file (row: LFS pointer)", async () => {

@@ -42,7 +42,7 @@ describe.skipIf(!canRunLab)("a release and its cluster", () => {
       "wrong branch",
       { spec: { ref: { branch: "other" } } },
       { spec: { ref: { branch: "main" } } },
-      /follows the branch other, and castle commits to main/,
+      /follows the branch other, but castle commits to main/,
     ],
   ])("Flux %s: 10 in preflight", async (_what, wrong, right, message) => {
     await cluster.patch(SOURCE, wrong);

@@ -138,7 +138,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
       code: "publish/diverged",
       exitCode: 40,
       message: expect.stringContaining(
-        `${tagOf(COMMITS.second)} is in the registry and not in the GitOps repository`,
+        `${tagOf(COMMITS.second)} is in the registry but not in the GitOps repository`,
       ),
     });
     expect(await world.manifest()).toContain(tagOf(COMMITS.side));
@@ -153,7 +153,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
       code: "gitops/declined",
       exitCode: 40,
       message: expect.stringMatching(
-        /protected: ask the owner[\s\S]*is in the registry and not in the GitOps repository/,
+        /protected: ask the owner[\s\S]*is in the registry but not in the GitOps repository/,
       ),
     });
     const { readFile } = await import("node:fs/promises");
@@ -165,7 +165,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
     await expect(world.publish(COMMITS.first)).rejects.toMatchObject({
       code: "publish/ancestor",
       exitCode: 10,
-      message: expect.stringContaining("that is a rollback"),
+      message: expect.stringContaining("this is a rollback"),
       hint: expect.stringContaining("castle rollback"),
     });
   });

@@ -76,7 +76,7 @@ describe.skipIf(!canRunLab)("the official base, from a mirror, on a machine with
 
   it("is refused if the nodes cannot run it", async () => {
     await expect(resolve(`${OFFICIAL_BASE}@${digests.arm64}`)).rejects.toThrow(
-      "it is for arm64, and the nodes are amd64",
+      "it is for arm64, but the nodes are amd64",
     );
   });
 

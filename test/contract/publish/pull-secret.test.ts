@@ -186,7 +186,7 @@ describe.skipIf(!canRunLab)("a private image", () => {
     expect(await world.manifest()).toMatch(/blog-[0-9a-f]{12}@sha256:/);
     expect(world.events).toContainEqual({
       type: "warning",
-      message: expect.stringMatching(/Whether nodes need a login .* could not be checked.*HTTP 429/),
+      message: expect.stringMatching(/Could not check whether .* needs a pull secret.*HTTP 429/),
     });
     expect(await listCastleSecrets(cluster.server.api)).toEqual([]);
     expect(kept).toEqual([]);
@@ -202,7 +202,7 @@ describe.skipIf(!canRunLab)("a private image", () => {
     });
     expect(world.events).toContainEqual({
       type: "warning",
-      message: expect.stringContaining("identity token, which no kubelet understands"),
+      message: expect.stringContaining("identity token, which the kubelet does not support"),
     });
     expect(await listCastleSecrets(cluster.server.api)).toEqual([]);
   });

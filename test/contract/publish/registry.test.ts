@@ -54,14 +54,14 @@ describe.skipIf(!canRunLab)("a release and its registry", () => {
       await expect(failed).rejects.toMatchObject({
         code: "image/registry-refused",
         exitCode: 30,
-        message: expect.stringMatching(/asked with auths\["registry\.lan"\] of .*auth\.json/),
+        message: expect.stringMatching(/tried with auths\["registry\.lan"\] of .*auth\.json/),
       });
       await expect(failed).rejects.toThrow(stays);
       expect(await world.remote.commits()).toBe(1);
     });
 
     it.each([
-      ["missing", "", /docker-credential-gone \(named in .*\) is not installed/],
+      ["missing", "", /docker-credential-gone \(configured in .*\) is not installed/],
       ["failing", "echo no keyring >&2; exit 1", /docker-credential-gone .*failed: no keyring/],
     ])("helper %s", async (_what, script, message) => {
       const path = join(world.folder, "bin");
@@ -96,7 +96,7 @@ describe.skipIf(!canRunLab)("a release and its registry", () => {
       closed(401);
       await expect(publishedWith(environment)).rejects.toMatchObject({
         exitCode: 30,
-        message: expect.stringMatching(/docker-credential-slow .* did not answer in 10 s/),
+        message: expect.stringMatching(/docker-credential-slow .* did not respond in 10 s/),
       });
     });
   });

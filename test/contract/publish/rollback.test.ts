@@ -52,7 +52,7 @@ describe.skipIf(!canRunLab)("a release that is taken back", () => {
 
   it("--auto-rollback to a release that only has a tag, and none where there is nothing before", async () => {
     cluster.refused.add(first ?? "").add(second ?? "");
-    await expect(attempt(COMMITS.first)).rejects.toThrow("There is nothing to go back to");
+    await expect(attempt(COMMITS.first)).rejects.toThrow("Cannot roll back");
     const { digest } = await world.packed(COMMITS.first);
     const { bytes, descriptor } = await registry.client.manifest(world.repository, digest);
     await registry.client.pushManifest(world.repository, "blog-1111111", { bytes, descriptor });

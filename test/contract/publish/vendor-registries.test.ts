@@ -74,7 +74,7 @@ describe("a release goes whole into a registry as", () => {
   it("one that takes images only, without its SBOM and with a warning", async () => {
     const to = await open(VENDORS.google);
     const { warnings: refused } = await push(to, packed);
-    expect(refused).toEqual([expect.stringMatching(/without its SBOM, .*MANIFEST_INVALID/)]);
+    expect(refused).toEqual([expect.stringMatching(/without the SBOM, .*MANIFEST_INVALID/)]);
     expect(warnings).toEqual(refused);
   });
 });
@@ -133,7 +133,7 @@ describe("Docker Hub", () => {
     const requestCount = to.requests.length;
     await expect(client(to).checkWritable("library/nginx")).rejects.toMatchObject({
       code: "image/registry-refused",
-      message: expect.stringContaining("refuses repository:library/nginx:pull,push"),
+      message: expect.stringContaining("denied repository:library/nginx:pull,push"),
     });
     // One token is enough to know.
     expect(to.requests.length - requestCount).toBe(3);
