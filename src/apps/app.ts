@@ -7,7 +7,7 @@ export const APP_STATES = ["removing", "suspended", "failed", "not ready", "appl
 export const appShape = z.object({
   /** Of its folder in PATH/apps, or else of the Flux object. */
   name: z.string(),
-  /** Where its workloads run; without any, where the Flux object is. */
+  /** The namespace of its workloads, or of the Flux object if it has none. */
   namespace: z.string(),
   platform: z.boolean(),
   /** Its folder in PATH/apps, from the root of the repository. */

@@ -101,7 +101,7 @@ const certificateShape = z.object({
 
 export type ClusterObjects = Awaited<ReturnType<typeof readClusterObjects>>;
 
-/** Reads Flux' objects and what they deploy, with one request for each kind. @throws CastleError kubernetes/… */
+/** Reads the Flux objects and what they deploy, with one request for each kind. @throws CastleError kubernetes/… */
 export async function readClusterObjects(api: Pick<KubernetesApi, "call">, signal: AbortSignal | undefined) {
   const read = <T>(path: string, item: z.ZodType<T>) => listItems(api, path, item, signal);
   const readKind = async <T, const K>(kind: K, path: string, item: z.ZodType<T>) =>

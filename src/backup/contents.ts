@@ -38,7 +38,7 @@ export const manifestShape = z.strictObject({
   castle: z.string(),
   /** When etcd was read, ISO 8601, UTC. */
   taken: z.iso.datetime(),
-  /** Talos' id of the cluster, and the SHA-256 of the authority that its nodes trust. */
+  /** The Talos cluster ID, and the SHA-256 of the CA that the nodes trust. */
   cluster: z.string(),
   authority: z.string(),
   /** With the leading v. */
@@ -47,7 +47,7 @@ export const manifestShape = z.strictObject({
   etcd: z.strictObject({
     /** Of the newest write in it. */
     revision: z.string(),
-    /** Keys under /registry, which is to say Kubernetes' objects. */
+    /** The number of keys under /registry, that is, of Kubernetes objects. */
     objects: z.int(),
   }),
   volumes: volumesShape.optional(),
@@ -55,17 +55,17 @@ export const manifestShape = z.strictObject({
   files: z.record(z.string(), z.string()),
 });
 
-/** What a backup says of itself. */
+/** A backup's metadata. */
 export type Manifest = Readonly<z.infer<typeof manifestShape>>;
 
-/** All that raises the castle again, down to its objects. */
+/** Everything needed to recreate the cluster, including its objects. */
 export interface BackupContents {
   readonly manifest: Manifest;
   /** castle.yaml, as its author wrote it. */
   readonly spec: string;
   /** The files that the spec names, as they were on disk, by their paths from its folder. */
   readonly files: ReadonlyMap<string, Uint8Array>;
-  /** What the secret store held, by name. */
+  /** The contents of the secret store, by name. */
   readonly secrets: ReadonlyMap<string, Secret>;
   /** As etcd streamed it: the database and its hash. */
   readonly snapshot: Buffer;

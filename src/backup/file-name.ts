@@ -1,4 +1,4 @@
-/** The name of a backup's file has the castle and the time, so that a list needs no key. */
+/** A backup's file name contains the cluster name and the time, so listing backups needs no key. */
 export interface BackupName {
   readonly castle: string;
   readonly taken: Date;
@@ -21,12 +21,12 @@ export function parseBackupName(file: string): BackupName | undefined {
   return { castle, taken: new Date(iso) };
 }
 
-/** Beside the backup, once it was proved. */
+/** Written next to the backup once it has been verified. */
 export function proofFileName(file: string): string {
   return `${file}.proof.json`;
 }
 
-/** Beside the backup: its list of volumes, readable without a key. */
+/** Next to the backup: its list of volumes, readable without a key. */
 export function volumesFileName(file: string): string {
   return `${file}.volumes.json`;
 }

@@ -8,25 +8,25 @@ const MAX_AGE_DAYS = 7;
 const DAY_MS = 24 * 60 * 60 * 1000;
 
 export interface RestoreCandidate {
-  /** What errors call it. */
+  /** The name used in error messages. */
   readonly name: string;
   readonly manifest: Manifest;
-  /** The castle that the backup's own secrets belong to. */
+  /** The cluster that the backup's own secrets belong to. */
   readonly identity: ClusterIdentity;
 }
 
 export interface RestoreTarget {
   readonly castle: Castle;
-  /** The castle of the spec; undefined where nothing is known of it, as in an empty home. */
+  /** The cluster in castle.yaml; undefined if there is no state for it, as in an empty home folder. */
   readonly known: ClusterIdentity | undefined;
-  /** When the newest backup beside it was taken. */
+  /** When the newest backup in the same storage was taken. */
   readonly newest: Date | undefined;
   readonly now: Date;
   readonly allowOld: boolean;
 }
 
 /**
- * Whether a backup that is whole may take the castle's place. Checked before anything is changed.
+ * Checks that an intact backup may be restored to this cluster. Runs before anything is changed.
  * @throws CastleError backup/foreign, backup/version, backup/old
  */
 export function assertRestorable(backup: RestoreCandidate, target: RestoreTarget): void {

@@ -1,19 +1,19 @@
 import type { HeldVolume } from "./contents.ts";
 import type { StoredBackup } from "./stored-backups.ts";
 
-/** What stays; without either everything does. */
+/** Which backups to keep. If neither field is set, all are kept. */
 export interface Retention {
   /** That many of the newest. */
   readonly count?: number;
-  /** All that are not older, in days. */
+  /** Keep all backups up to this many days old. */
   readonly days?: number;
 }
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 
 /**
- * The backups that may go: those that no rule keeps. The newest one never goes, nor the newest one that was proved: a
- * castle always has a backup of which it is known that it can be restored.
+ * The backups that no rule keeps. The newest backup and the newest verified one never expire, so a cluster always has a
+ * backup that is known to be restorable.
  * @param backups of one castle
  */
 export function findExpired(

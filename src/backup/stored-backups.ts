@@ -29,7 +29,7 @@ export interface StoredBackup {
 const PARALLEL_READS = 16;
 
 /**
- * The castle's backups in a storage, newest first.
+ * The cluster's backups in a storage, newest first.
  * @param detailed how many of them get their `volumes`, which takes a request for each
  * @throws CastleError backup/place
  */
@@ -62,7 +62,10 @@ export async function writeProof(storage: BackupStorage, name: string, proof: Pr
   await storage.write(proofFileName(name), Buffer.from(`${JSON.stringify(proof, undefined, 2)}\n`));
 }
 
-/** The backup and all that lies there because of it. The proof goes last: a backup is never taken for one unproved. */
+/**
+ * Deletes a backup and its related files. The verification record is deleted last, so a verified backup never looks
+ * unverified.
+ */
 export async function removeBackup(storage: BackupStorage, name: string): Promise<void> {
   await storage.remove(name);
   await storage.remove(volumesFileName(name));

@@ -13,7 +13,7 @@ import { prepareState, type StateMachine, type StateResource } from "./state-fil
 
 const FILE = "imports.tf.json";
 
-/** An existing thing that carries the castle's mark and that Terraform's state does not know. */
+/** A resource that is marked as the cluster's but is missing from the Terraform state. */
 export interface Orphan {
   readonly address: string;
   /** The import id that the provider understands. */
@@ -23,8 +23,8 @@ export interface Orphan {
 }
 
 /**
- * Finds what a lost state, or a kill between creating and saving, left without an owner: machines by our tag and the
- * spec's VM id, images by their name, which holds the castle's.
+ * Finds resources orphaned by a lost state, or by a kill between creating and saving. Machines are matched by tag and
+ * VM id, and images by their name, which contains the cluster name.
  */
 export async function findOrphans(
   castle: Castle,
@@ -104,7 +104,7 @@ function orphan(node: string, machine: Machine): Orphan {
 }
 
 /**
- * Writes import blocks for images beside main.tf.json; without any, the file is removed. Machines go straight into the
+ * Writes import blocks for images next to main.tf.json; without any, the file is removed. Machines go straight into the
  * state: an import would wait 15 minutes for a silent guest agent.
  */
 export async function writeImports(directory: string, orphans: readonly Orphan[]): Promise<void> {

@@ -9,7 +9,7 @@ export interface ProxmoxConnection {
   readonly trust: EndpointTrust;
   readonly hosts: readonly string[];
   readonly datastore: string;
-  /** Where the Talos image is downloaded to; its content types must hold `import`. */
+  /** Where the Talos image is downloaded to; its content types must include `import`. */
   readonly imageDatastore: string;
   readonly bridge: string;
 }

@@ -71,7 +71,7 @@ export async function findMappingFaults(
         return [{ message, hint: `create it under ${MAPPINGS_PAGE}, or correct ${bus} in castle.yaml` }];
       }
       const count = found.map.filter((entry) => parseParts(entry).get("node") === host).length;
-      // Mediated devices share one.
+      // Mediated devices share a physical device.
       const whole = users.filter((user) => !("mdev" in user)).length;
       const needed = Math.min(users.length, whole + 1);
       if (count < needed) {

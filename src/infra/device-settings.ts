@@ -105,7 +105,7 @@ function defineSlot(
   };
 }
 
-/** The parts that castle sets, where they differ from Proxmox' defaults. */
+/** The parts that castle sets, where they differ from the Proxmox defaults. */
 function formatDevice(
   { defaults }: DeviceKind,
   read: (part: string) => string | number | boolean | undefined,

@@ -49,7 +49,7 @@ export function defineStorageDisk(
   return [{ ...defineOption("disk", key, `${disk.size}G`), name: "data disk", write }];
 }
 
-/** Why no change can give the machine the disks of its spec. */
+/** The reasons why the machine's disks cannot be changed to match castle.yaml. */
 export function findDiskConflicts(
   { name, disk, disks, storage }: CastleNode,
   options: MachineOptions,

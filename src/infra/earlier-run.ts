@@ -8,7 +8,7 @@ import { writeFileAtomic } from "../support/write-file.ts";
 const PID_FILE = "terraform.pid";
 const LOCK_FILE = ".terraform.tfstate.lock.info";
 
-/** Milliseconds that a Terraform without its castle gets to save what it has made. */
+/** How long an orphaned Terraform gets to save its state. */
 const SAVE_TIMEOUT_MS = 25_000;
 
 /**
@@ -24,9 +24,9 @@ export async function clearRunRecord(directory: string): Promise<void> {
 }
 
 /**
- * Cleans up after a run that was killed. A Terraform that outlived its castle is asked to end and to save its state; a
- * provider that outlived Terraform is killed, because it would go on creating machines that are in no state; and the
- * lock file is removed. A run whose castle lives is left alone; Terraform's own lock makes the next one wait for it.
+ * Cleans up after a killed run. An orphaned Terraform is asked to save its state and exit. An orphaned provider is
+ * killed, because it would keep creating untracked machines. Then the lock file is removed. A run whose castle process
+ * is still alive is not touched; Terraform's own lock makes the next run wait.
  * @returns whether something was cleaned up
  */
 export async function clearEarlierRun(directory: string, grace = SAVE_TIMEOUT_MS): Promise<boolean> {
@@ -103,6 +103,6 @@ function send(target: number, signal: "SIGINT" | "SIGKILL"): void {
   try {
     kill(target, signal);
   } catch {
-    // It ended by itself in the meantime.
+    // The process has already exited.
   }
 }

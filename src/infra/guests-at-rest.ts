@@ -3,15 +3,15 @@ import type { Castle } from "../spec/castle.ts";
 import { poll } from "../support/poll.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 
-/** Milliseconds that Proxmox may go on with a machine whose castle was interrupted: it copies the whole image. */
+/** How long Proxmox may keep creating a machine after castle was interrupted: it copies the whole image. */
 const CREATION_TIMEOUT_MS = 600_000;
 
 /** Receives the reason of a long wait. */
 export type WaitListener = (message: string) => void;
 
 /**
- * All guests of the cluster, once none of the castle's ids is being made any more: such a machine has neither name nor
- * tags yet, and is the castle's own by its id.
+ * Lists all guests, after waiting until none of the cluster's VMs is still being created. Such a VM has no name or tags
+ * yet, so it is identified by its id.
  * @throws CastleError infra/machine-unfinished
  */
 export async function guestsAtRest(

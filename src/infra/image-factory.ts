@@ -8,7 +8,7 @@ import { schematic, schematicId, TALOS_FACTORY } from "./schematic.ts";
 const Registered = z.object({ id: z.string() });
 
 interface FactoryOptions {
-  /** Talos' public one by default. */
+  /** Defaults to the public Talos image factory. */
   readonly factory?: string;
   readonly signal?: AbortSignal | undefined;
 }
@@ -23,8 +23,7 @@ export async function registerSchematics(castle: Castle, options: FactoryOptions
 }
 
 /**
- * Makes the schematic known to the factory, which builds no image of a digest that it was never shown. The empty one is
- * always known.
+ * Registers the schematic, because the factory builds images only for known digests. The empty one is always known.
  * @throws CastleError infra/image-factory
  */
 export async function registerSchematic(
@@ -64,11 +63,11 @@ export async function registerSchematic(
 
 export interface ImageWait {
   readonly signal: AbortSignal;
-  /** Receives what is waited for, each time that it changes. */
+  /** Called whenever the status changes. */
   readonly onProgress: (message: string) => void;
   /** Milliseconds for all questions together. */
   readonly timeout?: number;
-  /** Milliseconds between the end of one question and the next. */
+  /** Milliseconds between polls. */
   readonly interval?: number;
 }
 
@@ -97,7 +96,7 @@ export async function waitForImage(
     if (answer !== "silent") {
       if (answer.ok) return true;
       last = `${answer.status} ${answer.statusText}`.trimEnd();
-      // Any other 4xx is an answer about this image; a busy or broken factory is asked again.
+      // Any other 4xx is final for this image. A busy or failing factory is retried.
       if (answer.status < 500 && answer.status !== 429 && answer.status !== 408) throw noSuchImage(url, last);
     }
     onProgress(`not built yet (${last})`);

@@ -3,14 +3,14 @@ import { IMAGE_TYPE, imageKey } from "./address.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 import { nodeSchematicId, TALOS_FACTORY } from "./schematic.ts";
 
-/** A disk image on one host, from which machines are made there. */
+/** A disk image on one host, used to create the machines there. */
 export interface TalosImage {
   readonly host: string;
   /** The resource's name in Terraform. */
   readonly key: string;
   readonly address: string;
   readonly url: string;
-  /** Named after the castle as well, so that taking one castle down never takes another one's image away. */
+  /** Includes the cluster name, so deleting one cluster never deletes another cluster's image. */
   readonly baseName: string;
 }
 
@@ -65,7 +65,7 @@ export async function findMissingImages(
   return (await Promise.all(missing)).flat();
 }
 
-/** Whether a volume is an image that this castle made, of whatever version. */
+/** Whether a volume is one of this cluster's images, of any version. */
 export function isImageOf(castle: string, volume: string): boolean {
   const match = /:import\/talos-v\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?-[0-9a-f]{12}-(.+)\.(?:qcow2|raw)$/.exec(
     volume,

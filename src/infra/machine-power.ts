@@ -3,10 +3,10 @@ import { ignoreFailure } from "../errors/failure.ts";
 import { tryPoll } from "../support/poll.ts";
 import { isSuccess, type Machine, type ProxmoxClient } from "./proxmox-client.ts";
 
-/** `unknown`: its host does not answer. */
+/** `unknown`: its host does not respond. */
 export type MachinePower = "running" | "stopped" | "missing" | "unknown";
 
-/** Where a machine was made; it may have been migrated since. Without a host, the cluster says where it is. */
+/** The host on which a machine was created; it may have been migrated since. Without a host, it is looked up. */
 export type MachinePlace = Pick<Machine, "vmid"> & Partial<Pick<Machine, "host">>;
 
 /** Milliseconds that Proxmox may take to power a machine on, or to cut its power. */
@@ -37,7 +37,7 @@ export async function machinePowers(
 }
 
 /**
- * Powers a machine on; one that is on already is left alone.
+ * Powers a machine on, unless it is already running.
  * @throws CastleError infra/api-failed with the task's own message
  */
 export async function powerOn(
@@ -63,9 +63,9 @@ export interface ShutdownOptions {
 }
 
 /**
- * Shuts the guest down in order, and cuts the power if it does not end. Proxmox presses the power button only of a
- * machine without a guest agent; with one it waits for the agent alone, which may be silent: then the request goes to
- * the guest itself.
+ * Shuts the guest down gracefully, and powers it off if that times out. Proxmox presses the power button only if the
+ * machine has no guest agent. Otherwise it relies on the agent, which may not respond; the request is then sent
+ * directly to the guest.
  * @returns false: the power had to be cut
  */
 export async function shutDown(

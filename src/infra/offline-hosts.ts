@@ -14,14 +14,13 @@ interface NodeChange {
 interface Stranded {
   readonly node: CastleNode;
   readonly host: string;
-  /** The machine is there. False: castle.yaml places it there. */
+  /** False if the machine does not exist yet and castle.yaml places it on this host. */
   readonly exists: boolean;
 }
 
 /**
- * Refuses work on machines that cannot be reached because their host is off, and names both. Proxmox keeps the id of such
- * a machine, so it can be neither deleted nor made anew; and if the host came back, the machine would start with the
- * address of the one that took its place.
+ * Throws if machines are on an offline host, and lists both. Proxmox reserves the id of such a machine, so it cannot be
+ * deleted or recreated. If the host came back, the machine would start with the address of its replacement.
  * @param castle its nodes are to exist afterwards
  * @throws CastleError infra/host-offline
  */
@@ -35,7 +34,7 @@ export async function assertHostsOnline(
   if (fault !== undefined) throw fault;
 }
 
-/** What the cluster says about itself, whichever of its hosts are off. */
+/** Cluster-wide Proxmox data, which is available even if some hosts are offline. */
 export interface ClusterView {
   readonly hosts: Hosts;
   readonly guests: readonly Guest[];
@@ -73,7 +72,7 @@ export function findOfflineHosts(
   });
 }
 
-/** What Terraform's state has on hosts that are off: it could be neither read nor deleted. */
+/** Resources in the Terraform state that are on offline hosts, where they cannot be read or deleted. */
 export function findOfflineResources(
   state: readonly StateResource[],
   hosts: Hosts,
@@ -85,7 +84,7 @@ export function findOfflineResources(
 }
 
 /**
- * The lines that make the cluster forget machines whose hosts never come back, for root on a host that is left. Their disks
+ * The commands that remove machines on permanently lost hosts from Proxmox, for root on a remaining host. Their disks
  * are lost with the hosts.
  */
 export function forgetLines(

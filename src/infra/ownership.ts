@@ -1,7 +1,7 @@
 import { CastleError } from "../errors/castle-error.ts";
 import type { CastleNode } from "../spec/castle.ts";
 
-/** The tag that says "this machine belongs to that castle": castle never changes or deletes a machine without it. */
+/** The tag that marks a machine as part of a cluster. castle never changes or deletes a machine without it. */
 export function ownershipTag(castle: string): string {
   return `castle-${castle}`;
 }

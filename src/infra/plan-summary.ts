@@ -73,7 +73,7 @@ export const EMPTY_PLAN: PlanSummary = {
   clean: true,
 };
 
-/** The summary of a plan that only creates, for which Terraform's messages say enough. */
+/** Summarizes a plan that only creates resources; Terraform's messages are enough for that. */
 export function summarizeCreation(addresses: readonly string[]): PlanSummary {
   return { ...EMPTY_PLAN, creates: listResources(addresses), clean: false };
 }

@@ -22,7 +22,7 @@ import { readDiskInventory } from "./storage/inventory.ts";
 import { specifyStorageDisk } from "./storage/disk.ts";
 import { isOlder } from "../support/version.ts";
 
-/** What stands in the way of creating the castle's machines. */
+/** A problem that prevents creating the cluster's machines. */
 export interface PreflightFault {
   readonly message: string;
   /** The command to run or the line to change. */
@@ -30,9 +30,9 @@ export interface PreflightFault {
 }
 
 const GIB = 1024 ** 3;
-/** GiB that a machine writes in its first hours: all that storages need which allocate space as it is used. */
+/** GiB that a machine writes in its first hours. Thin-provisioned storage needs only this much. */
 const FIRST_USE_GIB = 6;
-/** Bytes that a Talos image takes, also one with large extensions. */
+/** An upper bound for the size of a Talos image, even with large extensions. */
 export const IMAGE_SPACE = GIB;
 
 interface HypervisorQuery {
@@ -47,7 +47,7 @@ interface PreflightQuery extends HypervisorQuery {
 }
 
 /**
- * Checks all that the castle needs of the hypervisor before anything is created, and finds every fault at once.
+ * Checks all hypervisor requirements before anything is created, and reports all problems together.
  * @throws CastleError infra/endpoint-unreachable, infra/token-rejected, infra/certificate-untrusted: without a response
  *   nothing can be checked
  */
@@ -158,7 +158,7 @@ async function checkHost(
 }
 
 /**
- * Refuses a token that may not do all that the castle needs, with the lines that grant it.
+ * Throws if the token lacks required privileges. The error lists the commands that grant them.
  * @throws CastleError infra/preflight, and what `preflight` throws
  */
 export async function assertPrivileges(
@@ -323,7 +323,7 @@ export const FILE_STORAGES: ReadonlySet<string> = new Set([
   "nfs",
 ]);
 
-/** Storages that take a disk's whole size when it is made. */
+/** Whether the storage allocates a disk's full size on creation. */
 function isThick({ type }: StorageResponse): boolean {
   return type === "lvm" || type === "iscsi" || type === "iscsidirect";
 }

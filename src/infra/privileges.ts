@@ -4,7 +4,7 @@ import type { Permissions } from "./proxmox-responses.ts";
 import { type Card, hasGuestAgent, listCards, listDisks } from "./virtual-machine.ts";
 import { specifyHolder, specifyStorageDisk } from "./storage/disk.ts";
 
-/** What a token must be allowed on one path of Proxmox' permission tree. */
+/** The privileges that a token needs on one path of the Proxmox permission tree. */
 export interface Requirement {
   readonly path: string;
   readonly privileges: readonly string[];
@@ -26,7 +26,7 @@ const MACHINES = [
   "VM.PowerMgmt",
 ];
 const DISKS = ["Datastore.AllocateSpace", "Datastore.Audit"];
-/** Deleting a disk apart from a machine takes Allocate. */
+/** Deleting a disk separately from its machine requires Allocate. */
 const DATA_DISKS = [...DISKS, "Datastore.Allocate"];
 /** Downloading an image takes AllocateTemplate, deleting it Allocate. */
 const IMAGES = ["Datastore.Allocate", "Datastore.AllocateTemplate", "Datastore.Audit"];
@@ -41,10 +41,10 @@ export const BUSES = ["pci", "usb"] as const;
 export const ROLE_PRIVILEGES: readonly string[] = [
   ...new Set([...MACHINES, ...DISKS, ...IMAGES, ...LOCK, ...INVENTORY, "SDN.Use", "Sys.AccessNetwork"]),
 ].sort();
-/** What reading from the guest agent takes: since Proxmox VE 9, and before. Neither knows the other's. */
+/** The privilege for reading from the guest agent, since and before Proxmox VE 9. Each version knows only its own. */
 const GUEST_AGENT = { current: "VM.GuestAgent.Audit", before9: "VM.Monitor" } as const;
 
-/** All that creating, reading, changing and deleting the castle's machines and images needs. */
+/** The privileges needed to create, read, change and delete the cluster's machines and images. */
 export function requirements(castle: Castle, connection: ProxmoxConnection): readonly Requirement[] {
   const machines = castle.nodes.map(({ vmid }) => `/vms/${vmid}`);
   const dataDisks = castle.nodes.flatMap((node) => specifyStorageDisk(node, connection) ?? []);
@@ -83,7 +83,7 @@ export function requirements(castle: Castle, connection: ProxmoxConnection): rea
   ];
 }
 
-/** Where Proxmox looks for the right to use a card's bridge. */
+/** The path on which Proxmox checks the permission to use a card's bridge. */
 export function bridgePath({ bridge, vlan }: Card): string {
   return `/sdn/zones/localnetwork/${bridge}${vlan === undefined ? "" : `/${vlan}`}`;
 }
@@ -106,7 +106,7 @@ function findLacking(permissions: Permissions, { path, privileges }: Requirement
   return privileges.filter((privilege) => !held.has(privilege));
 }
 
-/** Whether the token has one of the privileges there: Proxmox leaves out of its lists what it may not see. */
+/** Whether the token has any of the privileges on this path. Proxmox omits from its lists what the token may not see. */
 export function holdsAny(permissions: Permissions, path: string, privileges: readonly string[]): boolean {
   const held = privilegesAt(permissions, path);
   return privileges.some((privilege) => held.has(privilege));
@@ -121,17 +121,14 @@ function privilegesAt(permissions: Permissions, path: string): ReadonlySet<strin
   return new Set(valid.map(([privilege]) => privilege));
 }
 
-/** The path whose permissions hold at `path`: what is granted on one replaces what it would inherit. */
+/** The path whose permissions apply at `path`. A grant on a path replaces the inherited ones. */
 function nearestPath(permissions: Permissions, path: string): string {
   let at = path;
   while (at !== "/" && permissions[at] === undefined) at = at.slice(0, at.lastIndexOf("/")) || "/";
   return at;
 }
 
-/**
- * Where the role has to be granted: on `/`, and on each path below that has a grant of its own, because that one hides
- * what is granted above it.
- */
+/** The paths on which to grant the role: `/`, and each subpath that has its own grant, which overrides inherited ones. */
 function grantPaths(permissions: Permissions, missing: readonly Requirement[]): readonly string[] {
   const root = Object.keys(permissions["/"] ?? {});
   const isOwn = (path: string) => {
@@ -153,7 +150,7 @@ const ROLE_LINES = [
   `pveum role modify ${ROLE} --privs ${GUEST_AGENT.current} --append 1 2>/dev/null || pveum role modify ${ROLE} --privs ${GUEST_AGENT.before9} --append 1`,
 ];
 
-/** The lines that make a user of castle's own with all that it needs, and a token of it. They may be run again. */
+/** Idempotent commands that create a dedicated user with all required privileges, and its token. */
 export const OWN_USER_LINES: readonly string[] = [
   `pveum user add ${OWN_USER} 2>/dev/null || true`,
   ...ROLE_LINES,
@@ -161,14 +158,14 @@ export const OWN_USER_LINES: readonly string[] = [
   `pveum user token add ${OWN_USER} castle --privsep 0 || pveum user token list ${OWN_USER}`,
 ];
 
-/** What follows them where castle runs. */
+/** The commands to run afterward on the machine that runs castle. */
 export const OWN_TOKEN_LINES: readonly string[] = [
   "# then on the machine that runs castle, with the secret that the last line printed:",
   `export PROXMOX_VE_API_TOKEN='${OWN_USER}!castle=SECRET'`,
 ];
 
 /**
- * The lines that root runs on a Proxmox host to give the token all that it needs; they may be run again.
+ * Idempotent commands that root runs on a Proxmox host to grant the token all required privileges.
  * @param tokenId user@realm!name
  */
 export function pveumLines(
@@ -180,8 +177,9 @@ export function pveumLines(
   const mappingLines = missing.some(({ privileges }) => privileges.includes(MAPPING_USE))
     ? [`pveum role modify ${ROLE} --privs ${MAPPING_USE} --append 1`]
     : [];
-  // A token never exceeds its user, so the user needs the role too. But a role of its own takes from a person what groups
-  // give, so a token of a person is left alone and castle gets a user of its own. root@pam may do everything anyway.
+  // A token never has more privileges than its user, so the user needs the role too. But a direct role overrides a
+  // person's group permissions, so castle gets a dedicated user instead of changing a personal token. root@pam already
+  // has all privileges.
   if (user !== "root@pam" && !user.endsWith("@pve"))
     return [...OWN_USER_LINES.toSpliced(-1, 0, ...mappingLines), ...OWN_TOKEN_LINES];
   const who = `${user === "root@pam" ? "" : `--users ${user} `}--tokens '${tokenId}'`;

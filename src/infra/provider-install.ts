@@ -69,7 +69,7 @@ export async function installProvider(
   });
 }
 
-/** Nothing that a person set for other uses may change what the castle's Terraform does. */
+/** Keeps the user's own Terraform settings from affecting castle's runs. */
 export function terraformEnvironment(cliConfig: string | undefined): Record<string, string | undefined> {
   return {
     CHECKPOINT_DISABLE: "1",

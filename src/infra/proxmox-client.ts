@@ -50,7 +50,7 @@ export type Hosts = ReadonlyMap<string, "online" | "offline">;
 
 export type ApiAccess = Pick<ProxmoxConnection, "endpoint" | "token" | "trust">;
 
-/** A machine's configuration, by Proxmox' keys. */
+/** A machine's configuration, by the Proxmox keys. */
 export type MachineOptions = Readonly<Record<string, string>>;
 
 export interface MachineRequest {
@@ -123,7 +123,7 @@ export class ProxmoxClient {
     return (await this.load(host, vmid, signal))?.status;
   }
 
-  /** Its power, with what it uses of its processors and memory. */
+  /** The machine's power state and its CPU and memory usage. */
   load(host: string, vmid: number, signal?: AbortSignal): Promise<MachineStatusResponse | undefined> {
     return this.#find(`nodes/${host}/qemu/${vmid}/status/current`, MachineStatusResponse, signal);
   }
@@ -161,14 +161,14 @@ export class ProxmoxClient {
     return { vmid, host, name: config.name ?? "", tags: parseTags(config.tags) };
   }
 
-  /** Whether the machine's configuration counts on a guest agent; it may be silent all the same. */
+  /** Whether the guest agent is enabled in the machine's configuration. It may still not respond. */
   async hasAgent(host: string, vmid: number, signal?: AbortSignal): Promise<boolean> {
     const config = await this.#find(`nodes/${host}/qemu/${vmid}/config`, MachineConfigResponse, signal);
     return /^(enabled=)?1(,|$)/.test(config?.agent ?? "");
   }
 
   /**
-   * Turns a machine on or off, and waits for the end of Proxmox' task.
+   * Turns a machine on or off, and waits for the end of the Proxmox task.
    * @param timeout milliseconds that the task may take
    * @returns its exit status: `OK`, `WARNINGS: n`, or why it failed
    */
@@ -207,7 +207,7 @@ export class ProxmoxClient {
       new CastleError("infra/api-failed", {
         message: `${vmid === undefined ? "" : `VM ${vmid} on `}${host}: ${action} did not finish within ${timeout / 1000} s`,
       });
-    // Proxmox' own timeout comes first.
+    // The Proxmox timeout comes first.
     return await poll(look, { interval: 100, timeout: timeout + 10_000, signal, onTimeout: late });
   }
 
@@ -242,7 +242,7 @@ export class ProxmoxClient {
   }
 
   /**
-   * Creates a pool, or says that there is one of that name: of two calls at once, Proxmox lets one through.
+   * Creates a pool, or reports that it already exists. Of two concurrent calls, only one succeeds.
    * @returns false: it exists
    */
   async makePool(id: string, comment: string, signal?: AbortSignal): Promise<boolean> {
@@ -347,7 +347,7 @@ export function isSuccess(exitStatus: string): boolean {
   return exitStatus === "OK" || /^WARNINGS: \d+$/.test(exitStatus);
 }
 
-/** Opens a client for the time of one piece of work. */
+/** Opens a client for the duration of the callback. */
 export async function withProxmox<T>(
   access: ApiAccess,
   use: (client: ProxmoxClient) => Promise<T>,

@@ -97,7 +97,7 @@ export const MappingsResponse = z.array(
   }),
 );
 
-/** Path to privilege to 1 where it is inherited by what lies below, 0 where it is not. */
+/** Maps path and privilege to 1 if subpaths inherit the privilege, and to 0 otherwise. */
 export const PermissionsResponse = z.record(z.string(), z.record(z.string(), count));
 
 export type InterfaceResponse = z.infer<typeof InterfacesResponse>[number];

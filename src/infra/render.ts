@@ -9,15 +9,15 @@ import { virtualMachine } from "./virtual-machine.ts";
 /** Pinned: what the provider sends and reads back decides whether a second plan is clean. */
 export const PROVIDER = { source: "bpg/proxmox", version: versions.proxmoxProvider.slice(1) } as const;
 
-/** What of Terraform a castle needs; all that `terraform init` reads. */
+/** The required Terraform and provider versions. `terraform init` reads nothing else. */
 export const REQUIREMENTS = {
   required_version: ">= 1.6.0",
   required_providers: { proxmox: PROVIDER },
 } as const;
 
 /**
- * The castle's machines as Terraform's JSON syntax, the content of main.tf.json. The same castle gives the same bytes.
- * It holds no secret: the token reaches the provider through PROXMOX_VE_API_TOKEN.
+ * The cluster's machines as Terraform JSON, for main.tf.json. The output is deterministic and contains no secret: the
+ * provider gets the token from PROXMOX_VE_API_TOKEN.
  * @param storedImages HOST/VOLUME of images that exist: one that an earlier version of castle stored under another name
  *   keeps it
  */

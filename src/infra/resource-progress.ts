@@ -65,7 +65,7 @@ export class ResourceProgress {
     }
   }
 
-  /** Ends what Terraform began and, being interrupted or killed, never ended. */
+  /** Fails the steps that Terraform left unfinished when it was interrupted or killed. */
   abandon(reason: string): void {
     for (const id of this.#since.keys()) this.#fail(id, reason);
   }

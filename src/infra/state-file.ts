@@ -49,7 +49,7 @@ export interface StateResource {
 }
 
 /**
- * What Terraform believes to own in `directory`; no file means nothing.
+ * The resources in the Terraform state in `directory`; empty if there is no state file.
  * @throws CastleError infra/state-unreadable
  */
 export async function readState(directory: string): Promise<readonly StateResource[]> {
@@ -118,9 +118,10 @@ export async function prepareState(
 }
 
 /**
- * The provider takes its options for reading and deleting from the state, which no update brings in line with the
- * configuration. Without them it waits 15 minutes for a silent guest agent, and for a shutdown before it deletes.
- * The status goes too: Terraform would replace a machine whose creation was interrupted, and castle completes it.
+ * The provider reads its options for refreshing and deleting from the state, and no update syncs them with the
+ * configuration. Without them it waits 15 minutes for an unresponsive guest agent, and waits for a shutdown before
+ * deleting. The status is dropped too: Terraform would replace a partly created machine, which castle completes
+ * instead.
  */
 function prepareMachine({
   status: _status,

@@ -27,8 +27,8 @@ export interface Takeover {
 }
 
 /**
- * All machines with the castle's tag and all images with its name that the state does not know, those included that
- * castle.yaml no longer names.
+ * Machines with the cluster's tag and images with its name that are missing from the state, including those no longer
+ * in castle.yaml.
  */
 export async function findTakeover(
   castle: Castle,

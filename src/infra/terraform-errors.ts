@@ -9,7 +9,7 @@ interface TerraformContext {
   readonly directory: string;
 }
 
-/** What a diagnostic's text gives away, in the order in which the patterns are tried. */
+/** Patterns that identify the cause of a diagnostic, tried in order. */
 const TRANSLATIONS: readonly {
   readonly pattern: RegExp;
   readonly error: (text: string, context: TerraformContext) => CastleError;
@@ -18,7 +18,7 @@ const TRANSLATIONS: readonly {
     pattern: /received an HTTP 401|authentication failure|no such token|invalid (?:PVE API )?token/i,
     error: (_text, { endpoint }) => tokenRejected(endpoint),
   },
-  // Before all that speaks of networks: this one is to the registry, not to Proxmox.
+  // Must come before the network patterns: this connection is to the registry, not to Proxmox.
   {
     pattern:
       /Failed to (?:query available|install) provider|checksums previously recorded|Inconsistent dependency lock|Required plugins are not installed|registry service is unreachable/i,

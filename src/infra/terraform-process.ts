@@ -28,15 +28,15 @@ export interface TerraformCall {
 
 export interface TerraformOutcome {
   readonly exitCode: number;
-  /** What is not a message of the machine-readable UI: the whole answer of `show`, the trace of a crash. */
+  /** Output other than machine-readable UI messages, such as the result of `show` or a crash trace. */
   readonly text: string;
   readonly diagnostics: readonly Diagnostic[];
   readonly planned: readonly PlannedChange[];
 }
 
 /**
- * Runs Terraform in a process group of its own, so that a Ctrl-C at the terminal reaches it once, from here: the second
- * interrupt makes Terraform drop what it is doing without saving it.
+ * Runs Terraform in its own process group, so that it gets a Ctrl-C only once, from castle. A second interrupt makes
+ * Terraform exit without saving its state.
  * @throws CastleError infra/terraform-missing, command/interrupted, command/timed-out
  */
 export async function callTerraform(call: TerraformCall): Promise<TerraformOutcome> {
@@ -80,7 +80,7 @@ export async function callTerraform(call: TerraformCall): Promise<TerraformOutco
     ]);
     if (pid !== undefined) await call.onStart?.(pid);
     const [result] = await Promise.all([child, reading]);
-    // Without Terraform its provider would go on creating machines that no state will ever name.
+    // An orphaned provider would keep creating machines that no state tracks.
     if (result.signal !== undefined && pid !== undefined) killGroup(pid);
     if (result.code === "ENOENT") throw terraformMissingError(call.program);
     const command = `${call.program} ${call.args[0] ?? ""}`;
@@ -111,7 +111,7 @@ function killGroup(leader: number): void {
   try {
     kill(-leader, "SIGKILL");
   } catch {
-    // It ended by itself in the meantime.
+    // The process has already exited.
   }
 }
 
@@ -127,7 +127,7 @@ function revealSecrets(env: TerraformCall["env"]): Record<string, string | undef
   );
 }
 
-/** Hides a token as a whole and its secret half alone. */
+/** Redacts both the full token and its secret part. */
 function redactor(env: TerraformCall["env"]): (text: string) => string {
   const secrets = Object.values(env)
     .filter((value) => value instanceof Secret)

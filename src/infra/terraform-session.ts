@@ -14,7 +14,7 @@ import { isInitialized, writeWorkspace } from "./workspace.ts";
 export interface TerraformOptions {
   readonly castle: Castle;
   readonly connection: ProxmoxConnection;
-  /** The castle's own folder for Terraform, STATE/terraform. */
+  /** The cluster's own folder for Terraform, STATE/terraform. */
   readonly directory: string;
   readonly program: TerraformProgram;
   /** Path of a CLI configuration; the lab's names a file system mirror that holds the provider. */
@@ -28,11 +28,11 @@ export interface CallOptions {
   /** Milliseconds. */
   readonly timeout: number;
   readonly signal: AbortSignal | undefined;
-  /** Exit codes that are an answer; 0 always is. */
+  /** Exit codes other than 0 that are not errors. */
   readonly accept?: readonly number[];
 }
 
-/** Terraform in the castle's folder, with the token in its environment and its messages translated. */
+/** Terraform in the cluster's folder, with the token in its environment and its messages translated. */
 export class TerraformSession {
   readonly #options: TerraformOptions;
   #certificate: string | undefined;
@@ -58,7 +58,7 @@ export class TerraformSession {
   }
 
   /**
-   * Runs one command, and `init` before a second try where Terraform says that is what it lacks.
+   * Runs one command. If Terraform reports that it needs `init`, runs that and retries.
    * @throws CastleError
    */
   async call(args: readonly string[], options: CallOptions): Promise<TerraformOutcome> {
@@ -114,7 +114,7 @@ export class TerraformSession {
     const { connection, cliConfig } = this.#options;
     return {
       ...terraformEnvironment(cliConfig),
-      // The provider knows no option for an authority. (init must go on trusting the registry's.)
+      // The provider has no CA option. (init must keep trusting the registry's CA.)
       ...(this.#certificate === undefined ? {} : { SSL_CERT_FILE: this.#certificate }),
       PROXMOX_VE_API_TOKEN: connection.token,
     };

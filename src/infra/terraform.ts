@@ -27,7 +27,7 @@ import { type TerraformOptions, TerraformSession } from "./terraform-session.ts"
 import { hasGuestAgent } from "./virtual-machine.ts";
 
 const PLAN_FILE = "castle.tfplan";
-/** Milliseconds. Beside the download of the Talos image an apply makes machines and waits until they run. */
+/** Milliseconds. An apply downloads the Talos image, creates the machines and waits until they are running. */
 const TIMEOUTS = {
   plan: 300_000,
   apply: IMAGE_DOWNLOAD_TIMEOUT_S * 1000 + 1_800_000,
@@ -43,7 +43,7 @@ export interface PlanOptions {
 }
 
 /**
- * Plans, creates and deletes the castle's machines. Terraform never updates one: `updateMachine` does, and it never
+ * Plans, creates and deletes the cluster's machines. Terraform never updates one: `updateMachine` does, and it never
  * interrupts a running machine. Every call can be interrupted or killed at any moment and repeated.
  * @throws CastleError infra/*, command/interrupted, command/timed-out
  */
@@ -64,7 +64,7 @@ export class Terraform {
   }
 
   /**
-   * Compares the castle with what exists, adopting machines and images of ours that the state lost. The plan is kept
+   * Compares the cluster with what exists, adopting machines and images of ours that the state lost. The plan is kept
    * for `apply`.
    */
   async plan({ targets = [], signal }: PlanOptions = {}): Promise<PlanSummary> {
@@ -95,7 +95,7 @@ export class Terraform {
     });
     if (outcome.exitCode === 0) return EMPTY_PLAN;
     if (outcome.planned.length > 0 && outcome.planned.every(({ action }) => action === "create")) {
-      // Saves a start of the provider on the way to a new castle.
+      // Avoids one provider start when creating a new cluster.
       return summarizeCreation(outcome.planned.map(({ resource }) => resource.addr));
     }
     const shown = await this.#session.call(["show", "-json", PLAN_FILE], { timeout: TIMEOUTS.short, signal });
@@ -178,8 +178,8 @@ export class Terraform {
   }
 
   /**
-   * Prepares that the next plan takes over what is ours and not in the state: after a lost state, or a kill between
-   * creating a machine and saving it.
+   * Makes the next plan import the cluster's resources that are missing from the state, after a lost state or a kill
+   * between creating and saving a machine.
    * @returns the addresses of what was found
    */
   async #adopt(signal?: AbortSignal): Promise<readonly string[]> {
@@ -193,7 +193,7 @@ export class Terraform {
   }
 
   /**
-   * Deletes the castle's machines and images, including those that only a tag and a name still identify.
+   * Deletes the cluster's machines and images, including those that only a tag and a name still identify.
    * @returns the names of the machines that were deleted
    * @throws CastleError infra/foreign-machine before anything is deleted
    */
@@ -216,8 +216,8 @@ export class Terraform {
   }
 
   /**
-   * Deletes single machines of the castle, control planes too: the caller has removed them from etcd before. The rest
-   * of the castle and the images stay.
+   * Deletes single machines of the cluster, control planes too: the caller has removed them from etcd before. The rest
+   * of the cluster and the images stay.
    * @returns the names of the machines that were deleted
    * @throws CastleError infra/foreign-machine before anything is deleted
    */
@@ -241,7 +241,10 @@ export class Terraform {
     return machines.map(({ name }) => name);
   }
 
-  /** What is ours and not in the state; the configuration then calls images by the names that they have. */
+  /**
+   * Finds the cluster's resources that are missing from the state. The configuration then uses the images' existing
+   * names.
+   */
   async #findOrphans(signal: AbortSignal | undefined): Promise<readonly Orphan[]> {
     const { castle, connection, directory } = this.#options;
     const state = await readState(directory);
@@ -285,7 +288,10 @@ export class Terraform {
     });
   }
 
-  /** What lies on a host that is off can be neither read nor deleted: Terraform forgets it, and its tag finds it again. */
+  /**
+   * Resources on an offline host cannot be read or deleted. They are removed from the state and found by their tag
+   * later.
+   */
   async #leaveOfflineHosts(signal: AbortSignal | undefined): Promise<void> {
     const hosts = await this.#withClient((client) => client.hosts(signal));
     await this.#forget(findOfflineResources(await readState(this.#options.directory), hosts), signal);
@@ -325,7 +331,7 @@ export class Terraform {
 
   #withClient<T>(use: (client: ProxmoxClient) => Promise<T>): Promise<T> {
     return withProxmox(this.#options.connection, async (client) => {
-      // With a wrong token the provider retries for a minute; one cheap call says so at once.
+      // With a wrong token the provider retries for a minute; one cheap call fails immediately.
       await client.version();
       return await use(client);
     });

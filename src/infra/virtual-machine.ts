@@ -13,7 +13,7 @@ export const EFI_DISK = "efidisk0";
 export const CLOUD_INIT_SLOT = "ide2";
 /** A data disk's serial number is this, followed by its position in the spec. */
 export const DATA_SERIAL = "castle-data-";
-/** Proxmox' names for them. */
+/** The Proxmox names for them. */
 export const MACHINE_TYPES = { q35: "q35", i440fx: "pc" } as const;
 
 export interface Disk {
@@ -113,7 +113,7 @@ function renderHardware(
 ): Record<string, unknown> {
   // Without rombar the provider turns it off, unlike Proxmox.
   const hostpci = pci.map((device, index) => ({ device: `hostpci${index}`, rombar: true, ...device }));
-  // Enrolled keys would turn on secure boot, which refuses Talos' image.
+  // Enrolled keys would turn on secure boot, which refuses the Talos image.
   const efiDisk = { datastore_id: datastore, type: "4m", pre_enrolled_keys: false };
   return {
     ...(machine === undefined ? {} : { machine: MACHINE_TYPES[machine] }),

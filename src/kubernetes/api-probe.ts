@@ -18,7 +18,7 @@ export function apiAnswers(
       port,
       path: "/version",
       rejectUnauthorized: false,
-      // To read all authorities that Node knows takes longer than the rest of the probe.
+      // Loading all of Node's default CAs takes longer than the rest of the probe.
       ca: [],
       agent: false,
       signal: signal === undefined ? deadline : AbortSignal.any([signal, deadline]),

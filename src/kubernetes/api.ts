@@ -17,7 +17,7 @@ export interface ApiCall {
   readonly signal?: AbortSignal | undefined;
   /** Milliseconds; 10 000 by default. */
   readonly timeout?: number;
-  /** The server may work on it for seconds: it is not sent again for being silent, which would double that work. */
+  /** The request may take seconds, so it is not hedged, which would double the server's work. */
   readonly isCostly?: boolean;
 }
 
@@ -30,9 +30,9 @@ export interface RawResponse {
 
 export interface ApiResponse {
   readonly status: number;
-  /** What the server answered, read as JSON; the text itself where it is none. */
+  /** The response parsed as JSON, or the raw text if it is not JSON. */
   readonly body: unknown;
-  /** What the server warns of, Pod Security among it. */
+  /** Warnings from the server, including those of Pod Security. */
   readonly warnings: readonly string[];
 }
 
@@ -64,8 +64,8 @@ export class KubernetesApi {
   }
 
   /**
-   * Returns any status, except those that say that the credentials are not accepted. A server that asks for a moment,
-   * as for objects of a definition that is new to it, is asked again while the call's time lasts.
+   * Returns the response for any status except an authentication failure. If the server asks for a retry, as it does
+   * for objects of a new CRD, the call is retried until its timeout.
    * @throws CastleError kubernetes/unreachable, kubernetes/refused, command/interrupted
    */
   async call(call: ApiCall): Promise<ApiResponse> {
@@ -193,10 +193,10 @@ export class KubernetesApi {
   }
 
   /**
-   * A hedged request: a kept connection may lead to a control plane that has lost its power, so a silent call is
-   * repeated on a new connection. The first one stays open, because a loaded API is slow. A new connection that is
-   * silent from its start leads to a server that has just accepted it: another call would only add to its load. Calls
-   * that must not run twice are sent once.
+   * A hedged request: a reused connection may lead to a control plane that has lost power, so a call without a response
+   * is repeated on a new connection. The first stays open, because a busy API is slow. A call on a new connection is
+   * not repeated: the server has just accepted it, and another call would only add load. Calls that must not run twice
+   * are sent once.
    */
   async #exchangeHedged(exchange: Exchange, isCostly: boolean): Promise<RawResponse> {
     if (exchange.method === "POST") return this.#exchange(exchange);
@@ -229,7 +229,7 @@ export class KubernetesApi {
     }
   }
 
-  /** Open calls end by themselves; the next call opens a new connection. */
+  /** Calls in flight are allowed to finish; the next call opens a new connection. */
   #dropConnections(): void {
     const left = this.#agent;
     this.#agent = this.#newAgent();
@@ -319,7 +319,7 @@ interface Exchange {
   readonly onKeptOrByte?: () => void;
 }
 
-/** Milliseconds that a busy server asks for; it gives whole seconds. */
+/** The delay that a busy server requests, converted from seconds to milliseconds. */
 function retryAfter(status: number, headers: RawResponse["headers"]): number | undefined {
   const seconds = headers["retry-after"];
   if ((status !== 429 && status < 500) || typeof seconds !== "string") return undefined;
@@ -334,7 +334,7 @@ function json(text: string): unknown {
   }
 }
 
-/** `299 - "TEXT"`, one after the other with a comma between. */
+/** Parses a comma-separated list of `299 - "TEXT"`. */
 function warnings(header: string | string[] | undefined): readonly string[] {
   return [...(header ?? "").toString().matchAll(/299 - "((?:[^"\\]|\\.)*)"/g)].map(([, words = ""]) =>
     words.replace(/\\(.)/g, "$1"),

@@ -10,7 +10,7 @@ import { Resources } from "./resources.ts";
 const FIELD_MANAGER = "castle";
 
 export interface ApplyOptions {
-  /** A dry run: the server only says what it would do; definitions are then not waited for. */
+  /** A server-side dry run, which does not wait for CRDs. */
   readonly dryRun?: boolean;
   /**
    * Takes the fields of these objects over from their other managers. Without it such a field is an error: only for
@@ -33,7 +33,7 @@ export interface Applied {
 }
 
 const DEFINITION_TIMEOUT_MS = 20_000;
-/** Each call beside the others needs a connection of its own, whose handshake costs more than most calls. */
+/** Each parallel call needs its own connection, and the handshake costs more than most calls. */
 export const PARALLEL_CALLS = 4;
 /** Each keeps a processor of the API server busy with its schemas and rules. */
 const PARALLEL_DEFINITIONS = 2;
@@ -94,7 +94,7 @@ interface ApplyRequest {
   readonly options: ApplyOptions;
 }
 
-/** Applies one object whose kind and namespace are there. @throws as `applyObjects` */
+/** Applies one object whose kind and namespace already exist. @throws as `applyObjects` */
 export async function applyObject(
   api: KubernetesApi,
   resources: Resources,

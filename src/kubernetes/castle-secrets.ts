@@ -17,7 +17,7 @@ const itemShape = z.object({
 /** A list of nothing is null. */
 const listShape = z.object({ items: z.array(itemShape).nullable() });
 
-/** On every Secret that castle itself puts into the cluster, because it may not lie in Git. */
+/** Set on every Secret that castle applies directly because it must not be stored in Git. */
 export const OWN_LABELS = {
   "app.kubernetes.io/managed-by": "castle",
   "app.kubernetes.io/part-of": "castle",

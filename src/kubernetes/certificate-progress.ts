@@ -1,17 +1,17 @@
 import { z } from "zod";
 import { type Condition, conditionShape } from "./conditions.ts";
 
-/** What cert-manager says about one of its certificates. */
+/** The status of a cert-manager Certificate. */
 export interface CertificateProgress {
   readonly namespace: string;
   readonly name: string;
   readonly hosts: readonly string[];
-  /** Name of the TLS Secret beside it. */
+  /** The name of the TLS Secret in the same namespace. */
   readonly secret: string;
   readonly issuer: string;
   readonly state: "pending" | "valid" | "failed";
   readonly notAfter?: string;
-  /** What the order waits for; of a valid certificate: why its renewal failed. */
+  /** What the order is waiting for or, for a valid certificate, why its renewal failed. */
   readonly message?: string;
   /** Of the last order. */
   readonly error?: string;
@@ -161,7 +161,7 @@ function ownedBy<T extends Owned>(all: readonly T[], owner: Owned["metadata"]): 
   );
 }
 
-/** Names end in a number that rises. */
+/** Names end in an increasing number. */
 function latestOf<T extends Owned>(all: readonly T[], owner: Owned["metadata"]): T | undefined {
   const number = ({ metadata: { name } }: T) => Number(/\d+$/.exec(name)?.[0] ?? 0);
   return ownedBy(all, owner).toSorted((one, other) => number(other) - number(one))[0];

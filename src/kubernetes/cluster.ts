@@ -3,7 +3,7 @@ import type { Secret } from "../support/secret.ts";
 import { KubernetesApi } from "./api.ts";
 import { readResource, unexpectedResponseError } from "./read-resource.ts";
 
-/** What Kubernetes itself says of one node. */
+/** A node's status as Kubernetes reports it. */
 export interface ClusterNode {
   readonly name: string;
   readonly address: string | undefined;
@@ -12,7 +12,7 @@ export interface ClusterNode {
   readonly controlPlane: boolean;
   /** With the leading v. */
   readonly kubeletVersion: string;
-  /** Kubernetes' own reason why it is not ready. */
+  /** The Kubernetes reason why it is not ready. */
   readonly reason: string | undefined;
 }
 
@@ -23,20 +23,20 @@ export interface Cluster {
   nodes(signal?: AbortSignal): Promise<readonly ClusterNode[]>;
   /** When each node's kubelet last reported, by the node's clock: the Node object says Ready long after a power cut. */
   reports(signal?: AbortSignal): Promise<ReadonlyMap<string, Date>>;
-  /** Whether the cluster admits a new node at once: its token is known, and a controller signs its certificate. */
+  /** Whether the cluster admits a new node immediately: its token is known, and a controller signs its certificate. */
   admitsNodes(signal?: AbortSignal): Promise<boolean>;
   /** The API server's own version, with the leading v. */
   version(signal?: AbortSignal): Promise<string>;
 }
 
-/** Milliseconds that one question may take. */
+/** The timeout for one request. */
 const CALL_TIMEOUT_MS = 5_000;
 
 /** The leading controller manager approves and signs a new kubelet's certificate. */
 const SIGNER = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-controller-manager";
 /** The first that a new controller manager writes once its controllers run, some seconds after it has begun to lead. */
 const AUTHORITY = "/api/v1/namespaces/kube-system/configmaps/kube-root-ca.crt";
-/** Talos applies it after the token that nodes come with. */
+/** Talos applies it after the nodes' bootstrap token. */
 const APPROVAL =
   "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/system-bootstrap-approve-node-client-csr";
 

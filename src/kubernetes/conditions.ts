@@ -43,7 +43,7 @@ export interface ConditionWait {
    * waits for something else is polled until the timeout.
    */
   readonly gracePeriod?: number;
-  /** What else has to be true of its status, for example the applied revision. */
+  /** An additional condition on the status, such as the applied revision. */
   readonly also?: (status: Readonly<Record<string, unknown>>) => boolean;
 }
 
@@ -51,13 +51,13 @@ export interface ConditionWait {
 const POLL_INTERVAL_MS = 250;
 const FAILURE_GRACE_MS = 3_000;
 
-/** No, but not for good: the object waits for others, or works on it. */
+/** Reasons for a temporarily false condition: the object is waiting for others or still reconciling. */
 const IN_PROGRESS_REASONS = new Set([
   "Progressing",
   "ProgressingWithRetry",
   "DependencyNotReady",
   "ArtifactNotFound",
-  // Flux starts again at once, for a newer revision or request.
+  // Flux starts again immediately, for a newer revision or request.
   "HealthCheckCanceled",
   "NewReplicaSetAvailable",
   "MinimumReplicasUnavailable",
@@ -84,7 +84,7 @@ export async function waitForCondition(
   await poll(
     async () => {
       const observed = await readObserved(api, resources, object, signal).catch((error: unknown) => {
-        // One node that goes away takes the connection with it, not the wait.
+        // Keep waiting if the connection is lost because a node went down.
         if (!(error instanceof CastleError) || !TRANSIENT_ERRORS.has(error.code)) throw error;
         unreachable = error;
         last = error.message;
@@ -147,7 +147,7 @@ export type Verdict =
       readonly condition: Condition;
     };
 
-/** What an object reports about its present generation; reports about an earlier one do not count. */
+/** Evaluates the condition for the current generation. Status from an earlier generation is ignored. */
 export function assessCondition({ metadata, status }: Observed, type: string): Verdict {
   const conditions = status?.conditions ?? [];
   const current = ({ observedGeneration = status?.observedGeneration }: Condition) =>

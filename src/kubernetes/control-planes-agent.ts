@@ -6,11 +6,13 @@ import type { Duplex } from "node:stream";
 import { dial } from "../support/dial.ts";
 import { connectFirst } from "../support/connect-first.ts";
 
-/** Milliseconds after which the next control plane is tried beside one that does not accept. */
+/** If a control plane has not accepted the connection after this time, the next one is tried in parallel. */
 const NEXT_SERVER_DELAY_MS = 250;
 /** Milliseconds that all of them have together to accept. */
 const DIAL_TIMEOUT_MS = 8_000;
-/** Milliseconds after which the others are tried beside one that has accepted and does not finish TLS' handshake. */
+/**
+ * If a control plane has accepted but not finished the TLS handshake after this time, the others are tried in parallel.
+ */
 const HANDSHAKE_DELAY_MS = 1_500;
 
 export interface ControlPlaneRequest extends RequestOptions {
@@ -48,7 +50,7 @@ export class ControlPlanesAgent extends Agent {
       const socket = await this.#connect(request);
       callback?.(null, socket);
     } catch (error) {
-      // Node passes over the stream that comes with an error.
+      // Node ignores the stream if an error is passed.
       callback?.(error instanceof Error ? error : new Error(String(error)), new Socket());
     }
   }
@@ -100,7 +102,7 @@ async function dialFirst(
   return { socket, hostname: hostnames.get(socket) ?? "" };
 }
 
-/** The name that the certificate must have: the dialled host, or the one that the kubeconfig gives instead. */
+/** The name that the certificate must have: the dialed host, or the one that the kubeconfig gives instead. */
 function tlsName(host: string, servername: string | undefined) {
   return { host, ...(servername === undefined || servername === "" ? {} : { servername }) };
 }

@@ -19,10 +19,10 @@ const entriesShape = z.object({
 
 const alternativesShape = z.object({ servers: z.array(z.url()) });
 
-/** What a kubeconfig's current context says: where the API is, and how both sides authenticate. */
+/** The API address and the client and server credentials of a kubeconfig's current context. */
 export interface ApiCredentials {
   readonly server: URL;
-  /** Where else the same API is. */
+  /** Other addresses of the same API. */
   readonly alternatives: readonly URL[];
   readonly token: string | undefined;
   readonly tls: {

@@ -6,7 +6,7 @@ import { runExecPlugin } from "./exec-plugin.ts";
 import { currentEntries, type KubeconfigEntries, buildKubeconfig } from "./kubeconfig.ts";
 
 export interface KubeconfigLocation {
-  /** The kubeconfig's own: what is relative in it is so to this folder. */
+  /** The kubeconfig's folder, against which relative paths are resolved. */
   readonly folder: string;
   readonly signal: AbortSignal;
 }
@@ -25,8 +25,8 @@ const KNOWN_FIELDS: Readonly<Record<keyof KubeconfigEntries, readonly string[]>>
 };
 
 /**
- * The current context of a kubeconfig with all that it refers to: files, and the output of its exec plugin, which runs
- * anew each time.
+ * The current context of a kubeconfig, with its files and the output of its exec plugin inlined. The plugin runs on
+ * every call.
  * @see https://kubernetes.io/docs/reference/config-api/kubeconfig.v1/
  * @throws CastleError kubernetes/kubeconfig, also for a field that castle does not know
  */

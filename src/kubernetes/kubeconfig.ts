@@ -3,7 +3,7 @@ import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { Secret } from "../support/secret.ts";
 
-/** The extension in which a kubeconfig of castle's says where else its API is; kubectl passes over it. */
+/** The kubeconfig extension in which castle lists other addresses of the API. kubectl ignores it. */
 export const ALTERNATIVES = "castle.dev/alternatives";
 
 const entry = z.record(z.string(), z.unknown());

@@ -14,8 +14,8 @@ export interface KubeletQuery {
 }
 
 /**
- * Whether a kubelet knows this castle's authority, by its response to a certificate that its own API server would
- * accept. Nothing that it says is believed and no token is sent, so its own certificate is not checked.
+ * Whether a kubelet trusts this cluster's CA, judging by its response to a client certificate that the API server would
+ * accept. No token is sent and no response content is trusted, so the kubelet's certificate is not verified.
  * @returns undefined: no response, or one that does not decide it
  * @throws CastleError kubernetes/kubeconfig
  */

@@ -3,10 +3,10 @@ import { CastleError } from "../errors/castle-error.ts";
 import { tryPoll } from "../support/poll.ts";
 import type { KubernetesApi } from "./api.ts";
 
-/** Milliseconds between two looks at what a node still runs. */
+/** How often to check which pods are still on the node. */
 const POLL_INTERVAL_MS = 500;
 
-/** Pods as the API lists them, with what tells whether a drain moves them. */
+/** The pod fields that determine whether a drain evicts a pod. */
 export const podsShape = z.object({
   items: z.array(
     z.object({

@@ -41,7 +41,7 @@ interface NetworkWait {
   readonly signal: AbortSignal;
 }
 
-/** Waits until pods get an address wherever they may land. One that comes earlier is tried again after a quarter of a minute. */
+/** Waits until pods can get an address on every eligible node. A pod that starts earlier is retried after 15 seconds. */
 export function waitForPodNetwork(api: Pick<KubernetesApi, "call">, wait: NetworkWait): Promise<void> {
   return waitUntil(wait, async () => {
     const open = (await listReadyNodes(api, wait.signal)).filter(({ spec }) => spec.taints.length === 0);
@@ -62,7 +62,7 @@ async function waitUntil({ nodes, signal }: NetworkWait, isReady: () => Promise<
   const limit = () => {
     end = performance.now() + OTHER_NETWORK_MS;
   };
-  // Whoever raises the nodes reports why they are not ready.
+  // The caller that starts the nodes reports why they are not ready.
   nodes.then(limit, limit);
   const check = async () => (performance.now() >= end || (await isReady()) ? true : undefined);
   await tryPoll(() => check().catch(ignoreSilentApi), {

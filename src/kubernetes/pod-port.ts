@@ -8,7 +8,7 @@ export interface PodPort {
   readonly port: number;
 }
 
-/** Each port has two channels, numbered from 0: what is carried, and why it is not. */
+/** Each port has two channels, numbered from 0: data and errors. */
 const PROTOCOL = "v4.channel.k8s.io";
 const DATA_CHANNEL = 0;
 const ERROR_CHANNEL = 1;
@@ -53,7 +53,7 @@ class PodPortStream extends Duplex {
     else if (!this.readableEnded) this.push(content);
   }
 
-  // The socket's own buffer is what there is: nothing long comes this way.
+  // No backpressure beyond the socket's buffer: responses are small.
   override _read(): void {}
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {

@@ -34,8 +34,8 @@ const accountShape = z.object({
 });
 
 /**
- * Puts the login into the cluster and names it at the account, so that the API server writes it into the spec of each
- * new pod: no manifest in Git has to change. docs/decisions/pull-secrets.md says why.
+ * Stores the credentials in the cluster and adds them to the service account, so the API server injects them into each
+ * new pod and no manifest in Git has to change. See docs/decisions/pull-secrets.md.
  * @throws CastleError kubernetes/rejected, kubernetes/unreachable
  */
 export async function ensurePullSecret(
@@ -64,8 +64,8 @@ function pullSecret({ namespace, name }: PullSecretTarget, { scope, username, pa
 }
 
 /**
- * The list has one owner as a whole, so that server-side apply would remove the names of others: it is read, and
- * written only if it has not changed meanwhile.
+ * The list is atomic, so server-side apply would remove other clients' entries. It is read instead, and written only if
+ * it has not changed since.
  * @returns false: it has changed, read it again
  */
 async function addToAccount(

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import type { ApiCall, ApiResponse, KubernetesApi } from "./api.ts";
 
-/** What the API server says in its own name. */
+/** An error from the API server itself. */
 const refusalShape = z.object({ kind: z.literal("Status"), message: z.string().optional() });
 
 /** Accepts a list without the content of its objects. The server still reads and decrypts each of them. */
@@ -18,7 +18,7 @@ export interface ReadOptions<T> {
 }
 
 /**
- * Reads what has to be there.
+ * Reads a resource that must exist.
  * @throws CastleError kubernetes/refused, kubernetes/unreachable, command/interrupted
  */
 export async function readResource<T>(
@@ -48,8 +48,8 @@ export async function changeIfExists(api: Pick<KubernetesApi, "call">, call: Api
 }
 
 /**
- * An API server that is starting, overloaded or between two leaders of etcd answers 429 and 5xx, which counts as
- * silence; one that refuses the credentials answers 403.
+ * An API server returns 429 or 5xx while it is starting, overloaded or waiting for an etcd leader; that counts as
+ * unreachable. It returns 403 if it denies access.
  */
 export function unexpectedResponseError(
   path: string,
@@ -69,7 +69,7 @@ export function unexpectedResponseError(
   });
 }
 
-/** Whether an answer through the API is the server's own, and not of what stands behind it. */
+/** Whether an error comes from the API server itself rather than from a proxied backend. */
 export function isApiServerError({ status, body }: Omit<ApiResponse, "warnings">): boolean {
   return status >= 400 && refusalShape.safeParse(body).success;
 }

@@ -9,11 +9,11 @@ const listShape = z.object({
 
 type Resource = z.infer<typeof listShape>["resources"][number];
 
-/** Where the API keeps objects of each kind; read once a group. */
+/** The API paths of each kind, discovered once per group. */
 export class Resources {
   readonly #api: KubernetesApi;
   readonly #known = new Map<string, readonly Resource[]>();
-  /** Calls on their way, which all objects of a group share. */
+  /** Requests in flight, shared by all objects of a group. */
   readonly #asked = new Map<string, Promise<readonly Resource[]>>();
 
   constructor(api: KubernetesApi) {

@@ -4,18 +4,18 @@ import { type Condition, conditionShape, reportsReady } from "./conditions.ts";
 
 type PodCondition = Pick<Condition, "type" | "reason" | "message">;
 
-/** Why no node takes a pod. */
+/** Why a pod cannot be scheduled. */
 export interface Refusal<C> {
-  /** The scheduler's words, without what it says of other pods' eviction. */
+  /** The scheduler's message without its preemption part. */
   readonly message: string;
-  /** What to change; undefined where the words name nothing known. */
+  /** The suggested fix; undefined if the message is not recognized. */
   readonly fix: string | undefined;
   readonly condition: C;
 }
 
 const VOLUME_CLAIM = /PersistentVolumeClaim/i;
 
-/** What to change, by the scheduler's words; the first that fits. */
+/** Fixes by scheduler message. The first match wins. */
 const FIXES: readonly (readonly [RegExp, string])[] = [
   [
     VOLUME_CLAIM,

@@ -5,7 +5,7 @@
 export interface LabDescriptor {
   readonly name: string;
   readonly pid: number;
-  /** The daemon's castle, as `identifyProgram` returns it; those of a first release say nothing. */
+  /** The daemon's castle build, from `identifyProgram`. Daemons of the first release do not set it. */
   readonly program?: string | undefined;
   readonly api: {
     /** https://127.0.0.1:PORT, the Proxmox VE API. */
@@ -52,8 +52,8 @@ export interface LabAcme {
   /** PEM of the certificate that the directory itself shows; not the one that issues. */
   readonly certificate: string;
   /**
-   * PEM of the roots that issue, the newest first. The server makes a new one at each of its starts; certificates of the
-   * earlier ones stay good.
+   * The issuing roots in PEM, newest first. The server creates one on each start; certificates from earlier ones stay
+   * valid.
    */
   readonly roots: string;
   /** Path of the server's log on this machine: one line "Added order" for each order. */

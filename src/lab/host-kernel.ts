@@ -156,7 +156,7 @@ export async function assertRunsCilium(kernel = hostKernel): Promise<void> {
   const missing = CILIUM_OPTIONS.map((name) => `CONFIG_${name}`).filter(
     (option) => config?.includes(`${option}=`) === false,
   );
-  // runc gives a machine a group of its own only in these two places.
+  // runc gives a machine its own group only in these two places.
   const hierarchies = await Promise.all(
     ["", "unified"].map((folder) => readText(kernel.root, CGROUP_ROOT, folder, "cgroup.controllers")),
   );

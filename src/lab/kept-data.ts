@@ -14,7 +14,7 @@ const DISK_FILES = [INVENTORY, "data-disks", "restored-rack"];
 /** The user's clones have the port of a forward in their remote. */
 const CONTENT_FILES = ["registry", "loaded-images", "git", "forwards.json"];
 
-/** The machine that owns a castle's data disks. It never runs. */
+/** The machine that owns a cluster's data disks. It never runs. */
 export function isDiskHolder(name = ""): boolean {
   return name.endsWith(".storage");
 }
@@ -33,7 +33,7 @@ export async function hasDataDisks({ state }: Pick<LabFolders, "state">): Promis
   return names.some((name) => name.endsWith(".img"));
 }
 
-/** A castle's data disks, with their sizes in GiB. @throws CastleError hypervisor/state-damaged */
+/** A cluster's data disks, with their sizes in GiB. @throws CastleError hypervisor/state-damaged */
 export async function readKeptDisks({ state }: Pick<LabFolders, "state">, castle: string) {
   const { vms, volumes } = (await StateFile.open(join(state, INVENTORY))).state;
   return volumes

@@ -101,8 +101,8 @@ async function packWithZstd(source: Readable, sink: Writable, { signal }: Archiv
 }
 
 /**
- * Takes the parts of an archive into the store, each after its hash was verified. Parts of other pins than
- * this castle's are left out.
+ * Imports an archive's parts into the store, verifying each hash. Skips parts whose pins differ from this castle
+ * version's.
  * @returns names of the parts taken in
  * @throws CastleError parts/archive-invalid; what was taken in before the fault stays
  */

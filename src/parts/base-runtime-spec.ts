@@ -20,11 +20,10 @@ const separate = ["nosuid", "noexec", "nodev"];
 const small = ["nosuid", "strictatime", "mode=755", "size=65536k"];
 
 /**
- * The runtime spec that all containers of a node start from, byte for byte as Talos writes it.
- *
- * Talos starts containerd without waiting for this file. A containerd that finds it empty runs on without its Kubernetes
- * part, for ever, and the node never registers. So the file is there before the node starts, and Talos, which writes only
- * what differs, leaves it alone.
+ * The base runtime spec for a node's containers, byte for byte as Talos writes it. Talos starts containerd without
+ * waiting for this file. If containerd finds it empty, it keeps running without its Kubernetes plugin and the node
+ * never registers. So the file is created before the node starts, and Talos, which writes only changed files, does not
+ * touch it.
  */
 export function renderBaseRuntimeSpec(talos: TalosRelease): string {
   return JSON.stringify({ ociVersion: talosComponents[talos].runtimeSpec, ...rest });

@@ -1,7 +1,7 @@
 /**
- * What the parts cost that take more than a second, in processor seconds with empty caches and in the order of the
- * catalogue: what parts share is in the first of them. A build scales them by what its first parts took. The platform's
- * components have their costs in their descriptors.
+ * Build costs of the parts that take more than a second, in CPU seconds with empty caches and in catalog order: shared
+ * work counts toward the first part. A build scales them by the time its first parts took. Platform components have
+ * their costs in their descriptors.
  */
 export const buildCosts: Readonly<Record<string, number>> = {
   "terraform-provider-proxmox": 105,

@@ -3,13 +3,13 @@ import type { Report } from "../journal/step.ts";
 import type { Part } from "./part.ts";
 
 const REPORT_INTERVAL_MS = 2_000;
-/** Processor seconds after which this machine's own speed says more than the table of costs. */
+/** CPU seconds after which the measured speed is a better estimate than the cost table. */
 const OWN_PACE_SECONDS = 60;
 
 /**
- * Reports what is being built, how far the build is and how long it still takes. The known costs of the parts are scaled
- * by how fast this machine has been, and a part in work counts by the time it has taken, up to its own cost. Each
- * finished part says it as well, for logs, which have no line that moves.
+ * Reports the current part, the progress and the remaining time. Known costs are scaled by this machine's speed so far,
+ * and a running part counts with its elapsed time, up to its cost. Progress is also reported after each part, for logs
+ * that have no live status line.
  */
 export class BuildProgress {
   readonly #report: Report;

@@ -26,12 +26,12 @@ export interface CacheOptions {
 }
 
 interface BuildLocation {
-  /** Folder of the store, which the caches lie in unless the user says otherwise. */
+  /** The store's folder, which also contains the caches by default. */
   readonly root: string;
   /** The folder `parts/` with the pinned modules. */
   readonly modules: string;
   readonly caches: GoCaches;
-  /** The user wants to have the caches kept: they are not touched. */
+  /** The user asked to keep the caches. */
   readonly keepCaches: boolean;
 }
 
@@ -54,8 +54,8 @@ export async function assertSpace(store: PartsStore, plan: PartsPlan, options: C
 }
 
 /**
- * Frees disk space for the parts that are left, first what is cheapest to restore: modules that none of them needs,
- * then what was compiled, then all that was downloaded.
+ * Frees disk space for the remaining parts, starting with what is cheapest to restore: unneeded modules, then compiled
+ * packages, then all downloads.
  * @returns bytes that are still missing
  */
 export async function freeBuildSpace(parts: readonly Part[], location: BuildLocation): Promise<number> {
@@ -105,8 +105,8 @@ async function missingBytesFor(
 }
 
 /**
- * Whether nothing can be written there: Go does not always say so, but reports packages as missing that it could not
- * store.
+ * Whether the folder's disk is full. Go does not always report that; it may report packages that it could not store as
+ * missing.
  */
 export async function isFull(folder: string): Promise<boolean> {
   const { bavail, bsize, ffree, files } = await statfs(folder);

@@ -57,7 +57,7 @@ export async function ensureParts(
 }
 
 /**
- * As `applyPlan`, but returns as soon as the first parts are there. `PartsStore.resolve` waits for the others.
+ * Like `applyPlan`, but returns as soon as the first parts are ready. `PartsStore.resolve` waits for the others.
  * @returns the end of all work
  */
 export function startPlan(
@@ -186,7 +186,7 @@ async function build(store: PartsStore, parts: readonly Part[], work: Work): Pro
   } catch (error) {
     work.onError(error);
     await ahead.stop();
-    // Most of a full disk is castle's own data; a build that goes on later needs room.
+    // castle's own data takes most of a full disk, and a resumed build needs space.
     if (isDiskFull(error) && !keepCaches) await caches.drop();
     return;
   }

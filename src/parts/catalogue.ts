@@ -18,7 +18,7 @@ export interface LabReleases {
 const program = (fields: Omit<Parameters<typeof goProgram>[0], "set">) =>
   goProgram({ ...fields, set: "machines" });
 
-/** The pins of a release; those of new castles are in `go.mod`. */
+/** The pins of a release; those of new clusters are in `go.mod`. */
 function pinned(group: string, release: string, newest: string): PinnedModule {
   return release === newest ? { group } : { group, release };
 }
@@ -60,7 +60,7 @@ function kubernetesPrograms(release: KubernetesRelease): readonly PartRecipe[] {
   );
 }
 
-/** Talos names the version of etcd; its pins lie with those of the Kubernetes that came out with that Talos. */
+/** Talos determines the etcd version. Its pins are with those of the Kubernetes release that shipped with that Talos. */
 function etcdPrograms(talos: TalosRelease): readonly PartRecipe[] {
   const { etcd, kubernetes } = talosComponents[talos];
   const module = pinned("kubernetes", kubernetes, versions.kubernetes);
@@ -315,5 +315,5 @@ export function buildCatalogue(releases: LabReleases): readonly Part[] {
   return recipes.map((recipe) => ({ ...recipe, seconds: recipe.seconds ?? buildCosts[recipe.name] ?? 1 }));
 }
 
-/** The parts of new castles. */
+/** The parts of new clusters. */
 export const partsCatalogue = buildCatalogue(versions);

@@ -71,7 +71,7 @@ const drop = [
   "usr/share/menu",
 ];
 
-/** What images of programs that set up mounts and packet filters stand on: kubelet, kube-proxy, flannel. */
+/** The base for images whose programs set up mounts and packet filters: kubelet, kube-proxy and flannel. */
 export const imageBase: DebianBase = {
   packages: [
     ...runtimeLibraries,
@@ -82,8 +82,8 @@ export const imageBase: DebianBase = {
     "iptables",
     "kmod",
     "mount",
-    // Has /etc/protocols: without it nft calls tcp "6", and kube-proxy, which lists its maps at every full sync, once an
-    // hour and at its start, takes each of its entries for a stranger's and deletes it. No Service would answer then.
+    // Provides /etc/protocols. Without it, nft prints tcp as "6", so kube-proxy does not recognize its own map entries
+    // and deletes them on every full sync (at startup and hourly), which breaks all Services.
     "netbase",
     "nftables",
     "util-linux",
@@ -112,7 +112,7 @@ export const nginxBase: DebianBase = {
   ],
 };
 
-/** What a node needs besides Talos' own programs. */
+/** What a node needs besides the Talos programs. */
 export const nodeBase: DebianBase = {
   packages: [
     ...imageBase.packages,
@@ -185,7 +185,7 @@ export const ciliumBase: DebianBase = {
   drop: [...imageBase.drop, "usr/sbin/arpd", "usr/lib/x86_64-linux-gnu/tc/q_atm.so"],
 };
 
-/** The shell and tools that the lab adds to Talos' official image. */
+/** The shell and tools that the lab adds to the official Talos image. */
 export const busyboxBase: DebianBase = { packages: ["busybox-static"], drop: [] };
 
 /** The shell in restic's image. Unlike Alpine's BusyBox, Debian's has no flock and no mountpoint. */

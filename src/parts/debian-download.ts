@@ -12,7 +12,7 @@ import pinned from "./debian-pins.json" with { type: "json" };
 import type { Part } from "./part.ts";
 
 export interface DebianDownloadOptions {
-  /** Where the packages are downloaded to; packages that are there are not fetched again. */
+  /** The download folder. Packages that are already in it are not fetched again. */
   readonly downloads: string;
   /** By default this machine's. */
   readonly architecture?: "amd64" | "arm64" | undefined;

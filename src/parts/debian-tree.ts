@@ -26,9 +26,8 @@ export interface DebianTreeOptions extends DebianDownloadOptions {
 const MULTIARCH = { amd64: "x86_64-linux-gnu", arm64: "aarch64-linux-gnu" };
 
 /**
- * Unpacks Debian packages into a folder without a chroot and without running their scripts. What the
- * scripts would have made and a node needs (merged /usr, iptables' alternatives, the certificates' bundle)
- * is made here.
+ * Unpacks Debian packages into a folder without a chroot and without running their scripts. Then does the scripts' work
+ * that a node needs: merged /usr, the iptables alternatives and the CA bundle.
  */
 export async function unpackDebian(base: DebianBase, options: DebianTreeOptions): Promise<void> {
   const { folder, architecture = machineArchitecture() } = options;
@@ -44,7 +43,7 @@ export async function unpackDebian(base: DebianBase, options: DebianTreeOptions)
   }
   if (base.packages.includes("iptables")) await linkAlternatives(folder);
   if (base.packages.includes("ca-certificates")) await writeCertificateBundle(folder);
-  // setuid is of no use to root alone and a risk in an image.
+  // setuid is useless when root is the only user, and a risk in an image.
   for (const entry of treeEntries(folder)) {
     if (entry.type === "file" && (entry.mode & 0o6000) !== 0)
       await chmod(join(folder, entry.path), entry.mode & ~0o6000);
@@ -110,7 +109,7 @@ async function readDataArchive(file: string): Promise<Buffer> {
   throw new Error(`${file} has no data.tar.xz`);
 }
 
-/** The nft flavour, as on Debian: the kernel's modern interface, shared with Talos' own rules. */
+/** The nft flavor, as on Debian: the kernel's modern interface, shared with the Talos rules. */
 async function linkAlternatives(folder: string): Promise<void> {
   for (const family of ["iptables", "ip6tables"]) {
     for (const suffix of ["", "-save", "-restore"]) {

@@ -2,8 +2,8 @@ import type { GoToolchain } from "./go-toolchain.ts";
 import type { Part } from "./part.ts";
 
 /**
- * Processor seconds of compiling that downloads are ahead by. Not all at once: unpacking takes processor time, which the
- * parts of the nodes need first.
+ * How far downloads run ahead of the build, in CPU seconds. Limited because unpacking takes CPU time that the nodes'
+ * parts need first.
  */
 const LEAD_SECONDS = 120;
 
@@ -33,7 +33,7 @@ export class DownloadAhead {
     }
   }
 
-  /** Ends the downloads for good, and waits until none writes to the caches any more. */
+  /** Stops the downloads and waits until none is writing to the caches. */
   stop(): Promise<void> {
     this.#stop.abort();
     return this.#queue;
@@ -41,7 +41,7 @@ export class DownloadAhead {
 
   async #download({ source }: Part): Promise<void> {
     const { signal } = this.#stop;
-    // What is to be had compiled needs no sources.
+    // Prebuilt parts need no sources.
     if (signal.aborted || source.kind !== "go" || source.wheel !== undefined) return;
     await this.#go.download(source, signal).catch(() => undefined);
   }

@@ -18,7 +18,10 @@ export class GoCaches {
     return join(this.root, "mod");
   }
 
-  /** Where the compiler and the linker work; what lies there when none of them runs, killed ones left. */
+  /**
+   * The compiler's and linker's temporary folder. If neither is running, its contents are leftovers of killed
+   * processes.
+   */
   get temporary(): string {
     return join(this.root, "tmp");
   }
@@ -33,7 +36,7 @@ export class GoCaches {
     for (const module of await this.#unpacked()) if (!escaped.has(module)) await this.#dropModule(module);
   }
 
-  /** What compiled packages take; the next build compiles again what it shares with earlier ones. */
+  /** Deletes the build cache. The next build recompiles shared packages. */
   async dropBuild(): Promise<void> {
     await rm(this.build, { recursive: true, force: true });
   }
@@ -59,18 +62,15 @@ export class GoCaches {
     const at = module.lastIndexOf("@");
     const [path, version] = [module.slice(0, at), module.slice(at + 1)];
     const download = join(this.modules, "cache", "download", path, "@v", version);
-    // First: Go takes the folder for one that was not unpacked whole, should castle be killed before it is gone.
-    // A rename, because a disk without room takes no new file.
+    // Done first, so Go treats the folder as partly unpacked if castle is killed before removing it. It is a rename
+    // because a full disk cannot take a new file.
     await rename(`${download}.zip`, `${download}.partial`).catch(() => writeFile(`${download}.partial`, ""));
     await remove(join(this.modules, module));
     await rm(`${download}.partial`, { force: true });
   }
 }
 
-/**
- * Modules that the hashes beside these files with pins name with their content: `path@version`, a superset of what a
- * build reads.
- */
+/** The modules (`path@version`) that have a content hash in the matching .sum files: a superset of what a build reads. */
 export async function neededModules(modules: string, files: Iterable<string>): Promise<ReadonlySet<string>> {
   const needed = new Set<string>();
   for (const file of files) {

@@ -18,12 +18,12 @@ export interface GoToolchainOptions {
 /** Milliseconds that one program may take to download and build on a slow machine. */
 const BUILD_TIMEOUT_MS = 45 * 60_000;
 
-/** Go downloads as many modules at once as it believes to have processors. */
+/** Go downloads as many modules in parallel as GOMAXPROCS allows. */
 const PARALLEL_DOWNLOADS = 8;
 
 /**
- * The nodes of a castle may boot on the same processors while its platform is still being built. `run` gives each program
- * a session of its own, and where Linux shares the processors out by sessions, nice alone counts only inside of it.
+ * Nodes may boot on the same CPUs while the platform is still being built. `run` starts each program in its own
+ * session, and with Linux autogroup scheduling, nice only has an effect within a session.
  */
 const GIVE_WAY =
   'echo 10 2>/dev/null >/proc/self/autogroup; command -v nice >/dev/null && exec nice -n 10 go "$@"; exec go "$@"';
@@ -38,7 +38,7 @@ function chooseHeapLimit(): number {
 
 type GoSource = Extract<PartSource, { kind: "go" }>;
 
-/** Builds from the pinned modules with caches of its own and nothing of the user's Go settings but the proxy. */
+/** Builds from the pinned modules with its own caches, ignoring the user's Go settings except the proxy. */
 export class GoToolchain {
   readonly #options: GoToolchainOptions;
   /** The file to build with for each file with pins, where that is not the folder's own go.mod. */

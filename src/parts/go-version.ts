@@ -16,7 +16,7 @@ export async function requiredGoVersion(modules: string, files: Iterable<string>
   return wanted;
 }
 
-/** Go of that version or newer: Go fetches no newer one by itself, since builds are pinned to what is installed. */
+/** Requires this Go version or newer. Builds use the installed toolchain, so Go does not download a newer one. */
 export function goRequirement(wanted: string): ToolRequirement {
   return {
     name: `go ${wanted} or newer`,

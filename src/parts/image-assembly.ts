@@ -41,7 +41,7 @@ export async function assembleImage(assembly: ImageAssembly): Promise<void> {
     addParents(entries, folder);
     entries.push({ type: "directory", path: folder.slice(1), mode: 0o777 });
   }
-  // Programs on nothing want a place for temporary files.
+  // Programs in scratch images need a temporary folder.
   if (!recipe.base) entries.push({ type: "directory", path: "tmp", mode: 0o1777 });
   const layer = await writeLayer(entries, {
     blobs: join(folder, "blobs", "sha256"),

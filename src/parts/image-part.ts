@@ -1,7 +1,7 @@
 import type { ImageRecipe } from "./image-recipe.ts";
 import type { PartRecipe, PartSet } from "./part.ts";
 
-/** The part that one image of the lab's registry is. */
+/** The part for one image in the lab's registry. */
 export function imagePart(recipe: ImageRecipe, set: PartSet): PartRecipe {
   const needs = Object.values(recipe.programs);
   if (recipe.base) needs.unshift("image-base");

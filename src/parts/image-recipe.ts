@@ -6,12 +6,12 @@ import type { DebianBase } from "./debian-base.ts";
 export interface ImageRecipe {
   /** Name of the part, and of the layout's folder. */
   readonly name: string;
-  /** With the registry's host, as in Talos' and containerd's configuration. */
+  /** With the registry's host, as in the Talos and containerd's configuration. */
   readonly repository: string;
   readonly tags: readonly string[];
-  /** Whether it stands on the Debian base (mount, iptables, cp) or on nothing. */
+  /** Whether it is built on the Debian base (mount, iptables, cp) or from scratch. */
   readonly base: boolean;
-  /** A first layer of its own, instead of the shared base. */
+  /** A custom first layer instead of the shared base. */
   readonly tree?: {
     readonly debian: DebianBase;
     /** Name of the part that is copied over Debian's files. Scripts at its top become executable. */
@@ -48,7 +48,7 @@ function program(repository: string, name: string, options: { tag: string; base:
   };
 }
 
-/** Names and tags are Talos' defaults, except Kubernetes': that version is the castle's own. */
+/** Names and tags are the Talos defaults, except that Kubernetes images use the cluster's version. */
 export function imageRecipes({ talos, kubernetes }: LabReleases): readonly ImageRecipe[] {
   const { etcd, coredns, flannel } = talosComponents[talos];
   const plain = { tag: kubernetes, base: false };

@@ -25,7 +25,7 @@ export interface BuildContext {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Makes one part in an empty folder; its needs are in the store. */
+/** Builds one part in an empty folder. Its dependencies are already in the store. */
 export async function makePart(part: Part, folder: string, context: BuildContext): Promise<void> {
   const { store, go, debian, signal } = context;
   const { source } = part;

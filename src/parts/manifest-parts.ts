@@ -8,7 +8,7 @@ export const manifestParts: readonly PartRecipe[] = allComponents.flatMap(([, { 
   manifests === undefined ? [] : [toFilesPart(manifests)],
 );
 
-/** Manifests that are published as release files: those that this castle needs, or all. */
+/** Manifests that are published as release files: those that this cluster needs, or all. */
 export function listReleaseParts(castle?: PlatformSpec): readonly PartRecipe[] {
   return allComponents.flatMap(([, descriptor]) => {
     const { releaseManifests } = descriptor;
@@ -19,7 +19,7 @@ export function listReleaseParts(castle?: PlatformSpec): readonly PartRecipe[] {
   });
 }
 
-/** The names of the parts that this castle's platform is rendered from. */
+/** The names of the parts that this cluster's platform is rendered from. */
 export function listRenderParts(castle: PlatformSpec): readonly string[] {
   const names = [...manifestParts, ...listReleaseParts(castle)].map(({ name }) => name);
   return cilium.isEnabled(castle) ? [...names, CILIUM_CHART_PART] : names;

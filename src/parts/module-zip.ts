@@ -61,7 +61,7 @@ export async function readModuleZip(
   });
 }
 
-/** What is not an archive, such as the login page of a proxy, has no files. */
+/** Returns no files if the data is not an archive, such as a proxy's login page. */
 function tryUnzip(bytes: Uint8Array): Record<string, Uint8Array> {
   try {
     return unzipSync(bytes);

@@ -15,8 +15,8 @@ export interface NginxBaseOptions extends DebianTreeOptions {
 }
 
 /**
- * Writes the OCI layout that sites' images stand on: Debian's nginx, which serves `/srv/site` on port 8080 as
- * a user of no name, with nothing to write to but /tmp.
+ * Writes the OCI layout of the base image for sites: Debian's nginx, which serves `/srv/site` on port 8080 as an
+ * unnamed user and can write only to /tmp.
  */
 export async function writeNginxBase(options: NginxBaseOptions): Promise<void> {
   const { folder, configuration, architecture, signal } = options;

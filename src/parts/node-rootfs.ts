@@ -17,7 +17,7 @@ import type { DebianTreeOptions } from "./debian-tree.ts";
 import { unpackDebian } from "./debian-tree.ts";
 import { busyboxBase, nodeBase } from "./debian-base.ts";
 
-/** Where the pieces of a node's root file system lie. */
+/** The locations of the pieces of a node's root file system. */
 export interface NodePieces {
   readonly machined: string;
   /** Folder with containerd and its shim. */
@@ -27,7 +27,7 @@ export interface NodePieces {
   readonly plugins: string;
   /** flannel's plugin, which hands over to them. */
   readonly flannel: string;
-  /** A tree of configuration files, as they lie on the node. */
+  /** A tree of configuration files, laid out as on the node. */
   readonly files: string;
   readonly baseRuntimeSpec: string;
   /** TOML that Talos merges into containerd's configuration, before that of the user's patches. */
@@ -35,8 +35,8 @@ export interface NodePieces {
 }
 
 /**
- * Puts together the root file system of a Talos node in container mode: what Talos' own image
- * has, over a Debian userland instead of Talos' own builds of the same tools.
+ * Assembles the root file system of a Talos node in container mode. It matches the official image, but uses Debian's
+ * builds of the userland tools.
  */
 export async function assembleNodeRootfs(pieces: NodePieces, tree: DebianTreeOptions): Promise<void> {
   await unpackDebian(nodeBase, tree);
@@ -59,7 +59,7 @@ interface RuntimeConfig {
 
 const BUSYBOX_PROGRAMS = ["cat", "grep", "ls", "mount", "ps", "sed", "sh", "umount"];
 
-/** Adds the lab's settings, and the programs that its scripts call, to Talos' official image in `tree.folder`. */
+/** Adds the lab's settings, and the programs that its scripts call, to the official Talos image in `tree.folder`. */
 export async function completeOfficialRootfs(config: RuntimeConfig, tree: DebianTreeOptions): Promise<void> {
   const root = tree.folder;
   await writeRuntimeConfig(root, config);
@@ -99,7 +99,7 @@ async function clearPath(root: string, path: string): Promise<string> {
   return join(root, path);
 }
 
-/** What else Talos' init is called as; `reboot` and `sandboxd` from Talos 1.14 on. */
+/** Other names of the Talos init binary; `reboot` and `sandboxd` since Talos 1.14. */
 const names = ["poweroff", "shutdown", "reboot", "dashboard", "sandboxd"];
 
 const folders = [

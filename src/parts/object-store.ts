@@ -23,9 +23,8 @@ export type ObjectState =
   | { readonly state: "broken"; readonly folder: string; readonly record: PartRecord };
 
 /**
- * Trees by the hash of their content, and records that say which recipe gave which content. An object
- * gets its name by a rename when it is whole, a record after its object: killed at any moment, what the
- * store says to have is there.
+ * Content-addressed trees, and records that map recipes to them. An object is renamed into place when it is complete,
+ * and its record is written afterward, so the store is consistent after a kill at any point.
  */
 export class ObjectStore {
   readonly root: string;

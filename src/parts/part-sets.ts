@@ -6,7 +6,7 @@ import type { Part, PartSet } from "./part.ts";
 /** Every set, in the order of the catalogue. */
 export const allPartSets: readonly PartSet[] = ["machines", "cilium", "storage", "platform", ...ADD_ONS];
 
-/** The sets of parts that a castle's lab needs: nothing of the platform where no Git repository owns one. */
+/** The part sets that a lab needs. Without gitops it needs no platform parts. */
 export function partSets(
   castle: PlatformSpec & Partial<Pick<Castle, "nodes" | "backup">>,
 ): readonly PartSet[] {
@@ -18,8 +18,8 @@ export function partSets(
 }
 
 /**
- * Whether a castle in the lab can only be raised with this part: its cluster's parts, and the files that its platform is
- * rendered from. The platform's programs may come while the machines boot.
+ * Whether a lab needs this part before it starts: the cluster's parts and the files that the platform is rendered from.
+ * The platform's programs can arrive while the machines boot.
  */
 export function isNeededFirst({ set, source }: Pick<Part, "set" | "source">): boolean {
   return (

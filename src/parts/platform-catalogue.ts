@@ -6,7 +6,7 @@ import { listReleaseParts, manifestParts, toFilesPart } from "./manifest-parts.t
 import type { PartRecipe, PartSet } from "./part.ts";
 import { versions } from "../versions.ts";
 
-/** What a castle with a GitOps repository needs besides its machines' parts, each after its needs. */
+/** The additional parts for a cluster with a GitOps repository, in dependency order. */
 export const platformCatalogue: readonly PartRecipe[] = [
   {
     name: "ca-certificates",

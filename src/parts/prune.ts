@@ -2,7 +2,7 @@ import { lstat, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { PartsStore } from "./store.ts";
 
-/** What this castle's catalogue has no use for, and what removing it gives back. */
+/** Store entries that the current catalog does not use, and the space that removing them frees. */
 export interface Leftovers {
   /** Digests of objects. */
   readonly objects: readonly string[];
@@ -13,8 +13,8 @@ export interface Leftovers {
 }
 
 /**
- * Finds what other versions of castle left in the store: recipes that no part of the catalogue has, and objects that
- * only they lead to. What labs on this machine use stays, of whatever version.
+ * Finds leftovers of other castle versions: recipes that are not in the catalog, and objects that only they reference.
+ * Anything that a lab on this machine uses is kept.
  * @param inUse digests of objects that something on this machine uses
  */
 export async function findLeftovers(store: PartsStore, inUse: ReadonlySet<string>): Promise<Leftovers> {

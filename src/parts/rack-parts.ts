@@ -6,8 +6,8 @@ import type { Part } from "./part.ts";
 import { partSets } from "./part-sets.ts";
 
 /**
- * What castle itself works with to raise a platform on a rack: upstream's manifests, and the
- * images that no public registry has. All else the nodes pull.
+ * The parts that castle needs to install the platform on Proxmox: upstream manifests, and images that no public
+ * registry has. The nodes pull everything else.
  * @returns names
  */
 export function rackParts(
@@ -21,7 +21,7 @@ export function rackParts(
   ];
 }
 
-/** The programs that castle calls for a castle on a rack, each where this machine's PATH has none that fits. */
+/** The programs that castle runs for a Proxmox cluster, unless a compatible version is on PATH. */
 export function rackPrograms({
   sites = [],
   nodes = [],
@@ -35,7 +35,7 @@ export function needsHelm({ network }: Pick<Castle, "network">): boolean {
   return network.cni === "cilium" || network.bootstrap?.chart !== undefined;
 }
 
-/** The images that castle made itself and this castle runs. */
+/** castle's own images that this cluster runs. */
 export function ownImageParts(castle: PlatformSpec, catalogue: readonly Part[]) {
   const sets = partSets(castle);
   return catalogue.flatMap(({ name, set, source }) =>

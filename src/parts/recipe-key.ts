@@ -7,7 +7,7 @@ import { type Part, runsOnHost } from "./part.ts";
 import type { HostPlatform } from "../support/architecture.ts";
 import { sha256 } from "../support/sha256.ts";
 
-/** Raise it when the code that assembles parts changes what comes out. */
+/** Increment this when a change to the assembly code changes its output. */
 const ASSEMBLY_VERSION = 1;
 
 export interface RecipeInputs {
@@ -21,8 +21,8 @@ export interface RecipeInputs {
 }
 
 /**
- * The key of every part by name: a hash of all that its content depends on, the keys of its needs among
- * it. A changed pin changes the keys of just the parts that are made with it.
+ * Each part's key, by name: a hash of all its inputs, including the keys of its dependencies. Changing a pin changes
+ * only the keys of the parts that use it.
  */
 export async function recipeKeys(inputs: RecipeInputs): Promise<ReadonlyMap<string, string>> {
   const keys = new Map<string, string>();
@@ -90,7 +90,7 @@ async function folderHash(folder: string, pins: string): Promise<string> {
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => join(parentPath, name));
   for (const file of files.sort()) {
-    // Tests are not in what is built.
+    // Tests do not affect the build output.
     if (file.endsWith("_test.go")) continue;
     if (dirname(file) === folder && /\.(mod|sum)$/.test(file) && parse(file).name !== pins) continue;
     hash.update(`${relative(folder, file)}\0`).update(await readFile(file));

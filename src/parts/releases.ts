@@ -13,7 +13,7 @@ function isTalosRelease(version: string): version is TalosRelease {
   return version in talosComponents;
 }
 
-/** Every pair that a castle can run. */
+/** Every pair that a cluster can run. */
 export function listReleases(): readonly LabReleases[] {
   return talosReleases.flatMap((talos) =>
     kubernetesReleases.flatMap((kubernetes) =>

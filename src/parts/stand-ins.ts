@@ -15,8 +15,8 @@ interface StandInOptions {
 }
 
 /**
- * Prepares a build that leaves out what a lab never calls, such as the clients of clouds. Go lets nobody replace files in
- * its module cache, so each module concerned gets a folder of links to its files, with other packages in some places.
+ * Prepares a build without code that a lab never calls, such as cloud clients. Go does not allow replacing files in its
+ * module cache, so each affected module gets a folder of links to its files, with some packages replaced.
  * @returns the go.mod to build with; undefined if the module has no stand-ins
  */
 export async function prepareStandIns({
@@ -47,7 +47,7 @@ export async function prepareStandIns({
     replaced.push(`replace ${module} => ${folder}`);
   }
   const modfile = join(work, "go.mod");
-  // Go takes one replacement for a module; the sources that were copied are already the pinned one's.
+  // Go allows one replacement per module, and the copied sources already come from the pinned replacement.
   const others = text.split("\n").filter((line) => !modules.has(replacedModule(line) ?? ""));
   await writeFile(modfile, `${[...others, ...replaced].join("\n")}\n`);
   await copyFile(pins.replace(/mod$/, "sum"), join(work, "go.sum"));
@@ -88,7 +88,7 @@ async function linkTree(from: string, to: string): Promise<void> {
   }
 }
 
-/** Takes away what Go would compile. A package that upstream has renamed must not come back unnoticed. */
+/** Removes the files that Go would compile. A package that upstream has renamed must not come back unnoticed. */
 async function removeSources(folder: string, path: string, module: string): Promise<void> {
   const names = await readdir(folder).catch(() => []);
   const sources = names.filter((name) => /\.(go|s|c|h)$/.test(name));

@@ -21,7 +21,7 @@ function describeImage(image: string, recipe: Omit<ImageRecipe, "repository" | "
   return imagePart({ ...recipe, repository, tags, base: false }, "storage");
 }
 
-/** What a castle with data disks or scheduled backups needs, each part after its needs. */
+/** The parts for data disks and scheduled backups, in dependency order. */
 export const storageCatalogue: readonly PartRecipe[] = [
   goProgram({
     name: "restic",

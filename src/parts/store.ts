@@ -6,7 +6,7 @@ import { isOptional, type Part, type PartSet, singleProgram } from "./part.ts";
 import { type RecipeInputs, recipeKeys } from "./recipe-key.ts";
 
 export interface PartsStoreOptions extends RecipeInputs {
-  /** The cache, `~/.cache/castle/parts` unless the user says otherwise. */
+  /** The cache folder; `~/.cache/castle/parts` by default. */
   readonly root: string;
   /** Lists the parts for other releases than the catalogue's: they are imported and kept like its own. */
   readonly listOtherCatalogues?: () => readonly (readonly Part[])[];
@@ -27,7 +27,7 @@ export interface PartStatus {
   readonly origin?: PartRecord["origin"];
 }
 
-/** The parts that the lab is made of, as they lie in the user's cache. */
+/** The lab's parts in the user's cache. */
 export class PartsStore {
   readonly catalogue: readonly Part[];
   readonly modules: string;
@@ -38,9 +38,9 @@ export class PartsStore {
   readonly objects: ObjectStore;
   readonly #keys: Promise<ReadonlyMap<string, string>>;
   readonly #listOtherCatalogues: () => readonly (readonly Part[])[];
-  /** What was last found whole: looking walks whole trees, and a command resolves the same part several times. */
+  /** Caches successful checks: a check walks whole trees, and a command resolves the same part several times. */
   readonly #whole = new Map<string, ObjectState>();
-  /** Parts that this process is building: who needs one waits for it. */
+  /** Parts that this process is building. Callers that need one wait for it. */
   readonly #underway = new Map<string, Promise<void>>();
 
   constructor({
@@ -152,7 +152,7 @@ export class PartsStore {
     return this.#underway.has(name);
   }
 
-  /** Has `resolve` wait for these parts. @returns what to call with each that is there, and with the end of the build */
+  /** Makes `resolve` wait for these parts. @returns callbacks for each finished part and for the end of the build */
   announce(parts: readonly Part[]): {
     readonly built: (name: string) => void;
     readonly end: (error?: unknown) => void;
@@ -163,7 +163,7 @@ export class PartsStore {
     >();
     for (const { name } of parts) {
       const promise = new Promise<void>((resolve, reject) => settle.set(name, { resolve, reject }));
-      // Nobody may be waiting for it.
+      // Avoids an unhandled rejection if nothing is waiting.
       promise.catch(() => undefined);
       this.#underway.set(name, promise);
     }
@@ -217,15 +217,12 @@ export class PartsStore {
     return images;
   }
 
-  /** Names of the parts that these sets want for themselves. */
+  /** The names of the parts that these sets need directly. */
   defaultParts(sets: readonly PartSet[] = ["machines"]): string[] {
     return this.catalogue.filter((part) => part.wanted && sets.includes(part.set)).map((part) => part.name);
   }
 
-  /**
-   * What has to be made so that these parts are there, in order. Needs of parts that are there are not
-   * looked at.
-   */
+  /** The missing parts and their dependencies, in build order. Dependencies of existing parts are not checked. */
   async missing(names: readonly string[]): Promise<Part[]> {
     const absent = new Set<string>();
     const visit = async (name: string): Promise<void> => {

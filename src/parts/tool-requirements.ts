@@ -13,14 +13,17 @@ export interface ToolRequirement {
   readonly name: string;
   /** Debian's package, which is translated for other systems; undefined where packages are too old. */
   readonly package: string | undefined;
-  /** Whether it is there, or what is there instead, such as another version. By default `name` is looked up on PATH. */
+  /**
+   * Returns whether the tool exists, or what was found instead, such as another version. By default, `name` is looked
+   * up on PATH.
+   */
   readonly check?: () => Promise<boolean | string>;
-  /** What to do where there is no package. */
+  /** What to do if there is no package. */
   readonly hint?: string;
 }
 
 export interface MissingTool extends ToolRequirement {
-  /** What is in its place; may be empty. */
+  /** What was found instead; may be empty. */
   readonly found: string;
 }
 
@@ -55,12 +58,15 @@ const tarWith = (decompressor: ToolRequirement) => [
 ];
 const debian = tarWith(tool("xz", "xz-utils"));
 
-/** What unpacking an image's layers and Debian's packages needs. */
+/** Tools for unpacking image layers and Debian packages. */
 export const unpackTools: readonly ToolRequirement[] = [...tarWith(tool("gzip")), ...debian];
 
 export const gitTool: ToolRequirement = tool("git");
 
-/** What a lab calls while it runs; runc and all else are parts. modprobe is needed only if the kernel check says so. */
+/**
+ * Tools that a running lab calls; runc and the rest are parts. modprobe is needed only if the kernel check finds
+ * missing modules.
+ */
 export const labTools: readonly ToolRequirement[] = [
   tool("ip", "iproute2"),
   tool("nsenter", "util-linux"),
@@ -78,13 +84,13 @@ export const labTools: readonly ToolRequirement[] = [
   gitTool,
 ];
 
-/** What a lab calls for data disks. */
+/** Tools that a lab needs for data disks. */
 export const dataDiskTools: readonly ToolRequirement[] = [
   tool("losetup", "mount"),
   ...["mkfs.ext4", "e2fsck", "resize2fs"].map((name) => tool(name, "e2fsprogs")),
 ];
 
-/** What making these parts needs, without doubles. `modules` is the folder `parts/` with the pinned modules. */
+/** The tools needed to build these parts, without duplicates. `modules` is the `parts/` folder with the pinned modules. */
 export async function buildTools(
   parts: readonly Part[],
   modules: string,

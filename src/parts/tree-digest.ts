@@ -11,7 +11,7 @@ export async function treeDigest(folder: string): Promise<string> {
   return hash.digest("hex");
 }
 
-/** What changes when a file of a tree is written to: cheap to read, and no digest of the content. */
+/** A value that changes whenever a file in the tree is written. It is cheap to compute and is not a content digest. */
 export function treeStamp(folder: string): string {
   const hash = createHash("sha256");
   for (const entry of treeEntries(folder)) {

@@ -22,7 +22,7 @@ export interface ReleaseFile {
 /** Where the makers of a part publish it. */
 export type Upstream = OfficialImage | ReleaseFile | Extract<PartSource, { kind: "module-files" }>;
 
-/** Undefined: nobody publishes this part, so castle always builds it. */
+/** Undefined if the part is not published, in which case castle always builds it. */
 export function findUpstream(part: Part, host: HostPlatform): Upstream | undefined {
   const { source, version } = part;
   if (source.kind === "module-files") return source;

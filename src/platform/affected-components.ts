@@ -3,8 +3,8 @@ import type { ComponentName } from "./component.ts";
 import { generatedFolder, overridesFolder } from "./flux-sync.ts";
 
 /**
- * Whether a change of these files of the repository can change what a component applies: one of its own folder or of
- * its overrides can, another component's or an application's cannot, and any other file may be included by all.
+ * Whether changing these files can affect a component. Files in its folder or overrides can, those of another component
+ * or an application cannot, and any other file might be included anywhere.
  * @param paths from the root of the repository
  * @param appFolders each with a slash at its end
  */
@@ -18,7 +18,7 @@ export function isAffected(
   return paths.some((path) => {
     const folder = folders.find((one) => path.startsWith(`${one}/`));
     if (folder === undefined) return !appFolders.some((one) => path.startsWith(one));
-    // What lies beside the components' folders is castle's record of what it wrote.
+    // The files next to the component folders are castle's record of what it wrote.
     return path.startsWith(`${folder}/${component}/`);
   });
 }

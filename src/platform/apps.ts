@@ -83,7 +83,7 @@ function renderTree(path: string, controllers: readonly string[]): Manifest {
   const name = `tree-${slug.slice(-40)}-${sha256(path).slice(0, 6)}`;
   const webhooks = controllers.includes("notification-controller") ? "|webhooks" : "";
   const ofFlux = "app.kubernetes.io/part-of=flux";
-  // What `flux bootstrap` has written into the tree, and castle installs itself.
+  // Objects that `flux bootstrap` wrote into the tree and that castle installs itself.
   const bootstrapped = [
     { kind: "(Namespace|GitRepository|Kustomization)", name: SYNC_NAME },
     { kind: "NetworkPolicy", name: `allow-(egress|scraping${webhooks})`, labelSelector: ofFlux },

@@ -16,15 +16,15 @@ export const CERT_MANAGER_NAMESPACE = CERT_MANAGER;
 const namespace = CERT_MANAGER_NAMESPACE;
 const WEBHOOK = `${NAME}-webhook`;
 const INJECTOR = `${NAME}-cainjector`;
-/** The webhook keeps the authority of its own certificate there. */
+/** The Secret in which the webhook stores its CA. */
 const WEBHOOK_CA = `${WEBHOOK}-ca`;
 const CONFIG_FOLDER = "/etc/cert-manager";
 const METRICS = { name: "metrics", containerPort: 9402, protocol: "TCP" } as const;
 const RBAC = "rbac.authorization.k8s.io";
 
 /**
- * cert-manager, as its chart would install it, with the castle's issuers. Where the user has one already, the issuers
- * are all that castle adds.
+ * cert-manager as its chart would install it, plus the cluster's issuers. If the user already has cert-manager, castle
+ * adds only the issuers.
  */
 export const certManager: Descriptor<typeof IMAGES> = {
   isEnabled: ({ ingress }) => ingress?.tls !== undefined,
@@ -73,8 +73,8 @@ function render({ castle, sources, images, context }: RenderInput<typeof IMAGES>
 }
 
 /**
- * A folder of their own: an API server takes seconds for definitions of this size, and the controller need not wait for
- * that, because `castle up` has applied them before.
+ * A separate folder: the API server takes seconds to apply CRDs of this size, and the controller need not wait, because
+ * `castle up` has already applied them.
  */
 export const certManagerDefinitions: Descriptor = {
   isEnabled: ({ ingress }) => ingress?.tls !== undefined && ingress.tls.certManager !== "external",
@@ -151,7 +151,7 @@ function workload(wanted: Workload): readonly Manifest[] {
         template: {
           metadata: {
             annotations: {
-              // A file that is mounted changes within minutes, a new pod at once.
+              // A mounted file takes minutes to update; a new pod sees the change immediately.
               "castle.dev/config": sha256(text).slice(0, 16),
               "prometheus.io/port": String(METRICS.containerPort),
               "prometheus.io/scrape": "true",
@@ -204,7 +204,7 @@ function workload(wanted: Workload): readonly Manifest[] {
   ];
 }
 
-/** Roles for people are aggregated into Kubernetes' own and have no binding. */
+/** Roles for people are aggregated into the Kubernetes and have no binding. */
 function controllerRole(upstream: Manifest): readonly Manifest[] {
   const { name } = upstream.metadata;
   if (!name.startsWith(`${NAME}-`)) return [];
@@ -237,7 +237,7 @@ function ownRole(account: string, purpose: string, kind: "ClusterRole" | "Role",
   return granted(account, { apiVersion: `${RBAC}/v1`, kind, metadata, rules });
 }
 
-/** What does not exist yet cannot be limited by its name. */
+/** RBAC cannot restrict `create` by resource name. */
 function oneObject(apiGroup: string, resource: string, name: string): readonly object[] {
   const [apiGroups, resources] = [[apiGroup], [resource]];
   return [
@@ -251,8 +251,8 @@ function election(account: string, lease: string): readonly Manifest[] {
 }
 
 /**
- * It validates when it answers, and blocks nothing when it does not: the injector tells the API servers its authority
- * some time after both have started, and a node that died with it would otherwise stop every certificate.
+ * The webhook fails open. The injector provides its CA to the API servers only some time after both start, and
+ * otherwise the failure of its node would block every certificate.
  */
 function webhookObjects(images: References<typeof IMAGES>): readonly Manifest[] {
   const port = { name: "https", containerPort: 10_250, protocol: "TCP" };

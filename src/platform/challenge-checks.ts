@@ -29,8 +29,8 @@ function hasPublicZone({ dns, ca }: Issuer): boolean {
 }
 
 /**
- * Before an order the controller asks for the challenge itself. For the castle's own hosts it does so at the ingress:
- * many a router leads nobody from inside back to its public address, and the authority comes from outside.
+ * The controller self-checks each challenge before an order. For the cluster's own hosts it connects directly to the
+ * ingress: many routers lack hairpin NAT, which does not affect the external CA.
  */
 export function checkAtIngress(castle: Castle): { readonly hostAliases?: readonly object[] } {
   const address = ingressAddress(castle);

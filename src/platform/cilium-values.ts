@@ -43,7 +43,7 @@ const LAB = {
 export function buildCiliumValues({ network, nodes, hypervisor, loadBalancer }: Castle): Fields {
   const own = network.cilium?.values ?? {};
   const { bpf } = own;
-  // BPF masquerading turns BPF host routing on, which bypasses Talos' name server on the node. netkit requires it.
+  // BPF masquerading turns BPF host routing on, which bypasses the Talos name server on the node. netkit requires it.
   const needsLegacyRouting =
     isFields(bpf) && bpf["masquerade"] === true && (bpf["datapathMode"] ?? "veth") === "veth";
   const layers: readonly Fields[] = [

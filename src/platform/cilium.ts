@@ -43,7 +43,7 @@ function renderRelease(castle: Castle): Manifest {
   const { gitops, network } = castle;
   if (gitops === undefined) throw new Error("a cluster without gitops has no platform");
   const { release, namespace } = CILIUM_RELEASE;
-  // Flux' other strategy uninstalls a release, or gives it up.
+  // The other Flux strategy uninstalls the release or stops retrying.
   const strategy = { name: "RetryOnFailure", retryInterval: "1m" };
   return {
     apiVersion: "helm.toolkit.fluxcd.io/v2",

@@ -50,8 +50,8 @@ export function componentNames(castle: PlatformSpec): readonly ComponentName[] {
 const FOR_APPLICATIONS: readonly ComponentName[] = ["castle-helm", "castle-apps"];
 
 /**
- * The components that a healthy cluster has. One that an older castle raised lacks those for applications until its next
- * `castle up`.
+ * The components of a healthy cluster. A cluster created by an older castle lacks the application components until the
+ * next `castle up`.
  */
 export function listExpectedComponents(
   castle: PlatformSpec,

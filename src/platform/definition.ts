@@ -22,7 +22,9 @@ function stripVersion(version: unknown): unknown {
   };
 }
 
-/** Where a schema holds others: one, a list, or one under each name. What else it holds are values, which stay. */
+/**
+ * Keywords that contain subschemas: a single one, a list, or a map. All other keywords hold values and are not changed.
+ */
 const SCHEMAS: ReadonlyMap<string, (inside: unknown) => unknown> = new Map([
   ["additionalProperties", stripDescriptions],
   ["allOf", stripList],

@@ -3,8 +3,8 @@ export interface EntryPoint {
   /** Of the entry point, of the container's port and of the Service's port. */
   readonly name: string;
   /**
-   * What Traefik listens on, and what the load balancer's address answers on: a Gateway names the port that its visitors
-   * use, and Traefik looks for an entry point with that number.
+   * The port of both Traefik and the load balancer: a Gateway specifies the public port, and Traefik looks for an entry
+   * point with that number.
    */
   readonly port: number;
 }
@@ -16,7 +16,7 @@ export const secure: EntryPoint = { name: "websecure", port: 443 };
 export const ping: EntryPoint = { name: "ping", port: 8080 };
 export const metrics: EntryPoint = { name: "metrics", port: 9100 };
 
-/** Lets a process that is not root listen below port 1024, in its own pod alone. */
+/** Lets a non-root process listen below port 1024, only within its pod. */
 export const lowPorts = [{ name: "net.ipv4.ip_unprivileged_port_start", value: "0" }];
 
 /** Traefik's flag that opens it. */
@@ -34,8 +34,8 @@ export function servicePort({ name, port }: EntryPoint) {
 }
 
 /**
- * Traefik's redirect to HTTPS outranks every router, ACME's challenges among them. These two
- * stand above the lengths of rules that other routers are ranked by.
+ * Traefik's HTTPS redirect outranks every router, including ACME challenges. These two priorities are higher than the
+ * rule lengths by which other routers are ranked.
  */
 export const REDIRECT_PRIORITY = 1_000_000;
 export const CHALLENGE_PRIORITY = REDIRECT_PRIORITY + 1;

@@ -34,7 +34,7 @@ export function renderControllers(
     const kept = keptControllers[name];
     files[`${name}.yaml`] = objects;
     if (kept === undefined) continue;
-    // With another name, castle's Deployment would run beside the user's.
+    // With another name, castle's Deployment would run next to the user's.
     const hasSameName = kept === `${FLUX_NAMESPACE}/${name}`;
     files[`${name}.yaml`] = objects
       .filter(({ kind }) => hasSameName || kind === "CustomResourceDefinition")

@@ -2,7 +2,10 @@ import { FLUX_METRICS_PORT, FLUX_NAMESPACE } from "./flux-controller.ts";
 import { labels } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
 
-/** As in Flux' own installation: artifacts for Flux alone, metrics for every client, no limit on the way out. */
+/**
+ * As in the upstream Flux installation: only Flux can fetch artifacts, any client can read metrics, and egress is
+ * unrestricted.
+ */
 export function networkPolicies(): Manifest[] {
   return [
     policy("allow-egress", {

@@ -8,7 +8,7 @@ import type { PlatformContext } from "./platform-context.ts";
 
 type Gitops = NonNullable<Castle["gitops"]>;
 
-/** Holds the age identity that decrypts what lies encrypted in Git, under a key that ends in .agekey. */
+/** Holds the age identity that decrypts secrets in Git, under a key that ends in .agekey. */
 export const SOPS_SECRET = "sops-age";
 
 /** The Kustomization of Flux itself, and the GitRepository that a user's own Kustomizations follow as well. */
@@ -28,7 +28,9 @@ export function overridesFolder({ path }: Gitops): string {
 const GIT_INTERVAL = "20s";
 /** A change by hand in the cluster is reverted within this time. */
 const DRIFT_INTERVAL = "1m";
-/** The same for components of definitions alone: at each look an API server validates all their schemas and rules anew. */
+/**
+ * The interval for CRD-only components: on each reconciliation, the API server revalidates all their schemas and rules.
+ */
 const DEFINITIONS_INTERVAL = "1h";
 const RETRY_INTERVAL = "5s";
 /** The time that Flux has to apply a revision and find its workloads healthy. */
@@ -41,9 +43,8 @@ export const APPLY_TIMEOUT_MINUTES = 3;
 const HAS_BEEN_APPLIED = "has(dep.status) && has(dep.status.lastAppliedRevision)";
 
 /**
- * Where Flux looks, and what it applies in which order. Each component follows the repository by a GitRepository of its
- * own: castle, which knows which folder changed, makes Flux fetch that one, and the others do not compete for the API
- * servers.
+ * The Flux sources and the order in which they are applied. Each component has its own GitRepository, so castle can
+ * make Flux fetch only the one whose folder changed, and the others add no load on the API servers.
  */
 export function renderFluxSync(
   gitops: Gitops,
@@ -82,8 +83,8 @@ function hasOnlyDefinitions(objects: readonly Manifest[]): boolean {
 const WORKLOADS = new Set(["DaemonSet", "Deployment", "StatefulSet", "HelmRelease"]);
 
 /**
- * A component counts as applied when its workloads are healthy. `wait: true` would ask for every object once more after
- * each apply, and only these can be anything but what they were applied as.
+ * A component counts as applied when its workloads are healthy. `wait: true` would read every object again after each
+ * apply, although only these can be unhealthy.
  */
 function healthChecks(objects: readonly Manifest[], optional: readonly string[] = []): object {
   const checks = objects

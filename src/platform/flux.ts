@@ -112,12 +112,12 @@ function render({ castle, sources, images, context }: RenderInput<typeof IMAGES>
           component: NAME,
           name: SOURCE,
           image: images.sourceController,
-          // A wrong deploy key that has been mended is tried again within half a minute, not a quarter of an hour.
+          // After a wrong deploy key is fixed, Flux retries within 30 seconds instead of 15 minutes.
           args: [
             "--storage-path=/data",
             `--storage-adv-addr=${nameService(castle, SOURCE, FLUX_NAMESPACE)}`,
             "--max-retry-delay=30s",
-            // castle's components are fetched all at once, also while some of the user's sources do not answer.
+            // Fetches all of castle's components in parallel, even while some of the user's sources do not respond.
             "--concurrent=16",
             ...renderEventArgs({ castle, context }),
           ],

@@ -9,8 +9,8 @@ const GATEWAY = "castle";
 const everywhere = { namespaces: { from: "All" } };
 
 /**
- * Where HTTPRoutes of every namespace attach, at the ingress' own address. cert-manager orders a certificate for each
- * listener with a host; a Gateway of the user's own works beside it.
+ * The Gateway for HTTPRoutes from all namespaces, at the ingress address. cert-manager orders a certificate for each
+ * listener with a host. Users can run their own Gateway alongside it.
  * @param traefik name of the component, its namespace and its GatewayClass
  */
 export function gatewayObjects(castle: Castle, traefik: string): readonly Manifest[] {

@@ -7,7 +7,7 @@ import type { PlatformContext } from "./platform-context.ts";
 export const CERT_MANAGER = "cert-manager";
 export const ISSUER_KIND = "ClusterIssuer";
 
-/** What an authority gives certificates to, under the name that workloads ask for it by. */
+/** An account at a CA, with the name by which workloads refer to it. */
 export interface Issuer extends Omit<IssuerSettings, "acme"> {
   readonly name: string;
   /** Address of the ACME directory. */
@@ -21,7 +21,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
 
 type Authority = PlatformContext["acme"];
 
-/** The issuer of the castle's own sites, named after its authority: another authority is another issuer. */
+/** The issuer for the cluster's sites. It is named after its CA, so changing the CA creates a new issuer. */
 export function siteIssuer({ ingress }: Pick<Castle, "ingress">, authority: Authority): Issuer | undefined {
   const tls = ingress?.tls;
   return tls === undefined ? undefined : issuer(authorityName(tls.acme), tls, authority);
@@ -51,8 +51,8 @@ function issuer(name: string, { acme, ca, email, eab, dns }: IssuerSettings, aut
   return {
     name,
     directory,
-    // Let's Encrypt keeps no addresses, and refuses an order for one that it does not like, such as me@example.org.
-    // Its stand-in gets none either, and would refuse to forget one.
+    // Let's Encrypt does not store email addresses, and rejects some, such as me@example.org. The lab's stand-in gets
+    // none either, because it would reject removing one.
     ...(email === undefined || /^https:\/\/[^/]*\.letsencrypt\.org[/:]/.test(known ?? acme) ? {} : { email }),
     ...(roots === undefined ? {} : { ca: roots }),
     ...(eab === undefined ? {} : { eab }),
@@ -72,7 +72,7 @@ export const CERTIFICATE_LABELS: Readonly<Record<string, string>> = {
   "controller.cert-manager.io/fao": "true",
 };
 
-/** What tells cert-manager who issued the certificate in a Secret; it orders another one where that is wrong. */
+/** The annotations that identify the issuer of a Secret's certificate. cert-manager reissues it if they do not match. */
 export function issuerAnnotations(issuer: string): Readonly<Record<string, string>> {
   return {
     "cert-manager.io/issuer-group": "cert-manager.io",
@@ -84,7 +84,7 @@ export const ISSUER_ANNOTATION = "cert-manager.io/issuer-name";
 /** The ACME directory of a site's issuer, on the Secret with its certificate. */
 export const DIRECTORY_ANNOTATION = "castle.dev/acme-directory";
 
-/** Secrets beside cert-manager that issuers read, with their value under the key `secret`. */
+/** Secrets for issuers in cert-manager's namespace, with the value under the key `secret`. */
 export function issuerSecretName(issuer: string, purpose: "dns" | "eab"): string {
   return `${issuer}-${purpose}`;
 }
@@ -106,7 +106,7 @@ export function clusterIssuer({ name, directory, email, ca, eab, dns }: Issuer):
         privateKeySecretRef: { name: `${name}-account` },
         solvers: [
           ...(dns === undefined ? [] : [dnsSolver(name, dns)]),
-          // A solver with zones takes what is in them, one without takes everything.
+          // A solver with zones matches only those zones; one without matches every name.
           ...(dns === undefined || dns.zones !== undefined ? [httpSolver] : []),
         ],
       },
@@ -131,7 +131,7 @@ const httpSolver = {
   },
 };
 
-/** Where each provider's settings name the Secret with its password, in cert-manager's words. */
+/** For each provider, the cert-manager field that references the Secret with its password. */
 const DNS_SECRETS: Readonly<Record<DnsSettings["provider"], string>> = {
   acmeDNS: "accountSecretRef",
   azureDNS: "clientSecretSecretRef",
@@ -152,7 +152,7 @@ function dnsSolver(issuer: string, { provider, settings, zones }: DnsSettings): 
   };
 }
 
-/** A name server of one's own may take updates without a key. */
+/** A self-hosted name server may accept updates without a key. */
 export function needsPassword({ provider, settings }: Pick<DnsSettings, "provider" | "settings">): boolean {
   return provider !== "rfc2136" || settings["tsigKeyName"] !== undefined;
 }

@@ -1,7 +1,7 @@
 /** Names the folder of the repository, and its Kustomization, that an object comes from. */
 export const COMPONENT_LABEL = "app.kubernetes.io/component";
 
-/** Its creator and the castle it belongs to: on every object of the platform. */
+/** Labels on every platform object that identify its creator and its cluster. */
 export function labels(component: string, name: string): Readonly<Record<string, string>> {
   return {
     [COMPONENT_LABEL]: component,
@@ -11,13 +11,13 @@ export function labels(component: string, name: string): Readonly<Record<string,
   };
 }
 
-/** What Deployments, Services and budgets find their pods by. Never changed: a selector is immutable. */
+/** The pod selector for Deployments, Services and disruption budgets. Never change it: selectors are immutable. */
 export function selector(component: string, name: string): Readonly<Record<string, string>> {
   return { [COMPONENT_LABEL]: component, "app.kubernetes.io/name": name };
 }
 
 /**
- * The one workload that the castle does not need, and that no step waits for: its image is the only one that is neither
- * castle's own nor required, and the nodes may not be able to pull it.
+ * The one workload that the cluster does not need, and that no step waits for: its image is the only one that is
+ * neither castle's own nor required, and the nodes may not be able to pull it.
  */
 export const OPTIONAL_WORKLOAD = "grafana";

@@ -2,10 +2,10 @@ import { stringify } from "yaml";
 import { sortKeys } from "../support/sort-keys.ts";
 import type { Manifest } from "./manifest.ts";
 
-/** What a reader looks for first; every other key comes in alphabetical order. */
+/** These keys come first for readability; the rest are sorted alphabetically. */
 const FIRST = ["apiVersion", "kind", "metadata", "name", "namespace"];
 
-/** YAML of the objects, one a document: the same objects always give the same bytes. */
+/** The objects as deterministic YAML, one per document. */
 export function manifestText(header: string, manifests: readonly Manifest[]): string {
   return `# ${header}\n${manifests.map(documentText).join("---\n")}`;
 }

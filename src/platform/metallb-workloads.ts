@@ -73,7 +73,7 @@ export function controllerDeployment(image: string): Manifest {
   };
 }
 
-/** Makes a speaker answer on nodes that Talos' own label keeps out of load balancing. */
+/** Makes a speaker announce from nodes that a Talos label excludes from load balancing. */
 export const IGNORES_EXCLUSION = "--ignore-exclude-lb";
 
 /** On every node that may run a Service's pods: with `externalTrafficPolicy: Local`, no other node announces it. */

@@ -22,7 +22,7 @@ const IMAGES = {
   metallbSpeaker: describeImage("speaker", "Announces load balancer addresses on the LAN", 10),
 };
 
-/** MetalLB in its native layer-2 mode, no FRR, no BGP session, and the castle's addresses. */
+/** MetalLB in its native layer-2 mode, no FRR, no BGP session, and the cluster's addresses. */
 export const metallb: Descriptor<typeof IMAGES> = {
   isEnabled: ({ loadBalancer }) => loadBalancer !== undefined && loadBalancer.provider === undefined,
   dependsOn: [],

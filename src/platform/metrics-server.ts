@@ -123,7 +123,7 @@ function renderDeployment(image: string): Manifest {
     name: NAME,
     image,
     args: [
-      // Talos' kubelets sign their own serving certificates, unless the user runs an approver for their requests.
+      // The Talos kubelets sign their own serving certificates, unless the user runs an approver for their requests.
       "--kubelet-insecure-tls",
       "--kubelet-preferred-address-types=InternalIP",
       "--kubelet-use-node-status-port",

@@ -20,7 +20,7 @@ export function renderOverrides(castle: Castle): ReadonlyMap<string, string> {
   ]);
 }
 
-/** The empty list stays: kustomize refuses a file that says nothing. */
+/** Keep the empty list: kustomize rejects an empty file. */
 export function renderScaffold(component: string): string {
   return `# Yours: castle wrote this file once and does not touch it again. Patches here change what castle generates
 # for ${component}; more resources may be listed as well. For example:

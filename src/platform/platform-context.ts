@@ -1,9 +1,9 @@
-/** What the platform needs besides the spec: where this castle's repository, images and CA are. */
+/** What the platform needs besides the spec: where this cluster's repository, images and CA are. */
 export interface PlatformContext {
   readonly repository: {
     /** As the nodes reach it; http, https or ssh. */
     readonly url: string;
-    /** The Secret in flux-system with the credentials, in the keys that Flux' GitRepository reads. */
+    /** The Secret in flux-system with the credentials, in the keys that the Flux GitRepository reads. */
     readonly secret?: string;
   };
   /** Flux controllers that the user installed: name → NAMESPACE/NAME of the Deployment. */

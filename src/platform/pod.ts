@@ -22,22 +22,22 @@ export const restrictedPod = {
 
 export type PodSecurity = "privileged" | "restricted";
 
-/** Labels of a namespace: what its pods may do. */
+/** The Pod Security labels of a namespace. */
 export function podSecurity(level: PodSecurity): Readonly<Record<string, string>> {
   const modes = level === "restricted" ? ["enforce", "audit", "warn"] : ["enforce"];
   return Object.fromEntries(modes.map((mode) => [`pod-security.kubernetes.io/${mode}`, level]));
 }
 
-/** A second replica is for the loss of a node. Beside the only control plane it would just take room. */
+/** A second replica protects against a node failure. With only one control plane it would just use resources. */
 export function countReplicas(castle: Castle): number {
   const [first, second] = listPlatformNodes(castle);
   return first?.role === "controlplane" && second === undefined ? 1 : 2;
 }
 
 /**
- * Replicas on different nodes, counted among those of one revision so that a rolling update finds room. On a node
- * that died its place stays empty until the node returns: a second pod beside the first would survive nothing. Nodes
- * whose taints keep the replicas away do not count as empty nodes: a third replica would find no place.
+ * Spreads replicas across nodes, per revision so that a rolling update can be scheduled. A replica on a failed node is
+ * not replaced until the node returns, because two pods on one node add no redundancy. Nodes with untolerated taints do
+ * not count as empty; otherwise a third replica could not be scheduled.
  */
 export function spread(selector: Readonly<Record<string, string>>, castle: Castle) {
   const nodes = listPlatformNodes(castle).length;
@@ -54,7 +54,7 @@ export function spread(selector: Readonly<Record<string, string>>, castle: Castl
   ];
 }
 
-/** Seconds that a pod stays on a node that stopped answering; Kubernetes' own default is 300. */
+/** Seconds that a pod stays on a node that stopped answering; the Kubernetes default is 300. */
 const EVICT_AFTER_SECONDS = 15;
 
 export const deadNodeTolerations = ["not-ready", "unreachable"].map((state) => ({

@@ -1,6 +1,6 @@
 import type { Castle } from "../spec/castle.ts";
 
-/** Which certificates of a castle's sites are believed. */
+/** Which certificates to trust for a cluster's sites. */
 export interface SiteTrust {
   /** PEM of the roots; undefined: those that this machine trusts. */
   readonly ca: string | undefined;

@@ -24,7 +24,7 @@ const HTTP = { name: "http", containerPort: 8080, protocol: "TCP" };
 /** The page that a site shows before its first release. `castle up` builds it like a site. */
 const IMAGES = { placeholder: { repository: `${OWN_REGISTRY}placeholder`, tag: "v1", lab: undefined } };
 
-/** One file a site, in a namespace of its own. */
+/** One file and one namespace per site. */
 export const sites: Descriptor<typeof IMAGES> = {
   isEnabled: ({ sites = [] }) => sites.length > 0,
   dependsOn: [],
@@ -87,7 +87,8 @@ function deployment(castle: Castle, { image, metadata, matchLabels }: Named): Ma
       progressDeadlineSeconds: 120,
       replicas: countReplicas(castle),
       selector: { matchLabels },
-      // All new pods at once beside the old ones: a release is out after one start, not after one a replica.
+      // Starts all new pods in parallel with the old ones, so a rollout takes one startup time instead of one per
+      // replica.
       strategy: { rollingUpdate: { maxSurge: "100%", maxUnavailable: 0 }, type: "RollingUpdate" },
       template: {
         metadata: { labels: labels(COMPONENT, SITE) },
@@ -143,7 +144,7 @@ function peers(castle: Castle, namespace: string, matchLabels: Named["matchLabel
       spec: {
         clusterIP: "None",
         ports: [{ name: HTTP.name, port: HTTP.containerPort, protocol: "TCP", targetPort: HTTP.name }],
-        // A new pod is found before readers come to it, an old one while it drains.
+        // Makes a new pod resolvable before it gets traffic, and an old one while it drains.
         publishNotReadyAddresses: true,
         selector: matchLabels,
       },
@@ -173,7 +174,7 @@ function certificate(
       spec: {
         dnsNames: [host],
         issuerRef: { group: "cert-manager.io", kind: ISSUER_KIND, name: issuer.name },
-        // A certificate whose key is of another kind would be ordered anew, one that castle has kept as well.
+        // Changing the key type would reissue certificates, including those that castle has saved.
         privateKey: { algorithm: "ECDSA", encoding: "PKCS8", rotationPolicy: "Always", size: 256 },
         secretName: SITE_CERTIFICATE,
         secretTemplate: {

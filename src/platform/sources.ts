@@ -4,7 +4,7 @@ import type { Manifest } from "./manifest.ts";
 /** Path → text of the upstream projects' own YAML: CRDs, RBAC and webhooks, as their modules carry them. */
 export type Sources = Readonly<Record<string, string>>;
 
-/** The objects of the sources, found by their content; the folders' names say only which project they belong to. */
+/** Upstream objects, looked up by content. Folder names only identify the project. */
 export class SourceObjects {
   readonly #objects: readonly { readonly path: string; readonly manifest: Manifest }[];
 
@@ -53,8 +53,8 @@ function parse(path: string, text: string) {
 }
 
 /**
- * The objects of a chart's template: names are what the chart is called, and values are left out. What castle reads of
- * them, the rules of roles, has none.
+ * Reduces a chart template to its objects: names become the chart's name, and values are dropped. castle reads only the
+ * rules of roles, which use no values.
  */
 function stripTemplate(text: string): string {
   return text

@@ -33,8 +33,8 @@ const PROBE_TIMEOUT_SECONDS = 5;
 const READY_PATH = "/ready";
 
 /**
- * What the readiness probe asks for. /ping answers from the start, when visitors would still get Traefik's own certificate
- * and 404; this route comes with those of the sites and with their certificates.
+ * The route for the readiness probe. /ping succeeds too early, while visitors would still get Traefik's default
+ * certificate and a 404. This route is loaded with the sites' routes and certificates.
  */
 export function readinessRoute(namespace: string): Manifest {
   return {
@@ -111,8 +111,8 @@ export function traefikDeployment(castle: Castle, { namespace, account, image }:
 }
 
 /**
- * Its share of a busy node, such as one that takes over the pods of a drained one. A single core has no room for that
- * beside the rest of the platform.
+ * Guarantees Traefik CPU time on a busy node, such as one that takes over pods from a drain. A single core cannot fit
+ * this request along with the rest of the platform.
  */
 function chooseCpuRequest({ nodes }: Castle): string {
   return nodes.filter(isUntainted).some(({ cores }) => cores < 2) ? "50m" : "300m";

@@ -22,7 +22,8 @@ export function renderIngressService(castle: Castle, metadata: Manifest["metadat
     ...(provider === "external" || address === undefined ? {} : { [ADDRESS_ANNOTATIONS[provider]]: address }),
     ...own,
   };
-  // loadBalancerIP is deprecated, but the only request that all load balancers know. MetalLB refuses it beside its own.
+  // loadBalancerIP is deprecated, but it is the only method that all load balancers support. MetalLB rejects it
+  // together with its own annotation.
   const needsField =
     address !== undefined && !Object.keys(annotations).some((key) => /\/(?:loadbalancer)?ips$/i.test(key));
   return {

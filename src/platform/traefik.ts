@@ -11,10 +11,10 @@ import { renderIngressService } from "./traefik-service.ts";
 
 const NAME = "traefik";
 export const TRAEFIK_NAMESPACE = "traefik";
-/** The Service that has the castle's ingress address. */
+/** The Service that has the cluster's ingress address. */
 export const TRAEFIK_SERVICE = NAME;
 const namespace = TRAEFIK_NAMESPACE;
-/** Upstream's roles, for routes of its own with Ingresses and for those of the Gateway API, and their names here. */
+/** The upstream roles (for Traefik's own routes and Ingresses, and for the Gateway API) and castle's names for them. */
 const ROLES = {
   "traefik-ingress-controller": "traefik-ingress-controller",
   "gateway-role": "traefik-gateway-controller",
@@ -103,8 +103,8 @@ export const traefik: Descriptor<typeof IMAGES> = {
 };
 
 /**
- * Of all routes that Traefik reads. A folder of their own, which nothing waits for: `castle up` has applied them before,
- * and to apply them again takes the API servers seconds that the ingress needs first.
+ * The CRDs for all routes that Traefik reads, in a separate folder that nothing waits for. `castle up` has already
+ * applied them, and applying them again takes seconds that would delay the ingress.
  */
 export const traefikDefinitions: Descriptor = {
   isEnabled: ({ ingress }) => ingress !== undefined,

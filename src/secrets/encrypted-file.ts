@@ -38,7 +38,7 @@ export function encryptedFileStore({ path, identity, now }: EncryptedFile): Secr
       put.get("talos-secrets"),
       (name) => put.get(name)?.reveal() ?? content[name]?.value,
     );
-    // A new encryption of the same would only be noise in the repository that the file lies in.
+    // Re-encrypting unchanged values would only add noise to the repository.
     const changed = values.filter(([name, secret]) => content[name]?.value !== secret.reveal());
     if (changed.length === 0) return;
     const kept = now().toISOString();

@@ -4,8 +4,8 @@ import { Secret } from "../support/secret.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
 
 /**
- * The age identity that opens the encrypted file: what the caller was given (CASTLE_AGE_IDENTITY: the identity
- * itself or a path), or the file, made with mode 0600 where there is nothing yet that an identity would have to open.
+ * Returns the age identity for the encrypted file, from CASTLE_AGE_IDENTITY (the identity or a path) or from the
+ * identity file. That file is created with mode 0600 only if nothing is encrypted yet.
  * @param locked the encrypted file that the identity is to open; undefined: a new one may be made
  * @throws CastleError secrets/identity
  */
@@ -58,7 +58,7 @@ async function assertIdentity(identity: string, where: string): Promise<Secret> 
   try {
     await identityToRecipient(identity);
   } catch {
-    // Without the cause: what the parser says may quote the key.
+    // The cause is omitted because the parser's message may quote the key.
     throw new CastleError("secrets/identity", {
       message: `${where} has a mistyped or truncated AGE-SECRET-KEY- line`,
       hint: "restore the identity from your backup, or set CASTLE_AGE_IDENTITY to another one",

@@ -19,7 +19,7 @@ export async function assertEnvironment(place: InfisicalPlace, client: Infisical
   }
 }
 
-/** The SDK cannot list them. @returns nothing if Infisical does not say */
+/** The SDK cannot list environments. @returns an empty list if Infisical does not provide them */
 async function listEnvironments(
   { url, project }: InfisicalPlace,
   client: InfisicalSDK,

@@ -1,22 +1,22 @@
 import { CastleError } from "../errors/castle-error.ts";
 
-/** Where in Infisical, for messages. */
+/** A location in Infisical, for messages. */
 export interface InfisicalPlace {
   /** Without a slash at its end. */
   readonly url: string;
   readonly project: string;
   readonly environment: string;
-  /** The castle's folder, for example /castle/fortress. */
+  /** The cluster's folder, for example /castle/fortress. */
   readonly path: string;
 }
 
-/** What a call was made for: one refusal means different things. */
+/** The purpose of a call, which determines what a rejection means. */
 export type InfisicalTask = "login" | "read" | "folder" | "write";
 
 /** The SDK throws classes that it does not export, with the status in the text. */
 const STATUS = /\[StatusCode=(\d{3})\]\s*(.*)$|status (\d{3})$/s;
 const NOT_ALLOWED = /not allowed to (\w+) on (secret-folders|secrets)/;
-/** What Infisical's roles show for the actions that its API names. */
+/** The labels that Infisical's role editor shows for the API's actions. */
 const RIGHTS: Readonly<Record<string, string>> = {
   read: "Read Value",
   describeSecret: "Describe Secret",
@@ -78,7 +78,7 @@ export function unknownEnvironmentError(
   });
 }
 
-/** The identity may write there and does not see what lies there: nothing that castle keeps would come back. */
+/** The identity can write but not read, so castle could never retrieve the secrets that it stores. */
 export function unreadableError(place: InfisicalPlace, name: string): CastleError {
   return new CastleError("secrets/refused", {
     message: `Infisical at ${place.url} has ${place.path}/${name}, but this machine identity can only write there, not read`,
@@ -87,7 +87,7 @@ export function unreadableError(place: InfisicalPlace, name: string): CastleErro
   });
 }
 
-/** The session's token ended or was taken back; another login gives a new one. */
+/** The session token expired or was revoked. Logging in again returns a new one. */
 export function isTokenRejected(error: unknown): boolean {
   if (!(error instanceof CastleError) || error.code !== "secrets/refused") return false;
   const { status } = error.details;
@@ -104,7 +104,7 @@ interface Answer {
   readonly cause: unknown;
 }
 
-/** It is there, and cannot serve the request now. */
+/** The server is reachable but cannot serve the request now. */
 function overloadedError(
   place: InfisicalPlace,
   task: InfisicalTask,

@@ -25,7 +25,10 @@ export interface InfisicalSettings {
 
 const CLOUD = "https://app.infisical.com";
 const STATUS_TIMEOUT_MS = 4_000;
-/** For one call: past the 15 s that the SDK goes on after a 429, before the minute that it goes on with a silent server. */
+/**
+ * Longer than the 15 s for which the SDK retries after a 429, and shorter than the minute it waits for an unresponsive
+ * server.
+ */
 const CALL_TIMEOUT_MS = 20_000;
 
 interface Entry {
@@ -38,7 +41,7 @@ interface Session {
   readonly entries: Map<string, Entry>;
 }
 
-/** A store in Infisical: one entry a secret in a folder of the castle's own, so that one project serves many castles. */
+/** A store in Infisical, with one entry per secret and one folder per cluster, so one project can serve many clusters. */
 export function infisicalStore(settings: InfisicalSettings): SecretStore {
   const { project, environment, castle } = settings;
   const url = (settings.url ?? CLOUD).replace(/(\/api)?\/*$/, "");
@@ -53,7 +56,7 @@ export function infisicalStore(settings: InfisicalSettings): SecretStore {
       throw error;
     });
   };
-  /** A token may end within a run: one more login, and what it refuses then is the answer. */
+  /** A token may expire during a run. Log in once more; a second rejection is final. */
   const ask = async <T>(task: InfisicalTask, call: (client: InfisicalSDK) => Promise<T>): Promise<T> => {
     const { client } = await session();
     try {
@@ -94,7 +97,7 @@ export function infisicalStore(settings: InfisicalSettings): SecretStore {
     if (!("secret" in done)) throw approvalPendingError(place, name);
     const { entries } = await session();
     entries.set(name, { value: secret.reveal(), kept: done.secret.updatedAt });
-    // Machines are made with it next: what does not come back is not kept.
+    // Machines are about to be created with this secret, so verify that it can be read back.
     if (name === "talos-secrets" && known === undefined) {
       const found = await ask("read", (client) => readEntries(place, client));
       if (!found.has(name)) throw unreadableError(place, name);
@@ -109,7 +112,7 @@ export function infisicalStore(settings: InfisicalSettings): SecretStore {
   };
   const writeAll = async (values: readonly (readonly [string, Secret | undefined])[]): Promise<void> => {
     if ((await session()).entries.size === 0) await ensureFolder();
-    // The castle's identity is written before all else: if that is refused, nothing of this castle may lie beside it.
+    // The cluster's identity is written first: if it is rejected, no other secret of this cluster may be stored there.
     for (const [name, secret] of values.toSorted(([one], [other]) => rank(one) - rank(other))) {
       if (secret !== undefined) await write(name, secret);
     }
@@ -133,7 +136,7 @@ export function infisicalStore(settings: InfisicalSettings): SecretStore {
   };
 }
 
-/** The castle's former identity, its identity now, and the rest. */
+/** Write order: the former identity, the current identity, then the rest. */
 function rank(name: string): number {
   if (name.startsWith("former-")) return 0;
   return name === "talos-secrets" ? 1 : 2;
@@ -143,7 +146,7 @@ function describe({ url, project, environment, path }: InfisicalPlace): string {
   return `Infisical ${url}, project ${project}, ${environment}:${path}`;
 }
 
-/** Logs in and reads the castle's folder, once for all calls of this process. */
+/** Logs in and reads the cluster's folder, once for all calls of this process. */
 async function openSession(place: InfisicalPlace, login: InfisicalSettings["login"]): Promise<Session> {
   const { clientId, clientSecret } = login();
   await assertAnswers(place);
@@ -169,7 +172,7 @@ async function readEntries(place: InfisicalPlace, client: InfisicalSDK): Promise
     }),
   ).catch(async (error: unknown) => {
     if (!hasStatus(error, 404, /folder/i)) throw error;
-    // One answer for two things: a castle that has kept nothing yet, and an environment that is not there.
+    // The response is ambiguous: either the cluster has no secrets yet, or the environment does not exist.
     await withDeadline(place, "read", () => assertEnvironment(place, client));
     return { secrets: [] };
   });

@@ -11,19 +11,19 @@ import {
 export interface OfflineStoreOptions {
   /** The store that may be away for a while. */
   readonly remote: SecretStore;
-  /** On this machine, encrypted: what the remote store was last known to hold. */
+  /** An encrypted local copy of the remote store's last known contents. */
   readonly copy: SecretStore;
-  /** On this machine, encrypted: what the remote store does not hold yet. */
+  /** Encrypted local secrets that have not been written to the remote store yet. */
   readonly waiting: SecretStore;
   /** Given if the remote store did not answer a moment ago: it is not called again. */
   readonly offlineError?: CastleError | undefined;
-  /** Where the castle's secrets were kept before castle.yaml named the remote store; only read. */
+  /** The store that was used before castle.yaml specified the remote one; read-only. */
   readonly earlier?: SecretStore | undefined;
   /** Empties `waiting`, once all of it is kept. */
   readonly clearWaiting: () => Promise<void>;
   /**
-   * Called once, when work goes on with the local copy because the remote store does not answer, takes no changes, or
-   * has lost the castle's secrets. Without it, a secret that is not here either is an error.
+   * Called once when castle falls back to the local copy because the remote store does not respond, rejects writes, or
+   * has lost the cluster's secrets. Without it, a secret that is also missing locally is an error.
    */
   readonly onOffline?: ((why: CastleError, found: UnusableRemote["kind"]) => void) | undefined;
 }
@@ -33,16 +33,16 @@ type RemoteState = { readonly kind: "open"; readonly caughtUp: readonly string[]
 type UnusableRemote =
   | { readonly kind: "away"; readonly why: CastleError }
   | { readonly kind: "read-only"; readonly why: CastleError }
-  /** It holds nothing of a castle whose secrets are here. */
+  /** The remote store is empty, although the cluster's secrets exist locally. */
   | { readonly kind: "emptied"; readonly why: CastleError };
 
 const IDENTITY = "talos-secrets";
-/** Made once: without them disks cannot be opened, nor what users encrypted in Git. */
+/** Generated only once: without them, disks and the user's encrypted files in Git cannot be decrypted. */
 const IRREPLACEABLE = ["disk-key", "sops-age-key", "sops-own-keys"] as const;
 
 /**
- * A store whose server may be offline: a castle rises all the same, and what could not be stored is stored later. A
- * castle whose secrets are on this machine never gets new ones because the store lost them.
+ * A store that tolerates an offline server: the cluster is still created, and pending secrets are stored later. If the
+ * cluster's secrets exist locally, they are never regenerated because the server lost them.
  */
 export function offlineStore(parts: OfflineStoreOptions): SecretStore {
   const { remote, copy, waiting, earlier, clearWaiting, onOffline } = parts;
@@ -50,7 +50,7 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
   let found: RemoteState | undefined;
   let isReported = false;
 
-  /** Looked into only where the remote store never was this castle's. */
+  /** Used only if this cluster has never used the remote store. */
   const former = async () => ((await copy.get(IDENTITY)) === undefined ? earlier : undefined);
   const readLocal = async (name: SecretName) =>
     (await waiting.get(name)) ?? (await copy.get(name)) ?? (await (await former())?.get(name));
@@ -94,7 +94,7 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
     }
     const localIdentity = (await waiting.get(IDENTITY)) ?? (await copy.get(IDENTITY));
     if (localIdentity !== undefined && localIdentity.reveal() !== remoteIdentity.reveal()) {
-      // Two castles of one name, raised while they could not see each other, must not mix their secrets.
+      // Two clusters that were created independently with the same name must not mix their secrets.
       const name = formerName(localIdentity);
       if ((await remote.get(name))?.reveal() !== localIdentity.reveal()) throw conflictError(parts);
       await copy.put({ [name]: localIdentity, [IDENTITY]: remoteIdentity });
@@ -128,7 +128,7 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
     return found ?? looking;
   };
 
-  /** Everything of the castle goes back to where castle.yaml says that it is kept. */
+  /** Writes all of the cluster's secrets back to the store in castle.yaml. */
   const restore = async (): Promise<readonly string[]> => {
     const values = await readAllLocal();
     await remote.put(values);
@@ -144,7 +144,7 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
     } catch (error) {
       const isRefused = isRefusal(error);
       if (!isRefused && !isTemporary(error)) throw error;
-      // Nothing was made with a new identity yet: where it may not be kept, the castle is not begun.
+      // A new identity is not in use yet, so if the store rejects it, the cluster is not created.
       if (isRefused && values[IDENTITY] !== undefined && (await readLocal(IDENTITY)) === undefined)
         throw error;
       await waiting.put(values);
@@ -230,7 +230,7 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
   };
 }
 
-/** The store does not answer, or an identity is locked for some minutes. */
+/** The store does not respond, or an identity is locked for some minutes. */
 function isTemporary(error: unknown): error is CastleError {
   if (!(error instanceof CastleError)) return false;
   return error.code === "secrets/unreachable" || error.details["locked"] === true;
@@ -257,7 +257,7 @@ function describeState({ kind, ...rest }: RemoteState): string {
   }
 }
 
-/** What is pending stands for what is kept under its name. */
+/** A pending secret overrides the stored one with the same name. */
 function merge(kept: readonly KeptSecret[], pending: readonly KeptSecret[]): readonly KeptSecret[] {
   const all = new Map(kept.map((secret) => [secret.name, secret]));
   for (const secret of pending) all.set(secret.name, { ...secret, pending: true });

@@ -99,7 +99,7 @@ export async function listOwnRecipients(store: SecretStore): Promise<readonly st
   return recipients.filter((recipient) => recipient !== undefined);
 }
 
-/** The castle's SOPS key and the user's own. */
+/** The cluster's SOPS key and the user's own. */
 export async function readSopsKeys(store: Pick<SecretStore, "get">): Promise<readonly Secret[]> {
   const saved = [await store.get(SOPS_KEY), await store.get(OWN_KEYS)];
   return saved.flatMap((keys) => findKeys(keys?.reveal() ?? ""));

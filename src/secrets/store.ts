@@ -2,15 +2,18 @@ import { CastleError } from "../errors/castle-error.ts";
 import { Secret } from "../support/secret.ts";
 import { sha256 } from "../support/sha256.ts";
 
-/** What castle keeps outside the machines, so that a lost `.castle/` folder loses nothing; certificates by host, pull logins by site. */
+/**
+ * The secrets that castle stores outside the machines, so that losing `.castle/` loses nothing. Certificates are named
+ * by host, and pull credentials by site.
+ */
 export type SecretName =
   | (typeof SINGLE_NAMES)[number]
   | `certificate-${string}`
   /** An issuer's password for a provider of DNS, or the key of its account. */
   | `issuer-${string}`
-  /** What nodes pull a site's image with. */
+  /** The credentials for pulling a site's image. */
   | `pull-${string}`
-  /** The castle's identity before `rebuild --new-identity`, by the start of a hash. */
+  /** The cluster's identity before `rebuild --new-identity`, by the start of a hash. */
   | `${typeof FORMER_PREFIX}${string}`;
 
 const FORMER_PREFIX = "former-talos-secrets-";
@@ -30,7 +33,7 @@ const SINGLE_NAMES = [
   "external-volumes",
 ] as const;
 
-/** Others may lie beside them: a newer castle's, or a person's. */
+/** A store may also contain other secrets, from a newer castle or from the user. */
 export function isSecretName(name: string): name is SecretName {
   return (
     ["certificate-", "issuer-", "pull-", FORMER_PREFIX].some((start) => name.startsWith(start)) ||
@@ -78,9 +81,9 @@ export function formerName(bundle: Secret): SecretName {
 }
 
 /**
- * Talos' secrets are a castle's identity: others in their place belong to another castle, and whatever is put beside
- * them would be mixed with its own. They change only if the old ones are kept under their former name, before or
- * together.
+ * The Talos secrets are a cluster's identity. Different ones belong to another cluster, whose secrets must not be mixed
+ * with this one's. They may be replaced only if the old ones are saved under their former name, before or in the same
+ * write.
  * @param holds what the store has under a name, or is given in the same call
  * @throws CastleError secrets/conflict
  */

@@ -6,7 +6,7 @@ import type { SpecWarning } from "./warnings.ts";
 const ADD_INLINE =
   'add its manifests to a patch: cluster: { inlineManifests: [{ name: NAME, contents: "@FILE" }] }';
 
-/** What a new cluster needs before Flux can run, and nothing in the spec installs. */
+/** Warns about prerequisites of Flux that nothing in castle.yaml installs. */
 export function findBootstrapWarnings(castle: Castle): readonly SpecWarning[] {
   // These may come from URLs or Jobs, so their content is unknown.
   if (talosInstallsManifests(castle)) return [];

@@ -2,7 +2,7 @@ import type { Path } from "./fault.ts";
 import type { ReferencedFile } from "./references.ts";
 
 /**
- * The castle that a castle.yaml describes, with every default applied and every derived name, address, MAC and VM id
+ * The cluster that a castle.yaml describes, with every default applied and every derived name, address, MAC and VM id
  * filled in. Made by `resolve`, read by every other part of castle; plain data, no methods.
  */
 export interface Castle {
@@ -29,7 +29,7 @@ export interface Castle {
   };
   /** Without it nothing above the nodes is installed. */
   readonly gitops?: GitopsSettings;
-  /** HOST/FOLDER where castle puts images of its own; absent in a lab: the lab's own registry serves them. */
+  /** HOST/FOLDER for castle's own images. Absent in a lab, whose registry serves them. */
   readonly registry?: string;
   /** Absent means the encrypted file. */
   readonly secrets?: SecretStore;
@@ -96,7 +96,7 @@ export const OPTIONAL_CONTROLLERS = [
 ] as const;
 
 export interface GitopsSettings {
-  /** Absent in a lab: the repository that the lab's own Git server keeps for this castle. */
+  /** Absent in a lab: the repository that the lab's own Git server keeps for this cluster. */
   readonly repository?: string;
   /** PEM: the root of a private authority, which certifies the repository's server. */
   readonly ca?: string;
@@ -119,7 +119,7 @@ type SecretStore =
       readonly url?: string;
     };
 
-/** What has to be well between two nodes: an address that answers with a page, or a command for sh. */
+/** A check that must pass between nodes: a URL that returns a page, or a shell command. */
 export type UpgradeCheck = { readonly url: string } | { readonly command: string };
 
 interface BackupSettings {
@@ -174,7 +174,7 @@ export interface Network {
   readonly vipWarden?: string;
   /** Name servers; the gateway by default. */
   readonly dns: readonly string[];
-  /** Time servers; none means that the nodes keep Talos' default. */
+  /** Time servers; none means that the nodes keep the Talos default. */
   readonly ntp: readonly string[];
   readonly vlan?: number;
   /** Of the first network card. */
@@ -220,10 +220,10 @@ export interface CastleNode {
   readonly role: Role;
   /** controlPlanes, workers, or a key of nodes.pools. */
   readonly pool: string;
-  /** Whether pods run here: true for workers, and for control planes without Kubernetes' own taint. */
+  /** Whether pods run here: true for workers, and for control planes without the Kubernetes taint. */
   readonly workloads: boolean;
   readonly address: string;
-  /** Upper case, Proxmox' own prefix: BC:24:11:xx:xx:xx. Derived from castle and node name. */
+  /** Upper case, the Proxmox prefix: BC:24:11:xx:xx:xx. Derived from castle and node name. */
   readonly mac: string;
   readonly vmid: number;
   /** The Proxmox node that carries this machine. */
@@ -237,7 +237,7 @@ export interface CastleNode {
   readonly datastore?: string;
   /** Absent: x86-64-v2-AES. */
   readonly cpuType?: string;
-  /** Absent: Proxmox' default, i440fx. */
+  /** Absent: the Proxmox default, i440fx. */
   readonly machine?: "q35" | "i440fx";
   /** Absent: bios. */
   readonly firmware?: "bios" | "uefi";
@@ -254,7 +254,7 @@ export interface CastleNode {
   readonly taints: readonly Taint[];
   /** talos.extensions and the node's own. */
   readonly extensions: readonly string[];
-  /** Talos machine config patches of this node alone. */
+  /** Talos machine config patches for only this node. */
   readonly patches: readonly UserPatch[];
 }
 
@@ -325,7 +325,7 @@ export interface ProxmoxHypervisor {
   readonly endpoint: string;
   readonly hosts: readonly string[];
   readonly datastore: string;
-  /** Where the Talos image is downloaded to; its content types must hold `import`. */
+  /** Where the Talos image is downloaded to; its content types must include `import`. */
   readonly imageDatastore: string;
   readonly bridge: string;
   /** PEM of the authority that signed the endpoint's certificate; absent: the authorities that this machine trusts. */
@@ -335,7 +335,7 @@ export interface ProxmoxHypervisor {
 
 export interface LabHypervisor {
   readonly kind: "lab";
-  /** The lab's name: namespaces, cgroups and state are named after it. The castle's name by default. */
+  /** The lab's name: namespaces, cgroups and state are named after it. The cluster's name by default. */
   readonly lab: string;
   /** What the lab reaches through the host: everything public, only images, or nothing. Absent: true. */
   readonly internet?: boolean | "images";
@@ -350,7 +350,7 @@ export interface LabHypervisor {
 export interface TalosSettings {
   /** With the leading v. */
   readonly version: string;
-  /** A discovery service, "off", or undefined: the hypervisor's own (the lab's, Talos' public one). */
+  /** A discovery service, "off", or undefined: the hypervisor's own (the lab's, the public Talos one). */
   readonly discovery?: string;
   readonly patches: readonly UserPatch[];
   /** Official system extensions by name, for example siderolabs/qemu-guest-agent. */

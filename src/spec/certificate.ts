@@ -7,10 +7,7 @@ export function certificatesIn(pem: string): readonly X509Certificate[] {
   return found.map((one) => new X509Certificate(one));
 }
 
-/**
- * The roots of a private authority, checked here because later readers would drop all certificates beside a damaged
- * one.
- */
+/** The roots of a private CA. Checked here because later consumers would drop all certificates if one is damaged. */
 export const rootCertificates = text(
   /^-----BEGIN CERTIFICATE-----\s[\s\S]+-----END CERTIFICATE-----\s*$/,
   "a certificate in PEM, from -----BEGIN CERTIFICATE----- to -----END CERTIFICATE-----",

@@ -1,14 +1,14 @@
 import type { Role } from "./castle.ts";
 import type { AddressRange, Cidr } from "./address.ts";
 
-/** What a spec need not say. Addresses have defaults in the lab alone: on a rack castle would guess. */
+/** Defaults for castle.yaml. Addresses have defaults only in a lab; on Proxmox they would be guesses. */
 export type HypervisorKind = "lab" | "proxmox";
 
 export const LAB_CIDR = "192.168.1.0/24";
 export const LAB_HOSTS: readonly string[] = ["pve1", "pve2", "pve3"];
 export const LAB_COUNT: Readonly<Record<Role, number>> = { controlplane: 3, worker: 2 };
 
-/** Where castle's own images lie where the spec names no registry: what a lab serves; no host is called castle.local. */
+/** The registry name for castle's images if castle.yaml sets none. A lab serves it; castle.local is not a real host. */
 const LAB_REGISTRY = "castle.local";
 
 /** One of castle's own images, by its name and version. */
@@ -46,7 +46,7 @@ export function labPool(network: Cidr): AddressRange {
   return { first: network.base + LAB_POOL.first, last: network.base + LAB_POOL.last };
 }
 
-/** The site of a lab's castle that names none. */
+/** The default site of a lab cluster. */
 export const LAB_SITE = "blog";
 
 export interface NodeSize {
@@ -73,7 +73,7 @@ export const DEFAULT_SIZE: Readonly<Record<HypervisorKind, Readonly<Record<Role,
 /** For a lab's control plane that also runs pods. */
 export const LAB_WORKLOADS_MEMORY = "4GiB";
 
-/** MiB. Below this a node does not come up; for a rack they are the minimum of Talos' system requirements. */
+/** MiB. Below this a node does not come up; for a rack they are the minimum of the Talos system requirements. */
 export const MIN_MEMORY_MIB: Readonly<Record<HypervisorKind, Readonly<Record<Role, number>>>> = {
   lab: { controlplane: 1024, worker: 512 },
   proxmox: { controlplane: 2048, worker: 1024 },

@@ -7,7 +7,7 @@ export interface Place {
   readonly column: number;
 }
 
-/** A fault of the YAML itself. `path` for a duplicate key: what lies below it cannot be checked. */
+/** A YAML syntax error. `path` is set for a duplicate key, whose contents cannot be checked. */
 interface YamlFault extends Place {
   readonly message: string;
   readonly hint?: string;
@@ -23,7 +23,7 @@ export interface SpecDocument {
 }
 
 interface Explanation {
-  /** What the reader of castle.yaml needs to know; by default the parser's own message. */
+  /** A description for users. Defaults to the parser's message. */
   readonly description?: string;
   readonly hint: string;
 }
@@ -49,7 +49,7 @@ export function explainYamlError(code: ErrorCode): Partial<Explanation> {
   return explanations[code] ?? {};
 }
 
-/** Never throws: what is no YAML comes back as faults, and `value` is then undefined. */
+/** Never throws. Invalid YAML is returned as faults, with an undefined `value`. */
 export function readDocument(text: string): SpecDocument {
   const lines = new LineCounter();
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, stringKeys: true });
@@ -59,7 +59,7 @@ export function readDocument(text: string): SpecDocument {
   };
   const place = (path: Path, part: "value" | "key" = "value") => at(offsetOf(document, path, part));
 
-  // After one fault of the syntax the rest of the tree is a guess, so that its other faults say nothing.
+  // After the first syntax error the parser is guessing, so later errors are meaningless.
   const syntax = document.errors.find((error) => error.code !== "DUPLICATE_KEY");
   const unknownTag = document.warnings.find((warning) => warning.code === "TAG_RESOLVE_FAILED");
   const broken =
@@ -144,7 +144,7 @@ function findDuplicates(document: Document): Duplicate[] {
   return found;
 }
 
-/** An alias without an anchor, or one inside of its own anchor: a value that has no end. */
+/** Finds an alias without an anchor, or a recursive one. */
 export function findBrokenAlias(document: Document): { name: string; offset: number } | undefined {
   let broken: { name: string; offset: number } | undefined;
   visit(document, {
@@ -169,13 +169,13 @@ export function offsetOf(document: Document, path: Path, part: "value" | "key"):
     if (child === undefined) return key;
     ({ key, node } = child);
   }
-  // An empty value has no place of its own: its key is where people look.
+  // An empty value has no position, so use that of its key.
   const empty = isScalar(node) && node.range?.[0] === node.range?.[1];
   return part === "key" || empty ? key : (node?.range?.[0] ?? key);
 }
 
 interface Child {
-  /** Where the key is written, or the item where it has none. */
+  /** The offset of the key, or of the item if it has no key. */
   readonly key: number;
   readonly node: Node | null;
 }

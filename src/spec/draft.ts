@@ -7,13 +7,13 @@ import type { SpecFiles } from "./references.ts";
 export interface FaultText {
   readonly message: string;
   readonly hint?: string;
-  /** The key of the path rather than its value is what is wrong. */
+  /** Whether the error is in the key or in the value. */
   readonly part?: "key" | "value";
 }
 
 /**
- * A spec while it is checked. What a fault was found in is not readable any more, so that no check finds a second fault
- * in the consequences of a first: reading gives undefined, and the check does nothing.
+ * A spec during validation. A value with an error reads as undefined afterward, so later checks skip it instead of
+ * reporting follow-on errors.
  */
 export class Draft {
   readonly #file: string;

@@ -1,15 +1,12 @@
 import { type Fault, withoutCredentials } from "./fault.ts";
 
-/**
- * One fault for people: where and what, the line itself with a caret under the place, and what would be right.
- * `source` is the text that was parsed.
- */
+/** Formats a fault with its location, message, source line with a caret, and hint. `source` is the parsed text. */
 function formatFault(fault: Fault, source: string): string {
   const lines = [`${fault.file}:${fault.line}:${fault.column}: ${fault.message}`];
   const text = source.split(/\r?\n/)[fault.line - 1];
   if (!fault.confidential && text !== undefined && text.trim() !== "") {
     const number = String(fault.line);
-    // Tabs before the place are kept, so that the caret stands under it whatever a tab is worth.
+    // Tabs are preserved so that the caret lines up at any tab width.
     const indent = text.slice(0, fault.column - 1).replaceAll(/[^\t]/g, " ");
     lines.push(`  ${number} | ${withoutCredentials(text)}`, `  ${" ".repeat(number.length)} | ${indent}^`);
   }

@@ -1,4 +1,4 @@
-/** One thing that is wrong in a spec, at its place. */
+/** An error in castle.yaml, with its location. */
 export interface Fault {
   readonly file: string;
   /** From 1. */
@@ -9,7 +9,7 @@ export interface Fault {
   readonly path: string;
   /** What is wrong and what was expected; one sentence without a full stop. */
   readonly message: string;
-  /** What would be right. */
+  /** How to fix it. */
   readonly hint?: string;
   /** It is in a patch or a referenced file, whose lines are not shown: they may contain secrets. */
   readonly confidential?: true;

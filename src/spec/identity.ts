@@ -16,8 +16,8 @@ const WORKERS_OFFSET = 100;
 const BLOCKS = 900;
 
 /**
- * The VM id of a node. A castle has a block of its own: its first id is `from`, or derived from the castle's
- * name; two names share a block once in 900. The ids of a node never change while it keeps its name.
+ * A node's VM id. Each cluster has a block of ids that starts at `from` or is derived from its name; two names collide
+ * with a chance of 1 in 900. A node keeps its ids as long as it keeps its name.
  */
 export function vmId(castle: string, node: { role: Role; index: number }, from?: number): number {
   const first = from ?? (100 + (hash(castle).readUInt32BE(0) % BLOCKS)) * 1000;
@@ -45,8 +45,8 @@ export function hostOf<Host>(hosts: readonly Host[], role: Role, index: number):
 }
 
 /**
- * One MAC a name, with Proxmox' own prefix. Derived, so that losing every state brings back the same ones. If the
- * hashes of two names of one castle collide, their order decides.
+ * One MAC per name, with the Proxmox prefix. They are derived, so they survive the loss of all state. Hash collisions
+ * within a cluster are resolved by name order.
  */
 export function macAddresses(castle: string, names: readonly string[]): ReadonlyMap<string, string> {
   const taken = new Set<string>();

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { specSchema } from "./schema.ts";
 
-/** Where the schema lies in the repository. */
+/** The schema's path in the repository. */
 export const SCHEMA_FILE = "docs/schemas/castle.schema.json";
 
 /** The JSON Schema of castle.yaml for editors, as the text of its file. Draft 7: the one that editors read best. */

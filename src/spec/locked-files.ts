@@ -1,7 +1,7 @@
 import { CastleError } from "../errors/castle-error.ts";
 import type { Castle } from "./castle.ts";
 
-/** The files that could not be decrypted. Their content is missing from the castle. */
+/** The files that could not be decrypted. Their content is missing from the cluster. */
 export function listLocked({ files }: Castle) {
   return [...(files ?? [])].flatMap(([name, { bytes, locked }]) =>
     locked === undefined

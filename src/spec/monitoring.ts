@@ -1,6 +1,6 @@
 import type { Castle } from "./castle.ts";
 
-/** The one namespace whose pods may read Talos' API. */
+/** The one namespace whose pods may read the Talos API. */
 export const MONITORING_NAMESPACE = "monitoring";
 
 /** Whether Prometheus runs: Flux installs it, so that there is none without a GitOps repository. */

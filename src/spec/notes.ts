@@ -1,7 +1,7 @@
 import type { Castle } from "./castle.ts";
 import { controlPlanes } from "./control-planes.ts";
 
-/** What a castle's spec costs or lacks by its own choice, and which key changes that. */
+/** Notes on trade-offs in castle.yaml, with the keys that change them. */
 export function notes(castle: Castle): readonly string[] {
   return [vipFailover(castle)].filter((note) => note !== undefined);
 }

@@ -8,7 +8,7 @@ import { derivePoolOffset, nodeName } from "./identity.ts";
 
 export const POOLS: Path = ["nodes", "pools"];
 
-/** The addresses of a castle as far as they are known; undefined is what is broken or missing. */
+/** A cluster's addresses, as far as they are known. Invalid or missing ones are undefined. */
 export interface Outline {
   readonly kind: HypervisorKind | undefined;
   readonly cidr: Cidr | undefined;
@@ -35,7 +35,7 @@ export interface Group {
   readonly placeOf: (index: number) => Path;
 }
 
-/** Read again after every fault: what the fault was found in is unknown from then on. */
+/** Recompute this after every fault, because the faulty value becomes unknown. */
 export function outline(draft: Draft): Outline {
   const kind = hypervisorKind(draft);
   const lab = kind === "lab";

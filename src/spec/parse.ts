@@ -19,7 +19,7 @@ import { checkPatchLists } from "./user-patches.ts";
 import { applyPatchFacts } from "./patch-facts.ts";
 import { addStorage } from "./resolve-storage.ts";
 
-/** Either the castle that the text describes, or all its faults; `"faults" in parsed` says which. */
+/** Either the cluster that the text describes, or all its faults; `"faults" in parsed` says which. */
 export type ParsedSpec =
   | { readonly castle: Castle; readonly spec: Spec }
   | {
@@ -29,8 +29,8 @@ export type ParsedSpec =
     };
 
 /**
- * Reads a castle.yaml. Never throws for what the text says: every fault comes back at once, in the order of
- * the file. `file` is the name that the faults carry.
+ * Parses a castle.yaml. Never throws on invalid content; returns all faults in file order. `file` is the name shown in
+ * them.
  */
 export function parseSpec(text: string, file: string, files: SpecFiles = new Map()): ParsedSpec {
   const document = readDocument(text);
@@ -54,7 +54,7 @@ export function parseSpec(text: string, file: string, files: SpecFiles = new Map
   return { castle: read.length === 0 ? castle : { ...castle, files: new Map(read) }, spec: parsed.data };
 }
 
-/** The order matters: what is found first takes its value out of the later checks. */
+/** Order matters: a value with a fault is excluded from later checks. */
 function checkDraft(draft: Draft): void {
   checkHypervisor(draft);
   checkRequired(draft);

@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import type { Castle, CastleNode, MachinePatch, UserPatch } from "./castle.ts";
 import { getAt, isDeletion, isMapping, mergeTrees, nestAt, omitAt } from "./config-tree.ts";
 
-// castle generates the v1alpha1 document, and Talos refuses a newer document beside the section that it replaces. So a
+// castle generates the v1alpha1 document, and Talos refuses a newer document next to the section that it replaces. So a
 // patch of such a document is translated. For fields that v1alpha1 lacks, see src/talos/move-sections.ts.
 
 /** The field's path in v1alpha1, or a function that returns its patch; undefined: v1alpha1 cannot express the value. */

@@ -7,11 +7,11 @@ import { siteSection } from "./schema.ts";
 import { gitopsSection } from "./schema-gitops.ts";
 import { reportIssues } from "./structure.ts";
 
-/** Sites and the manifests that run them, without a castle: any cluster that Flux keeps is good enough. */
+/** Sites and their manifests without a cluster definition. Works with any cluster that Flux manages. */
 export interface Publication {
   readonly gitops: {
     readonly repository: string;
-    /** As a castle's. */
+    /** The same as in a full castle.yaml. */
     readonly ca?: string;
     readonly branch: string;
     readonly path?: string;
@@ -32,13 +32,13 @@ const publicationSchema = z.strictObject(
   { error: "a section with the keys gitops, sites" },
 );
 
-/** Whether a file means sites alone: it has sites and names no castle. */
+/** Whether the file has sites but no `castle` key. */
 export function isPublication(text: string): boolean {
   const { value } = readDocument(text);
   return typeof value === "object" && value !== null && "sites" in value && !("castle" in value);
 }
 
-/** Reads a file of sites alone; every fault comes back at once, as those of a castle.yaml do. */
+/** Parses a file that has only sites. Returns all faults together, as for a full castle.yaml. */
 export function parsePublication(text: string, file: string): ParsedPublication {
   const document = readDocument(text);
   const draft = new Draft(document, file);

@@ -30,7 +30,7 @@ export function resolveNodes(
   hypervisor: Hypervisor,
   draft: Draft,
 ): CastleNode[] {
-  // Not the named pools: a MAC that gave way to one of theirs would change when that pool is removed.
+  // Excludes named pools: a MAC that was changed to avoid one of theirs would change again when the pool is removed.
   const macs = macAddresses(spec.castle, [
     ...known(outline.controlPlanes.names),
     ...known(outline.workers.names),

@@ -10,7 +10,7 @@ const CILIUM = ["network", "cilium"];
 const BOOTSTRAP = ["network", "bootstrap"];
 const CHART = [...BOOTSTRAP, "chart"];
 
-/** Adds network.cilium and network.bootstrap to a castle whose CNI is known. Faults go to the draft. */
+/** Adds network.cilium and network.bootstrap to a cluster whose CNI is known. Faults go to the draft. */
 export function addPodNetwork(castle: Castle, { network = {} }: Spec, draft: Draft): Castle {
   const { cni, kubeProxy } = castle.network;
   const refuse = (path: Path, wanted: string) => {

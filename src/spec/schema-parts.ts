@@ -2,7 +2,7 @@ import { z } from "zod";
 import { addressPattern } from "./address.ts";
 import { guessSize, sizePattern } from "./size.ts";
 
-/** What would be right, as the end of a sentence; see schema.ts. */
+/** The expected value, phrased as the end of a sentence; see schema.ts. */
 type Expected = string | ((input: unknown) => string);
 
 export function text(pattern: RegExp, expected: Expected) {

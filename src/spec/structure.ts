@@ -79,7 +79,7 @@ function reportUnknown(
     if (poolKey !== undefined) {
       reportKey(key, `set ${poolKey} in the node's pool`);
     } else if (strangers.length === 1 && unfilled.length === 1 && unfilled[0] !== undefined) {
-      // One key too many and one too few: they are the same key, whatever its spelling.
+      // One unknown key and one missing key: assume that they are the same, however it is spelled.
       reportKey(key, `did you mean ${unfilled[0]}?`);
       draft.markBroken([...section, unfilled[0]]);
     } else if (homes.length > 0 && homes.length <= 3) {

@@ -1,9 +1,9 @@
 import { minorOf } from "./versions.ts";
 
 /**
- * When upstream's support of each minor version ends, in UTC. Talos supports a minor until the next one is released;
- * a version without an entry is supported, or newer than this table.
- * Sources: the support matrix of Talos' documentation with the dates of its releases, and kubernetes.io/releases.
+ * When upstream's support of each minor version ends, in UTC. Talos supports a minor until the next one is released; a
+ * version without an entry is supported, or newer than this table. Sources: the support matrix of the Talos
+ * documentation with the dates of its releases, and kubernetes.io/releases.
  */
 const supportEnds = {
   Talos: new Map([
@@ -57,7 +57,7 @@ export function findEndedSupport(
   );
 }
 
-/** As a warning: what has ended, and the command that leads out of it. */
+/** A warning that support has ended, with the upgrade command. */
 export function describeEndedSupport({ product, version, ended }: EndedSupport) {
   return {
     message: `${product} ${version} no longer receives fixes: upstream support ended on ${ended}`,

@@ -4,8 +4,8 @@ import type { Spec } from "./schema.ts";
 import { DEFAULT_KUBERNETES, DEFAULT_TALOS } from "./versions.ts";
 
 /**
- * The commented castle.yaml that `castle init` writes, valid as it stands. Against a rack its addresses and the
- * endpoint are examples that the author has to look at.
+ * The commented, valid castle.yaml that `castle init` writes. For Proxmox, the addresses and endpoint are examples that
+ * the user must review.
  */
 export function renderTemplate(name: string, kind: HypervisorKind): string {
   return (

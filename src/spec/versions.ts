@@ -1,7 +1,7 @@
 import { kubernetesReleases, versions } from "../versions.ts";
 import { parseVersion } from "../support/version.ts";
 
-/** What castle was built and measured with; the defaults of a spec. */
+/** The default versions, with which castle is built and benchmarked. */
 export const DEFAULT_TALOS = versions.talos;
 export const DEFAULT_KUBERNETES = versions.kubernetes;
 
@@ -20,10 +20,9 @@ interface KubernetesSpan {
 }
 
 /**
- * Talos 1.x → the Kubernetes versions that it runs.
- * Source: Talos' own table, github.com/siderolabs/talos/pkg/machinery v1.14, package compatibility
- * (MinimumKubernetesVersion and MaximumKubernetesVersion of each talosNNN package); it is what
- * `talosctl upgrade-k8s` checks against, and the same as the support matrix of the documentation.
+ * Talos 1.x → the Kubernetes versions that it runs. Source: the Talos table, github.com/siderolabs/talos/pkg/machinery
+ * v1.14, package compatibility (MinimumKubernetesVersion and MaximumKubernetesVersion of each talosNNN package); it is
+ * what `talosctl upgrade-k8s` checks against, and the same as the support matrix of the documentation.
  */
 export const kubernetesOfTalos: ReadonlyMap<number, KubernetesSpan> = new Map([
   [9, { oldest: 27, newest: 32 }],
@@ -34,7 +33,7 @@ export const kubernetesOfTalos: ReadonlyMap<number, KubernetesSpan> = new Map([
   [14, { oldest: 32, newest: 37 }],
 ]);
 
-/** The Kubernetes of a castle whose spec names only its Talos: the newest default that this Talos runs. */
+/** The Kubernetes version if castle.yaml sets only Talos: the newest default that this Talos supports. */
 export function defaultKubernetes(talos: string): string {
   const fitting = kubernetesReleases.filter((kubernetes) => runsKubernetes(talos, kubernetes));
   return fitting.at(-1) ?? kubernetesReleases[0];

@@ -7,7 +7,7 @@ import type { Castle } from "./castle.ts";
 import { findDecimalPermissions, findLeftPlaceholders } from "./patch-leftovers.ts";
 import { listStorageNodes, listWorkloadNodes } from "./workload-nodes.ts";
 
-/** Settings that are allowed and yet worth knowing before the castle is raised. */
+/** Valid settings that the user should know about before creating the cluster. */
 export interface SpecWarning {
   /** Stable, kebab-case. */
   readonly id: string;
@@ -90,7 +90,7 @@ function noWorkers(castle: Castle): SpecWarning | undefined {
   };
 }
 
-/** KubePrism, the way to the API that each node keeps for itself, learns the control planes from discovery alone. */
+/** KubePrism, each node's local API load balancer, finds the control planes only through discovery. */
 function noDiscovery({ network, nodes, talos }: Castle): SpecWarning | undefined {
   if (network.vip === undefined) return undefined;
   if (talos.discovery !== "off" || !nodes.some(({ role }) => role === "worker")) return undefined;

@@ -12,7 +12,7 @@ export function listWorkloadNodes({ nodes }: Pick<Castle, "nodes">): readonly Ca
   return nodes.filter((node) => node.workloads && isUntainted(node));
 }
 
-/** The nodes with a data disk for volumes; none: the castle has no storage. */
+/** The nodes with a data disk for volumes; none: the cluster has no storage. */
 export function listStorageNodes({ nodes }: Pick<Castle, "nodes">): readonly CastleNode[] {
   return nodes.filter(({ storage }) => storage !== undefined);
 }

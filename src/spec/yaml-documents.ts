@@ -43,7 +43,7 @@ export function readYamlDocuments(
   return { documents };
 }
 
-/** What comes along when a patch is copied from a web page. */
+/** Artifacts of copying a patch from a web page. */
 const PASTED = [
   [/\u00A0/, "a non-breaking space", "replace it with an ordinary space"],
   [/^```/, "a Markdown fence", "remove the line"],

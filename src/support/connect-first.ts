@@ -1,14 +1,14 @@
 import type { Socket } from "node:net";
 
 export interface ConnectOptions {
-  /** Milliseconds after which the next target is tried beside the one that has not answered yet. */
+  /** Milliseconds without a response after which the next target is tried in parallel. */
   readonly attemptDelay: number;
   readonly signal: AbortSignal;
 }
 
 /**
- * Tries targets in their order and returns the first connection. A refusal moves on at once, silence after
- * `attemptDelay`; further connections are closed.
+ * Tries the targets in order and returns the first connection. Moves on immediately after a refusal, or after
+ * `attemptDelay` without a response. Extra connections are closed.
  * @throws the last target's error if no target accepts
  */
 export function connectFirst<T>(

@@ -1,4 +1,4 @@
-/** How a text is encoded: by its mark, or by the zeros beside its first letter, which is one of ASCII. */
+/** Detects the encoding from the BOM, or from the zero byte next to the first character, which is assumed to be ASCII. */
 export function detectEncoding([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
   const isBig = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0 && second !== undefined);
@@ -6,11 +6,11 @@ export function detectEncoding([first, second]: Uint8Array): "utf-8" | "utf-16le
 }
 
 /**
- * Text of a file as people save it: UTF-8, or UTF-16 with and without its mark, which PowerShell's `>` and older editors
- * write. What is neither comes as UTF-8 with signs in place of what cannot be read.
+ * Decodes UTF-8, or UTF-16 with or without a BOM, as PowerShell's `>` and older editors write it. Anything else is
+ * decoded as UTF-8 with replacement characters.
  */
 export function decodeText(bytes: Uint8Array): string {
   const encoding = detectEncoding(bytes);
-  // Where castle writes the file again, its mark stays.
+  // Preserves the BOM in case castle writes the file back.
   return new TextDecoder(encoding, { ignoreBOM: encoding === "utf-8" }).decode(bytes);
 }

@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import { exists } from "./exists.ts";
 
-/** What to do where a disk is full. */
+/** The hint for a full disk. */
 export const FREE_DISK = "free up disk space, then run the same command again";
 
 /** Whether an error, or what caused it, is that a disk or a user's share of it had no room left. */

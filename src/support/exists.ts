@@ -1,6 +1,6 @@
 import { access } from "node:fs/promises";
 
-/** Whether something that may be looked at lies there, of whatever kind. */
+/** Whether the path exists and is accessible, regardless of its type. */
 export function exists(path: string): Promise<boolean> {
   return access(path).then(
     () => true,

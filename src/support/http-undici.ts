@@ -1,2 +1,2 @@
-// Named here and not where it is loaded: what a bundler makes of a CommonJS package has no names to a dynamic import.
+// Re-exported here because a dynamic import of a bundled CommonJS package has no named exports.
 export { Agent, buildConnector, EnvHttpProxyAgent, Pool, request } from "undici";

@@ -1,6 +1,6 @@
 /**
- * Does the work on each item, on no more than `limit` at a time, for servers that refuse many calls at once. After a
- * failure no further one begins.
+ * Maps items with at most `limit` calls in flight, for servers that limit concurrency. Starts no new call after a
+ * failure.
  * @returns the results, in the items' order
  */
 export async function mapLimit<T, R>(

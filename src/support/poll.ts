@@ -11,7 +11,7 @@ export interface PollOptions {
   readonly maxInterval?: number;
   /** Milliseconds after which the poll ends. */
   readonly timeout: number;
-  /** The timeout begins when this resolves; by default at once. */
+  /** The timeout begins when this resolves; by default immediately. */
   readonly startAfter?: Promise<unknown> | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly onTimeout: () => Error;

@@ -5,7 +5,7 @@ import { z } from "zod";
 import { poll } from "./poll.ts";
 import { run } from "./run.ts";
 
-/** A pid alone names a different process tomorrow; with its start time and the boot it names one for ever. */
+/** Pids are reused, so a process is identified by its pid, start time and boot. */
 export const processIdentityShape = z.object({
   pid: z.int().min(2),
   /** Clock ticks after the boot, field 22 of /proc/PID/stat; where there is no /proc, what `ps` calls lstart. */
@@ -24,7 +24,9 @@ export async function identify(pid: number): Promise<ProcessIdentity | undefined
   return started === undefined ? undefined : { pid, started, boot };
 }
 
-/** At once: the file is on no disk, watchers read it often, and four turns of the thread pool cost more than reading it. */
+/**
+ * Synchronous: the file is in memory, watchers read it often, and four thread pool round trips cost more than the read.
+ */
 function readProcessStat(pid: number): string | undefined {
   try {
     return readFileSync(`/proc/${pid}/stat`, "latin1");

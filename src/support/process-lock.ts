@@ -11,11 +11,11 @@ import { poll, type PollOptions } from "./poll.ts";
 const holderShape = z.object({
   process: processIdentityShape,
   host: z.string(),
-  /** Missing in the locks of older castles. */
+  /** Missing in locks from older castle versions. */
   user: z.string().optional(),
   /** ISO 8601 */
   since: z.string().optional(),
-  /** What the holder is doing, for people: "up". */
+  /** What the holder is doing, for messages, such as "up". */
   work: z.string(),
   /** Distinguishes two locks of one process. */
   mark: z.string(),
@@ -47,7 +47,7 @@ export async function withProcessLock<T>(lock: ProcessLock, action: () => Promis
     mark: createMark(),
   };
   const mine = `${JSON.stringify(holder)}\n`;
-  // Written whole beside it and linked into place: a lock file is never seen half written.
+  // Written to a temporary file and linked into place, so a partial lock file is never visible.
   const draft = `${lock.path}.${createMark()}`;
   await writeFile(draft, mine, { mode: 0o600 });
   try {

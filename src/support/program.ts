@@ -16,18 +16,18 @@ export interface ProgramResult {
   /** Undefined if it was ended by a signal. */
   readonly exitCode: number | undefined;
   readonly endedBy: string | undefined;
-  /** Why it was ended from here; undefined: it was not. */
+  /** Why castle stopped it; undefined if it exited on its own. */
   readonly stopped: "late" | "interrupted" | undefined;
   readonly stdout: Buffer;
   readonly stderr: Buffer;
 }
 
-/** Milliseconds between asking a program to end and ending it. */
+/** The grace period before a program is killed. */
 const KILL_DELAY_MS = 2_000;
 
 /**
- * Runs a program to its end. At its deadline it is ended with all that it started: Git's helpers hold its pipes open, and
- * go on, for as long as a server is silent.
+ * Runs a program to completion. On timeout it is killed with its children: Git's helpers keep running, and hold its
+ * pipes open, for as long as a server does not respond.
  * @returns undefined: there is no such program
  */
 export function runProgram(
@@ -37,7 +37,7 @@ export function runProgram(
 ): Promise<ProgramResult | undefined> {
   return new Promise((resolve, reject) => {
     let stopped: ProgramResult["stopped"];
-    // A process group of its own, which can be ended as a whole.
+    // A separate process group, so that it can be killed as a whole.
     const child = spawn(file, args, {
       detached: true,
       stdio: [input === undefined ? "ignore" : "pipe", "pipe", "pipe"],
@@ -82,7 +82,7 @@ export function runProgram(
         stderr: Buffer.concat(stderr),
       });
     });
-    // A program need not read all that it is given.
+    // The program may exit without reading all its input.
     child.stdin?.on("error", () => undefined);
     child.stdin?.end(input);
   });
@@ -98,6 +98,6 @@ function signalGroup(group: number, name: NodeJS.Signals): void {
   try {
     kill(group, name);
   } catch {
-    // It has ended meanwhile.
+    // The process has already exited.
   }
 }

@@ -11,7 +11,7 @@ export interface RunOptions {
   readonly cwd?: string;
   /** Added to the caller's environment; a Secret is revealed to the child only. */
   readonly env?: Readonly<Record<string, string | Secret>>;
-  /** What errors call it if its arguments may be secrets; by default the whole command line. */
+  /** The name in error messages if the arguments may contain secrets. Defaults to the full command line. */
   readonly title?: string;
   /** Standard input. The place for secrets: argv is world-readable. */
   readonly input?: string | Uint8Array;
@@ -81,7 +81,7 @@ interface FailedCommand {
   readonly timeout: number;
 }
 
-/** As the C library and Go say it. */
+/** The wording of libc and Go. */
 const DISK_FULL = /no space left on device|disk quota exceeded/i;
 
 function commandError(

@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 
 const STARS = "***";
 
-/** A value that prints as stars wherever it is printed, logged or serialised; `reveal()` is the one way out. */
+/** A value that is masked when printed, logged or serialized. Only `reveal()` returns it. */
 export class Secret {
   readonly #value: string;
 

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { mkdir, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 
-/** Writes a whole file or nothing: a temporary file beside it, fsync, rename. Mode 0600 by default. */
+/** Writes a file atomically: temporary file, fsync, rename. Mode 0600 by default. */
 export async function writeFileAtomic(
   path: string,
   content: string | Uint8Array,

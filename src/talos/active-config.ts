@@ -7,7 +7,7 @@ const machineConfigs: Kind<string> = {
   namespace: "config",
   type: "MachineConfigs.config.talos.dev",
   spec: z.union([z.string(), z.looseObject({})]).transform((spec) =>
-    // A single document comes as what it says, several as text; JSON is YAML.
+    // A single document arrives parsed, and several arrive as text. JSON is valid YAML.
     typeof spec === "string" ? spec : JSON.stringify(spec),
   ),
 };

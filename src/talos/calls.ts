@@ -8,7 +8,7 @@ export interface NodeResponse {
   readonly metadata: { readonly hostname: string; readonly error: string } | null;
 }
 
-/** Talos answers every unary call with a list: one entry a node. */
+/** Talos responds to every unary call with a list that has one entry per node. */
 export interface NodeResponses<Answer> {
   readonly messages: readonly Answer[];
 }
@@ -152,7 +152,7 @@ export interface MountsResponse extends NodeResponse {
   }[];
 }
 
-/** In the containerd that also runs the pods, beside the images of etcd and the kubelet. */
+/** In the containerd that also runs the pods, next to the images of etcd and the kubelet. */
 interface SystemImages {
   readonly driver: "CRI";
   readonly namespace: "NS_SYSTEM";

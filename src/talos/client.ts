@@ -35,14 +35,14 @@ export interface CallSettings {
   /** Milliseconds for the whole call; 10 000 by default. Streams have none by default. */
   readonly deadline?: number;
   readonly signal?: AbortSignal;
-  /** Address of another node of the castle, to which the dialled one forwards the call. */
+  /** Address of another node of the cluster, to which the dialed one forwards the call. */
   readonly node?: string;
 }
 
 const CALL_TIMEOUT_MS = 10_000;
 
-// Nodes are dialled while they boot: look again within a second, not within gRPC's two minutes. No HTTP proxy: the
-// nodes are on the LAN whatever the environment says. A pool of its own, so that closing a client closes its sockets.
+// Nodes are dialed while they boot, so reconnect within a second instead of gRPC's two minutes. Proxy variables are
+// ignored because the nodes are on the LAN. Each client has its own pool, so closing it closes its sockets.
 const CHANNEL_OPTIONS = {
   "grpc.initial_reconnect_backoff_ms": 100,
   "grpc.max_reconnect_backoff_ms": 1_000,
@@ -50,14 +50,14 @@ const CHANNEL_OPTIONS = {
   "grpc.use_local_subchannel_pool": 1,
   "grpc.max_receive_message_length": 32 * 1024 * 1024,
   // TLS allows no address as a server name, and Node warns of one. The node's certificate is still checked for the
-  // address that was dialled, below.
+  // address that was dialed, below.
   "grpc.ssl_target_name_override": "talos",
 } as const;
 
-/** For nodes in maintenance mode. It has no authority: to read all those that Node knows takes 100 ms each time. */
+/** For nodes in maintenance mode. It has no CAs, because loading Node's defaults takes 100 ms each time. */
 let unverified: SecureContext | undefined;
 
-/** One connection to the machine API of one node. Cheap to make; nothing is dialled before the first call. */
+/** One connection to the machine API of one node. Cheap to make; nothing is dialed before the first call. */
 export class TalosClient {
   readonly name: string;
   readonly #target: string;
@@ -139,7 +139,7 @@ export class TalosClient {
   }
 
   /**
-   * Sends the parts one after the other, as fast as the node takes them, and waits for its one answer.
+   * Streams the parts with backpressure and waits for the single response.
    * @throws CastleError talos/…, command/interrupted
    */
   async upload<Request extends object, Response extends object>(
@@ -166,7 +166,7 @@ export class TalosClient {
     });
   }
 
-  /** Hangs up once the calls under way have ended; those that wait for a connection fail. */
+  /** Closes the connection once calls in flight have finished. Calls that are waiting for a connection fail. */
   close(): void {
     this.#channel?.close();
     this.#channel = undefined;
@@ -218,7 +218,7 @@ export class TalosClient {
   }
 }
 
-/** As fast as the other side takes them. */
+/** Writes the parts with backpressure. */
 async function writeAll<Part>(
   parts: Iterable<Part>,
   call: ClientWritableStream<Part>,

@@ -4,9 +4,9 @@ import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import type { Secret } from "../support/secret.ts";
 
-/** The public part of a castle's identity. */
+/** The public part of a cluster's identity. */
 export interface ClusterIdentity {
-  /** Talos' id of the cluster. */
+  /** The Talos cluster ID. */
   readonly id: string;
   /** SHA-256 of the certificate of the authority that its nodes trust. */
   readonly authority: string;
@@ -24,7 +24,7 @@ export function clusterIdentity(bundle: Secret): ClusterIdentity {
     const authority = new X509Certificate(Buffer.from(certs.os.crt, "base64"));
     return { id: cluster.id, authority: authority.fingerprint256.replaceAll(":", "").toLowerCase() };
   } catch {
-    // Without the cause: what a parser says may quote a secret.
+    // The cause is omitted because the parser's message may quote a secret.
     throw new CastleError("talos/malformed", {
       message: "The cluster's Talos secrets are not a valid talosctl secrets bundle",
     });

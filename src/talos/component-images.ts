@@ -26,7 +26,7 @@ function locateImage(documents: readonly MachinePatch[], [inV1alpha1, kind, inDo
 
 export type ImageName = keyof typeof IMAGE_PATHS;
 
-/** By component; what the configuration does not name is left out. */
+/** By component. Images that the configuration does not set are omitted. */
 export type ComponentImages = Readonly<Partial<Record<ImageName, string>>>;
 
 export function readComponentImages(config: string): ComponentImages {

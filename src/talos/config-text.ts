@@ -44,7 +44,7 @@ export function keepVolumesExecutable(config: string, talos: string): Secret | u
   return joinDocuments(documents.map((one) => (one === volume ? setAt(one, "mount.secure", false) : one)));
 }
 
-/** Whether the configuration has kernel arguments of its own that belong to a boot loader of the older form. */
+/** Whether the configuration has custom kernel arguments for the legacy boot loader. */
 export function ignoresKernelArgs(config: string): boolean {
   return splitDocuments(config).some(
     (document) =>
@@ -53,7 +53,7 @@ export function ignoresKernelArgs(config: string): boolean {
   );
 }
 
-/** Whether controller manager and scheduler of this machine configuration call the API server beside them. */
+/** Whether the controller manager and scheduler in this configuration use the local API server. */
 export function callOwnApiServer(config: string): boolean {
   return splitDocuments(config).some((document) =>
     ["controllerManager", "scheduler"].every(

@@ -15,7 +15,7 @@ import { API_PORT, apiAddress } from "../spec/control-planes.ts";
 import { minorOf } from "../spec/versions.ts";
 import { assertUnlocked } from "../spec/locked-files.ts";
 
-/** What goes into the configurations and must be the same each time. */
+/** Inputs of the configurations that must not change between runs. */
 export interface ConfigSecrets {
   /** As `talosctl gen secrets` wrote it. */
   readonly bundle: Secret;
@@ -24,14 +24,14 @@ export interface ConfigSecrets {
 }
 
 export interface CastleConfigs {
-  /** Machine configurations by node name, in the castle's order. */
+  /** Machine configurations by node name, in the cluster's order. */
   readonly nodes: ReadonlyMap<string, Secret>;
-  /** With a client certificate of its own at every call, and without targets: see `withTargets`. */
+  /** Has a new client certificate on every call, and no targets; see `withTargets`. */
   readonly talosconfig: Secret;
 }
 
 /**
- * The machine configurations of all nodes: generated once by `talosctl gen config` with the castle's version contract,
+ * The machine configurations of all nodes: generated once by `talosctl gen config` with the cluster's version contract,
  * then patched node by node. The same castle, environment and secrets give the same bytes.
  * @throws CastleError talos/render-failed, command/…
  */
@@ -83,8 +83,8 @@ export async function generateRoles(
 const NEWEST_CONTRACT_MINOR = 11;
 
 /**
- * The version whose form the generated secrets and configurations have. Newer versions of Talos still accept that form,
- * so a castle that was upgraded is configured like one that was raised with its version.
+ * The version contract for generated secrets and configurations. Newer Talos versions still accept it, so an upgraded
+ * cluster is configured like one that was created at its version.
  */
 export function configContract(talos: string): string {
   return minorOf(talos) > NEWEST_CONTRACT_MINOR ? `v1.${NEWEST_CONTRACT_MINOR}` : talos;

@@ -8,7 +8,7 @@ import { splitDocuments } from "./config-text.ts";
 import { findFirstMinor } from "./document-kinds.ts";
 import type { Rejection } from "./rejections.ts";
 
-/** The node's patches of kinds that the castle's Talos does not have yet. */
+/** The node's patches of kinds that the cluster's Talos does not have yet. */
 export function findNewerKinds(castle: Castle, node: CastleNode): readonly Rejection[] {
   const { version } = castle.talos;
   return listUserPatches(castle, node)

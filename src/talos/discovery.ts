@@ -7,19 +7,19 @@ import type { Method } from "./schema.ts";
 /** Milliseconds for one call. */
 const CALL_TIMEOUT_MS = 5_000;
 
-/** The service where nodes publish their addresses to each other, and the castle's name there. */
+/** The service where nodes publish their addresses to each other, and the cluster's name there. */
 export interface DiscoveryTarget {
   /** From here. */
   readonly endpoint: Endpoint;
   /** undefined: without TLS, as Talos speaks to an http:// address; otherwise the name in the service's certificate. */
   readonly serverName: string | undefined;
-  /** Talos' id of the cluster: the name under which its nodes meet. */
+  /** The Talos cluster ID, under which the nodes register. */
   readonly cluster: string;
 }
 
 /**
- * Makes the discovery service forget a node at once, which it would otherwise list until its time to live is over (30
- * minutes). A node that it does not know is no error.
+ * Removes a node from the discovery service, which would otherwise list it until its TTL (30 minutes) expires. An
+ * unknown node is not an error.
  * @param affiliate the node's id, as Members list it
  * @throws CastleError talos/unreachable
  */
@@ -27,13 +27,13 @@ export function forgetAffiliate(target: DiscoveryTarget, affiliate: string): Pro
   return withDiscoveryService(target, `remove ${affiliate}`, (call) => forget(call, target, affiliate));
 }
 
-/** The ids of the castle's nodes that the discovery service knows. @throws CastleError talos/unreachable */
+/** The ids of the cluster's nodes that the discovery service knows. @throws CastleError talos/unreachable */
 export function knownAffiliates(target: DiscoveryTarget): Promise<readonly string[]> {
   return withDiscoveryService(target, "list the cluster's nodes", (call) => list(call, target));
 }
 
 /**
- * Makes the discovery service forget all nodes of the castle.
+ * Makes the discovery service forget all nodes of the cluster.
  * @returns how many it knew
  * @throws CastleError talos/unreachable
  */

@@ -26,7 +26,7 @@ export function createEtcdCredentials(tool: Talosctl, bundle: Secret): Promise<C
   return createCredentials(tool, bundle, { issuer: "etcd", role: "os:admin", hours: 24 });
 }
 
-/** One for the Talos API that can only read etcd's status and snapshots. It lasts as long as Talos' authority. */
+/** Credentials for the Talos API that can only read etcd's status and snapshots. Valid for as long as the Talos CA. */
 export function createSnapshotCredentials(tool: Talosctl, bundle: Secret): Promise<Credentials> {
   return createCredentials(tool, bundle, { issuer: "os", role: "os:etcd:backup", hours: 10 * 365 * 24 });
 }

@@ -2,14 +2,14 @@ import { singleResponse } from "./single-response.ts";
 import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 
-/** Milliseconds that a whole database may take on its way. */
+/** The timeout for transferring a whole database. */
 const TRANSFER_TIMEOUT_MS = 600_000;
-/** Bytes a message; gRPC takes 4 MiB at most by default. */
+/** Bytes per message; gRPC accepts at most 4 MiB by default. */
 const MESSAGE_BYTES = 512 * 1024;
 
 /**
- * The whole etcd as this control plane holds it: the database's file and, behind it, its SHA-256. The caller has to
- * check that: a stream that breaks off may end like one that is whole.
+ * This control plane's etcd database, followed by its SHA-256. The caller must verify the hash, because a truncated
+ * stream can look complete.
  * @throws CastleError talos/…
  */
 export async function etcdSnapshot(client: TalosClient, settings: CallSettings = {}): Promise<Buffer> {

@@ -6,7 +6,7 @@ import type { EtcdAlarm } from "./etcd-alarm.ts";
 import { listNodeFolder } from "./files.ts";
 
 export interface EtcdMember {
-  /** 16 hexadecimal digits, as etcdctl and Talos' own tools print it. */
+  /** 16 hexadecimal digits, as etcdctl and the Talos tools print it. */
   readonly id: string;
   /** Empty while the member has never started. */
   readonly name: string;
@@ -26,7 +26,7 @@ export interface EtcdStatus {
   readonly sizeInUse: number;
   readonly raftIndex: bigint;
   readonly raftTerm: bigint;
-  /** That it has no leader, and the alarms of all members; `etcdAlarms` says which member raised them. */
+  /** A missing leader, and the alarms of all members. `etcdAlarms` shows which member raised each. */
   readonly errors: readonly string[];
 }
 
@@ -54,12 +54,12 @@ export async function etcdMembers(
     .sort((left, right) => (left.name < right.name ? -1 : 1));
 }
 
-/** Where Talos keeps etcd's data; it takes a node for new where nothing lies there. */
+/** The etcd data folder. Talos treats a node as new if it is empty. */
 const DATA = "/var/lib/etcd";
 
 /**
- * Whether the node's etcd has data, by what Talos itself decides that from: whether it joins or goes on. Of use once the
- * service has its volumes, that is from Preparing on.
+ * Whether the node's etcd has data, by the same test that Talos uses to choose between joining and resuming. Meaningful
+ * once the service has its volumes, that is, from the Preparing state on.
  * @throws CastleError talos/…
  */
 export async function etcdHasData(client: TalosClient, settings: CallSettings = {}): Promise<boolean> {
@@ -93,7 +93,7 @@ export async function etcdStatus(client: TalosClient, settings: CallSettings = {
 }
 
 /**
- * Makes this control plane leave etcd for good; needs quorum. Its etcd ends with it, and does not come back by itself.
+ * Permanently removes this control plane from etcd; needs quorum. Its etcd stops and does not restart automatically.
  * @throws CastleError talos/…
  */
 export async function etcdLeave(client: TalosClient, settings: CallSettings = {}): Promise<void> {

@@ -2,7 +2,7 @@ import { type WireEvent, calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 import { message } from "./schema.ts";
 
-/** What a node says of itself while it boots, works and stops. */
+/** An event that a node emits while it boots, runs or stops. */
 export type MachineEvent = { readonly id: string; readonly actor: string } & MachineEventData;
 
 export type MachineEventData =
@@ -33,7 +33,7 @@ export interface UnmetCondition {
 export interface EventSettings extends CallSettings {
   /** How many past events come first; -1: all that the node still has. None by default. */
   readonly tail?: number;
-  /** Go on after this event's id. */
+  /** Resume after the event with this id. */
   readonly after?: string;
   /** Only events of the sequence that a call started, by the actor id that it returned. */
   readonly actor?: string;

@@ -1,7 +1,7 @@
 import { createPrivateKey, createPublicKey, randomBytes, sign, X509Certificate } from "node:crypto";
 import type { Secret } from "../support/secret.ts";
 
-/** What is hashed before it is signed, by the object identifier of the signature's algorithm; Ed25519 hashes by itself. */
+/** The hash for each signature algorithm, by OID. Ed25519 needs no separate hash. */
 const HASHES: Readonly<Record<string, string | null>> = {
   "2b6570": null,
   "2a8648ce3d040302": "sha256",
@@ -13,7 +13,7 @@ const HASHES: Readonly<Record<string, string | null>> = {
 };
 
 const [SEQUENCE, BIT_STRING, VERSION] = [0x30, 0x03, 0xa0];
-/** Bytes of a time that says its year with two digits, as certificates do until 2049. */
+/** The length of a time with a two-digit year, which certificates use until 2049. */
 const SHORT_TIME_BYTES = 13;
 
 /**
@@ -42,8 +42,8 @@ export function extendCertificate(pem: string, authorityKey: Secret, until: Date
   const isShort = end.end - end.content === SHORT_TIME_BYTES;
   if (isShort && until.getUTCFullYear() > 2049) return undefined;
   bytes.write(isShort ? time.slice(2) : time, end.content, "latin1");
-  // An authority gives no number twice. The first byte stays, which says that it is positive; if it is there for nothing
-  // else, the second one stays, too, because a smaller number would have to do without the first.
+  // A CA must not reuse a serial number. The first byte is kept so that the number stays positive. If it is only
+  // padding, the second byte is kept too, because a smaller value would make the padding invalid.
   const changed = serial.content + (bytes[serial.content] === 0 ? 2 : 1);
   randomBytes(serial.end - changed).copy(bytes, changed);
 

@@ -1,7 +1,7 @@
 import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 
-/** Names of what lies in a folder of a node. @throws CastleError talos/… */
+/** Lists the names in a folder on a node. @throws CastleError talos/… */
 export async function listNodeFolder(
   client: TalosClient,
   path: string,
@@ -15,7 +15,7 @@ export async function listNodeFolder(
 }
 
 /**
- * A file of a node, whole, as text; also one that the kernel makes up, such as /proc/net/arp.
+ * Reads a file on a node as text, including virtual files such as /proc/net/arp.
  * @throws CastleError talos/…
  */
 export async function readNodeFile(

@@ -15,8 +15,8 @@ export interface CallAttempt {
 }
 
 /**
- * The one place where gRPC's errors become castle's. TLS alerts arrive as text within UNAVAILABLE, so this is also the
- * one place that looks at wording.
+ * Translates gRPC errors to CastleErrors. TLS alerts arrive as text within UNAVAILABLE, so this is the only place that
+ * matches on their wording.
  */
 export function translateGrpcError(error: ServiceError, attempt: CallAttempt): CastleError {
   const { node, call, deadline, trusted, signal } = attempt;
@@ -39,7 +39,7 @@ export function translateGrpcError(error: ServiceError, attempt: CallAttempt): C
     },
     [status.DEADLINE_EXCEEDED]: () =>
       fail("talos/unreachable", `${node} did not respond to ${call} within ${deadline} ms`, "castle status"),
-    // A node that goes down cancels what it was doing for us; that is no wish of ours.
+    // A node that shuts down cancels its calls; that is not an interruption by the user.
     [status.CANCELLED]: () =>
       signal?.aborted === true
         ? fail("command/interrupted", `${call} to ${node} was interrupted`)
@@ -72,10 +72,7 @@ function distrustError(node: string, call: string, cause: ServiceError): CastleE
   });
 }
 
-/**
- * Castle and node trust each other's authority: `details` say so to callers that would otherwise take the node for a
- * stranger.
- */
+/** castle and the node do trust each other's CA. `details` records that, so callers do not treat the node as foreign. */
 function expiredError(node: string, call: string, cause: ServiceError): CastleError {
   return new CastleError("talos/refused", {
     message: `A certificate between ${node} and this machine is outside its validity period: it has expired, or a clock is wrong`,
@@ -113,7 +110,7 @@ function isDistrust(reason: string): boolean {
   );
 }
 
-/** grpc-js wraps a socket's message in one of its own and the time; people need the cause alone. */
+/** Strips the wrapper text and timestamp that grpc-js adds to a socket error. */
 function extractReason(details: string): string {
   const socket = /Last error: (.*?)\s*(?:\(\d{4}-\d\d-\d\dT[^)]*\))?\. Resolution note:/s.exec(details)?.[1];
   return (socket ?? details).replace(/^Error: /, "").trim();

@@ -19,7 +19,7 @@ export type MachineStage = (typeof STAGES)[number];
 
 const UnmetCondition = z.object({ name: z.string(), reason: z.string() });
 
-/** One a node, id `machine`. */
+/** One per node, with the id `machine`. */
 export const machineStatuses: Kind<{
   stage: MachineStage;
   status: { ready: boolean; unmetConditions: { name: string; reason: string }[] };
@@ -38,7 +38,7 @@ export const machineStatuses: Kind<{
   }),
 };
 
-/** What discovery knows of the castle's nodes; the id is the host name. */
+/** What discovery knows of the cluster's nodes; the id is the host name. */
 export const members: Kind<{ nodeId: string; hostname: string; machineType: string; addresses: string[] }> = {
   namespace: "cluster",
   type: "Members.cluster.talos.dev",
@@ -50,7 +50,7 @@ export const members: Kind<{ nodeId: string; hostname: string; machineType: stri
   }),
 };
 
-/** What a node calls itself; one a node, id `hostname`. */
+/** A node's host name. Each node has one, with the id `hostname`. */
 export const hostnames: Kind<{ hostname: string }> = {
   namespace: "network",
   type: "HostnameStatuses.net.talos.dev",
@@ -64,21 +64,21 @@ export const addressStatuses: Kind<{ address: string; linkName: string }> = {
   spec: z.object({ address: z.string(), linkName: z.string() }),
 };
 
-/** Whether the node's own way to the API, on its loopback, has found an API server that answers. */
+/** Whether KubePrism, the node's local API load balancer, has found a healthy API server. */
 export const kubePrismStatuses: Kind<{ host: string; healthy: boolean }> = {
   namespace: "k8s",
   type: "KubePrismStatuses.kubernetes.talos.dev",
   spec: z.object({ host: z.string(), healthy: z.boolean() }),
 };
 
-/** What Talos warns of; the id is the warning's name. */
+/** Talos warnings; the id is the warning's name. */
 export const diagnostics: Kind<{ message: string }> = {
   namespace: "runtime",
   type: "Diagnostics.runtime.talos.dev",
   spec: z.object({ message: z.string() }),
 };
 
-/** What the kubelet says of the pods that need no API server; the id is NAMESPACE/NAME. */
+/** The kubelet's status of static pods; the id is NAMESPACE/NAME. */
 export const staticPodStatuses: Kind<{ conditions: { type: string; status: string }[] }> = {
   namespace: "k8s",
   type: "StaticPodStatuses.kubernetes.talos.dev",
@@ -90,7 +90,7 @@ export const staticPodStatuses: Kind<{ conditions: { type: string; status: strin
   }),
 };
 
-/** One a node, id `node`. */
+/** One per node, with the id `node`. */
 export const timeStatuses: Kind<{ synced: boolean; syncDisabled: boolean }> = {
   namespace: "v1alpha1",
   type: "TimeStatuses.v1alpha1.talos.dev",

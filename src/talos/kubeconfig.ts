@@ -5,7 +5,7 @@ import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 
 /**
- * A fresh administrator's kubeconfig, made by a control plane; its server is the castle's endpoint on the VIP.
+ * A fresh administrator's kubeconfig, made by a control plane; its server is the cluster's endpoint on the VIP.
  * @throws CastleError talos/unsupported from a worker, talos/malformed, talos/…
  */
 export async function downloadKubeconfig(client: TalosClient, settings: CallSettings = {}): Promise<Secret> {

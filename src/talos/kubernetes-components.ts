@@ -2,7 +2,7 @@ import { z } from "zod";
 import type { CallSettings, TalosClient } from "./client.ts";
 import { getResource, type Kind, type Resource } from "./resources.ts";
 
-// What Talos runs of Kubernetes, as its resources describe it.
+// The Kubernetes components that Talos runs, read from its resources.
 
 const imageSpec = z.object({ image: z.string() });
 
@@ -17,8 +17,8 @@ function controlPlaneConfig(type: string): Kind<{ image: string }> {
 }
 
 /**
- * What a control plane's static pod is made from; the pod carries the resource's version in an annotation. Talos 1.14 and
- * newer make it from a resource of their own, whose versions are counted apart.
+ * The resource from which a control plane's static pod is rendered; the pod has its version in an annotation. Talos
+ * 1.14 and newer use a different resource, with separate version numbers.
  * @returns undefined: the node has none yet
  */
 export async function readComponentConfig(
@@ -33,7 +33,7 @@ export async function readComponentConfig(
   );
 }
 
-/** One a node, id `kubelet`. */
+/** One per node, with the id `kubelet`. */
 export const kubeletSpecs: Kind<{ image: string; args: string[] }> = {
   namespace: "k8s",
   type: "KubeletSpecs.kubernetes.talos.dev",

@@ -18,7 +18,7 @@ export function findLastComplaint(lines: readonly string[]): string | undefined 
 
 function parseLogLine(line: string): { text: string; complaint: boolean } {
   const { data } = lineShape.safeParse(parseJson(line));
-  // What a program writes before it reads how to log.
+  // Output from before the program has configured its logging.
   if (data === undefined) return { text: line, complaint: line.startsWith("Error:") };
   const text = data.err === undefined ? data.msg : `${data.msg}: ${data.err}`;
   return { text, complaint: data.v === undefined };

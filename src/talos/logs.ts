@@ -2,7 +2,7 @@ import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 
 export interface LogSettings extends CallSettings {
-  /** Go on as lines are written; ends at `signal`. */
+  /** Follow the log until `signal` aborts. */
   readonly follow?: boolean;
   /** How many past lines; all by default. */
   readonly tail?: number;
@@ -20,7 +20,7 @@ export async function logLines(
 }
 
 /**
- * The log of one of Talos' own services (machined, apid, etcd, kubelet …), line by line.
+ * The log of one of the Talos services (machined, apid, etcd, kubelet …), line by line.
  * @throws CastleError talos/…
  */
 export async function* serviceLog(

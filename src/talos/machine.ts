@@ -32,9 +32,9 @@ export interface ApplySettings extends CallSettings {
 
 export interface Applied {
   readonly warnings: readonly string[];
-  /** How Talos applies it: AUTO resolves to NO_REBOOT or REBOOT. In maintenance mode the answer says nothing of it. */
+  /** How Talos applies it: AUTO resolves to NO_REBOOT or REBOOT. Not reported in maintenance mode. */
   readonly mode: ApplyMode;
-  /** Talos' own message; that of a dry run quotes the difference, and with it maybe a secret. */
+  /** The message from Talos. For a dry run it includes the diff, which may contain secrets. */
   readonly details: Secret;
 }
 
@@ -96,7 +96,7 @@ export interface ResetSettings extends CallSettings {
 }
 
 /**
- * Starts the node's Reset sequence, which goes on after this returns.
+ * Starts the node's Reset sequence, which continues after this returns.
  * @returns the actor id that the sequence's events carry
  */
 export async function reset(
@@ -113,8 +113,8 @@ export async function reset(
 }
 
 /**
- * Starts the node's Shutdown sequence, as its power button does: without draining the node first. It goes on after this
- * returns.
+ * Starts the node's Shutdown sequence, as its power button does: without draining the node first. It continues after
+ * this returns.
  */
 export async function shutdown(client: TalosClient, settings: CallSettings = {}): Promise<void> {
   singleResponse(client, "Shutdown", await client.call(calls.shutdown, { force: true }, settings));

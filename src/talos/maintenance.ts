@@ -47,7 +47,7 @@ export async function waitForMaintenance(
   );
 }
 
-/** The server answers before all of its calls do. */
+/** The server starts responding before all of its calls work. */
 const STILL_BOOTING: ReadonlySet<string> = new Set([
   "talos/unreachable",
   "talos/not-ready",

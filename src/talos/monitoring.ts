@@ -4,8 +4,8 @@ import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
 const ETCD_METRICS_PORT = 2381;
 
 /**
- * Where control planes show their measurements. Talos binds the scheduler and the controller manager to the loopback,
- * and etcd's clients need a certificate that opens all of etcd; its listener for metrics shows numbers and nothing else.
+ * Exposes control plane metrics. Talos binds the scheduler and controller manager to loopback, and an etcd client
+ * certificate grants full access, whereas etcd's metrics listener serves only metrics.
  */
 export function monitoringArgs(
   castle: Castle,

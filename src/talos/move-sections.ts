@@ -2,7 +2,7 @@ import type { MachinePatch } from "../spec/castle.ts";
 import { getAt, getMapping, isDeletion, isMapping, mergeTrees, omitAt } from "../spec/config-tree.ts";
 import { identifyDocument, POD_KEYS } from "../spec/patch-translation.ts";
 
-// Some fields exist only in Talos' newer documents, so `translatePatch` leaves them there. The v1alpha1 section that
+// Some fields exist only in the newer Talos documents, so `translatePatch` leaves them there. The v1alpha1 section that
 // conflicts with such a document then moves into it.
 
 /** The v1alpha1 document. What is not taken stays in it, so that Talos reports a setting that cannot move. */
@@ -44,7 +44,7 @@ const MOVES: Readonly<Record<string, Move>> = {
   KubeAPIServerCAConfig: (source) =>
     [source.take("cluster.ca"), ...source.takeList("cluster.acceptedCAs")].map(convertAuthority),
   KubeAPIServerConfig: moveApiServer,
-  // Talos ignores this document beside cluster.apiServer.
+  // Talos ignores this document if cluster.apiServer is set.
   KubeAuthenticationConfig: moveApiServer,
   KubeAuthorizerConfig: moveApiServer,
   KubeEtcdEncryptionConfig: (source) =>

@@ -1,22 +1,22 @@
 import type { CastleNode } from "../spec/castle.ts";
 
 /**
- * The nodes' surroundings, as far as their configuration depends on them. The castle says what a node shall be; the
- * environment says what is there: a lab's registry instead of the internet, a disk to install to on a rack.
+ * The infrastructure that the nodes' configuration depends on, such as a lab's registry or the install disk on Proxmox.
+ * The desired state comes from castle.yaml.
  */
 export type NodeEnvironment = RackEnvironment | LabEnvironment;
 
 interface CommonEnvironment {
   /** Endpoints to pull from instead, by registry host, * for all: { "ghcr.io": ["http://192.168.1.1:5000"] }. */
   readonly mirrors: Readonly<Record<string, readonly string[]>>;
-  /** The discovery service where the castle names none; undefined: Talos' public one. */
+  /** The discovery service if castle.yaml sets none; undefined means the public Talos service. */
   readonly discovery?: string;
 }
 
 export interface RackEnvironment extends CommonEnvironment {
   readonly mode: "metal";
   readonly install: (node: CastleNode) => {
-    /** Where Talos installs itself, for example /dev/sda for Proxmox' scsi0. */
+    /** Where Talos installs itself, for example /dev/sda for the Proxmox scsi0. */
     readonly disk: string;
     /** The installer image with the node's schematic. */
     readonly image: string;
@@ -59,7 +59,7 @@ export function labEnvironment({
   };
 }
 
-/** A lab has no installers: the image only names the version, alike in raised and in upgraded nodes. */
+/** A lab has no installers. The image only records the version, and is the same on new and upgraded nodes. */
 export function labInstaller(talos: string): string {
   return `installer:${talos}`;
 }

@@ -7,13 +7,13 @@ import type { Credentials } from "./talosconfig.ts";
 
 /** The owner of a machine, found out without changing anything. */
 export type NodeOwnership =
-  /** It has this castle's secrets. */
+  /** It has this cluster's secrets. */
   | { readonly kind: "ours"; readonly stage: MachineStage; readonly ready: boolean }
   /** It has no configuration and waits for one. */
   | { readonly kind: "new" }
   /** It has a configuration with other secrets. */
   | { readonly kind: "stranger" }
-  /** It does not answer, or not yet. */
+  /** It does not respond, or not yet. */
   | { readonly kind: "silent"; readonly reason: string };
 
 export interface OwnershipQuery

@@ -12,11 +12,9 @@ import { buildStoragePatches, buildVolumePatches } from "./volumes.ts";
 import { vipWarden } from "./vip-warden.ts";
 
 /**
- * Turns the generated configuration of a role into that of this node in its environment: patches in the
- * order in which they apply, so that the user's come last and win. Pure and byte-stable.
- *
- * The VLAN is no matter of the node: the hypervisor tags the card's frames, because a machine in maintenance mode has
- * to be reached before it has any configuration.
+ * The patches that turn a role's generated configuration into this node's, in order, so the user's come last and win.
+ * Pure and deterministic. The VLAN is not set here: the hypervisor tags the frames, because a machine in maintenance
+ * mode must be reachable before it has a configuration.
  * @param diskKey what opens the disks where the castle encrypts them with a static key
  */
 export function buildPatches(
@@ -93,8 +91,8 @@ function machine(castle: Castle, node: CastleNode, environment: NodeEnvironment)
 }
 
 /**
- * Set explicitly, so that Talos never takes another address of the node for its own: where a control plane gives the
- * VIP up, it advertised etcd on it for a moment and restarted its kubelet, twice.
+ * Set explicitly so that Talos never picks another of the node's addresses. Otherwise a control plane that releases the
+ * VIP briefly advertises etcd on it and restarts its kubelet twice.
  */
 function ownSubnet({ address }: CastleNode): string {
   return `${address}/32`;
@@ -200,7 +198,7 @@ function cluster(castle: Castle, node: CastleNode, environment: NodeEnvironment)
     discovery: discovery(castle.talos.discovery ?? environment.discovery),
     ...(node.role === "controlplane"
       ? {
-          // Its own alone, besides the VIP's: another number of control planes must not restart those that stand.
+          // Only the node's own address and the VIP, so scaling the control planes does not restart the existing ones.
           apiServer: { certSANs: [LOOPBACK, node.address], extraArgs: stopArgs },
           controllerManager: { extraArgs: { ...startArgs, ...paceArgs, ...components } },
           etcd: { advertisedSubnets: [ownSubnet(node)], ...(etcd === undefined ? {} : { extraArgs: etcd }) },
@@ -214,10 +212,10 @@ function cluster(castle: Castle, node: CastleNode, environment: NodeEnvironment)
 }
 
 /**
- * Both start before the API answers. They would ask it for ten seconds whose client certificates to trust at their own
- * ports, and then end, so that the kubelet starts them again only after 10, 20 and 40 s; until then no node's certificate
- * is signed. So they do not ask. What is lost: client certificates at those ports; tokens work. They call the API server
- * beside them, as kubeadm's do: KubePrism takes up to 20 s to notice that there is one.
+ * Both start before the API is up. They would query it for ten seconds for the client CA of their own ports and then
+ * exit. The kubelet restarts them only after 10, 20 and 40 s, and until then no node certificate is signed. So they
+ * skip the lookup: client certificates do not work on those ports, but tokens do. As with kubeadm, they use the local
+ * API server, because KubePrism takes up to 20 s to detect it.
  */
 const startArgs = { "authentication-skip-lookup": "true", master: OWN_API_SERVER };
 

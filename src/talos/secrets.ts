@@ -4,8 +4,8 @@ import { Secret } from "../support/secret.ts";
 import { type Talosctl, runTalosctl, withScratchFolder } from "./talosctl.ts";
 
 /**
- * New secrets for a castle: certificate authorities, tokens and keys, as the YAML that `talosctl gen secrets` writes.
- * They give full control of the castle: keep them in the secret store.
+ * New secrets for a cluster: certificate authorities, tokens and keys, as the YAML that `talosctl gen secrets` writes.
+ * They give full control of the cluster: keep them in the secret store.
  * @param version the Talos version whose contract they follow, with the leading v
  * @throws CastleError talos/render-failed, command/…
  */

@@ -5,7 +5,7 @@ import type { CallSettings, TalosClient } from "./client.ts";
 export interface MachineService {
   /** For example etcd, kubelet, apid. */
   readonly id: string;
-  /** Talos' name of the state, for example Running, Preparing, Waiting, Finished. */
+  /** The Talos name of the state, for example Running, Preparing, Waiting, Finished. */
   readonly state: string;
   /** Services without a health check say "unknown". */
   readonly health: "healthy" | "unhealthy" | "unknown";
@@ -44,9 +44,9 @@ export async function getService(
 }
 
 /**
- * Ends a service and starts it again; Talos allows it for the kubelet, not for etcd, apid or trustd. Talos forgets the
- * start if its caller goes away before the service has ended (system.go of 1.11), and the service stays off: let nothing
- * but a long deadline cut it.
+ * Restarts a service. Talos allows this for the kubelet, but not for etcd, apid or trustd. If the caller disconnects
+ * before the service has stopped, Talos does not start it again (system.go in 1.11), so cancel only with a long
+ * deadline.
  * @throws CastleError talos/…
  */
 export async function restartService(
@@ -57,7 +57,7 @@ export async function restartService(
   singleResponse(client, "ServiceRestart", await client.call(calls.serviceRestart, { id }, settings));
 }
 
-/** Starts a service that has ended; one that runs is left alone. @throws CastleError talos/… */
+/** Starts a stopped service; does nothing if it is running. @throws CastleError talos/… */
 export async function startService(
   client: TalosClient,
   id: string,
@@ -66,7 +66,7 @@ export async function startService(
   singleResponse(client, "ServiceStart", await client.call(calls.serviceStart, { id }, settings));
 }
 
-/** It has ended, and is neither on its way out nor in. */
+/** Whether the service has stopped, and is neither stopping nor starting. */
 export function hasEnded({ state }: Pick<MachineService, "state">): boolean {
   return state === "Finished" || state === "Failed";
 }

@@ -11,7 +11,7 @@ export interface MachineState {
   readonly unmet: readonly { readonly name: string; readonly reason: string }[];
 }
 
-/** Where the machine is in its life; answered in maintenance mode as well. @throws CastleError talos/… */
+/** The machine's lifecycle stage; also available in maintenance mode. @throws CastleError talos/… */
 export async function machineState(client: TalosClient, settings: CallSettings = {}): Promise<MachineState> {
   const found = await getResource(client, machineStatuses, "machine", settings);
   if (found === undefined) return { stage: "unknown", ready: false, unmet: [] };

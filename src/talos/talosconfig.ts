@@ -34,7 +34,7 @@ export function readCredentials(talosconfig: Secret): Credentials {
   };
 }
 
-/** Where a talosconfig sends its calls: `endpoints` are dialled (host or host:port), `nodes` answer through them. */
+/** Where a talosconfig sends its calls: `endpoints` are dialed (host or host:port), `nodes` answer through them. */
 export interface TalosconfigTargets {
   readonly endpoints: readonly string[];
   readonly nodes: readonly string[];

@@ -79,21 +79,21 @@ export async function upgradeSystem(
   singleResponse(client, "Upgrade", answer);
 }
 
-/** Starts the Reboot sequence, which goes on after this returns. @throws CastleError talos/… */
+/** Starts the Reboot sequence, which continues after this returns. @throws CastleError talos/… */
 export async function reboot(client: TalosClient, settings: CallSettings = {}): Promise<void> {
   singleResponse(client, "Reboot", await client.call(calls.reboot, {}, settings));
 }
 
 /**
- * Restarts the node with the system in its other slot, which ran before the last upgrade. The restart goes on after this
- * returns.
+ * Restarts the node with the system in its other slot, which ran before the last upgrade. The restart continues after
+ * this returns.
  * @throws CastleError talos/call-failed if that slot is empty, talos/…
  */
 export async function rollBack(client: TalosClient, settings: CallSettings = {}): Promise<void> {
   singleResponse(client, "Rollback", await client.call(calls.rollback, {}, settings));
 }
 
-/** Another one after each boot. @throws CastleError talos/… */
+/** Changes with each boot. @throws CastleError talos/… */
 export async function readBootId(client: TalosClient, settings: CallSettings = {}): Promise<string> {
   const [kernel, init] = await Promise.all([
     readNodeFile(client, "/proc/sys/kernel/random/boot_id", settings),

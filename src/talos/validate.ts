@@ -49,7 +49,7 @@ export function listDistinctConfigs(castle: Castle, environment: NodeEnvironment
     .map((node) => ({ node, patches: buildPatches(castle, node, environment, UNUSED_DISK_KEY) }));
 }
 
-/** Runs Talos' validator on the machine configurations. Needs none of the castle's secrets. */
+/** Runs the Talos validator on the machine configurations. Needs none of the cluster's secrets. */
 export function findConfigFaults(
   tool: Talosctl,
   castle: Castle,
@@ -137,7 +137,7 @@ async function locateFault(
 }
 
 /**
- * Most of Talos' messages name no key. So this bisects for the first entry of a list or mapping with which the fault
+ * Most of the Talos messages name no key. So this bisects for the first entry of a list or mapping with which the fault
  * appears, and then does the same inside that entry.
  * @param hasFault whether the fault appears with this in place of the value
  */

@@ -2,7 +2,7 @@ import type { Castle, MachinePatch } from "../spec/castle.ts";
 import { API_PORT } from "../spec/control-planes.ts";
 
 const NAME = "vip-warden";
-/** Where Talos keeps what the API server shows to etcd; it belongs to the API server's user. */
+/** The API server's etcd client credentials, owned by the API server's user. */
 const ETCD_CLIENT = "/system/secrets/kubernetes/kube-apiserver";
 const API_SERVER_USER = 65_534;
 const CERTIFICATES = "/certificates";
@@ -29,7 +29,7 @@ export function vipWarden({ network: { vip, vipWarden: image } }: Castle): reado
             name: NAME,
             image,
             args: [`--vip=${vip}:${API_PORT}`, `--certificates=${CERTIFICATES}`],
-            // Without a limit of time: what is to notice within a second must not be held back.
+            // No CPU limit: throttling would keep it from detecting a failure within a second.
             resources: { limits: { memory: "64Mi" }, requests: { cpu: "10m", memory: "16Mi" } },
             securityContext: {
               allowPrivilegeEscalation: false,
@@ -39,7 +39,7 @@ export function vipWarden({ network: { vip, vipWarden: image } }: Castle): reado
             volumeMounts: [{ name: "etcd-client", mountPath: CERTIFICATES, readOnly: true }],
           },
         ],
-        // Without a type: the kubelet is in a container of its own and would look for it there.
+        // Without a type: the kubelet is in its own container and would look for it there.
         volumes: [{ name: "etcd-client", hostPath: { path: ETCD_CLIENT } }],
       },
     },

@@ -13,7 +13,7 @@ export const STORAGE_VOLUME = { kind: "UserVolumeConfig", name: "castle" };
 export const NOEXEC_MINOR = 14;
 
 /**
- * Talos' documents for encrypted volumes; none in a lab, whose disks are folders.
+ * The Talos documents for encrypted volumes; none in a lab, whose disks are folders.
  * @param diskKey the static key, where there is one
  */
 export function buildVolumePatches(

@@ -76,8 +76,8 @@ export async function listConsumers(api: KubernetesApi, signal: AbortSignal): Pr
 }
 
 /**
- * A controller whose pods were refused backs off for up to 16 minutes, but reacts to any change of its object at once.
- * Operators that create pods themselves usually watch the claim.
+ * A controller whose pods were refused backs off for up to 16 minutes, but reacts to any change of its object
+ * immediately. Operators that create pods themselves usually watch the claim.
  */
 export async function wakeControllers(
   api: KubernetesApi,

@@ -121,7 +121,10 @@ function buildHold({ claim, command }: Hold) {
   ];
 }
 
-/** A policy also refuses a pod of its own name, so a dry run shows its effect whatever the claim's namespace allows. */
+/**
+ * A policy also rejects a pod named after it, so a dry run shows whether it is active, regardless of what the claim's
+ * namespace allows.
+ */
 async function waitForEffect(
   api: KubernetesApi,
   holds: readonly Hold[],

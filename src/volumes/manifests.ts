@@ -161,7 +161,7 @@ const PROVISIONER_RULES = {
   ],
 };
 
-/** New claims wait while the provisioner's node is down; Kubernetes' default is five minutes. */
+/** New claims wait while the provisioner's node is down; the Kubernetes default is five minutes. */
 const FAILOVER_SECONDS = 20;
 
 function buildProvisioner(nodes: StorageNodes, binder: Agent): Manifest {

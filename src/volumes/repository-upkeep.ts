@@ -69,7 +69,7 @@ export async function prepareRepository(
   if (await isInitialized(repository)) return;
   const contents = await Promise.all([listIds(repository, "snapshots"), listIds(repository, "index")]);
   if (contents.flat().length > 0) throw damagedRepositoryError(repository, "its config file is missing");
-  // An interrupted `init` leaves a key that encrypts nothing, and refuses to run beside it.
+  // An interrupted `init` leaves an unused key, which makes the next `init` fail.
   for (const id of await listIds(repository, "keys")) await storage.remove(`${castle}.volumes/keys/${id}`);
   await runRestic(api, { repository, node, args: ["init"], signal });
 }
@@ -87,7 +87,7 @@ export async function findUnusedSnapshots(
   const used = new Set(backups.flatMap(({ volumes }) => volumes?.held ?? []).map(({ snapshot }) => snapshot));
   if ((await listIds(repository, "snapshots")).every((id) => used.has(id))) return [];
   const [listed] = await runRestic(api, { repository, node, args: ["snapshots", "--no-lock"], signal });
-  // The tag decides, because the list beside a backup may be missing.
+  // The tag decides, because the list next to a backup may be missing.
   const existing = new Set(backups.map(({ name }) => `${BACKUP_TAG}${name}`));
   const isGone = (tag: string) => tag.startsWith(`${BACKUP_TAG}${repository.castle}-`) && !existing.has(tag);
   return snapshotsShape

@@ -10,7 +10,7 @@ import { parseJson } from "../support/json.ts";
 import { Secret } from "../support/secret.ts";
 import { sha256 } from "../support/sha256.ts";
 
-/** The restic repository with a castle's volumes: NAME.volumes beside its backups. */
+/** The restic repository with a cluster's volumes: NAME.volumes next to its backups. */
 export interface VolumeRepository {
   readonly storage: BackupStorage;
   readonly castle: string;

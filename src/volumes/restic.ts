@@ -36,7 +36,7 @@ restic --json --cleanup-cache --stuck-request-timeout 1m \\
 trap 'trap "" TERM; sleep 3; kill -KILL $!; exit 143' TERM
 wait $!`;
 
-/** How long restic may retry a request without any progress. By itself it would go on for 15 minutes. */
+/** How long restic may retry a request without progress. Its default is 15 minutes. */
 const RETRY_TIMEOUT_MS = 30_000;
 const MAX_ERROR_LINES = 50;
 /** Errors that leave no gap in a snapshot: the application deleted a file, or data is stored again after a repair. */
@@ -94,7 +94,7 @@ export async function runRestic(api: KubernetesApi, command: ResticCommand): Pro
 /** They go through stdin, because a bundle may be larger than a variable can be. */
 async function readAuthorities({ storage: { location } }: VolumeRepository): Promise<Buffer> {
   const file = "s3" in location ? location.s3.authorityFile : undefined;
-  // Node.js also goes on without a file that it cannot read.
+  // Like Node.js, ignore an unreadable file.
   return file === undefined ? Buffer.of() : readFile(file).catch(() => Buffer.of());
 }
 

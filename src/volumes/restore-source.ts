@@ -10,7 +10,7 @@ import { assertRepositoryOpens, type VolumeRepository } from "./repository.ts";
 import { parseHeldClaim } from "./restore-plan.ts";
 
 /**
- * Opens the repository beside a backup with the key inside that backup, and checks that it has these snapshots.
+ * Opens the repository next to a backup with the key inside that backup, and checks that it has these snapshots.
  * @throws CastleError as `assertRepositoryOpens`
  */
 export async function openRestoreSource(
@@ -54,8 +54,8 @@ export function buildRestoreArguments(
 }
 
 /**
- * A cluster that was raised on empty disks takes backups too. Names the volumes of which an older backup has more, from a
- * disk that was not read since.
+ * A cluster that was created on empty disks takes backups too. Lists the volumes for which an older backup has more
+ * data, from a disk that has not been read since.
  */
 export function findFullerCopies(backups: readonly StoredBackup[], name: string) {
   const chosen = backups.find((backup) => backup.name === name);

@@ -72,7 +72,7 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
   }
 }
 
-/** A castle without quorum can be backed up, although its API does not answer. */
+/** A cluster without quorum can be backed up, although its API does not respond. */
 const FOREIGN_TIMEOUT_MS = 5_000;
 
 async function findForeign({ cluster, report, signal }: BackupTarget): Promise<BackupVolumes["foreign"]> {

@@ -9,7 +9,7 @@ const ELEMENT_BYTES = 16;
 const BRANCH = 0x01;
 const LEAF = 0x02;
 const BUCKET_ELEMENT = 0x01;
-/** A bucket that small that it lies within its own element has its page behind this header. */
+/** An inline bucket is stored inside its element; its page follows this header. */
 const BUCKET_HEADER_BYTES = 16;
 
 export interface BoltEntry {
@@ -60,7 +60,7 @@ function metaAt(database: Buffer, at: number) {
   };
 }
 
-/** A page with all that overflows from it. */
+/** A page with its overflow pages. */
 function pageAt({ database, pageSize }: Tree, id: number): Buffer {
   const at = id * pageSize;
   const overflow = database.readUInt32LE(at + 12);

@@ -1,6 +1,6 @@
 import { type EtcdHistory, type KeyState, type Keys, REGISTRY } from "./history.ts";
 
-/** What two states of a cluster do not have in common, as etcd's keys in their order. */
+/** The difference between two cluster states, as sorted etcd keys. */
 export interface Difference {
   /** Keys that both have with the same value. */
   readonly same: number;
@@ -10,9 +10,9 @@ export interface Difference {
 }
 
 /**
- * Every object of a backup beside the one that came back. A restored castle lives and writes on; but etcd keeps what it
- * held at the backup's own revision until the API server compacts it, five minutes after its start, and that is what is
- * compared, byte by byte.
+ * Compares every object in a backup with its restored copy, byte by byte. The restored cluster keeps writing, so the
+ * comparison uses the backup's revision, which etcd retains until the API server compacts it five minutes after
+ * starting.
  */
 export function compareRestored(backup: EtcdHistory, restored: EtcdHistory): Difference {
   return compareKeys(backup.keysAt(), restored.keysAt(backup.revision));

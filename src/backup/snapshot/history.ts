@@ -28,7 +28,7 @@ export class EtcdHistory {
     this.revision = this.#writes.at(-1)?.revision ?? 0n;
   }
 
-  /** How many of Kubernetes' objects stand in the newest state. */
+  /** How many of the Kubernetes objects stand in the newest state. */
   get objects(): number {
     return [...this.keysAt().keys()].filter((key) => key.startsWith(REGISTRY)).length;
   }

@@ -6,8 +6,8 @@ const HASH_BYTES = 32;
 const SECTOR_BYTES = 512;
 
 /**
- * The database within a snapshot, once its hash says that it is whole. The rule is etcd's own: what is left over behind
- * whole sectors is the hash (etcdutl, snapshot/v3_snapshot.go).
+ * Verifies a snapshot's hash and returns its database. As in etcd, the bytes after the last full sector are the hash
+ * (etcdutl, snapshot/v3_snapshot.go).
  * @throws CastleError backup/damaged
  */
 export function extractDatabase(snapshot: Buffer, name: string): Buffer {

@@ -1,12 +1,12 @@
 import type { S3Credentials } from "./s3/signature.ts";
 
-/** A place where backups lie: a folder, or a bucket. Names are paths from there. */
+/** A folder or bucket that stores backups. Names are paths relative to it. */
 export interface BackupStorage {
   /** As `--to` names it: a path, or s3://BUCKET/PREFIX. */
   readonly description: string;
   /** For restic, which reads and writes there itself. */
   readonly location: { readonly folder: string } | { readonly s3: S3Location };
-  /** The files that lie there, or in that subfolder. @throws CastleError backup/place */
+  /** Lists the files at the top level or in a subfolder. @throws CastleError backup/place */
   list(subfolder?: string): Promise<readonly StoredFile[]>;
   /** Undefined: there is none of that name. @throws CastleError backup/place */
   read(name: string): Promise<Buffer | undefined>;
@@ -19,7 +19,7 @@ export interface BackupStorage {
 export interface S3Location {
   readonly endpoint: string;
   readonly bucket: string;
-  /** With the slash at its end, or empty. */
+  /** With a trailing slash, or empty. */
   readonly prefix: string;
   readonly credentials: S3Credentials;
   /** Path of the PEM file with further certificate authorities that this process trusts. */

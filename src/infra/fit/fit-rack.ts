@@ -10,7 +10,7 @@ import type { Inventory } from "./inventory.ts";
 import { chooseAddresses, chooseNetwork, type NetworkChoice } from "./network.ts";
 import { choosePlacement, describeRoom, findShortage, type NodeGroup } from "./placement.ts";
 
-/** A castle's VM ids lie in a block of this size. */
+/** A cluster's VM ids are in a block of this size. */
 const ID_BLOCK = 1000;
 
 interface FitOptions extends NetworkChoice, Omit<ApiAccess, "token"> {
@@ -23,7 +23,7 @@ interface RackFit {
   readonly omitted: ReadonlyMap<string, string>;
 }
 
-/** Chooses the values of a new castle's spec, or says why the rack has no room for it. */
+/** Chooses the values for a new castle.yaml, or reports why the hosts lack the capacity. */
 export function fitRack(inventory: Inventory, options: FitOptions): RackFit | PreflightFault {
   const { name, endpoint, trust } = options;
   const fault = findObstacle(inventory, name);
@@ -112,7 +112,7 @@ function findObstacle({ hosts, unavailable, guests }: Inventory, name: string): 
   );
 }
 
-/** Undefined if the block that follows from the castle's name is free. */
+/** Undefined if the block that follows from the cluster's name is free. */
 function chooseIds(name: string, guests: readonly Guest[]) {
   const taken = new Set(guests.map(({ vmid }) => vmid - (vmid % ID_BLOCK)));
   let from = vmId(name, { role: "controlplane", index: 0 });

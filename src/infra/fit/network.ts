@@ -90,7 +90,7 @@ function findBridge({ iface, type, ...options }: InterfaceResponse) {
 
 /**
  * Finds `count` consecutive unused addresses, and a range for the load balancer. Prefers whole blocks of ten from .210
- * downwards, because Proxmox does not know the VIP that another castle has beside its nodes.
+ * downward, because Proxmox does not know the VIP that another cluster has next to its nodes.
  */
 export function chooseAddresses(gateway: Cidr, used: readonly string[], count: number) {
   const taken = new Set([...used, formatAddress(gateway.address)]);
@@ -109,7 +109,7 @@ export function chooseAddresses(gateway: Cidr, used: readonly string[], count: n
   const blocks = all.filter((offset) => offset % BLOCK_SIZE === 0 && offset <= 210);
   const usual = take([210], BLOCK_SIZE);
   const addresses = usual ?? take(blocks, BLOCK_SIZE) ?? take(all, count);
-  // A castle at .210 probably has its pool at .230.
+  // A cluster at .210 probably has its pool at .230.
   const pool = take(usual === undefined ? blocks : [230, ...blocks], BLOCK_SIZE) ?? take(all, 2);
   return { addresses, pool: pool && `${pool[0]}-${pool.at(-1)}` };
 }

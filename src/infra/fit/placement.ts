@@ -7,7 +7,7 @@ const GIB = 1024 ** 3;
 /** Memory that stays free on each host. */
 const RESERVE_GIB = 1;
 
-// What to try for control planes and workers, the best first.
+// Numbers of control planes and workers to try, in order of preference.
 const COUNTS = [
   [3, 2],
   [3, 1],

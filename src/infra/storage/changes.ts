@@ -62,7 +62,7 @@ async function createDisk(
   return { detail: `${size}GiB in ${datastore} on ${node.host}` };
 }
 
-/** What differs from the spec or from the notes, and does not stop `up`. */
+/** Differences from castle.yaml or the VM notes that do not stop `up`. */
 export function listDiskWarnings(
   { castle, connection }: Pick<DiskQuery, "castle" | "connection">,
   { disks, lost }: DiskInventory,

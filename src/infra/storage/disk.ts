@@ -10,8 +10,8 @@ import type { Disk } from "../virtual-machine.ts";
 const HOLDER_OFFSET = 99;
 
 /**
- * Proxmox destroys a disk with the VM whose id is in the disk's name. The disks of `storage` have the id of the holder, a
- * protected VM that never starts and lacks the castle's tag.
+ * Proxmox destroys a disk with the VM whose id is in the disk's name. The disks of `storage` have the id of the holder,
+ * a protected VM that never starts and lacks the cluster's tag.
  */
 export function specifyHolder({ name, nodes }: Castle) {
   const { vmid, host } = known(nodes[0]);

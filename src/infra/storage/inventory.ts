@@ -24,7 +24,7 @@ export interface StoredDisk {
   /** GiB */
   readonly size: number;
   readonly isEncrypted: boolean;
-  /** Several on shared storage; none if its host or datastore does not answer. */
+  /** Several on shared storage; none if its host or datastore does not respond. */
   readonly reachableFrom: readonly string[];
 }
 
@@ -64,7 +64,7 @@ function parseNotes(notes: string, holder: number): readonly StoredDisk[] {
   });
 }
 
-/** Finds the castle's data disks with nothing but the Proxmox API, whatever nodes the spec has. */
+/** Finds the cluster's data disks using only the Proxmox API, regardless of the nodes in castle.yaml. */
 export async function readDiskInventory(query: DiskQuery, view?: ClusterView): Promise<DiskInventory> {
   const { castle, client, signal } = query;
   const { hosts, guests } = view ?? {

@@ -24,7 +24,7 @@ export async function closeLab({ folders, keepDisks }: CloseOptions): Promise<vo
   const { lab, states, state, lanRun, sharedRun } = folders;
   await assertOwnOrAbandonedLab(folders);
   const daemon = await findLockHolder(folders.daemonLock);
-  // A daemon that is late, or cannot stop by itself, is ended all the same, and what it leaves is swept.
+  // A daemon that is slow or cannot stop is terminated, and its leftovers are cleaned up.
   const running = await findLab(folders, 3_000);
   await running?.control.call("stop", {}).catch(() => undefined);
   if (daemon !== undefined) await endProcess(daemon.process, 10_000);

@@ -45,7 +45,7 @@ function post(
   return new Promise((resolve, reject) => {
     const call = request({
       socketPath: socket,
-      // A kept connection is closed by the daemon after 5 s, unnoticed by a castle that computes just then.
+      // The daemon closes idle connections after 5 s, which a busy client would not notice.
       agent: false,
       path,
       method: "POST",

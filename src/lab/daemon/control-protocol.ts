@@ -20,7 +20,7 @@ export const machineShape = z.object({
 });
 export type LabMachine = z.infer<typeof machineShape>;
 
-/** A site behind the castle's ingress. */
+/** A site behind the cluster's ingress. */
 export const proxiedSiteShape = z.object({
   /** Names it in the browser: NAME.localhost. */
   name: z.string(),
@@ -28,7 +28,7 @@ export const proxiedSiteShape = z.object({
   host: z.string(),
   /** The ingress' address on the LAN. */
   address: z.string(),
-  /** By HTTPS; without certificates the ingress has the site on port 80 alone. */
+  /** Whether to use HTTPS. Without certificates, the ingress serves the site only on port 80. */
   secure: z.boolean(),
 });
 export type ProxiedSite = Readonly<z.infer<typeof proxiedSiteShape>>;
@@ -79,7 +79,7 @@ const operations = {
     request: z.object({ sites: z.array(proxiedSiteShape).min(1) }),
     answer: z.object({ port: z.int() }),
   },
-  /** `off` lets the machine shut itself down and pulls the plug after 60 s; `cut` pulls it at once. */
+  /** `off` shuts the machine down and cuts the power after 60 s; `cut` cuts it immediately. */
   power: {
     request: z.object({ vmid: z.int(), action: z.enum(["on", "off", "cut"]) }),
     answer: z.object({}),
@@ -100,8 +100,8 @@ const operations = {
     answer: z.object({}),
   },
   /**
-   * Starts what the LAN serves on demand only, and says where all of it is; what runs already stays, and comes back
-   * with the next daemon. `pebble` is the path of the ACME server's program; without it the last one is used.
+   * Starts the LAN's on-demand services and returns their addresses. Running services are kept, and the next daemon
+   * restarts them. `pebble` is the path of the ACME server; it defaults to the last one used.
    */
   services: {
     request: z.object({
@@ -126,7 +126,7 @@ const operations = {
     request: z.object({ system: systemShape, images: z.array(imageShape) }),
     answer: z.object({}),
   },
-  /** Installs a Talos that the lab has beside the one that a machine runs. The machine's next start boots it. */
+  /** Installs one of the lab's Talos versions alongside the running one. The machine boots it on its next start. */
   install: {
     request: z.object({ vmid: z.int(), version: z.string(), guestAgent: z.boolean().optional() }),
     answer: z.object({}),
@@ -141,7 +141,7 @@ const operations = {
     request: z.object({ vmid: z.int() }),
     answer: z.object({ version: z.string() }),
   },
-  /** Pulls all plugs, ends the LAN's services and then the daemon; the caller removes what is left. */
+  /** Powers off all machines, then stops the LAN's services and the daemon. The caller removes the rest. */
   stop: {
     request: z.object({}),
     answer: z.object({}),

@@ -60,7 +60,7 @@ export async function runDaemon(options: DaemonOptions): Promise<void> {
       await writeFailure(folders, error);
       throw error;
     } finally {
-      // A daemon that did not come up must end too, and nothing that it opened may keep it running.
+      // A daemon that failed to start must exit, so close everything that would keep it alive.
       for (const close of closers) await close();
     }
   });

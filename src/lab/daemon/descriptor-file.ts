@@ -24,8 +24,8 @@ const shape = z.object({
 });
 
 /**
- * What the daemon of this lab last wrote; that the file exists does not mean that the lab is up. A damaged one counts
- * as none, and the next daemon writes it anew.
+ * The descriptor that the lab's daemon last wrote. Its presence does not mean that the lab is up. A damaged file counts
+ * as missing, and the next daemon rewrites it.
  */
 export async function readDescriptor(folders: LabFolders): Promise<LabDescriptor | undefined> {
   const text = await readFile(folders.descriptor, "utf8").catch(() => undefined);

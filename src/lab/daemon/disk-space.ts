@@ -7,7 +7,7 @@ const MIB = 1024 ** 2;
 const REQUIRED_BYTES = { fresh: 2048 * MIB, kept: 128 * MIB };
 
 /**
- * Checks the free disk space before a lab's daemon starts; machines have a check of their own.
+ * Checks the free disk space before a lab's daemon starts; machines have their own check.
  * @throws CastleError lab/disk-full
  */
 export async function assertDiskSpace(

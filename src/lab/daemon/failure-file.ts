@@ -4,7 +4,7 @@ import { writeFileAtomic } from "../../support/write-file.ts";
 import type { LabFolders } from "../folders.ts";
 import { deserializeError, serializeError } from "./serialized-error.ts";
 
-/** Keeps why this daemon did not come up, for the command that started it. */
+/** Records why the daemon failed to start, for the command that started it. */
 export async function writeFailure({ failure }: LabFolders, error: unknown): Promise<void> {
   await writeFileAtomic(failure, `${JSON.stringify(serializeError(error, "lab/start-failed"))}\n`);
 }

@@ -23,11 +23,11 @@ export interface RunningLab {
 
 export interface LaunchOptions {
   readonly folders: LabFolders;
-  /** What the lab shall be; token and port of a lab that exists already are kept. */
+  /** The desired settings. An existing lab keeps its token and port. */
   readonly settings: LabSettings;
   /** Program and arguments that run the daemon, for example node, castle.js, lab, serve, NAME. */
   readonly command: readonly [string, ...string[]];
-  /** As `identifyProgram` returns it: a daemon of another castle makes room for a new one. */
+  /** From `identifyProgram`. A daemon from a different castle build is replaced. */
   readonly program: string;
   readonly signal?: AbortSignal;
 }
@@ -36,8 +36,8 @@ export interface LaunchOptions {
 const DAEMON_TIMEOUT_MS = 60_000;
 
 /**
- * The lab if its daemon answers. A dead daemon refuses at once; a live one may be late, on a busy machine or while it
- * empties a disk.
+ * Returns the lab if its daemon responds. Connecting to a dead daemon fails immediately; a live one may be slow on a
+ * busy host or while it wipes a disk.
  * @param timeout milliseconds
  */
 export async function findLab(
@@ -119,8 +119,8 @@ async function addVersions(control: LabControl, { parts }: LabSettings, kept: La
 }
 
 /**
- * The lab whose daemon is running or starting: another run has started it, or one that was interrupted meanwhile. A
- * daemon that does not answer in time is ended, so that a new one can take its place; the machines do not depend on it.
+ * Waits for a daemon that another run, possibly an interrupted one, has started. A daemon that does not respond in time
+ * is stopped so that a new one can replace it; the machines do not depend on it.
  */
 async function waitForRunningDaemon(
   folders: LabFolders,
@@ -163,7 +163,7 @@ function assertSameNetwork(folders: LabFolders, wanted: LabSettings, kept: LabSe
   });
 }
 
-/** Starts the daemon in a session of its own, so that it outlives this process and its terminal. */
+/** Starts the daemon in its own session, so that it outlives this process and its terminal. */
 async function startDaemon(
   folders: LabFolders,
   [program, ...args]: readonly [string, ...string[]],

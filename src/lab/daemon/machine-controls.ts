@@ -8,10 +8,10 @@ import type { LabMachine } from "./control-protocol.ts";
 /** Milliseconds. */
 const SHUTDOWN_TIMEOUT_MS = 60_000;
 
-/** What a person in front of the machines can do and no API: press power buttons and pull cables. */
+/** Physical actions that no API offers: pressing power buttons and pulling cables. */
 export interface MachineControls {
   machines(): Promise<LabMachine[]>;
-  /** Pulls all plugs at once, as in a power cut: machines that were on start again when the lab comes back. */
+  /** Simulates a power outage. Machines that were running start again when the lab comes back. */
   cutAllPower(): Promise<void>;
   powerOn(vmid: number): Promise<void>;
   /** Presses the power button and, if the machine is still on after a minute, pulls the plug. */
@@ -20,7 +20,7 @@ export interface MachineControls {
   powerOff(vmid: number): Promise<void>;
   /** Shuts a machine down like `shutDown`, and starts it again. */
   restart(vmid: number): Promise<void>;
-  /** Installs a Talos beside the one that the machine runs; its next start boots it. */
+  /** Installs a Talos next to the one that the machine runs; its next start boots it. */
   install(vmid: number, talos: string, guestAgent: boolean): Promise<void>;
   /** Restarts the machine with the other Talos on its disk. @returns its version */
   rollBack(vmid: number): Promise<string>;

@@ -26,13 +26,13 @@ const settingsShape = z.strictObject({
   imageDatastore: z.string(),
   /** user@realm!name and its secret. */
   token: z.strictObject({ id: z.string(), secret: z.string() }),
-  /** Port of the Proxmox API on 127.0.0.1; 0 takes a free one and keeps it. */
+  /** The port of the Proxmox API on 127.0.0.1; 0 picks a free port and saves it. */
   port: z.int(),
   /** Paths of the parts that the lab is made of. */
   parts: z.strictObject({
     /** The root file system of new machines, and its Talos version. */
     rootfs: z.strictObject({ version: z.string(), path: z.string() }),
-    /** What machines have on their disks besides. */
+    /** Additional Talos versions on the machines' disks. */
     systems: z.array(systemShape).optional(),
     runc: z.string(),
     registry: z.string(),
@@ -59,7 +59,7 @@ export function readLabVersions({ parts }: Pick<LabSettings, "parts">): {
   return { talos: parts.rootfs.version, kubernetes: apiServer?.tag ?? versions.kubernetes };
 }
 
-/** A token of its own for every lab; kept in the lab's settings, which only root may read. */
+/** Each lab has its own token, stored in its settings, which only root can read. */
 export function newToken(): LabSettings["token"] {
   return {
     id: "root@pam!castle",

@@ -25,7 +25,7 @@ export function keepSystems(settings: LabSettings, kept: LabSettings): LabSettin
   return { ...settings, parts: { ...parts, systems } };
 }
 
-/** The same settings without the further systems that lie on no disk, so that `castle parts prune` can remove them. */
+/** Drops the additional systems that are on no disk, so that `castle parts prune` can remove them. */
 export function dropUnusedSystems(settings: LabSettings, onDisks: ReadonlySet<string>): LabSettings {
   const { parts } = settings;
   if (parts.systems === undefined) return settings;
@@ -34,8 +34,8 @@ export function dropUnusedSystems(settings: LabSettings, onDisks: ReadonlySet<st
 }
 
 /**
- * What a machine with this Talos on its disk boots. A lab that never had a second system boots its only one, whatever
- * the records of its machines say.
+ * The system to boot for this Talos version. A lab that never had a second system boots its only one, regardless of its
+ * machine records.
  * @throws CastleError machine/no-image
  */
 export function findSystem(settings: LabSettings, version: string): LabSystem {

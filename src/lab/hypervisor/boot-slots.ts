@@ -19,9 +19,9 @@ function pickSystem({ talos, guestAgent = false }: Pick<SystemDisk, "talos" | "g
 }
 
 /**
- * Stands in for Talos' installer, which does not run in a container. As on a real disk there is room for two systems: an
- * installation replaces one of them, the next start boots it, and the machine goes back by itself if it
- * does not get ready. Call all of it within the machine's queue.
+ * Simulates the Talos installer, which does not run in a container. As on a real disk, there are two slots: an
+ * installation replaces one, the next start boots it, and the machine rolls back automatically if it does not become
+ * ready. Call all methods from the machine's queue.
  */
 export class BootSlots {
   readonly #driver: MachineDriver;
@@ -35,8 +35,8 @@ export class BootSlots {
   }
 
   /**
-   * Installs a Talos beside the one that the next start would boot. Like GRUB's slots, these flip from the default and not
-   * from what runs: a second installation without a restart overwrites the running system.
+   * Installs Talos into the slot that the next start would not boot. As in GRUB, the slot is chosen relative to the
+   * default, not to the running system, so a second installation without a restart overwrites the running system.
    * @throws CastleError lifecycle/upgrade-order, as Talos itself refuses an older minor version and one that is not the next
    */
   async install(vm: VmRecord, talos: string, guestAgent: boolean): Promise<void> {
@@ -58,8 +58,8 @@ export class BootSlots {
   }
 
   /**
-   * Has the next start boot the other system on the disk; after an installation that was not booted yet, the one that
-   * runs. Like Talos' own rollback, a second call takes the first one back.
+   * Makes the next start boot the other slot, which is the running system if an installation has not been booted yet.
+   * As with a Talos rollback, a second call undoes the first.
    * @returns the version
    * @throws CastleError lifecycle/upgrade-order if there is none
    */
@@ -80,7 +80,7 @@ export class BootSlots {
     return isInstalled ? talos : other.talos;
   }
 
-  /** Boots what was installed, and forgets the way back by itself once a boot got ready. */
+  /** Selects the installed system, and disables automatic rollback once a boot has become ready. */
   async prepareStart(vm: VmRecord): Promise<void> {
     const disk = this.#findDisk(vm);
     if (disk?.otherSystem === undefined) return;
@@ -101,7 +101,7 @@ export class BootSlots {
     return !(await this.#driver.hasBeenReady(vm.vmid)) && (await this.fallBack(vm));
   }
 
-  /** Goes back to the old system after a boot that failed. @returns false: there is none to go back to by itself */
+  /** Rolls back to the old system after a failed boot. @returns false if automatic rollback is not possible */
   async fallBack(vm: VmRecord): Promise<boolean> {
     const disk = this.#findDisk(vm);
     if (disk?.otherSystem?.role !== "fallback") return false;

@@ -17,8 +17,8 @@ const VALIDITY_DAYS = 3650;
 const LOOPBACK = "IP:127.0.0.1,DNS:localhost";
 
 /**
- * The server's key and self-signed certificate: read from the folder, or made by openssl and kept there. Both lie in
- * one file of mode 0600, tls.pem, so that a kill can never leave a key without its certificate.
+ * Reads the server's key and self-signed certificate from the folder, or creates them with openssl. Both are in one
+ * file, tls.pem (mode 0600), so a kill cannot leave a key without its certificate.
  * @param names as openssl writes a subjectAltName; by default the loopback's
  * @throws CastleError command/missing, command/failed
  */

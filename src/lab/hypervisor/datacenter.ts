@@ -15,6 +15,6 @@ export interface Datacenter {
   readonly statistics: Statistics;
   /** SHA-256 of the server's certificate. */
   readonly fingerprint: string;
-  /** Lies on the file system that the machines' disks are on. */
+  /** On the same file system as the machines' disks. */
   readonly stateFolder: string;
 }

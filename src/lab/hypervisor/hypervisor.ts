@@ -16,20 +16,17 @@ import { TaskList } from "./tasks/task-list.ts";
 /** The API never listens on the network: its clients can start privileged containers. */
 const LOOPBACK = "127.0.0.1";
 
-/**
- * Milliseconds that `close` gives running tasks. What is not done by then is repaired by the next start, as after a
- * kill.
- */
+/** How long `close` waits for running tasks. The next start repairs unfinished work, as after a kill. */
 const CLOSE_TIMEOUT_MS = 10_000;
 
 export interface HypervisorOptions {
   readonly settings: HypervisorSettings;
-  /** Where machines, volumes, tasks and the certificate are kept; made with mode 0700 if it is not there. */
+  /** Stores machines, volumes, tasks and the certificate. Created with mode 0700 if missing. */
   readonly stateFolder: string;
   readonly driver: MachineDriver;
-  /** 0 takes a free one. */
+  /** 0 picks a free port. */
   readonly port: number;
-  /** One line for each changing call, failed task and machine that ends by itself. No secrets. */
+  /** Logs one line for each mutating call, failed task and machine that stops on its own. Never logs secrets. */
   readonly log?: (line: string) => void;
 }
 
@@ -50,8 +47,8 @@ export interface Hypervisor {
 }
 
 /**
- * A server that speaks the Proxmox VE API and drives machines with it. What a killed predecessor left half-made is
- * cleaned up before the first call is answered.
+ * Starts a server that implements the Proxmox VE API. Incomplete work of a killed predecessor is cleaned up before the
+ * first request is served.
  * @throws CastleError hypervisor/port-taken, hypervisor/state-damaged, command/missing (openssl)
  */
 export async function startHypervisor(options: HypervisorOptions): Promise<Hypervisor> {

@@ -16,8 +16,8 @@ export interface PowerOptions {
 }
 
 /**
- * Milliseconds between the starts of machines that come back. Physical ones never boot in the same instant, and here that
- * costs 14 s: each member of etcd asks the others whether its data is as theirs before it answers the same question.
+ * The delay between restarting machines. Physical ones never boot simultaneously, and doing so here costs 14 s: each
+ * etcd member checks its data against its peers before it responds to their checks.
  */
 const START_SPACING_MS = 1_500;
 
@@ -54,7 +54,7 @@ export class Power {
     driver.onExit((vmid, exit) => this.#handleExit(vmid, exit));
   }
 
-  /** A machine that restarts by itself counts as running, as a virtual machine's process does. */
+  /** A rebooting machine counts as running, like the process of a real VM. */
   async isOn(vmid: number): Promise<boolean> {
     return this.#restarting.has(vmid) || (await this.#driver.state(vmid)) === "running";
   }
@@ -65,7 +65,7 @@ export class Power {
     return started === undefined ? 0 : Math.floor((performance.now() - started) / 1000);
   }
 
-  /** Memory in bytes, and how many processors it keeps busy: the mean since it was last asked, of a second at least. */
+  /** Memory in bytes, and CPU usage in cores, averaged since the last call and over at least one second. */
   async usage(vmid: number): Promise<{ readonly memory: number; readonly processors: number }> {
     const { memory, processorTime } = await this.#driver.usage(vmid);
     const at = performance.now();
@@ -142,7 +142,7 @@ export class Power {
     }
   }
 
-  /** Presses the reset button: the guest has no say, and its virtual hardware stays as it is. */
+  /** A hard reset: the guest is not notified, and its virtual hardware does not change. */
   async reset(vm: VmRecord): Promise<void> {
     this.#restarting.add(vm.vmid);
     try {
@@ -188,7 +188,7 @@ export class Power {
     if (vm === undefined) return;
     this.#log(`VM ${vmid} ended: ${exit.kind === "crashed" ? `crashed, ${exit.detail}` : exit.kind}`);
     const bootCount = this.#bootCount(vmid);
-    // Recorded at once: the next start, whatever causes it, empties the disks first.
+    // Recorded immediately: the next start, whatever causes it, empties the disks first.
     if (exit.kind === "reset") vm.wipeWanted = true;
     const restarts = exit.kind === "reboot-requested" || (exit.kind === "reset" && exit.reboot);
     if (restarts && vm.onWanted) this.#restarting.add(vmid);

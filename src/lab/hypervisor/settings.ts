@@ -10,7 +10,7 @@ export interface HypervisorSettings {
   readonly storages: readonly StorageSettings[];
   /** Bridges that a network card may name. */
   readonly bridges: readonly string[];
-  /** What differs from a bridge with one port and an MTU of 1500, by its name and in Proxmox' keys. */
+  /** Overrides by bridge name, with Proxmox keys. The default is one port and an MTU of 1500. */
   readonly bridgeOptions?: Readonly<Record<string, Readonly<Record<string, string | number>>>>;
   readonly mappings?: readonly Mapping[];
   /** Any other storage, mapping, or bridge of a further card exists too once a machine names it, and takes any MTU. */
@@ -45,7 +45,7 @@ export interface StorageSettings {
   readonly name: string;
   readonly type: "dir" | "lvmthin";
   readonly content: readonly StorageContent[];
-  /** Where a `dir` storage lies on its host; only messages show it. /var/lib/vz by default. */
+  /** The path of a `dir` storage, used only in messages. Defaults to /var/lib/vz. */
   readonly path?: string;
 }
 
@@ -58,9 +58,9 @@ export interface Container {
 }
 
 interface Outages {
-  /** Hosts that are off: calls about them are answered late and badly, all others go on. */
+  /** Offline hosts. Requests for them fail after a delay; other requests are not affected. */
   readonly hosts?: ReadonlySet<string>;
-  /** Machines whose guest agent is enabled and says nothing, by VM id. */
+  /** The ids of VMs whose guest agent is enabled but does not respond. */
   readonly agents?: ReadonlySet<number>;
 }
 

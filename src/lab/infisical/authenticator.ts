@@ -15,7 +15,7 @@ const MINUTE_MS = 60_000;
 export class Authenticator {
   readonly #identity: InfisicalIdentity;
   #failures = 0;
-  /** Milliseconds since the epoch: until then the count of failures stands, or the lockout. */
+  /** When the failure count or the lockout expires, in milliseconds since the epoch. */
   #countedUntil = 0;
   #window = { until: 0, requests: 0 };
 

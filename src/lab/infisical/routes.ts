@@ -29,7 +29,7 @@ const pathShape = z
   .default("/")
   .transform((path) => (path.length > 1 ? path.replace(/\/+$/, "") : path));
 const placeShape = z.object({ workspaceId: z.string(), environment: z.string(), secretPath: pathShape });
-/** Infisical removes white space at both ends, but for one line feed. */
+/** Infisical trims whitespace at both ends, except for one newline. */
 const valueShape = z.string().transform((text) => `${text.trim()}${text.endsWith("\n") ? "\n" : ""}`);
 const createShape = placeShape.extend({ secretValue: valueShape, secretComment: z.string().default("") });
 const updateShape = placeShape.extend({ secretValue: valueShape.optional() });
@@ -103,7 +103,7 @@ export class InfisicalRoutes {
     if (method !== "POST") throw notFound(`Route ${method}:/api/v1/folders not found`);
     const { name, path, workspaceId, environment } = folderShape.parse(body);
     this.#assertProject(workspaceId);
-    // The right is needed where the folder is to lie, not for the folder itself.
+    // The permission is needed on the parent folder, not on the new folder.
     role.assertCan("create", "secret-folders", { environment, secretPath: path });
     if (!ENVIRONMENTS.has(environment)) {
       throw notFound(`Environment with slug '${environment}' in project with ID '${workspaceId}' not found`);

@@ -15,13 +15,13 @@ import { Vault } from "./vault.ts";
 export interface InfisicalOptions {
   /** Keeps secrets, identity and settings over restarts; mode 0700. */
   readonly folder: string;
-  /** On 127.0.0.1; 0 takes a free one. */
+  /** On 127.0.0.1; 0 picks a free port. */
   readonly port: number;
 }
 
 export interface InfisicalServer extends InfisicalIdentity {
   readonly url: string;
-  /** Read for each request, so that an administrator's changes count at once. */
+  /** Read on each request, so changes take effect immediately. */
   readonly settings: string;
   close(): Promise<void>;
 }
@@ -29,8 +29,8 @@ export interface InfisicalServer extends InfisicalIdentity {
 const identityShape = z.object({ project: z.string(), clientId: z.string(), clientSecret: z.string() });
 
 /**
- * A stand-in of Infisical on the loopback, for labs and tests. It belongs to no lab: what it keeps has to outlive the
- * castle, as a real Infisical does.
+ * A simulated Infisical on loopback, for labs and tests. It is independent of any lab, because its data must outlive
+ * the cluster, like that of a real Infisical.
  */
 export async function serveInfisical({ folder, port }: InfisicalOptions): Promise<InfisicalServer> {
   const [vault, identity] = await Promise.all([

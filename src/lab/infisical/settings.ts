@@ -4,7 +4,7 @@ import { ApiError } from "./api-error.ts";
 
 const ruleShape = z.strictObject({
   subject: z.enum(["secrets", "secret-folders"]),
-  /** As Infisical's roles name them; `read` is its older word for describing and reading together. */
+  /** The action names of Infisical roles; `read` is the legacy action for both describing and reading. */
   action: z.array(z.enum(["read", "describeSecret", "readValue", "create", "edit", "delete"])),
   /** By default everywhere. */
   environment: z.string().optional(),
@@ -32,7 +32,7 @@ const settingsShape = z.strictObject({
   writes: z.enum(["work", "fail", "approval"]).default("work"),
 });
 
-/** What an administrator of Infisical sets, with the defaults that Infisical has; seconds throughout. */
+/** Administrator settings, with Infisical's defaults. Durations are in seconds. */
 export type InfisicalSettings = z.infer<typeof settingsShape>;
 export type InfisicalRule = InfisicalSettings["permissions"][number];
 

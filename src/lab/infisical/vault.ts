@@ -26,7 +26,7 @@ export type VaultFolder = z.infer<typeof folderShape>;
 
 const stateShape = z.object({ folders: z.array(folderShape), secrets: z.array(secretShape) });
 
-/** Where a secret lies. */
+/** The location of a secret. */
 export interface VaultKey {
   readonly environment: string;
   readonly path: string;
@@ -66,7 +66,7 @@ export class Vault {
     );
   }
 
-  /** Makes the folder and those above it; one that is there stays as it is. */
+  /** Creates the folder and its parents if they do not exist. */
   async makeFolder(environment: string, path: string): Promise<VaultFolder> {
     const parts = path.split("/").filter((part) => part !== "");
     for (const index of parts.keys()) {

@@ -33,7 +33,7 @@ const ROOTS = "roots.pem";
 const CERTIFICATE_VALIDITY_S = 90 * 86_400;
 
 /**
- * Writes the ACME server's config and says how to run it; `certificate` is what its own HTTPS shows.
+ * Writes the ACME server's config and returns its command. `certificate` is its HTTPS serving certificate.
  * @throws CastleError command/missing, command/failed
  */
 export async function prepareAcmeProgram(

@@ -17,7 +17,7 @@ const optionsShape = z.strictObject({
   socket: z.string().optional(),
   /** Where nodes reach the discovery service; undefined: there is none. */
   discovery: z.object({ host: z.string(), port: z.int() }).optional(),
-  /** Where names may be changed; undefined: nowhere. */
+  /** The listener for dynamic DNS updates; undefined disables them. */
   names: nameUpdatesShape.optional(),
   /** Repositories to serve; undefined: none. */
   git: gitServerShape.optional(),

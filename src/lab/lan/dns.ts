@@ -26,19 +26,22 @@ export const TUNNEL_DNS_PORT = 5354;
 /** Names to addresses. */
 export type Hosts = Readonly<Record<string, readonly string[]>>;
 
-/** The zone beside a file of names: wildcards, which that cannot have, and what proves names to the ACME server. */
+/**
+ * The zone file next to a hosts file. It has the wildcards, which a hosts file cannot express, and the ACME challenge
+ * records.
+ */
 export function zoneFile(hosts: string): string {
   return `${hosts}.zone`;
 }
 
 /**
- * Writes the LAN's name server's config and says how to run it. It knows the names in the hosts file, forward and
- * reverse, and those of its zone, and passes the rest to the agent. Without internet access it answers NXDOMAIN instead.
+ * Writes the name server's config and returns its command. It resolves the hosts file (forward and reverse) and its
+ * zone, and forwards other names to the agent. Without internet access it returns NXDOMAIN for those.
  */
 export async function prepareDnsProgram(options: DnsOptions): Promise<Program> {
   const nothing = join(options.run, "nothing.zone");
   const config = join(options.run, "Corefile");
-  // The hosts plugin alone answers SERVFAIL to unknown names, which resolvers try again; an empty root zone says no.
+  // The hosts plugin returns SERVFAIL for unknown names, which resolvers retry. An empty root zone returns NXDOMAIN.
   await writeFileAtomic(nothing, "@ 5 IN SOA lan. nobody.lan. 1 3600 600 86400 5\n@ 5 IN NS lan.\n");
   await editZone(zoneFile(options.hosts), (records) => records);
   const forward = `forward . 127.0.0.1:${TUNNEL_DNS_PORT} {\n        prefer_udp\n    }`;

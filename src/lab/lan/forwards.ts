@@ -58,10 +58,7 @@ export class Forwards {
     this.#options = options;
   }
 
-  /**
-   * Opens the forwards again that the lab's state lists. A port that another program took meanwhile is replaced, with a
-   * warning.
-   */
+  /** Reopens the forwards in the lab's state. A port that another program has taken is replaced, with a warning. */
   static async open(options: ForwardsOptions): Promise<Forwards> {
     const forwards = new Forwards(options);
     const saved = fileShape.safeParse(await readJsonOrEmpty(options.file));

@@ -2,11 +2,11 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 
-/** Git's own default is to look at the user's and the machine's settings; the lab's server has these and no others. */
+/** The server uses only these settings, and ignores the user and system Git configuration. */
 const SETTINGS: readonly (readonly [string, string])[] = [
   ["http.receivepack", "true"],
   ["http.getanyfile", "false"],
-  // It would go on in the background after the response, and be left over when the lab is taken away.
+  // gc would keep running after the response, and outlive the lab.
   ["gc.auto", "0"],
   ["receive.autogc", "false"],
   ["receive.advertisePushOptions", "false"],
@@ -64,7 +64,7 @@ export function backendEnvironment(
 }
 
 /**
- * Turns what a CGI program says into an HTTP answer, as it comes.
+ * Streams the output of a CGI program as an HTTP response.
  * @throws Error if it ends within its header
  */
 export async function forwardResponse(output: Readable, response: ServerResponse): Promise<void> {

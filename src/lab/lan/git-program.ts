@@ -24,13 +24,11 @@ export interface GitLogin {
 export interface GitLogins {
   /** For all repositories but those under sources/. */
   readonly castle: GitLogin;
-  /** For those alone. */
+  /** Only for the sites' source repositories. */
   readonly author: GitLogin;
 }
 
-/**
- * Says how to run the Git server: a process of its own, so that a big push does not slow the LAN's other connections.
- */
+/** Returns the Git server's command. It is a separate process, so a large push does not slow other LAN connections. */
 export async function prepareGitProgram(
   options: GitProgramOptions,
 ): Promise<Program & { readonly logins: GitLogins }> {
@@ -47,7 +45,7 @@ export async function prepareGitProgram(
   };
 }
 
-/** Tokens of its own for every lab, kept with the repositories. */
+/** Each lab has its own tokens, stored with the repositories. */
 async function ensureLogins(file: string): Promise<GitLogins> {
   const kept = (await readFile(file, "utf8").catch(() => "")).split("\n");
   const logins = {

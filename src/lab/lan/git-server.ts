@@ -30,7 +30,7 @@ export interface GitServer {
 const ADDRESS =
   /^\/(?<name>(?:[a-z0-9_][\w.-]{0,99}\/){0,4}[a-z0-9_][\w.-]{0,99}\.git)(?<call>\/info\/refs|\/git-upload-pack|\/git-receive-pack)$/i;
 
-/** Repositories with the sources of sites lie below it: the cluster's login opens none of them. */
+/** The prefix of site source repositories, which the cluster's login cannot access. */
 const SOURCES = "sources/";
 
 /**
@@ -111,7 +111,7 @@ async function runBackend(
   response: ServerResponse,
   env: Readonly<Record<string, string>>,
 ): Promise<void> {
-  // The kernel ends it with this server, however that ends: the program itself, of which `git` would start a child.
+  // Runs the backend directly rather than as a child of `git`, so the kernel kills it whenever this server exits.
   const program = join(await execPath(), "git-http-backend");
   if (request.destroyed && !request.complete) return;
   const backend = spawn("setpriv", ["--pdeathsig", "KILL", program], {
@@ -150,7 +150,7 @@ function sendError(
   response: ServerResponse,
   { status, text }: { readonly status: number; readonly text: string },
 ): void {
-  // What the client still sends is not read, so the connection cannot be used again.
+  // The rest of the request is not read, so the connection cannot be reused.
   response.writeHead(status, {
     "content-type": "text/plain; charset=utf-8",
     connection: request.complete || request.method === "GET" ? "keep-alive" : "close",
@@ -185,7 +185,7 @@ class Repositories {
     await making;
   }
 
-  /** Made beside and moved into place: after a kill there is a whole repository or none. */
+  /** Created under a temporary name and renamed, so a kill never leaves a partial repository. */
   async #make(name: string): Promise<void> {
     const path = join(this.#folder, name);
     if (await exists(path)) return;

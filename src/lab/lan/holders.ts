@@ -10,7 +10,7 @@ import { run } from "../../support/run.ts";
 const NEIGHBOR_SETTINGS = "/proc/sys/net/ipv4/neigh";
 /** Milliseconds that a machine of the same network has to answer. */
 const RESPONSE_TIMEOUT_MS = 250;
-/** Milliseconds that the kernel's log of answers has to open. */
+/** How long to wait for the kernel's neighbor monitor to start. */
 const MONITOR_TIMEOUT_MS = 3_000;
 /** An address of no network, for documentation: RFC 5737. */
 const PROBE_ADDRESS = "192.0.2.1";
@@ -40,7 +40,7 @@ export async function findHolders(addresses: readonly string[]): Promise<Readonl
     await run("ip", ["-force", "-batch", "-"], { input: `${flushes.join("\n")}\n`, accept: [1, 2, 255] });
     text = "";
     await probeAll(addresses);
-    // No response says that it is the last one.
+    // There is no way to know which response is the last.
     await delay(RESPONSE_TIMEOUT_MS);
   } finally {
     log.kill();
@@ -53,7 +53,7 @@ export async function findHolders(addresses: readonly string[]): Promise<Readonl
   return toSortedRecord(holders);
 }
 
-/** A change that is made and seen proves that the log is open. */
+/** Makes a change and waits to see it, which confirms that the monitor is running. */
 async function waitForMonitor(card: string, log: () => string): Promise<void> {
   const change = `neigh replace ${PROBE_ADDRESS} lladdr 02:00:00:00:00:01 dev ${card} nud permanent\nneigh del ${PROBE_ADDRESS} dev ${card}\n`;
   await poll(

@@ -101,7 +101,7 @@ async function canMakeVxlan(): Promise<boolean> {
   return canMakeLink("vxlan", "id", "1", "dstport", "8472");
 }
 
-/** The list is 10 MB long: grep stops at the first hit, and this process goes on meanwhile. */
+/** The list is 10 MB. grep stops at the first match and does not block this process. */
 async function hasSymbol(symbol: string): Promise<boolean> {
   const args = ["-qwm1", symbol, "/proc/kallsyms"];
   return (await run("grep", args, { accept: [1, 2], timeout: 10_000 })).exitCode === 0;

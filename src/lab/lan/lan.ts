@@ -25,12 +25,12 @@ import type { ProcessState, Program } from "./supervised-process.ts";
 import { SiteProxy } from "./site-proxy.ts";
 import { raiseSysctls, restoreSysctls } from "./sysctls.ts";
 
-/** What names a lab's LAN and where its files are; enough to take it away without ever having opened it. */
+/** The name and paths of a lab's LAN, which are enough to remove it without opening it. */
 export interface LanLocation {
   readonly lab: string;
   /** Folder for what must survive a restart of the machine: images, names, ports. */
   readonly state: string;
-  /** Folder for pid files, sockets and configs; of this LAN alone, removed with it. At most 90 bytes long. */
+  /** This LAN's folder for pid files, sockets and configs, which is removed with it. At most 90 bytes long. */
   readonly run: string;
   /** Folder shared by all labs of the machine, for instance /run/castle. */
   readonly shared: string;
@@ -58,7 +58,7 @@ const DNS_PORT = 53;
 /** The kernel's limit for the path of a unix socket. */
 const MAX_SOCKET_PATH_BYTES = 107;
 
-/** The LAN of a lab and all that runs on it besides machines: registry, names, discovery, and the way in. */
+/** A lab's LAN and its services: registry, DNS, discovery, and access from the host. */
 export class Lan {
   readonly forwards: Forwards;
   readonly relays: Relays;
@@ -66,7 +66,7 @@ export class Lan {
   readonly #processes: Processes;
   readonly #onDemand: OnDemandServices;
   readonly #closed = new AbortController();
-  /** Where a browser on this machine finds the castle's sites. */
+  /** Where a browser on this machine finds the cluster's sites. */
   readonly siteProxy: SiteProxy;
 
   private constructor(options: LanOptions, processes: Processes, forwards: Forwards) {
@@ -99,7 +99,7 @@ export class Lan {
   }
 
   /**
-   * Makes the LAN or finishes one that was left half-made. Machines that are plugged in stay as they are.
+   * Creates the LAN or completes a partly created one. Connected machines are not affected.
    * @throws CastleError lan/name-invalid, lan/kernel-feature-missing, lan/service-failed, command/failed …
    */
   static async open(options: LanOptions): Promise<Lan> {
@@ -183,7 +183,7 @@ export class Lan {
     return Object.fromEntries(this.#processes.list().map(({ name, state }) => [name, state]));
   }
 
-  /** Ends what the daemon runs. The namespace stays, with the machines in it: `removeLan` takes that away. */
+  /** Stops the daemon's services. The namespace and its machines remain until `removeLan`. */
   async close(): Promise<void> {
     this.#closed.abort();
     await Promise.all([this.forwards.close(), this.siteProxy.close()]);
@@ -202,7 +202,7 @@ export async function removeLan(location: LanLocation): Promise<void> {
   await removeAtOnce(location.run);
 }
 
-/** Gone under its name at once: a service that is just being started again writes its pid file there meanwhile. */
+/** Renames the folder first, because a restarting service may write its pid file there during the removal. */
 async function removeAtOnce(folder: string): Promise<void> {
   const removed = `${folder}.removed`;
   await rm(removed, { recursive: true, force: true });

@@ -18,7 +18,7 @@ const changeShape = z.object({
     z.object({
       name: z.string(),
       type: z.literal("TXT"),
-      /** Anything but IN takes the record away. */
+      /** Any class other than IN deletes the record. */
       class: z.string().optional(),
       data: z.array(z.instanceof(Uint8Array)),
     }),
@@ -26,8 +26,8 @@ const changeShape = z.object({
 });
 
 /**
- * Takes dynamic updates of TXT records (RFC 2136) over UDP, without a key: whoever is on the lab's network may prove a
- * name by DNS.
+ * Accepts dynamic TXT updates (RFC 2136) over UDP without a key, so any client on the lab's network can solve a DNS
+ * challenge.
  */
 export async function serveNameUpdates({
   host,

@@ -28,7 +28,7 @@ function validNamespace(lab: string): string {
   return lanNamespace(lab);
 }
 
-/** What to put before a command so that it runs inside the network namespace; it keeps the pid. */
+/** The command prefix for running inside the network namespace. It preserves the pid. */
 export function enterNamespace(namespace: string): readonly [string, ...string[]] {
   return ["nsenter", `--net=${join(NETNS_FOLDER, namespace)}`, "--"];
 }
@@ -40,8 +40,7 @@ export async function listLanNamespaces(): Promise<string[]> {
 }
 
 /**
- * Makes the LAN or repairs what is left of one, and leaves machines that are plugged in alone. No address of it
- * appears in the root namespace.
+ * Creates or repairs the LAN without affecting connected machines. None of its addresses appears in the root namespace.
  * @throws CastleError lan/name-invalid, command/missing, command/failed, command/timed-out
  */
 export async function ensureLanNamespace(
@@ -70,7 +69,7 @@ export async function removeLanNamespace(lab: string): Promise<void> {
     // A process that still sits in the namespace would keep its cards alive, and with them the machines' peers.
     const cards = (await listLinks(namespace)).filter((link) => link.link_type !== "loopback");
     for (const card of cards) {
-      // The other end of a pair may have gone with the one before.
+      // The link may already have been deleted with its veth peer.
       await run("ip", ["-n", namespace, "link", "delete", card.ifname], { accept: [1, 2], timeout: 10_000 });
     }
   }
@@ -78,9 +77,10 @@ export async function removeLanNamespace(lab: string): Promise<void> {
 }
 
 /**
- * The gateway routes nothing out: with forwarding on and no default route, connections to public addresses fail at once instead
- * of timing out. Bridged frames do not go through the gateway's netfilter. A machine that is not there is noticed after
- * 3 x 300 ms, and a connection to one that was unplugged breaks after about 13 s instead of 15 minutes.
+ * The gateway routes nothing out: with forwarding on and no default route, connections to public addresses fail
+ * immediately instead of timing out. Bridged frames do not go through the gateway's netfilter. A machine that is not
+ * there is noticed after 3 x 300 ms, and a connection to one that was unplugged breaks after about 13 s instead of 15
+ * minutes.
  */
 const TUNING = `set -e
 set_value() { if [ -w "/proc/sys/net/$1" ]; then echo "$2" > "/proc/sys/net/$1"; fi; }
@@ -94,7 +94,7 @@ for family in ip ip6 arp; do set_value "bridge/bridge-nf-call-\${family}tables" 
 `;
 
 /**
- * Without an address of its own, a bridge uses the lowest one of its ports. That changes when machines start and stop, and
+ * Without its own address, a bridge uses the lowest one of its ports. That changes when machines start and stop, and
  * the other machines cannot reach the gateway until their ARP entries expire.
  */
 const BRIDGE_MAC = "02:ca:57:1e:00:01";
@@ -156,7 +156,7 @@ async function listLinks(namespace: string): Promise<Link[]> {
   return linksShape.parse(JSON.parse(stdout === "" ? "[]" : stdout)).filter(({ ifname }) => ifname !== "");
 }
 
-/** A file of that name alone is not enough: after a kill between create and mount it is an empty file. */
+/** Checking that the file exists is not enough: a kill between create and mount leaves an empty file. */
 async function isUsable(namespace: string): Promise<boolean> {
   const path = join(NETNS_FOLDER, namespace);
   const [here, folder] = await Promise.all([

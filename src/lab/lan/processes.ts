@@ -24,7 +24,7 @@ export class Processes {
     this.#options = options;
   }
 
-  /** Starts the program, and before that ends the one of that name that an earlier daemon left. */
+  /** Starts the program, after stopping any instance that an earlier daemon left. */
   async start(program: Program): Promise<SupervisedProcess> {
     await this.#running.get(program.name)?.stop();
     const pidFile = pidFileOf(this.#options.run, program.name);
@@ -49,7 +49,7 @@ export class Processes {
   }
 }
 
-/** Ends what the pid files of a folder name, for a lab whose daemon is gone. */
+/** Stops the processes in a folder's pid files, for a lab whose daemon is gone. */
 export async function endRecordedProcesses(run: string): Promise<void> {
   const files = await readdir(run).catch(() => []);
   await Promise.all(

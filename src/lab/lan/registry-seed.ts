@@ -64,7 +64,7 @@ async function seedImage(root: string, image: SeedImage): Promise<void> {
   await writeLink(join(tag, "current/link"), manifest);
 }
 
-/** One image in a layout needs no name; of several the one with the tag as its reference is meant. */
+/** Selects the only image in a layout or, if there are several, the one whose reference is the tag. */
 function selectManifest(manifests: readonly Descriptor[], image: SeedImage): Descriptor {
   const [only] = manifests;
   if (manifests.length === 1 && only !== undefined) return only;

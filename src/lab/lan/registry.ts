@@ -16,7 +16,10 @@ export interface RegistryOptions {
   readonly namespace?: string;
 }
 
-/** Writes the registry's config and says how to run it. Every machine on the LAN may pull and push: it is a lab. */
+/**
+ * Writes the registry's config and returns its command. Because this is a lab, any machine on the LAN may pull and
+ * push.
+ */
 export async function prepareRegistryProgram(options: RegistryOptions): Promise<Program> {
   await mkdir(options.storage, { recursive: true, mode: 0o700 });
   const config = join(options.run, "registry.yaml");

@@ -37,8 +37,8 @@ const noteShape = z.object({
 
 /**
  * The proxy that a browser on this machine opens: http://NAME.localhost:PORT/, which browsers resolve to the loopback
- * and treat as secure. The request goes on to the ingress under the site's real name, and over HTTPS its certificate is
- * verified. Nothing is written to /etc/hosts, and the browser need not trust an authority of the lab.
+ * and treat as secure. The request continues to the ingress under the site's real name, and over HTTPS its certificate
+ * is verified. Nothing is written to /etc/hosts, and the browser need not trust an authority of the lab.
  */
 export class SiteProxy {
   readonly #options: SiteProxyOptions;

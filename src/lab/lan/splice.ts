@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
 
 /**
- * Joins two connections until both are done: bytes both ways with backpressure, an end in one direction is passed on
- * and leaves the other open, a break of one breaks the other. Both must have been made with `allowHalfOpen`.
+ * Pipes two connections into each other with backpressure. A half-close is forwarded, and an error on one side destroys
+ * the other. Both sockets must have `allowHalfOpen`.
  */
 export function splice(left: Socket, right: Socket): void {
   pipeOneWay(left, right);

@@ -13,7 +13,7 @@ export interface Program {
   /** Names the pid file and the log. */
   readonly name: string;
   readonly command: readonly [string, ...string[]];
-  /** The whole environment besides PATH: what the daemon was started with is not passed on. */
+  /** The entire environment except PATH. The daemon's environment is not inherited. */
   readonly env?: Readonly<Record<string, string>>;
   /** Network namespace to run in; undefined: the daemon's. */
   readonly namespace?: string;
@@ -36,7 +36,7 @@ const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const RESTART_WINDOW_MS = 60_000;
 const MAX_LOG_BYTES = 8 * 1024 * 1024;
 
-/** One program that is started again when it ends by itself, a bounded number of times. */
+/** A program that is restarted when it exits, a limited number of times. */
 export class SupervisedProcess {
   readonly #program: Program;
   readonly #options: SupervisionOptions;
@@ -100,7 +100,7 @@ export class SupervisedProcess {
 
   async #spawn(): Promise<ChildProcess> {
     const { command, env, namespace } = this.#program;
-    // The kernel ends the program with its daemon, however that ends.
+    // The kernel kills the program whenever its daemon exits.
     const args = [
       "--pdeathsig",
       "KILL",
@@ -112,7 +112,7 @@ export class SupervisedProcess {
       const child = spawn("setpriv", args, {
         env: { PATH, ...env },
         stdio: ["ignore", log.fd, log.fd],
-        // A group of its own: Ctrl-C in the daemon's terminal is not for it.
+        // A separate process group, so Ctrl-C in the daemon's terminal does not reach it.
         detached: true,
       });
       await new Promise<void>((resolve, reject) => {
@@ -126,7 +126,7 @@ export class SupervisedProcess {
     }
   }
 
-  /** A program whose LAN was removed meanwhile could never be found again, so it must not go on. */
+  /** If the LAN was removed in the meantime, the program must be stopped, because it could never be found again. */
   async #writePidFile(child: ChildProcess): Promise<void> {
     try {
       const identity = child.pid === undefined ? undefined : await identify(child.pid);

@@ -9,7 +9,7 @@ import { withQueuedLock } from "../../support/process-lock.ts";
 /** A kernel setting of the whole machine that a lab changes. */
 interface GuardedSysctl {
   readonly key: string;
-  /** Raised to this if it is lower; undefined: only remembered, because machines change it by themselves. */
+  /** The minimum value. Undefined: the value is only recorded, because machines change it themselves. */
   readonly atLeast?: number;
 }
 
@@ -58,10 +58,10 @@ function withSysctlLock<T>({ shared }: SysctlOptions, action: () => Promise<T>):
 }
 
 /**
- * Raises what must be raised, and first records the original values. The record lies in two places: beside the other
- * labs' (a second lab must not take the raised value for the original), and in the lab's own state (the shared folder
- * may be wiped while the values stay). It counts until the machine boots again, which resets the values itself. Call it
- * when the lab's namespace exists, which shows other labs that it needs them.
+ * Records the original values, then raises those that are too low. The record is stored in the shared folder, so that a
+ * second lab does not mistake a raised value for the original, and in the lab's state, because the shared folder may be
+ * wiped. It is valid until the host reboots, which resets the values. Call this after creating the lab's namespace,
+ * which shows other labs that the values are in use.
  */
 export function raiseSysctls(options: SysctlOptions): Promise<void> {
   return withSysctlLock(options, () => raise(options));

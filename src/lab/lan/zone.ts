@@ -10,10 +10,7 @@ export const NAME_UPDATES_PORT = 5353;
 /** Of the zone of a LAN's name server: a record's text, such as `*.fortress.lan. A 192.168.1.230`. */
 type RecordText = string;
 
-/**
- * Changes the records of the zone file, and makes it if there is none. The server reads the file again when its serial
- * number has risen.
- */
+/** Edits the zone file, creating it if needed. The server reloads it when its serial number increases. */
 export async function editZone(
   file: string,
   edit: (records: readonly RecordText[]) => readonly RecordText[],

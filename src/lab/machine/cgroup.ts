@@ -33,7 +33,7 @@ export async function cgroupProcesses(cgroup: string, root = CGROUP_ROOT): Promi
   return [...new Set((await cgroupFolders(cgroup, root)).flatMap(processesBelow))];
 }
 
-/** At once: a lab on a version 1 host has hundreds of groups, and the kernel answers from memory. */
+/** Synchronous: a lab on cgroup v1 has hundreds of groups, and the kernel serves them from memory. */
 function processesBelow(folder: string): number[] {
   return [...readPids(folder), ...subfolders(folder).flatMap((name) => processesBelow(join(folder, name)))];
 }

@@ -23,7 +23,7 @@ export async function openConsole(path: string) {
 }
 
 /**
- * At once, not by the thread pool: it is asked several times a second for each machine.
+ * Synchronous to avoid the thread pool: it is called several times per second for each machine.
  * @returns bytes; undefined: it cannot be read, which must not end the daemon that watches all machines
  */
 export function readConsoleSize(path: string): number | undefined {
@@ -34,7 +34,7 @@ export function readConsoleSize(path: string): number | undefined {
   }
 }
 
-/** Puts the console aside if it is longer than `limit` bytes. Lines written meanwhile are copied too. */
+/** Rotates the console log if it exceeds `limit` bytes. Lines written during the rotation are copied too. */
 export async function rotateConsole(path: string, limit = MAX_CONSOLE_BYTES): Promise<void> {
   if ((readConsoleSize(path) ?? 0) <= limit) return;
   await copyFile(path, rotatedConsolePath(path));
@@ -46,7 +46,7 @@ export async function consoleSinceBoot(path: string): Promise<string> {
   return (await readBoot(path)).output;
 }
 
-/** What machined writes once in each boot, when all that it waits for is there. */
+/** machined logs this once per boot, when all its conditions are met. */
 const READY = "machine is running and ready";
 
 /** Whether the machine got ready since it was last powered on. */
@@ -56,7 +56,7 @@ export async function hasBeenReady(path: string): Promise<boolean> {
   return output.includes(READY) || (!isWhole && output !== "");
 }
 
-/** Talos' controllers have stopped for good, or Go's runtime has ended init. */
+/** The Talos controllers have stopped permanently, or the Go runtime has terminated init. */
 const FATAL_ERROR = /(?:fatal controller runtime error|^panic|^fatal error): .*/m;
 /** Follows any other error that ends init. */
 const GIVING_UP = "rebooting in 10 seconds";

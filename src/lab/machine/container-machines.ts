@@ -32,12 +32,12 @@ import { type MachineUsage, readUsage } from "./usage.ts";
 
 type ExitListener = (vmid: number, exit: Exit) => void;
 
-/** Milliseconds between two looks at the running machines; a look reads a few small files of each. */
+/** How often to poll the running machines. Each poll reads a few small files per machine. */
 const WATCH_INTERVAL_MS = 200;
 
 /**
- * A lab's machines as real Talos nodes in containers. The processes belong to no daemon: a new instance for the same
- * location finds them running, and reports those that ended by themselves meanwhile.
+ * A lab's machines as real Talos nodes in containers. They are independent of the daemon: a new instance for the same
+ * location finds them running, and reports those that have exited in the meantime.
  */
 export class ContainerMachines implements MachineDriver {
   readonly #location: LabLocation;
@@ -76,7 +76,7 @@ export class ContainerMachines implements MachineDriver {
     return machines;
   }
 
-  /** Stops watching. The machines go on. */
+  /** Stops watching. The machines keep running. */
   close(): void {
     clearInterval(this.#watch);
   }
@@ -230,13 +230,13 @@ export class ContainerMachines implements MachineDriver {
     }
   }
 
-  /** The network card goes first: what is left of a machine must not answer for its addresses. */
+  /** Disconnects the network first, so the remains of a machine do not respond on its addresses. */
   async #cutPower(vmid: number, names: MachineNames): Promise<void> {
     if (await exists(names.poweredOn)) await writeFile(names.pullingPlug, "", { mode: 0o600 });
     await this.#clear(vmid, names);
   }
 
-  /** Removes all that one boot made; what a kill in the middle of a start or of a power-off left, too. */
+  /** Removes everything that a boot created, including leftovers of an interrupted start or power-off. */
   async #clear(vmid: number, names: MachineNames): Promise<void> {
     await unplug(this.#location.lab, vmid);
     await killContainer(this.#location.lab, names, this.#parts.runc);
@@ -308,7 +308,10 @@ export class ContainerMachines implements MachineDriver {
     if (exit !== undefined) this.#notify(vmid, exit);
   }
 
-  /** The supervisor, which writes the exit code down, ends soon after init; one from a killed start may yet begin it. */
+  /**
+   * The supervisor records the exit code and exits soon after init. One from an interrupted start may still launch
+   * init.
+   */
   async #hasEnded(names: MachineNames): Promise<boolean> {
     const check = async () => {
       if ((await findInit(this.#location.lab, names)) !== undefined) return { ended: false };

@@ -19,7 +19,7 @@ import { type MachineNames, runcRoot, SHARED_CGROUP } from "./names.ts";
 export interface MachineSystem {
   /** Root file system of a node; only ever read. */
   readonly rootfs: string;
-  /** The nodes' images as containerd unpacks them; only ever read. Undefined: nodes pull all that they run. */
+  /** The nodes' images as containerd unpacks them; read-only. Undefined: nodes pull every image. */
   readonly images?: string | undefined;
 }
 
@@ -43,10 +43,10 @@ const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const TIMER_SLACK_NS = 2_000_000;
 
 /**
- * Supervises one boot of a machine, in a mount namespace of its own, so that the overlay goes away with the machine
- * whatever ends it. It outlives the daemon: when init ends without a daemon, the cables are pulled all the same (a
- * namespace that keeps its address goes on answering ARP), and the exit code is kept. Arguments: boot folder, root file
- * system, runc, runc's root, container, LAN namespace, VM id, and optionally the data disk's image and mount point.
+ * Supervises one boot of a machine. It has its own mount namespace, so the overlay disappears however the machine
+ * stops. It outlives the daemon: when init exits, it always disconnects the network (a namespace that keeps its address
+ * still responds to ARP) and saves the exit code. Arguments: boot folder, root file system, runc, runc's root,
+ * container, LAN namespace, VM id, and optionally the data disk's image and mount point.
  */
 const SUPERVISOR = `
 boot=$1 rootfs=$2 runc=$3 records=$4 container=$5 lan=$6 vmid=$7 image=$8 data=$9
@@ -73,7 +73,7 @@ export async function findInit(lab: string, names: MachineNames): Promise<Proces
   if (text === undefined || text === "" || (await exists(join(folder, "exec.fifo")))) return undefined;
   const { init_process_pid: pid, init_process_start: started } = record.parse(JSON.parse(text));
   const now = await identify(pid);
-  // runc's record is of this boot: it lies on /run.
+  // runc's record is on /run, so it is from the current boot.
   return now?.started === String(started) ? now : undefined;
 }
 
@@ -138,7 +138,7 @@ function supervisorArguments(lab: string, names: MachineNames, parts: BootParts)
 async function findStartedInit(lab: string, names: MachineNames, supervisor: number) {
   const init = await findInit(lab, names);
   if (init !== undefined) return init;
-  // An init that ended at once had begun all the same; the watch reports its end.
+  // An init that exited immediately still counts as started; the watcher reports its exit.
   if ((await readExitCode(names)) === undefined && (await identify(supervisor)) !== undefined)
     return undefined;
   const lastLines = (await readFile(names.console, "utf8")).trimEnd().split("\n").slice(-4).join(" | ");
@@ -152,7 +152,8 @@ async function findStartedInit(lab: string, names: MachineNames, supervisor: num
 const SUPERVISOR_TIMEOUT_MS = 10_000;
 
 /**
- * Ends all that runs of a machine and removes runc's record and the cgroups. Cables are the caller's: they go first.
+ * Kills all processes of a machine and removes runc's record and the cgroups. The caller must disconnect the network
+ * first.
  * @throws CastleError machine/will-not-die
  */
 export async function killContainer(lab: string, names: MachineNames, runc: string): Promise<void> {
@@ -182,10 +183,10 @@ async function killStep(
   { runc, isOverdue }: KillOptions,
 ): Promise<true | undefined> {
   const [init, supervisor] = await Promise.all([findInit(lab, names), findSupervisor(names)]);
-  // The end of a pid namespace's init is the end of all processes in it.
+  // Killing the init of a pid namespace kills all processes in it.
   if (init !== undefined) await sendSignal(init, "SIGKILL");
-  // A supervisor ends by itself after its init. One killed in the middle of a start would leave a runc that goes on
-  // to start the container, so it is let come to that point; its whole process group is ended only if it hangs.
+  // A supervisor exits after its init. Killing it during a start would leave runc to start the container anyway, so it
+  // is allowed to get that far. Its process group is killed only if it hangs.
   if (supervisor !== undefined && isOverdue) await sendSignal(supervisor, "SIGKILL", "group");
   if (init !== undefined || supervisor !== undefined) return undefined;
   for (const pid of await cgroupProcesses(names.cgroup)) {

@@ -8,7 +8,7 @@ import { installImages } from "./unpacked-images.ts";
 /** Folders that a machine gets empty: on a real disk they are partitions which the installer formats. */
 const EMPTY_FOLDERS: ReadonlySet<string> = new Set(["var", "system/state"]);
 
-/** Beside the folders that the machine sees: the root file system that their files come from. */
+/** Records which root file system the disk's files came from. Stored next to the folders that the machine sees. */
 const NOTE = "root-file-system";
 
 /**
@@ -43,7 +43,7 @@ async function copyImage(rootfs: string, disk: string): Promise<void> {
   await writeFile(join(disk, NOTE), rootfs);
 }
 
-/** Empties a disk. It is gone under its name at once, however long the removal takes. */
+/** Empties a disk. Its path is free immediately, however long the removal takes. */
 export async function emptyDisk(disk: string): Promise<void> {
   const wiped = `${disk}.wiped`;
   await rm(wiped, { recursive: true, force: true });

@@ -1,7 +1,7 @@
 import type { MachineHost } from "./host.ts";
 import type { MachineConfig } from "./machine.ts";
 
-/** As many as a castle usually has. */
+/** The size of a typical cluster. */
 const MACHINES_PER_HOST = 5;
 /** MiB. A smaller machine has no memory to trade for processor time. */
 const ROOMY_MEMORY = 2048;

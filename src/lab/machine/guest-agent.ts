@@ -3,7 +3,7 @@ import type { MachineConfig } from "./machine.ts";
 const GUEST_AGENT = "qemu-guest-agent";
 export const GUEST_AGENT_DEVICE = "/dev/virtio-ports/org.qemu.guest_agent.0";
 
-/** The schematic with this extension alone. An image of any other one runs without extensions. */
+/** The schematic with only this extension. Images of other schematics run without extensions. */
 export const GUEST_AGENT_SCHEMATIC = "ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515";
 
 /** Talos starts it like the real agent, but it only sleeps: the hypervisor answers in its place. */

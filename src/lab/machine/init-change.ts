@@ -27,8 +27,8 @@ import { bind, type InitChange, type Mount, tmpfs } from "./oci-spec.ts";
 
 const UID_MAP = "/.castle-uid-map";
 /**
- * The folder of the real runc, as a whole: runc copies itself through an overlay over the folder that it lies in, and
- * would find there, instead of a file that is bound into place alone, the empty file beneath it.
+ * The real runc is mounted with its whole folder. runc copies itself through an overlay of its folder, where a
+ * bind-mounted file would appear as the empty file beneath it.
  */
 export const REAL_RUNC_FOLDER = "/.castle-runc";
 
@@ -124,10 +124,10 @@ exec ${REAL_RUNC_FOLDER}/runc "$@"
 
 const CAPABILITY = "CAP_SYS_RESOURCE";
 
-/** Folders of a node's root file system that may hold its runc, as Talos' own PATH orders them. */
+/** Folders of a node's root file system that may hold its runc, as the Talos PATH orders them. */
 const RUNC_FOLDERS = ["usr/bin", "usr/sbin", "usr/local/bin", "usr/local/sbin", "bin", "sbin"] as const;
 
-/** Puts the files into the boot folder and says what they change. */
+/** Writes the files to the boot folder and returns the resulting changes. */
 export async function prepareInit(
   boot: string,
   rootfs: string,

@@ -30,7 +30,7 @@ export async function findLabLeftovers(scope: LabLeftoverScope): Promise<readonl
   const found = await Promise.all(
     labs.map(async (lab) => {
       const namespaces = await namespacesOf(lab);
-      // First and alone: to list a namespace's links, a process has to enter it.
+      // Must finish first, because listing a namespace's links starts a process in it.
       const running = await processes(lab, namespaces, scope.states);
       const rest = await Promise.all([
         veths(lab, namespaces),

@@ -62,21 +62,21 @@ export interface MachineDriver {
   powerOff(vmid: number): Promise<void>;
   /** Asks init to shut down, and pulls the plug after `timeout` milliseconds if `force`. */
   shutdown(vmid: number, timeout: number, force: boolean): Promise<void>;
-  /** Takes the network cable out, or puts it back; processes go on. */
+  /** Disconnects or reconnects the network. Processes keep running. */
   setLink(vmid: number, up: boolean): Promise<void>;
   /** Removes disks and everything else. */
   destroy(vmid: number): Promise<void>;
   /** Empties the disks, as a reset of a real machine does. */
   wipe(vmid: number): Promise<void>;
-  /** The listeners are called before the state of a machine that ended by itself becomes "stopped". */
+  /** If a machine stops on its own, the listeners are called before its state becomes "stopped". */
   state(vmid: number): Promise<PowerState>;
-  /** Whether all that the machine's Talos waits for was there since it was last powered on, also if it is off again. */
+  /** Whether Talos has been ready since the machine was last powered on, even if it is off now. */
   hasBeenReady(vmid: number): Promise<boolean>;
   /** Nothing where it is off. */
   usage(vmid: number): Promise<MachineUsage>;
   /**
-   * Called once for each machine that ends by itself, also if it did so while no daemon was running; not for machines
-   * that are off because the host was restarted.
+   * Called once for each machine that stops on its own, even if no daemon was running then. Not called for machines
+   * that a host restart stopped.
    */
   onExit(listener: (vmid: number, exit: Exit) => void): void;
 }

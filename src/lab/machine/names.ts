@@ -16,9 +16,9 @@ export interface MachineNames {
   /** Path below each cgroup hierarchy's root. */
   readonly cgroup: string;
   readonly home: string;
-  /** The machine's disks, one folder for each place that keeps its content over a power-off. */
+  /** The machine's disks: one folder for each path that persists across a power-off. */
   readonly disk: string;
-  /** Everything that only one boot needs; made new at each start. */
+  /** Files for a single boot, recreated on each start. */
   readonly boot: string;
   readonly console: string;
   /** Present from the start until the machine's exit has been handled. */
@@ -27,7 +27,7 @@ export interface MachineNames {
   readonly pullingPlug: string;
 }
 
-/** What a restart of the host takes away: runc's records of the running containers. */
+/** runc's records of running containers, which a host restart clears. */
 export function runFolder(lab: string): string {
   return `/run/castle/${lab}`;
 }

@@ -7,7 +7,7 @@ import type { MachineConfig, NetworkCard } from "./machine.ts";
 import { lanNamespace, NETNS_FOLDER } from "../namespaces.ts";
 import { cableName } from "./names.ts";
 
-/** The first card is on the LAN, whatever its VLAN. Every other pair of bridge and VLAN is a switch of its own. */
+/** The first card is on the LAN, whatever its VLAN. Every other pair of bridge and VLAN is its own switch. */
 function findSwitch({ cards: [first] }: MachineConfig, { bridge, vlan }: NetworkCard): string {
   if (bridge === first?.bridge && vlan === first.vlan) return bridge;
   // An interface's name has at most 15 characters.
@@ -59,7 +59,7 @@ export async function connect(lab: string, config: MachineConfig, namespace: str
   await runIpBatch(namespace, cardLines(config));
 }
 
-/** Pulls all cables of a machine; the namespace's addresses are cut off at once, even if a process still holds it. */
+/** Pulls all cables of a machine; the namespace's addresses are cut off immediately, even if a process still holds it. */
 export async function unplug(lab: string, vmid: number): Promise<void> {
   const lan = lanNamespace(lab);
   const cables = await cablesOf(lan, vmid);
@@ -77,7 +77,7 @@ export async function disconnect(lab: string, vmid: number, namespace: string): 
   if (await namespaceExists(namespace)) await run("ip", ["netns", "delete", namespace], { accept: [1] });
 }
 
-/** Takes a machine's cables out of the switch or puts them back, and leaves its cards alone. */
+/** Disconnects a machine from the switch or reconnects it, without changing its cards. */
 export async function setCables(lab: string, vmid: number, up: boolean): Promise<void> {
   const lan = lanNamespace(lab);
   const cables = await cablesOf(lan, vmid);
@@ -108,7 +108,7 @@ async function cablesOf(lan: string, vmid: number): Promise<readonly string[]> {
   return (await vethNames(lan)).filter((name) => cable.test(name));
 }
 
-/** One `ip` process for all lines; `force` goes on after a line that fails, because its work was already done. */
+/** Runs all lines in one `ip` process. `force` continues after a line that fails because it was already applied. */
 async function runIpBatch(namespace: string, lines: readonly string[], mode?: "force"): Promise<void> {
   const force = mode === undefined ? [] : ["-force"];
   await run("ip", ["-n", namespace, ...force, "-batch", "-"], {

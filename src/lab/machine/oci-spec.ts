@@ -94,12 +94,12 @@ export function ociSpec(
   };
 }
 
-/** In the order in which they are made: a later one may lie in an earlier one, never the other way round. */
+/** In mount order: a later mount may be inside an earlier one, but not the reverse. */
 export function ociMounts(names: MachineNames, more: readonly Mount[]): readonly Mount[] {
   return [
     ...kernelMounts,
     tmpfs("/run"),
-    // Talos keeps there what it writes for /etc; the root file system has the first of it.
+    // Talos stores its generated /etc files here; the root file system provides the initial contents.
     tmpfs("/system", "tmpcopyup"),
     tmpfs("/tmp"),
     ...DISK_FOLDERS.map((folder) => bind(join(names.disk, folder), `/${folder}`)),

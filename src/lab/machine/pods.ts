@@ -20,7 +20,7 @@ const DISK = "/var/";
 /** Where Talos runs pods and etcd, below a machine's cgroup. */
 const WORKLOADS = ["kubepods", "podruntime/etcd"] as const;
 
-/** Ends pods and etcd of a machine that is being reset: what they would still write is wiped. */
+/** Stops the pods and etcd of a machine that is being reset. Anything that they still wrote would be wiped anyway. */
 export async function endWorkloads(machine: string): Promise<void> {
   const pids = await Promise.all(WORKLOADS.map((group) => cgroupProcesses(join(machine, group))));
   for (const pid of pids.flat()) {
@@ -30,14 +30,15 @@ export async function endWorkloads(machine: string): Promise<void> {
 }
 
 /**
- * Takes away what is mounted on a machine's disk, so that machined can unmount the disk itself.
+ * Unmounts everything on a machine's disk, so that machined can unmount the disk itself.
  * @param init pid of the machine's init as the host counts
  * @throws CastleError command/failed, as when the machine has ended meanwhile
  */
 export async function releaseVolumes(init: number): Promise<void> {
   const points = mountsOnDisk(await readFile(`/proc/${init}/mountinfo`, "utf8").catch(() => ""));
   if (points.length === 0) return;
-  // In the machine's pid namespace too: umount reads /proc/self. Lazily: what has not ended yet keeps its own.
+  // Enters the pid namespace too, because umount reads /proc/self. The unmount is lazy, so remaining processes keep
+  // their mounts.
   const inside = ["--target", String(init), "--mount", "--pid", "--"];
   await run("nsenter", [...inside, "umount", "-l", ...points]);
 }

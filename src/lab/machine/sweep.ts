@@ -13,13 +13,13 @@ export interface SweepScope {
   readonly lab: string;
   /** The folder that holds one state folder for each lab. */
   readonly states: string;
-  /** "keep": disks and consoles stay, only what a restart of the host would take away goes. */
+  /** "keep": keeps disks and consoles, and removes only what a host restart would. */
   readonly state: "keep" | "remove";
 }
 
 /**
- * Removes what a lab left on this host, machines that still run included; asked again it finishes what a kill left.
- * Cables go before processes, as in a power-off. @returns what it found
+ * Removes a lab's leftovers from this host, including running machines. Can be repeated after a kill. As in a
+ * power-off, links are removed before processes. @returns the leftovers found
  * @throws CastleError machine/will-not-die
  */
 export async function sweep(scope: SweepScope): Promise<readonly Leftover[]> {
@@ -27,7 +27,7 @@ export async function sweep(scope: SweepScope): Promise<readonly Leftover[]> {
   const found = await findLabLeftovers({ labs: { name: lab }, states });
   for (const left of found) {
     if (left.kind === "veth") {
-      // Both ends of a pair are in the list, and one takes the other along.
+      // Both ends of a veth pair are listed, and deleting one deletes the other.
       await run("ip", ["-n", left.namespace, "link", "delete", left.name], { accept: [1, 255] });
     }
   }
@@ -45,7 +45,7 @@ export async function sweep(scope: SweepScope): Promise<readonly Leftover[]> {
   for (const left of found) {
     if (left.kind === "namespace") await run("ip", ["netns", "delete", left.name], { accept: [1] });
   }
-  // The deepest first: one may lie in another.
+  // Deepest first, because mounts may be nested.
   const mounts = found.flatMap((left) => (left.kind === "mount" ? [left.path] : []));
   for (const path of mounts.sort().reverse()) await run("umount", ["-l", path], { accept: [1, 32] });
   await rm(runFolder(lab), { recursive: true, force: true });

@@ -7,7 +7,7 @@ import { bind, type Mount } from "./oci-spec.ts";
 /** Where containerd keeps its images on a node. */
 const CONTAINERD = "var/lib/containerd";
 const SNAPSHOTS = "io.containerd.snapshotter.v1.overlayfs/snapshots";
-/** Beside the folders that the machine sees: which unpacked images its disk was made with. */
+/** Records which unpacked images the disk was created with. Stored next to the folders that the machine sees. */
 const NOTE = "unpacked-images";
 
 /**
@@ -31,9 +31,8 @@ export async function installImages(disk: string, images: string): Promise<void>
 }
 
 /**
- * The unpacked files of the images that the disk was made with, each read-only: five machines share one copy and one
- * page cache, and none can change it. Where the copy is gone, containerd's store on the disk is emptied, and the node
- * pulls what it needs.
+ * Read-only mounts of the unpacked images that the disk was created with, so all machines share one copy and one page
+ * cache. If the copy is gone, containerd's store on the disk is emptied and the node pulls the images.
  */
 export async function imageMounts(disk: string): Promise<readonly Mount[]> {
   const images = await readFile(join(disk, NOTE), "utf8").catch(() => undefined);
@@ -49,7 +48,7 @@ export async function imageMounts(disk: string): Promise<readonly Mount[]> {
   const mounts = await Promise.all(
     snapshots.map(async (snapshot) => {
       const place = join(CONTAINERD, SNAPSHOTS, snapshot, "fs");
-      // A node may have removed an image; what it removed stays away.
+      // Do not bring back an image that the node has removed.
       if (!(await exists(join(disk, place)))) return [];
       return [bind(join(images, SNAPSHOTS, snapshot, "fs"), `/${place}`, "ro")];
     }),

@@ -4,7 +4,7 @@ import { CGROUP_ROOT, cgroupChildren } from "./cgroup.ts";
 import { labCgroup } from "./names.ts";
 
 export interface MachineUsage {
-  /** Bytes of memory, without the file cache that the kernel would give back at once. */
+  /** Bytes of memory, excluding reclaimable file cache. */
   readonly memory: number;
   /** Seconds of processor time since the machine's start. */
   readonly processorTime: number;
@@ -25,7 +25,7 @@ export async function readMemoryUsage(
   );
 }
 
-/** What one machine's control group has counted; nothing where it is off. */
+/** The cgroup counters of a machine; none if it is off. */
 export async function readUsage(cgroup: string, root = CGROUP_ROOT): Promise<MachineUsage> {
   const read = (hierarchy: string, file: string) =>
     readFile(join(root, hierarchy, cgroup, file), "utf8").catch(() => undefined);

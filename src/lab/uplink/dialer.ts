@@ -19,7 +19,7 @@ export class Dialer {
     this.#network = network;
   }
 
-  /** What is known without a lookup. */
+  /** Classifies a host without a DNS lookup. */
   classify(host: string, port: number): "named" | "local" | "denied" | "public" {
     const rule = this.#findRule(host, port);
     if (rule?.isDenied === false) return "named";

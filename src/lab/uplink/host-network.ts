@@ -8,7 +8,7 @@ import { listHostNetworks } from "./addresses.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 
-/** All that the uplink does on the host's network. */
+/** All of the uplink's operations on the host network. */
 export const hostNetwork = { resolve: resolveHost, dial, dialProxy, listNetworks: listHostNetworks };
 
 async function resolveHost(host: string): Promise<readonly string[]> {

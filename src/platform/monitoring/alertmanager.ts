@@ -33,7 +33,8 @@ export function alertmanager(castle: Castle, image: string): Manifest[] {
       restartsOn: config,
       volumes: {
         "/etc/alertmanager": { configMap: { name: NAME } },
-        // The pod starts without it; the address is read for every message, and so as soon as it is there.
+        // The pod starts without the Secret. The URL is read for every message, so it takes effect as soon as it
+        // exists.
         [WEBHOOK_FOLDER]: { secret: { optional: true, secretName: WEBHOOK_SECRET } },
         "/alertmanager": { emptyDir: {} },
       },
@@ -41,7 +42,7 @@ export function alertmanager(castle: Castle, image: string): Manifest[] {
   ];
 }
 
-/** What castle itself applies; never part of the GitOps repository. */
+/** Applied directly by castle; never part of the GitOps repository. */
 export function webhookSecret(url: string): Manifest {
   return {
     apiVersion: "v1",

@@ -1,6 +1,6 @@
 import type { Castle } from "../../spec/castle.ts";
 
-/** What Grafana shows, before it has Grafana's shape. */
+/** A dashboard before conversion to Grafana's format. */
 export interface Dashboard {
   /** In its address, and the name of its file. */
   readonly name: string;
@@ -13,7 +13,7 @@ export interface Panel {
   readonly kind: "number" | "lines";
   /** Grafana's name of the unit. */
   readonly unit: string;
-  /** One PromQL query a panel: each is asked of a real Prometheus by test/long/monitoring.test.ts. */
+  /** One PromQL query per panel. test/long/monitoring.test.ts runs each against a real Prometheus. */
   readonly query: string;
   /** In Grafana's {{label}} form. */
   readonly legend: string;
@@ -160,7 +160,7 @@ const site: Dashboard = {
 
 export const dashboards: readonly Dashboard[] = [castle, etcd, ingress, site];
 
-/** Without the panels for a VIP or a MetalLB that the castle does not have. */
+/** Without the panels for a VIP or a MetalLB that the cluster does not have. */
 export function listDashboards({ network, loadBalancer }: Castle): readonly Dashboard[] {
   const hasData = ({ query }: Panel) =>
     (network.vip !== undefined || !query.includes("vip_holder")) &&

@@ -12,7 +12,7 @@ import { workload } from "./workload.ts";
 const NAME = "exporter";
 const CONFIG_FILE = "config.yaml";
 
-/** castle's own: etcd's members by name, Flux' conditions, and the sites as a visitor meets them. */
+/** castle's exporter: etcd members by name, Flux conditions, and probes of the sites as a visitor sees them. */
 export function exporter(castle: Castle, image: string): Manifest[] {
   const config = stringify(configuration(castle), { lineWidth: 0 });
   return [
@@ -29,7 +29,7 @@ export function exporter(castle: Castle, image: string): Manifest[] {
       restartsOn: config,
       volumes: {
         "/etc/exporter": { configMap: { name: NAME } },
-        // Where Talos gives none, sites and Flux are watched all the same.
+        // Optional: without Talos credentials, sites and Flux are still monitored.
         "/var/run/secrets/talos.dev": { secret: { optional: true, secretName: TALOS_ACCESS } },
       },
     }),

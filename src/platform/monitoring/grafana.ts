@@ -13,7 +13,7 @@ const DATASOURCE = { type: "prometheus", uid: "prometheus" };
 /** The user of the official image. */
 const USER = 472;
 
-/** Any client that reaches it may read, and none outside the cluster does; it keeps no data of its own. */
+/** Allows anonymous read access, but is reachable only inside the cluster. It stores no data. */
 export function grafana(castle: Castle, image: string): Manifest[] {
   const datasources = {
     apiVersion: 1,

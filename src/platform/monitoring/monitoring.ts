@@ -73,7 +73,7 @@ const IMAGES = {
   },
 };
 
-/** It comes after all that it watches, so that its images are pulled when the sites run. */
+/** Installed after everything that it monitors, so its images are pulled once the sites are running. */
 export const monitoring: Descriptor<typeof IMAGES> = {
   isEnabled: isMonitored,
   dependsOn: "earlier",

@@ -6,7 +6,7 @@ import { podSecurity, restrictedContainer, restrictedPod } from "../pod.ts";
 import { COMPONENT, port } from "./names.ts";
 
 const NAME = "node-exporter";
-/** A namespace of its own: reading a node's network and files needs more than "restricted" allows. */
+/** A separate namespace: reading a node's network and files needs more than "restricted" allows. */
 const namespace = NAME;
 
 const COLLECTORS = [

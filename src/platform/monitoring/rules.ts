@@ -71,7 +71,7 @@ function alerts(castle: Castle): readonly AlertRule[] {
       summary: "etcd has no quorum: nothing in Kubernetes can be changed",
       description: "Bring the control planes back up. castle status shows which ones do not respond.",
     }),
-    // One control plane alone can never lose one; that is the spec's choice and no fault.
+    // A single control plane never tolerates a failure. The user chose that, so there is no alert.
     ...(planes < 3
       ? []
       : [

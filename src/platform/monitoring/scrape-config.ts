@@ -4,13 +4,13 @@ import { namespace, port } from "./names.ts";
 import { controlPlaneTargets, nodeTargets, type TargetGroup } from "./targets.ts";
 import { API_PORT } from "../../spec/control-planes.ts";
 
-/** Seconds between two looks at anything, and between two evaluations of the rules. */
+/** The interval for both scrapes and rule evaluations. */
 export const SCRAPE_INTERVAL_SECONDS = 15;
 
 const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 const token = { authorization: { credentials_file: `${ACCOUNT}/token` } };
 
-/** Metrics that no rule and no dashboard uses are dropped at once: an API server alone has 23 000. */
+/** Metrics that no rule and no dashboard uses are dropped immediately: an API server alone has 23 000. */
 const KEPT_METRICS = {
   apiServer: [
     "apiserver_(current_inflight_requests|request_total|storage_(objects|size_bytes))",
@@ -62,7 +62,7 @@ export function scrapeConfig(castle: Castle): object {
       },
       job("node", nodeTargets(castle, port.node)),
       podsJob("pods", "drop"),
-      // A job of its own, so that no other pod can ask for the token with an annotation.
+      // A separate job, so that no other pod can ask for the token with an annotation.
       { ...podsJob("metallb", "keep"), scheme: "https", tls_config: unnamed, ...token },
     ],
   };
@@ -89,7 +89,7 @@ function secureJob(name: string, targets: readonly TargetGroup[], tls: object, k
   return { ...job(name, targets, kept), scheme: "https", tls_config: tls, ...token };
 }
 
-/** By its address, not its name: the castle's name servers may be what is missing. */
+/** By address rather than by name, because the cluster's DNS may be down. */
 const alertmanagerPod = {
   kubernetes_sd_configs: [{ role: "pod", namespaces: { names: [namespace] } }],
   relabel_configs: [
@@ -128,7 +128,7 @@ function podsJob(name: string, metallb: "drop" | "keep") {
       },
       { action: "drop", regex: "Failed|Succeeded", source_labels: ["__meta_kubernetes_pod_phase"] },
       {
-        // A pod has one target a port; this leaves the annotated one.
+        // A pod has one target per port; keep only the annotated one.
         action: "keepequal",
         source_labels: ["__meta_kubernetes_pod_container_port_number"],
         target_label: "__meta_kubernetes_pod_annotation_prometheus_io_port",

@@ -25,7 +25,7 @@ export function talosAccess(): Manifest[] {
 const text = { type: "string" };
 
 /**
- * Talos creates the same one if it is missing, once its control planes allow pods to use its API. If a running castle
+ * Talos creates the same one if it is missing, once its control planes allow pods to use its API. If a running cluster
  * gets its monitoring, Flux would otherwise wait for them.
  */
 const definition: Manifest = {

@@ -85,7 +85,7 @@ function checkPool(draft: Draft): void {
   draft.fault(path, { message, hint: "choose a range that nothing else uses" });
 }
 
-/** The router may give any machine an address of its range, also one that the castle uses. */
+/** The router may assign any address in its range, including one that the cluster uses. */
 function checkDhcp(draft: Draft): void {
   const path: Path = ["network", "dhcp"];
   const text = draft.text(path);

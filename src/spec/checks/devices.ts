@@ -46,7 +46,7 @@ function checkCard(draft: Draft, card: Path, node: string, position: number): vo
   }
 }
 
-/** No further card has an address that the castle uses elsewhere. */
+/** Checks that no additional card has an address that the cluster already uses. */
 export function checkCardAddresses(draft: Draft): void {
   const { gateway, vip, pool, groups } = outline(draft);
   const holders = new Map<number | undefined, string>([

@@ -8,7 +8,7 @@ const MAX_NAME_LENGTH = 63;
 /** The schema does not see a key named __proto__. */
 const RESERVED = /^(?:cp|control-?planes?|workers?|__proto__)$/;
 
-/** Every node has a host name of its own, and settings by name belong to nodes or spare names. */
+/** Checks that node names are unique, and that per-node settings refer to nodes or spare names. */
 export function checkNames(draft: Draft): void {
   for (const name of draft.keys(POOLS).filter((pool) => RESERVED.test(pool))) {
     draft.fault([...POOLS, name], {

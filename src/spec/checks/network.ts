@@ -18,13 +18,13 @@ const unusable: Readonly<Record<string, string>> = {
   "224.0.0.0/3": "is for multicast",
 };
 
-/** What Kubernetes gives to its pods and services unless a patch says otherwise. */
+/** The default pod and service networks, unless a patch changes them. */
 const inside = {
   pods: { patch: "podSubnets", usual: "10.244.0.0/16" },
   services: { patch: "serviceSubnets", usual: "10.96.0.0/12" },
 } as const;
 
-/** The network is one that nodes can live in, and everything with an address lies in it. */
+/** Checks that the network is usable and contains every configured address. */
 export function checkNetwork(draft: Draft): void {
   checkCidr(draft);
   checkOutside(draft);
@@ -79,10 +79,7 @@ interface Outsider {
   readonly message: string;
 }
 
-/**
- * Where most addresses lie outside of the network, the network is what is wrong: one fault. Otherwise each
- * outsider is one.
- */
+/** If most addresses are outside the network, reports one error for the network. Otherwise reports one per address. */
 function checkOutside(draft: Draft): void {
   const castle = outline(draft);
   const { cidr } = castle;

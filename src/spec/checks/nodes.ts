@@ -16,7 +16,7 @@ const MAX_NODES = 1000;
 const MAX_MEMORY_MIB = 16 * 1024 * 1024;
 const MAX_DISK_MIB = 64 * 1024 * 1024;
 
-/** How many nodes there are, what they are called, where they run and what they are made of. */
+/** Checks the nodes' counts, names, hosts and hardware. */
 export function checkNodes(draft: Draft): void {
   checkTotals(draft);
   const { groups } = outline(draft);

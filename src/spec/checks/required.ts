@@ -2,7 +2,7 @@ import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
 import { hypervisorKind, outline } from "../outline.ts";
 
-/** What a rack cannot do without. The lab has a default for each. */
+/** Checks the keys that are required on Proxmox. A lab has a default for each. */
 export function checkRequired(draft: Draft): void {
   checkVip(draft);
   if (hypervisorKind(draft) !== "proxmox") return;

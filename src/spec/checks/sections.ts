@@ -86,7 +86,7 @@ function checkTpm(draft: Draft): void {
   });
 }
 
-/** Talos keeps how STATE is opened in META, which is never encrypted: a static key would lie beside its lock. */
+/** Talos stores the encryption settings of STATE in META, which is never encrypted, so a static key would be exposed. */
 function checkDisks(draft: Draft): void {
   const path: Path = ["disks", "encryption", "state"];
   if (!draft.is(path, true) || draft.text(["disks", "encryption", "key"]) !== "static") return;

@@ -11,7 +11,7 @@ import {
 const TALOS: Path = ["talos", "version"];
 const KUBERNETES: Path = ["kubernetes", "version"];
 
-/** Talos is one that castle knows, and runs this Kubernetes. */
+/** Checks that castle supports the Talos version and that it is compatible with the Kubernetes version. */
 export function checkVersions(draft: Draft): void {
   const talos = draft.text(TALOS, DEFAULT_TALOS);
   if (talos === undefined) return;
@@ -29,7 +29,7 @@ export function checkVersions(draft: Draft): void {
   const wanted = majorMinor(kubernetes);
   if (wanted?.major === 1 && wanted.minor >= span.oldest && wanted.minor <= span.newest) return;
   const fitting = `1.${span.oldest} to 1.${span.newest}`;
-  // The version that the user wrote is the one to look at.
+  // Report the error at the version that the user set.
   if (named === "") {
     const message = `talos.version is ${talos}, which supports Kubernetes ${fitting}, not ${kubernetes}`;
     draft.fault(TALOS, {

@@ -3,7 +3,7 @@ import type { Castle } from "../castle.ts";
 import type { Spec } from "../schema.ts";
 import { listPoolSections } from "./pool-section.ts";
 
-/** Where a castle stands in its network. */
+/** A cluster's addresses in its network. */
 export interface Layout {
   readonly vip: string | undefined;
   /** The nodes' addresses, for each pool that has any. */
@@ -67,7 +67,7 @@ export function scaleLayout(
 }
 
 /**
- * The whole castle moved so that its first control plane has that address: VIP, nodes and pool by the same offset.
+ * The whole cluster moved so that its first control plane has that address: VIP, nodes and pool by the same offset.
  * @param pool stands instead of the moved one
  */
 export function shiftLayout(castle: Castle, to: string, pool?: string): Layout {
@@ -99,7 +99,7 @@ export function listTakenAddresses({ network, nodes, ingress }: Castle): readonl
   ].filter((address) => address !== undefined);
 }
 
-/** The first free one from an address on; at the network's end the search goes on from its beginning. */
+/** The first free address at or after the given one, wrapping around at the end of the network. */
 export function nextFree(
   network: Cidr,
   from: number,

@@ -10,7 +10,7 @@ const STEMS = new Map([
   ["workers", "worker"],
 ]);
 
-/** The changes to what castle.yaml says of single nodes, when nodes are added or removed. */
+/** The changes to per-node settings in castle.yaml when nodes are added or removed. */
 export function planMemberChanges(spec: Spec, castle: Castle, wanted: Layout): readonly YamlChange[] {
   return [
     ...extendNames(spec, castle, wanted),

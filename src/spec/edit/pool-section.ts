@@ -1,10 +1,10 @@
 import type { PoolSpec } from "../schema-nodes.ts";
 import type { Spec } from "../schema.ts";
 
-/** The pools that every castle has, beside those of nodes.pools. */
+/** The pools that every cluster has, in addition to nodes.pools. */
 export const BUILT_IN_POOLS: readonly string[] = ["controlPlanes", "workers"];
 
-/** What castle.yaml says of each pool, including the empty ones. */
+/** Each pool's section of castle.yaml, including empty pools. */
 export function listPoolSections({ nodes }: Pick<Spec, "nodes">): ReadonlyMap<string, PoolSpec> {
   return new Map<string, PoolSpec>([
     ["controlPlanes", nodes?.controlPlanes ?? {}],

@@ -13,15 +13,15 @@ import { lineDifference } from "./line-difference.ts";
 import { type YamlChange, editYaml } from "./yaml-edit.ts";
 import type { SpecFiles } from "../references.ts";
 
-/** A castle.yaml after an edit, and the castle that it describes. */
+/** A castle.yaml after an edit, and the cluster that it describes. */
 export interface EditedSpec {
   readonly text: string;
   readonly castle: Castle;
 }
 
 /**
- * The castle.yaml that says this layout, with as few changes as say it: a count where the addresses go on from the
- * first, a list where they do not; what was a default of the lab and would move with the change is written out.
+ * Edits castle.yaml to match this layout with as few changes as possible: a count for consecutive addresses, and a list
+ * otherwise. Lab defaults that the edit would shift are written out.
  * @throws CastleError spec/invalid with the faults that the edited spec would have, spec/not-editable
  */
 export function editLayout(text: string, file: string, wanted: Layout, files?: SpecFiles): EditedSpec {

@@ -6,7 +6,7 @@ import { editYaml } from "./yaml-edit.ts";
 import type { SpecFiles } from "../references.ts";
 
 /**
- * The castle.yaml that says these versions; every other byte stays.
+ * Sets these versions in castle.yaml and preserves every other byte.
  * @throws CastleError spec/invalid, spec/not-editable
  */
 export function editVersions(

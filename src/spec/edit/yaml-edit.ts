@@ -7,7 +7,7 @@ import { formatPath, type Path } from "../fault.ts";
 
 type Value = string | number | readonly string[];
 
-/** What shall stand at a path of castle.yaml; undefined: nothing. */
+/** The new value at a path of castle.yaml; undefined removes it. */
 export interface YamlChange {
   readonly path: readonly [string, ...Path];
   readonly value: Value | undefined;

@@ -32,7 +32,7 @@ export class S3Client {
   }
 
   /**
-   * Any answer but a refusal; 404 is one.
+   * Returns the response unless it is an error. 404 does not count as an error.
    * @param key undefined: the bucket itself
    * @throws CastleError backup/place, command/interrupted
    */
@@ -64,7 +64,7 @@ export class S3Client {
   async #once(request: S3Request): Promise<S3Response> {
     const { credentials, now, signal } = this.#place;
     const { body } = request;
-    // A bucket with Object Lock takes nothing without it.
+    // A bucket with Object Lock rejects uploads without this checksum.
     const sum = body === undefined ? {} : { "content-md5": createHash("md5").update(body).digest("base64") };
     const headers = signHeaders({ ...request, headers: sum }, credentials, now());
     const response: Response = await fetch(request.url, {

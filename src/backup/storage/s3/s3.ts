@@ -4,7 +4,7 @@ import { elementText, S3Client, type S3Connection } from "./client.ts";
 
 export interface S3Address {
   readonly bucket: string;
-  /** With the slash at its end; empty: the bucket itself. */
+  /** With a trailing slash; empty for the bucket's root. */
   readonly prefix: string;
 }
 

@@ -8,8 +8,8 @@ export type Grants = Readonly<Record<string, readonly string[]>>;
 const TOP_PATHS = ["/", "/access", "/access/groups", "/nodes", "/pool", "/sdn", "/storage", "/vms"];
 
 /**
- * What the token may do where. A grant reaches down to all paths below its own, until one of these has a grant: that
- * one replaces what was inherited, and adds nothing to it.
+ * The token's privileges by path. Subpaths inherit a grant unless they have their own, which replaces the inherited
+ * one.
  */
 export class Access {
   readonly #grants: Grants;

@@ -18,7 +18,7 @@ export class ApiError extends Error {
   }
 }
 
-/** The one form in which Proxmox refuses parameters: all of them at once. */
+/** Proxmox reports all invalid parameters together, in this format. */
 export function parameterError(errors: Readonly<Record<string, string>>): ApiError {
   return new ApiError(400, "Parameter verification failed.", { errors });
 }

@@ -19,9 +19,9 @@ type PermissionCheck = (access: Access, path: Call["path"]) => void;
 
 export interface Route {
   readonly method: Method;
-  /** Below /api2/json/. `:name` takes one segment, `:name+` at the end takes all that are left. */
+  /** Relative to /api2/json/. `:name` matches one segment, and a trailing `:name+` matches the rest. */
   readonly path: string;
-  /** Left out where every valid token may call, and the answer shows only what it may see. */
+  /** Omitted if any valid token may call the route and the response is filtered by its privileges. */
   readonly permission?: PermissionCheck;
   readonly handle: (call: Call) => unknown;
 }

@@ -28,7 +28,7 @@ export interface ApiServerOptions {
   readonly log: (line: string) => void;
 }
 
-/** Rows, and beside them the number of all that there are. */
+/** A page of rows with the total count. */
 export class Page {
   readonly rows: readonly unknown[];
   readonly total: number;
@@ -158,7 +158,7 @@ function internalError(error: unknown): ApiError {
 interface Reply {
   readonly status: number;
   readonly reason: string;
-  /** Undefined: a status line alone. */
+  /** Undefined: only a status line. */
   readonly body: unknown;
   /** Whether the client can read gzip. */
   readonly compressed: boolean;

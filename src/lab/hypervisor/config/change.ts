@@ -92,7 +92,7 @@ function removedKeys(input: Input): readonly string[] {
   return (input.get("delete") ?? "").split(/[,;\s]+/).filter((name) => name !== "");
 }
 
-/** A card without an address gets one with Proxmox' prefix, as on a real host. */
+/** A card without an address gets one with the Proxmox prefix, as on a real host. */
 function freeMac(): string {
   return ["BC", "24", "11", ...[...randomBytes(3)].map((byte) => byte.toString(16).padStart(2, "0"))]
     .join(":")

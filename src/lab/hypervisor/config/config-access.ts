@@ -53,8 +53,8 @@ const BY_OPTION: ReadonlyMap<string, Privilege> = new Map(
 );
 
 /**
- * Refuses what the token may not set: each option needs a privilege on the machine, each disk one on its storage, each
- * card one on its bridge.
+ * Rejects settings that the token may not change. Each option needs a privilege on the machine, each disk on its
+ * storage, and each card on its bridge.
  * @param before the machine's options; undefined while it is being made
  * @throws ApiError 403
  */
@@ -136,9 +136,7 @@ function assertImageAccess(access: Access, volid: string): void {
   access.assertAllowsAny(storage, "Datastore.AllocateSpace", "Datastore.Audit");
 }
 
-/**
- * Making a machine needs a privilege of its own, which Proxmox does not name when it is missing. @throws ApiError 403
- */
+/** Creating a machine needs a separate privilege, which the Proxmox error does not name. @throws ApiError 403 */
 export function assertAllocateAccess(access: Access, vmid: number): void {
   if (!access.allows(`/vms/${vmid}`, "VM.Allocate")) throw forbidden();
 }

@@ -8,7 +8,7 @@ import { type DiskRequest, formatDisk, isUnusedSlot, mapVolumes, parseDisk } fro
 const EFI_DISK_BYTES = 528 * 1024;
 
 /**
- * Puts a disk into a slot: a new volume, one imported from an image, one that exists, whoever owns it, or a CD.
+ * Attaches a disk to a slot: a new volume, an imported image, an existing volume of any owner, or a CD.
  * @throws RangeError where the text is wrong; Error where the host cannot do what it says.
  */
 export function changeDisk(

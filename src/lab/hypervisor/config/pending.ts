@@ -1,7 +1,7 @@
 import type { VmRecord } from "../inventory/record.ts";
 import { isDiskSlot } from "./disk.ts";
 
-/** What a running machine takes at once, as long as its `hotplug` is the default; all else waits for its next start. */
+/** Options that apply immediately to a running machine with the default `hotplug`. All others wait for the next start. */
 const LIVE = new Set([
   "cicustom",
   "cipassword",
@@ -29,7 +29,7 @@ const LIVE_NUMBERED = /^(net|ipconfig|usb|unused)\d+$/;
 type Options = VmRecord["options"];
 type Pending = NonNullable<VmRecord["pending"]>;
 
-/** The configuration that the machine has from its next start on: what the API shows by default. */
+/** The configuration after the next start, which the API shows by default. */
 export function nextOptions({ options, pending = {} }: Pick<VmRecord, "options" | "pending">): Options {
   const kept = Object.entries(options).filter(([key]) => pending[key] === undefined);
   const changed = Object.entries(pending).flatMap(([key, value]) =>
@@ -38,7 +38,7 @@ export function nextOptions({ options, pending = {} }: Pick<VmRecord, "options" 
   return Object.fromEntries([...kept, ...changed]);
 }
 
-/** Splits the requested configuration of a running machine into what it takes now and what has to wait. */
+/** Splits the requested configuration of a running machine into immediate and pending changes. */
 export function splitOptions(current: Options, wanted: Options): { options: Options; pending: Pending } {
   const options: Record<string, string> = {};
   const pending: Record<string, string | null> = {};

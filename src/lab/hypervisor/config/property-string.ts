@@ -1,5 +1,5 @@
 /**
- * Proxmox' comma-separated form of several properties in one value: `virtio=BC:24:…,bridge=vmbr0`. The first part
+ * The Proxmox comma-separated form of several properties in one value: `virtio=BC:24:…,bridge=vmbr0`. The first part
  * may lack a key; it then goes by the name that the caller gives.
  */
 export type Properties = ReadonlyMap<string, string>;

@@ -5,7 +5,7 @@ import type { VmRecord, VolumeRecord } from "./record.ts";
 import type { Container } from "../settings.ts";
 import type { StateFile } from "./state-file.ts";
 
-/** The machines on record: made and removed whole, also when the daemon is killed half-way. */
+/** The recorded machines. Creation and removal are atomic, even if the daemon is killed. */
 export class Fleet {
   readonly #file: StateFile;
   readonly #driver: MachineDriver;
@@ -77,7 +77,7 @@ export class Fleet {
     try {
       await this.#driver.create(vm.vmid);
     } catch (error) {
-      // What cannot be removed now stays locked, and is removed at the next start or by a delete.
+      // If the removal fails, the VM stays locked until the next start or a delete removes it.
       await this.remove(vm).catch(() => undefined);
       throw error;
     }
@@ -100,7 +100,7 @@ export class Fleet {
     await this.#file.save();
   }
 
-  /** After a kill: what was being made or removed is removed, so that the same call can be made again. */
+  /** After a kill, removes partly created or deleted machines so that the call can be repeated. */
   async repair(log: (line: string) => void): Promise<void> {
     for (const vm of this.all()) {
       if (vm.lock === undefined) continue;

@@ -1,4 +1,4 @@
-/** One piece of work at a time for each machine, in the order of the calls; different machines go on side by side. */
+/** Serializes work per machine, in call order. Different machines run in parallel. */
 export class KeyedQueue {
   readonly #last = new Map<number, Promise<unknown>>();
 

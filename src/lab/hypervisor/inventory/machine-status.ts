@@ -4,7 +4,7 @@ import type { VmRecord, VolumeRecord } from "./record.ts";
 
 const MEBIBYTE = 1024 ** 2;
 
-/** What a machine's host measures of it. A lab's machines are containers: what has no counter there is 0. */
+/** A machine's metrics. Lab machines are containers, so metrics without a container equivalent are 0. */
 export interface MachineStatus {
   readonly vmid: number;
   readonly name: string;
@@ -63,13 +63,13 @@ export function visibleOptions({ lock, options }: VmRecord): VmRecord["options"]
   return lock === "create" ? {} : options;
 }
 
-/** Marks that are read from the configuration itself, and are newer than all that is measured. */
+/** Flags that come from the configuration, and so are more recent than the metrics. */
 export function machineMarks(vm: VmRecord): object {
   const { tags } = visibleOptions(vm);
   return { ...(tags === undefined ? {} : { tags }), ...(vm.lock === undefined ? {} : { lock: vm.lock }) };
 }
 
-/** What a host's own list says about a machine. */
+/** A machine's entry in its host's list. */
 export function listedStatus(vm: VmRecord, status: MachineStatus): object {
   return {
     ...status,

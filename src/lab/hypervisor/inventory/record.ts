@@ -1,6 +1,6 @@
 import type { StorageContent } from "../settings.ts";
 
-/** A machine as the hypervisor keeps it. What the API shows of it is derived, never stored twice. */
+/** A machine's stored record. API responses are derived from it, so nothing is stored twice. */
 export interface VmRecord {
   readonly vmid: number;
   host: string;

@@ -52,7 +52,7 @@ const fileSchema = z.object({
   vms: z.array(vmSchema),
   volumes: z.array(volumeSchema),
   tasks: z.array(taskSchema),
-  /** Not in the files of castles before there were pools. */
+  /** Missing in files from castle versions without pools. */
   pools: z.record(z.string(), z.string()).default({}),
 });
 
@@ -91,7 +91,7 @@ export class StateFile {
     });
   }
 
-  /** Resolves once all that was changed before the call is on the disk; calls made meanwhile share one write. */
+  /** Resolves once all earlier changes are on disk. Concurrent calls share one write. */
   async save(): Promise<void> {
     this.#next ??= this.#writing
       .catch(() => undefined)

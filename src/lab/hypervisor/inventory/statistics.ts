@@ -21,8 +21,8 @@ export interface StatisticsOptions {
 }
 
 /**
- * What the cluster knows of its machines: hosts measure them every ten seconds and send each other the figures. So a
- * new machine is unknown for a while, and one that was just stopped still runs.
+ * Cluster-wide machine statistics, which hosts collect and exchange every ten seconds. A new machine is therefore
+ * briefly unknown, and a stopped one briefly appears to be running.
  */
 export class Statistics {
   readonly #options: StatisticsOptions;

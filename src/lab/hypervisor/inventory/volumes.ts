@@ -41,7 +41,7 @@ export function cloudInitVolume({ name, type }: StorageSettings, vmid: number): 
   return `${name}:${type === "dir" ? `${vmid}/${volume}.qcow2` : volume}`;
 }
 
-/** Where a file or a device would lie on a real host; only messages name it. */
+/** The path that a file or device would have on a real host. Used only in messages. */
 export function volumePath(
   { name, type, path = "/var/lib/vz" }: StorageSettings,
   content: VolumeRecord["content"],

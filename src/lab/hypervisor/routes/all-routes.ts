@@ -14,7 +14,7 @@ import { powerRoutes } from "./power.ts";
 import { storageRoutes } from "./storage.ts";
 import { taskRoutes } from "./tasks.ts";
 
-/** Every call that the hypervisor answers; others end with 501. */
+/** All implemented routes. Other requests get a 501. */
 export function allRoutes(datacenter: Datacenter): readonly Route[] {
   return [
     ...accessRoutes(),

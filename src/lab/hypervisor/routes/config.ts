@@ -37,7 +37,7 @@ export function configRoutes(datacenter: Datacenter): readonly Route[] {
     try {
       wanted(vm, call);
     } catch (error) {
-      // Faulty parameters are refused at once; if the host cannot do it, the task fails.
+      // Invalid parameters are rejected immediately; errors on the host fail the task.
       if (error instanceof ApiError) throw error;
     }
     return vm;
@@ -119,7 +119,7 @@ function digestOf(vm: VmRecord): string {
   return sha1(JSON.stringify([vm.options, vm.pending]));
 }
 
-/** Each option with its value now, and beside it the one that it has after the next start. */
+/** Each option with its current and pending value. */
 function pendingRows(vm: VmRecord): readonly object[] {
   const { pending = {} } = vm;
   const options = visibleOptions(vm);

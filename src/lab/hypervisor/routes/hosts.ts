@@ -56,7 +56,7 @@ export function hostRoutes({ settings }: Datacenter): readonly Route[] {
   ];
 }
 
-/** A bridge with an address, as the installer of Proxmox makes the first one; the address is one for documentation. */
+/** The first bridge as the Proxmox installer creates it, with an address from a documentation range. */
 const BRIDGE = {
   type: "bridge",
   active: 1,

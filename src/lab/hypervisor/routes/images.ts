@@ -23,8 +23,8 @@ interface Download {
 }
 
 /**
- * Images by URL. Nothing is downloaded: the lab boots a root file system of its own, of the Talos version in the URL or
- * the file's name, and refuses versions that it does not have.
+ * Image downloads. Nothing is actually downloaded: the lab boots its own root file system for the Talos version in the
+ * URL or file name, and rejects versions that it does not have.
  */
 export function imageRoutes(datacenter: Datacenter): readonly Route[] {
   const { settings, file, tasks } = datacenter;
@@ -97,7 +97,7 @@ export function imageRoutes(datacenter: Datacenter): readonly Route[] {
   ];
 }
 
-/** A download gives its caller access to the host's network, which needs a privilege of its own. */
+/** A download gives its caller access to the host's network, which needs its own privilege. */
 function mayDownload(access: Call["access"], path: Call["path"]): void {
   if (access.allows("/", "Sys.Audit", "Sys.Modify")) return;
   if (!access.allows(`/nodes/${path("host")}`, "Sys.AccessNetwork")) throw forbidden();

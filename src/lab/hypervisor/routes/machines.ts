@@ -99,7 +99,7 @@ function newConfiguration(
     const empty = { options: made, volumes: file.state.volumes };
     return changeConfiguration(empty, input, { ...target, settings });
   } catch (error) {
-    // Faulty parameters are refused at once; if the host cannot do it, the task fails.
+    // Invalid parameters are rejected immediately; errors on the host fail the task.
     if (error instanceof ApiError || !(error instanceof Error)) throw error;
     return error;
   }

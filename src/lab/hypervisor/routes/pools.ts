@@ -36,7 +36,7 @@ export function poolRoutes({ file }: Datacenter): readonly Route[] {
         const id = allowedPool(call);
         if (!NAME.test(id))
           throw parameterError({ poolid: "invalid format - value does not look like a pool" });
-        // Checked and made without a wait in between: of two calls at once, one is refused.
+        // No await between the check and the creation, so only one of two concurrent calls succeeds.
         if (pools.has(id)) throw new ApiError(500, `create pool failed: pool '${id}' already exists`);
         pools.set(id, call.input.get("comment") ?? "");
         await file.save();

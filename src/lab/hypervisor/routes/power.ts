@@ -15,7 +15,7 @@ interface PowerAction {
   readonly name: string;
   readonly taskType: string;
   readonly work: (vm: VmRecord, call: Call) => Promise<void>;
-  /** Refused at once, not by its task, where the machine is off. */
+  /** If the machine is off, the request itself fails rather than its task. */
   readonly needsPower?: boolean;
 }
 

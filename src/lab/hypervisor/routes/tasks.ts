@@ -59,7 +59,7 @@ export function taskRoutes({ tasks, file }: Datacenter): readonly Route[] {
     {
       method: "DELETE",
       path: "nodes/:host/tasks/:upid",
-      // Finished work cannot be stopped, and the lab's tasks take no longer than their machines do: they go on.
+      // A no-op: finished tasks cannot be stopped, and running ones last only as long as their machine operation.
       handle: (call) => void find(call),
     },
   ];

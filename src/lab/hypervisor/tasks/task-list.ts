@@ -16,7 +16,7 @@ export interface TaskRequest {
 
 export type TaskWork = (log: (line: string) => void) => Promise<void>;
 
-/** Work that goes on after its call has been answered; its result is kept for later calls. */
+/** Background tasks that continue after their request returns. Results are kept for later requests. */
 export class TaskList {
   readonly #file: StateFile;
   readonly #log: (line: string) => void;

@@ -98,7 +98,7 @@ export async function serveDiscovery({ host, port }: DiscoveryOptions): Promise<
   });
   return {
     port: bound,
-    // Watches never end by themselves, so there is nothing to wait for.
+    // Watches never finish, so there is nothing to wait for.
     async close() {
       expiry.stop();
       server.forceShutdown();
@@ -106,7 +106,7 @@ export async function serveDiscovery({ host, port }: DiscoveryOptions): Promise<
   };
 }
 
-/** Wakes up when the next entry expires, so that watchers hear of it without a call. */
+/** Fires when the next entry expires, so that watchers are notified without a request. */
 class Expiry {
   readonly #store: DiscoveryStore;
   #timer: NodeJS.Timeout | undefined;

@@ -1,4 +1,4 @@
-/** What a cluster's members see of one of them. */
+/** A cluster member as the other members see it. */
 export interface Affiliate {
   readonly id: string;
   /** Encrypted by the node; empty if only others have reported its endpoints. */
@@ -23,7 +23,7 @@ export type Change =
 
 export type Listener = (change: Change) => void;
 
-/** The limits of the public service: a castle that fits in the lab fits there too. Bytes, counts, milliseconds. */
+/** The limits of the public service, so a cluster that works in the lab works there too. Bytes, counts, milliseconds. */
 export const limits = {
   id: 256,
   data: 2048,
@@ -60,9 +60,9 @@ interface Cluster {
 }
 
 /**
- * The discovery service's memory. Data and each endpoint live as long as their sender asked; an affiliate whose own
- * data has expired is gone, whatever others still say of it, because clients ignore an update without data and would
- * show a dead node for ever.
+ * The discovery service's state. Data and endpoints have the TTL that their sender requested. An affiliate is removed
+ * when its own data expires, even if others still report it: clients ignore an update without data and would show a
+ * dead node forever.
  */
 export class DiscoveryStore {
   readonly #clusters = new Map<string, Cluster>();
