@@ -23,7 +23,7 @@ export const coreSuite: Suite = {
   name: "core",
   tests: [
     "{src,bench,test/unit}/**/*",
-    "test/contract/{talosctl,validate,patches,spec-files,platform,lab-*,backup-shelves,kubernetes-client,operators-lock}",
+    "test/contract/{talosctl,validate,patches,kustomize,spec-files,platform,lab-*,backup-shelves,kubernetes-client,operators-lock}",
     "test/contract/hypervisor-{api,disks,kill,power,recording,strict}",
     "test/contract/publish/{source,vendor-registries}",
     "test/e2e/castle",

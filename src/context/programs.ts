@@ -8,10 +8,11 @@ import { minorOf } from "../spec/versions.ts";
 import { run } from "../support/run.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
 import { isOlder } from "../support/version.ts";
+import { kubernetesReleases, versions } from "../versions.ts";
 import type { CastleContext, HostContext } from "./context.ts";
 import { needsProviderPart, openCastleParts, openParts, provideProgram } from "./parts.ts";
 
-/** The talosctl of the castle's version, from PATH or from the parts. @throws CastleError parts/missing */
+/** The talosctl for the cluster's Talos version, from PATH or from the parts. @throws CastleError parts/missing */
 export async function findTalosctl(context: HostContext, castle: Castle): Promise<string> {
   if (await hasTalosctl(context, castle)) return "talosctl";
   return provideProgram(context, "talosctl", openCastleParts(context, castle));
@@ -57,6 +58,17 @@ export async function findKubectl(context: HostContext, castle: Castle): Promise
     if (onPath === undefined || !isFailure(error)) throw error;
     return "kubectl";
   });
+}
+
+/** The programs that can build a kustomization, in order of preference. Downloads nothing. */
+export async function* listKustomizeCommands(context: HostContext): AsyncIterable<string> {
+  yield* ["kustomize", "kubectl"];
+  for (const kubernetes of kubernetesReleases.toReversed()) {
+    const part = await openParts(context, { ...versions, kubernetes })
+      .resolve("kubectl")
+      .catch(ignoreFailure);
+    if (part !== undefined) yield part;
+  }
 }
 
 /** Terraform or OpenTofu from PATH, or the OpenTofu that castle has downloaded. @throws CastleError infra/terraform-missing */

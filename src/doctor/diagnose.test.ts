@@ -158,7 +158,7 @@ describe("the seed's bug was in main.tf", () => {
     const folder = await mkdtemp(join(tmpdir(), "castle-doctor-"));
     try {
       await writeFile(join(folder, "main.tf"), values(web));
-      const found = readPath(folder, folder).charts.flatMap(diagnose);
+      const found = (await readPath(folder, folder)).charts.flatMap(diagnose);
       expect(found.map((one) => one.message)).toEqual([message]);
       expect(found[0]?.evidence[0]).toContain("main.tf:4: ports.web.port 80");
     } finally {
@@ -170,7 +170,7 @@ describe("the seed's bug was in main.tf", () => {
     const folder = await mkdtemp(join(tmpdir(), "castle-doctor-"));
     try {
       await writeFile(join(folder, "main.tf"), values("exposedPort: 80\n        port: 8000"));
-      expect(readPath(folder, folder).charts.flatMap(diagnose)).toEqual([]);
+      expect((await readPath(folder, folder)).charts.flatMap(diagnose)).toEqual([]);
     } finally {
       await rm(folder, { recursive: true });
     }
@@ -219,11 +219,9 @@ test.each(["<<'EOF'", '<<"EOF" | kubectl apply -f -', "<<EOF | kubectl apply -f 
         join(folder, "apply.sh"),
         `grep blog <<< "$HOSTS"\ncat ${opening}\n${blog({ targetPort: 8000 })}EOF\n`,
       );
-      expect(
-        readPath(folder, folder)
-          .charts.flatMap(diagnose)
-          .map(({ disease }) => disease),
-      ).toEqual(["service-target-port"]);
+      expect((await readPath(folder, folder)).charts.flatMap(diagnose).map(({ disease }) => disease)).toEqual(
+        ["service-target-port"],
+      );
     } finally {
       await rm(folder, { recursive: true });
     }

@@ -1,6 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { examineCastle, openStatusSources } from "../../context/examination.ts";
+import { listKustomizeCommands } from "../../context/programs.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { diagnose, findUndiagnosed, listBlindSpots } from "../../doctor/diagnose.ts";
 import type { DoctorInput } from "../../doctor/disease.ts";
@@ -9,11 +10,14 @@ import { examineCluster } from "../../doctor/examine/examine.ts";
 import { diagnoseGhosts } from "../../doctor/ghosts.ts";
 import { judgeHealth } from "../../doctor/health.ts";
 import type { LooseDocument, Manifest } from "../../doctor/manifests/manifest.ts";
+import { KustomizeProgram } from "../../doctor/repository/kustomize-program.ts";
+import { traceToPatches } from "../../doctor/repository/origins.ts";
 import { type ReadPath, readPath } from "../../doctor/repository/read.ts";
 import { putNetworkFirst } from "../../doctor/diseases/pod-network.ts";
 import { findUnexplained } from "../../doctor/unexplained.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { scanForGhosts } from "../../lifecycle/ghosts/scan.ts";
+import { mapLimit } from "../../support/map-limit.ts";
 import { Secret } from "../../support/secret.ts";
 import type { Context } from "../context.ts";
 import { type Findings, formatFindings } from "../diagnosis-text.ts";
@@ -83,18 +87,23 @@ function diagnoseInput(input: DoctorInput): Findings {
   };
 }
 
-/** Each path is a cluster of its own: two folders may hold copies of the same manifests. */
-function diagnosePaths(context: Context, paths: readonly string[]): Findings {
-  const read = paths.map((path): ReadPath => {
-    try {
-      return readPath(path, context.cwd);
-    } catch (cause) {
+function readPaths(context: Context, paths: readonly string[]): Promise<readonly ReadPath[]> {
+  const { cwd, env, signal } = context;
+  const program = new KustomizeProgram({ commands: () => listKustomizeCommands(context), env, signal });
+  return mapLimit(paths, 1, (path) =>
+    readPath(path, cwd, program).catch((cause: unknown) => {
+      if (cause instanceof CastleError) throw cause;
       throw new CastleError("command/usage", { message: `${path} cannot be read`, cause });
-    }
-  });
+    }),
+  ).finally(() => program.close());
+}
+
+/** Each path is checked separately, because two folders may contain copies of the same manifests. */
+async function diagnosePaths(context: Context, paths: readonly string[]): Promise<Findings> {
+  const read = await readPaths(context, paths);
   const inputs = read.flatMap((one) => one.charts);
-  const found = inputs.map(diagnoseInput);
-  const diagnoses = [...read.flatMap((one) => one.diagnoses), ...found.flatMap((one) => one.diagnoses)];
+  const found = inputs.flatMap((input) => diagnose(input).map((one) => traceToPatches(one, input.manifests)));
+  const diagnoses = [...read.flatMap((one) => one.diagnoses), ...found];
   const unread = [...new Set(read.flatMap((one) => one.unread))];
   return {
     read: new Set(inputs.flatMap(({ manifests, others }) => [...manifests, ...others]).map(objectKey)).size,

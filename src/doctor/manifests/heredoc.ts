@@ -1,14 +1,14 @@
-/** A text that lies inside another, for example Helm values in a Terraform file. */
+/** Text embedded in a file, for example Helm values in a Terraform file. */
 export interface EmbeddedText {
   readonly text: string;
-  /** Of its first line in the file, from 1. */
+  /** The number of its first line in the file. */
   readonly line: number;
 }
 
-/** Shells quote the mark to keep what looks like a variable, and go on behind it: `<<'EOF' | kubectl apply -f -`. */
+/** In a shell, the delimiter may be quoted and followed by more: `<<'EOF' | kubectl apply -f -`. */
 const OPENING = /(?<!<)<<[-~]?\s*(["']?)([A-Za-z_][A-Za-z0-9_]*)\1(?=[\s|;&)>]|$)/;
 
-/** The heredocs of a Terraform file or a shell script, indentation taken away. */
+/** The heredocs of a Terraform file or a shell script, without their indentation. */
 export function parseHeredocs(content: string): readonly EmbeddedText[] {
   const lines = content.split("\n");
   const found: EmbeddedText[] = [];

@@ -6,20 +6,29 @@ export interface Manifest {
   readonly apiVersion: string;
   readonly kind: string;
   readonly namespace: string;
-  /** Empty where the object lacks one: the API server refuses it. */
+  /** Empty if the object has none, which the API server rejects. */
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** The whole object; a disease reads of it what it knows. */
+  /** The whole object. Each rule parses the fields that it needs. */
   readonly body: unknown;
-  /** Where it stands: FILE:LINE, or the cluster. */
+  /** Its location: FILE:LINE, or the cluster. */
   readonly origin: string;
   /** In a repository: the Flux or Argo CD object whose build produced it. */
   readonly appliedBy?: Manifest | undefined;
   /** The body before Flux substituted variables; undefined if substitution does not apply to it. */
   readonly template?: unknown;
+  /** In a repository: its values that are set outside of `origin`, for example by a patch. */
+  readonly listChanges?: (() => readonly FieldChange[]) | undefined;
 }
 
-/** As lenient as possible: the schema check reports what the API server would refuse. */
+export interface FieldChange {
+  readonly key: string;
+  readonly value: string;
+  /** FILE:LINE */
+  readonly place: string;
+}
+
+/** As lenient as possible: the schema check reports what the API server would reject. */
 const Text = z.string().optional().catch(undefined);
 const Head = z.object({
   apiVersion: z.string(),
@@ -31,16 +40,16 @@ const Head = z.object({
     labels: z.record(z.string(), z.unknown()).nullish().catch(undefined),
   }),
 });
-/** Kubernetes' own, of which every object has a name. */
+/** Built-in API groups, whose objects all need a name. */
 const BUILT_IN =
   /^(?:v1|(?:apps|batch|autoscaling|policy|(?:networking|rbac\.authorization|storage)\.k8s\.io)\/.+)$/;
 
-/** KIND NAMESPACE/NAME, as findings call an object. */
+/** KIND NAMESPACE/NAME, as used in findings. */
 export function objectName({ kind, namespace, name }: Pick<Manifest, "kind" | "namespace" | "name">): string {
   return `${kind} ${namespace}/${name}`;
 }
 
-/** An object as a manifest; undefined: it is none. */
+/** Returns undefined if the body is not a Kubernetes object. */
 export function manifestOf(body: unknown, origin: string): Manifest | undefined {
   const head = Head.safeParse(body).data;
   if (head === undefined) return undefined;
@@ -68,13 +77,13 @@ export interface LooseDocument {
 export interface ReadYaml {
   readonly manifests: readonly Manifest[];
   readonly others: readonly LooseDocument[];
-  /** Documents that are no YAML, whose content is unknown. */
+  /** Documents that are not valid YAML. */
   readonly faults: readonly YamlFault[];
 }
 
 /**
  * Every object of a YAML text.
- * @param line of the text's first line in `file`, for texts that lie inside others
+ * @param line where the text starts in `file`, if it is embedded
  */
 export function readYaml(text: string, file: string, line = 1): ReadYaml {
   return manifestsOf(readDocuments(text, line), file);
@@ -96,7 +105,7 @@ export function manifestsOf({ documents, faults }: YamlFile, file: string): Read
 
 const List = z.object({ kind: z.string().regex(/List$/), items: z.array(z.unknown()) });
 
-/** A List holds objects; everything else is one. */
+/** The items of a List, or the object itself. */
 export function itemsOf(body: unknown): readonly unknown[] {
   return List.safeParse(body).data?.items ?? [body];
 }

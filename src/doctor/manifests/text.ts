@@ -1,6 +1,6 @@
 import { detectEncoding } from "../../support/decode-text.ts";
 
-/** Text of a file as people save it, or why it is none. */
+/** The text of a file, or the reason why it cannot be decoded. */
 export type FileText = { readonly text: string } | { readonly reason: string };
 
 /** UTF-8 and UTF-16, with and without a byte order mark: PowerShell's `>` writes the latter. */

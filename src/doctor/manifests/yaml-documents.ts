@@ -1,10 +1,10 @@
-import { type Document, LineCounter, isMap, isNode, parseAllDocuments } from "yaml";
+import { type Document, LineCounter, isMap, isNode, parseAllDocuments, visit } from "yaml";
 
 /** One document of a YAML file, as Kubernetes reads it. */
 export interface YamlDocument {
   /** Undefined for an empty document. */
   readonly body: unknown;
-  /** Of its first line with content in the file, from 1. */
+  /** The number of its first line with content. */
   readonly line: number;
 }
 
@@ -18,10 +18,7 @@ export interface YamlFile {
   readonly faults: readonly YamlFault[];
 }
 
-/**
- * The program that reads it: yes, off and n are booleans for kubectl, Argo CD and in a kustomization, and text in what
- * kustomize builds.
- */
+/** yes, off and n are booleans for kubectl, Argo CD and in kustomization.yaml, but strings in kustomize's resources. */
 export type YamlReader = "kubectl" | "kustomize";
 
 const OLD_BOOLEAN = {
@@ -44,12 +41,12 @@ const MAX_ALIASES = 1000;
 const DEFINITION = /^kind:\s*["']?CustomResourceDefinition["']?\s*$/m;
 const MAX_DEFINITION_LENGTH = 5000;
 
-/** Whether both readers understand it alike. */
+/** Whether both readers give the same result. */
 export function isReadAlike(text: string): boolean {
   return !OLD_BOOLEAN_VALUE.test(text);
 }
 
-/** @param line of the text's first line in its file, for texts that lie inside others */
+/** @param line where the text starts in its file, if it is embedded */
 export function readDocuments(text: string, line = 1, reader: YamlReader = "kubectl"): YamlFile {
   const documents: YamlDocument[] = [];
   const faults: YamlFault[] = [];
@@ -59,7 +56,7 @@ export function readDocuments(text: string, line = 1, reader: YamlReader = "kube
     for (const document of parse(part.text, counter, reader)) {
       const [error] = document.errors;
       if (error !== undefined) {
-        const [reason = ""] = error.message.split(/ at line \d+|\n/);
+        const reason = describeError(error);
         faults.push({ line: first + counter.linePos(error.pos[0]).line - 1, reason });
         continue;
       }
@@ -68,18 +65,20 @@ export function readDocuments(text: string, line = 1, reader: YamlReader = "kube
       try {
         documents.push({ body: document.toJS({ maxAliasCount: MAX_ALIASES }), line: at });
       } catch (error) {
-        faults.push({ line: at, reason: error instanceof Error ? error.message : String(error) });
+        faults.push({ line: at, reason: describeError(error) });
       }
     }
   }
   return { documents, faults };
 }
 
-/** The line of what stands at a path of keys; the nearest above it where there is none. */
-export function lineAt(text: string, index: number, path: readonly (string | number)[]): number {
+/** The line of a field in the document that starts at line `start`, or of its closest existing parent. */
+export function lineAt(text: string, start: number, path: readonly (string | number)[]): number {
   const counter = new LineCounter();
-  const document = parse(text, counter, "kustomize")[index];
-  if (document === undefined) return 1;
+  const document = parse(text, counter, "kustomize").find(
+    ({ contents }) => counter.linePos(contents?.range[0] ?? 0).line >= start,
+  );
+  if (document === undefined) return start;
   for (let length = path.length; length > 0; length -= 1) {
     const parent = document.getIn(path.slice(0, length - 1), true);
     const key = path[length - 1];
@@ -88,6 +87,29 @@ export function lineAt(text: string, index: number, path: readonly (string | num
     if (isNode(node) && node.range) return counter.linePos(node.range[0]).line;
   }
   return counter.linePos(document.contents?.range[0] ?? 0).line;
+}
+
+/** The line at which a map repeats a key. */
+export function findDuplicateKey(text: string, key: string): number | undefined {
+  const counter = new LineCounter();
+  let line: number | undefined;
+  for (const document of parse(text, counter, "kustomize")) {
+    visit(document, {
+      Map: (_, { items }) => {
+        const second = items.filter((item) => String(item.key) === key)[1]?.key;
+        if (isNode(second) && second.range) line ??= counter.linePos(second.range[0]).line;
+      },
+    });
+  }
+  return line;
+}
+
+/** Omits the text that the parser quotes, which may be a password. */
+function describeError(error: unknown): string {
+  const [reason = ""] = (error instanceof Error ? error.message : String(error)).split(
+    / at line \d+|\n|(?<=\S): /,
+  );
+  return reason.replace(/^The \S+ tag /, "The tag ");
 }
 
 function parse(text: string, counter: LineCounter, reader: YamlReader): readonly Document.Parsed[] {

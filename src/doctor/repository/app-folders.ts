@@ -2,9 +2,9 @@ import { join, posix } from "node:path";
 import { z } from "zod";
 import { APPS } from "../../platform/app-names.ts";
 import type { App } from "./app.ts";
-import { globToRegExp } from "./argo.ts";
 import type { BuiltObject } from "./objects.ts";
 import type { SourceFiles } from "./source-files.ts";
+import { globToRegExp, isSourceIgnored } from "./source-ignore.ts";
 
 /** castle's HelmRelease that creates a Kustomization for each folder in PATH/apps. */
 const FoldersRelease = z.object({
@@ -33,13 +33,16 @@ export function listFolderApps(release: BuiltObject, place: string, files: Sourc
       source: APPS,
       path: posix.join(path, name),
       pathField: ["spec", "values", "spec", "path"],
-      style: "kustomize",
-      overlay: { place },
+      overlay: {
+        fields: {},
+        at: { ...release, path: [] },
+        isIgnored: (file) => isSourceIgnored(files, file),
+      },
     }));
 }
 
 function readIgnored(files: SourceFiles, file: string): readonly RegExp[] {
-  const lines = files.isFile(file) ? files.text(file).split("\n") : [];
+  const lines = files.textOrEmpty(file).split("\n");
   return [".*", ...lines]
     .flatMap((line) => /^\/?([\w .*?-]+)\/?$/.exec(line.trim())?.[1] ?? [])
     .map(globToRegExp);

@@ -1,27 +1,26 @@
-import type { Overlay } from "./kustomize.ts";
+import type { Overlay } from "./kustomization.ts";
 import type { BuiltObject } from "./objects.ts";
 
-/** Something that brings a folder of a repository into a cluster: a Flux Kustomization, an Argo CD Application. */
+/** Deploys a folder of a repository to a cluster: a Flux Kustomization or an Argo CD Application. */
 export interface App {
   /** For example Flux Kustomization flux-system/apps. */
   readonly name: string;
   /** FILE:LINE */
   readonly place: string;
   readonly origin: BuiltObject;
-  /** Which repository its path is in: a Flux source's name or a URL. */
+  /** The repository that contains the path: the name of a Flux source, or a URL. */
   readonly source: string;
   readonly path: string;
-  /** Keys that lead to the path in its object. */
+  /** The field of `origin` that holds the path. */
   readonly pathField: readonly (string | number)[];
-  /** How the folder is read: Flux takes one without a kustomization whole, Argo CD its own files. */
-  readonly style: "kustomize" | "directory";
-  /** Files of a folder without a kustomization, by name. */
-  readonly takes?: (path: string) => boolean;
-  /** What Git says is not applied now. */
+  /** For Argo CD: selects the files of a folder that has no kustomization. */
+  readonly includes?: (path: string) => boolean;
   readonly suspended?: boolean;
-  /** Undefined: the cluster that it runs in itself. */
+  /** An Argo CD plugin may change the files before they are built. */
+  readonly hasPlugin?: boolean;
+  /** Undefined for the cluster that the app itself is in. */
   readonly cluster?: string | undefined;
-  readonly overlay?: Overlay;
-  /** What comes after the build. */
+  readonly overlay: Overlay;
+  /** Changes the objects after the build. */
   readonly finish?: (objects: readonly BuiltObject[]) => void;
 }

@@ -2,17 +2,19 @@ import { basename, join, relative } from "node:path";
 import { z } from "zod";
 import type { UnseenObjects } from "../disease.ts";
 import type { App } from "./app.ts";
-import { Kustomization } from "./kustomization.ts";
 import {
   type BuiltObject,
   type Fields,
+  fieldsOf,
   isFields,
+  listOf,
   metadataOf,
   nameOf,
   namespaceOf,
   textOf,
 } from "./objects.ts";
 import type { SourceFiles } from "./source-files.ts";
+import { globToRegExp } from "./source-ignore.ts";
 
 const Source = z.object({
   repoURL: z.string().default(""),
@@ -48,7 +50,7 @@ export interface ArgoApps {
   readonly unseen: readonly UnseenObjects[];
 }
 
-/** The folders that an Application or ApplicationSet brings. */
+/** The folders that an Application or ApplicationSet deploys. */
 export function argoApps(object: BuiltObject, place: string, files: SourceFiles): ArgoApps {
   if (object.body["kind"] === "Application") return readApplication(object, place, files);
   const name = `ApplicationSet ${namespaceOf(object) ?? "default"}/${nameOf(object)}`;
@@ -71,19 +73,27 @@ function readApplication(object: BuiltObject, place: string, files: SourceFiles)
       unseen.push({ source: `Helm chart ${chart}`, namespace: namespace ?? undefined, origin: place });
     } else if (source?.path !== undefined) {
       const { path, repoURL, directory, kustomize, plugin } = source;
-      // Most of them run kustomize, and something before or after it.
+      // Most plugins wrap kustomize.
       if (plugin !== undefined) unseen.push({ source: `plugin for ${path}`, origin: place });
+      const field = several.length > 0 ? ["spec", "sources", index] : ["spec", "source"];
       apps.push({
         name: `Argo CD Application ${namespaceOf(object) ?? "default"}/${nameOf(object)}`,
         place,
-        origin: object,
+        // A template expression that castle cannot evaluate.
+        origin: /(?<!\$)\{\{/.test(JSON.stringify(kustomize ?? {}))
+          ? { ...object, isUncertain: true }
+          : object,
         source: repoURL,
         path,
-        pathField: several.length > 0 ? ["spec", "sources", index, "path"] : ["spec", "source", "path"],
-        style: "directory",
-        takes: (file) => isIncluded(file, directory ?? {}),
+        pathField: [...field, "path"],
+        hasPlugin: plugin !== undefined,
+        includes: (file) => isIncluded(file, directory ?? {}),
         cluster: [server ?? "", cluster ?? ""].find((one) => !HERE.has(one)),
-        overlay: { ...Kustomization.strip().safeParse(readKustomizeOptions(kustomize ?? {})).data, place },
+        overlay: {
+          fields: readKustomizeOptions(kustomize ?? {}),
+          at: { ...object, path: [...field, "kustomize"] },
+          ignoreMissingComponents: kustomize?.["ignoreMissingComponents"] === true,
+        },
         finish: (objects) => {
           for (const built of objects) {
             if (namespaceOf(built) === undefined && namespace) metadataOf(built)["namespace"] = namespace;
@@ -95,7 +105,7 @@ function readApplication(object: BuiltObject, place: string, files: SourceFiles)
   return { apps, unseen };
 }
 
-/** A chart of the repository's own, and what a plugin or a template makes of no kustomization: no file shows the objects. */
+/** The path of a source that cannot be built here: a local chart, a template, or a plugin without a kustomization. */
 function findChart(
   source: z.infer<typeof Source> | null | undefined,
   files: SourceFiles,
@@ -107,17 +117,28 @@ function findChart(
   return files.isFile(join(folder, "Chart.yaml")) || source.plugin !== undefined ? source.path : undefined;
 }
 
-/** Images as Argo CD writes them: [NAME=]NEW[:TAG][@DIGEST]. */
-function readKustomizeOptions(fields: Fields): Fields {
-  const images = Array.isArray(fields["images"]) ? fields["images"] : [];
+/** Converts `source.kustomize` to the fields of a kustomization. Images have the form [NAME=]NEW[:TAG][@DIGEST]. */
+function readKustomizeOptions(options: Fields): Fields {
+  const { namespace, namePrefix, nameSuffix, components, commonAnnotations, commonLabels: pairs } = options;
+  const includeSelectors = options["labelWithoutSelector"] !== true;
   return {
-    ...fields,
-    images: images.flatMap((text) => {
-      const [, name, called = "", tag, digest] =
+    namespace,
+    namePrefix,
+    nameSuffix,
+    components,
+    commonAnnotations,
+    patches: options["patches"],
+    labels: pairs
+      ? [{ pairs, includeSelectors, includeTemplates: options["labelIncludeTemplates"] }]
+      : undefined,
+    images: listOf(options["images"]).map((text) => {
+      const [, name, newName = "", newTag, digest] =
         /^(?:([^=]+)=)?([^@]+?)(?::([\w.-]+))?(?:@(.+))?$/.exec(textOf(text)) ?? [];
-      return [{ name: name ?? called, newName: called, newTag: tag, digest }];
+      return { name: name ?? newName, newName, newTag, digest };
     }),
-    replicas: [],
+    replicas: listOf(options["replicas"])
+      .map(fieldsOf)
+      .map(({ name, count }) => ({ name, count: Number(count) })),
   };
 }
 
@@ -139,15 +160,6 @@ function isIncluded(
   return !exclude || !globToRegExp(exclude).test(path);
 }
 
-/** `*` within a folder, `**` through folders, `{a,b}` and `?`. */
-export function globToRegExp(pattern: string): RegExp {
-  const source = pattern.replaceAll(/\*\*\/?|[*?{},.+^$()|[\]\\]/g, (sign) => {
-    const known = { "*": "[^/]*", "?": "[^/]", "{": "(?:", "}": ")", ",": "|" }[sign];
-    return known ?? (sign.startsWith("**") ? ".*" : `\\${sign}`);
-  });
-  return new RegExp(`^(?:${source})$`);
-}
-
 const Directories = z.array(z.object({ path: z.string(), exclude: z.boolean().nullish() }));
 const Generator = z.object({
   list: z.object({ elements: z.array(z.record(z.string(), z.unknown())) }).optional(),
@@ -162,7 +174,7 @@ const Generator = z.object({
 });
 const Template = z.object({ generators: z.array(z.unknown()), template: z.record(z.string(), z.unknown()) });
 
-/** Every Application that the generators make of the template; undefined: only a running Argo CD knows. */
+/** The Applications of an ApplicationSet; undefined if a generator needs a running Argo CD. */
 function generateApplications(object: BuiltObject, files: SourceFiles): readonly Fields[] | undefined {
   const spec = Template.safeParse(object.body["spec"]).data;
   const parameters = spec?.generators.map((generator) => generateParameters(generator, files));

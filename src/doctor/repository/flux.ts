@@ -1,25 +1,27 @@
 import { parse } from "yaml";
 import { z } from "zod";
 import type { App } from "./app.ts";
-import { Kustomization } from "./kustomization.ts";
 import {
   type BuiltObject,
   type Fields,
+  fieldsAt,
+  fieldsOf,
   isFields,
+  listOf,
   metadataOf,
   nameOf,
   namespaceOf,
   textOf,
 } from "./objects.ts";
+import type { SourceFiles } from "./source-files.ts";
+import { isSourceIgnored } from "./source-ignore.ts";
 
 const Reference = z.object({ kind: z.string(), name: z.string(), optional: z.boolean().nullish() });
 const Spec = z.object({
   path: z.string().nullish(),
   suspend: z.boolean().nullish(),
   sourceRef: z.object({ kind: z.string(), name: z.string() }).nullish(),
-  targetNamespace: z.string().nullish(),
   kubeConfig: z.unknown().optional(),
-  commonMetadata: z.object({ labels: z.unknown().optional() }).nullish(),
   postBuild: z
     .object({
       substitute: z.record(z.string(), z.unknown()).nullish(),
@@ -27,21 +29,12 @@ const Spec = z.object({
     })
     .nullish(),
 });
-const Changes = Kustomization.pick({
-  patches: true,
-  patchesStrategicMerge: true,
-  patchesJson6902: true,
-  images: true,
-  components: true,
-  namePrefix: true,
-  nameSuffix: true,
-}).strip();
 const Instance = z.object({
   sync: z.object({ kind: z.string().default("GitRepository"), url: z.string(), path: z.string() }),
 });
 
-/** What a ConfigMap or Secret of the repository holds; undefined: it is not there, or encrypted. */
-export type FindValues = (kind: string, name: string, near: string) => Fields | undefined;
+/** Finds an object in the repository. If several clusters have one, the one closest to the file `near` is used. */
+export type FindObject = (kind: string, name: string, near: string) => Fields | undefined;
 
 export function isFluxApp({ body }: Pick<BuiltObject, "body">): boolean {
   const [group] = textOf(body["apiVersion"]).split("/");
@@ -52,7 +45,9 @@ export function isFluxApp({ body }: Pick<BuiltObject, "body">): boolean {
 }
 
 /** A Flux Kustomization, or the folder that a FluxInstance starts from. */
-export function fluxApp(object: BuiltObject, place: string, findValues: FindValues): App | undefined {
+export function fluxApp(object: BuiltObject, files: SourceFiles, findObject: FindObject): App | undefined {
+  const place = files.place(object.file, object.line);
+  const at = { ...object, path: ["spec"] };
   const name = `${textOf(object.body["kind"])} ${namespaceOf(object) ?? "default"}/${nameOf(object)}`;
   if (object.body["kind"] === "FluxInstance") {
     const sync = Instance.safeParse(object.body["spec"]).data?.sync;
@@ -63,14 +58,15 @@ export function fluxApp(object: BuiltObject, place: string, findValues: FindValu
       origin: object,
       source: "flux-system",
       path: sync.path,
-      style: "kustomize",
+      overlay: { fields: {}, at, isIgnored: (file) => isSourceIgnored(files, file) },
       pathField: ["spec", "sync", "path"],
     };
   }
   const spec = Spec.safeParse(object.body["spec"]).data;
   if (spec === undefined) return undefined;
-  const changes = Changes.safeParse(object.body["spec"]).data;
+  const fields = fieldsOf(object.body["spec"]);
   const { kind = "GitRepository", name: source = "flux-system" } = spec.sourceRef ?? {};
+  const ignore = textOf(fieldsOf(findObject(kind, source, object.file)?.["spec"])["ignore"]);
   return {
     name: `Flux ${name}`,
     place,
@@ -78,33 +74,55 @@ export function fluxApp(object: BuiltObject, place: string, findValues: FindValu
     source: kind === "GitRepository" ? source : `${kind} ${source}`,
     path: spec.path ?? "",
     pathField: ["spec", "path"],
-    style: "kustomize",
     suspended: spec.suspend === true,
     cluster: spec.kubeConfig === undefined ? undefined : JSON.stringify(spec.kubeConfig),
-    overlay: { ...changes, namespace: spec.targetNamespace, place },
+    overlay: {
+      fields: readKustomizeOptions(fields),
+      at,
+      ignoreMissingComponents: fields["ignoreMissingComponents"] === true,
+      isIgnored: (file) => isSourceIgnored(files, file, ignore),
+    },
     finish: (objects) => {
-      if (spec.postBuild) substitute(objects, collectVariables(spec.postBuild, findValues, object.file));
+      for (const key of ["labels", "annotations"]) {
+        const pairs = fieldsOf(fields["commonMetadata"])[key];
+        if (isFields(pairs)) for (const one of objects) Object.assign(fieldsAt(metadataOf(one), key), pairs);
+      }
+      if (spec.postBuild) substitute(objects, collectVariables(spec.postBuild, findObject, object.file));
     },
   };
 }
 
-interface Variables {
-  readonly values: ReadonlyMap<string, string>;
-  /** Some are encrypted, or lie in the cluster alone. */
-  readonly incomplete: boolean;
+/** Converts a Flux Kustomization's spec to the fields of a kustomization. */
+function readKustomizeOptions(spec: Fields): Fields {
+  const { targetNamespace: namespace, namePrefix, nameSuffix, components, images, patches } = spec;
+  return {
+    namespace,
+    namePrefix,
+    nameSuffix,
+    components,
+    images,
+    patches,
+    patchesStrategicMerge: listOf(spec["patchesStrategicMerge"]).map((patch) => JSON.stringify(patch)),
+    patchesJson6902: listOf(spec["patchesJson6902"])
+      .map(fieldsOf)
+      .map(({ target, patch }) => ({ target, patch: JSON.stringify(patch) })),
+  };
 }
+
+type Variables = ReadonlyMap<string, string>;
 
 function collectVariables(
   { substitute: own, substituteFrom }: NonNullable<z.infer<typeof Spec>["postBuild"]>,
-  findValues: FindValues,
+  findObject: FindObject,
   near: string,
 ): Variables {
-  const found = (substituteFrom ?? []).map(({ kind, name }) => findValues(kind, name, near));
-  const values = [...found, own ?? {}].flatMap((one) => Object.entries(one ?? {}));
-  return {
-    values: new Map(values.map(([key, value]) => [key, textOf(value)])),
-    incomplete: found.includes(undefined),
-  };
+  const found = (substituteFrom ?? []).flatMap(({ kind, name }): readonly (readonly [string, unknown])[] => {
+    const { data, stringData, sops } = findObject(kind, name, near) ?? {};
+    if (kind !== "Secret" && sops === undefined) return Object.entries(fieldsOf(data));
+    // Findings quote values, so secret ones are not substituted.
+    return Object.keys({ ...fieldsOf(data), ...fieldsOf(stringData) }).map((key) => [key, `\${${key}}`]);
+  });
+  return new Map([...found, ...Object.entries(own ?? {})].map(([key, value]) => [key, textOf(value)]));
 }
 
 function substitute(objects: readonly BuiltObject[], known: Variables): void {
@@ -119,9 +137,9 @@ function substitute(objects: readonly BuiltObject[], known: Variables): void {
   }
 }
 
-const VARIABLE = /\$\{([A-Za-z_][A-Za-z0-9_]*)(?::?([-=])((?:[^{}]|\{[^{}]*\})*))?\}/g;
+const VARIABLE = /\$\$(?=\{)|\$\{([A-Za-z_][A-Za-z0-9_]*)(?::?([-=])((?:[^{}]|\{[^{}]*\})*))?\}/g;
 
-/** Flux puts values into the text of the objects: a whole value of digits becomes a number. What is unknown stays. */
+/** Flux substitutes in the YAML text, so a value of only digits becomes a number. Unknown variables stay. */
 function substituteValue(value: unknown, known: Variables): unknown {
   if (Array.isArray(value)) return value.map((item) => substituteValue(item, known));
   if (isFields(value)) return substituteFields(value, known);
@@ -142,11 +160,11 @@ function substituteFields(fields: Fields, known: Variables): Fields {
   );
 }
 
-function replaceVariables(text: string, { values, incomplete }: Variables): string {
+function replaceVariables(text: string, values: Variables): string {
   return text.replaceAll(VARIABLE, (whole, name: string, operator?: string, fallback = "") => {
+    if (whole === "$$") return "$";
     const value = values.get(name);
     if (value !== undefined && (value !== "" || operator === undefined)) return value;
-    if (operator !== undefined) return fallback;
-    return incomplete ? whole : "";
+    return operator === undefined ? whole : fallback;
   });
 }

@@ -1,16 +1,21 @@
+import type { FieldChange } from "../manifests/manifest.ts";
+
 /** Any map of a YAML document. */
 export type Fields = Record<string, unknown>;
 
-/** One object on its way through a build. */
+/** An object during or after a build. */
 export interface BuiltObject {
-  /** Changed in place by what the build applies. */
+  /** The build changes it in place. */
   body: Fields;
   template?: Fields;
   appliedBy?: BuiltObject;
-  /** Where it is written. Absolute. */
+  /** A step that was skipped, such as a plugin, may change it. */
+  isUncertain?: boolean;
+  listChanges?: () => readonly FieldChange[];
+  /** The absolute path of its source file. */
   readonly file: string;
   readonly line: number;
-  /** As it was called before names and namespaces were changed: patches and references may still say so. */
+  /** Its earlier names, which patches may still use. */
   readonly formerly: { name: string; namespace: string | undefined }[];
 }
 
@@ -18,7 +23,27 @@ export function isFields(value: unknown): value is Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** The map at a key, made where there is none. */
+export function fieldsOf(value: unknown): Fields {
+  return isFields(value) ? value : {};
+}
+
+export function listOf(value: unknown): readonly unknown[] {
+  return Array.isArray(value) ? value : [];
+}
+
+export type FieldPath = readonly (string | number)[];
+
+/** Every scalar in a value, with its path. */
+export function listLeaves(
+  value: unknown,
+  path: FieldPath = [],
+): readonly { path: FieldPath; value: unknown }[] {
+  if (Array.isArray(value)) return value.flatMap((item, index) => listLeaves(item, [...path, index]));
+  if (!isFields(value)) return [{ path, value }];
+  return Object.entries(value).flatMap(([key, inner]) => listLeaves(inner, [...path, key]));
+}
+
+/** The map at a key, created if it is missing. */
 export function fieldsAt(parent: Fields, key: string): Fields {
   const found = parent[key];
   if (isFields(found)) return found;
@@ -27,7 +52,7 @@ export function fieldsAt(parent: Fields, key: string): Fields {
   return made;
 }
 
-/** A value as text; what is none gives an empty one. */
+/** A scalar as a string; empty for other values. */
 export function textOf(value: unknown): string {
   return typeof value === "string" || typeof value === "number" || typeof value === "boolean"
     ? `${value}`
@@ -39,12 +64,17 @@ export function metadataOf({ body }: Pick<BuiltObject, "body">): Fields {
 }
 
 export function nameOf(object: BuiltObject): string {
-  return textOf(metadataOf(object)["name"]);
+  return textOf(fieldsOf(object.body["metadata"])["name"]);
 }
 
 export function namespaceOf(object: BuiltObject): string | undefined {
-  const { namespace } = metadataOf(object);
+  const { namespace } = fieldsOf(object.body["metadata"]);
   return typeof namespace === "string" && namespace !== "" ? namespace : undefined;
+}
+
+export function keyOf(object: BuiltObject): string {
+  const { apiVersion, kind } = object.body;
+  return `${textOf(apiVersion)} ${textOf(kind)} ${namespaceOf(object) ?? "default"}/${nameOf(object)}`;
 }
 
 /** "" for the core group. */
@@ -63,7 +93,7 @@ export function copyFields(fields: Fields): Fields {
   return Object.fromEntries(Object.entries(fields).map(([key, value]) => [key, copy(value)]));
 }
 
-/** Namespaces of their own: they lie in none. */
+/** Kinds that are not namespaced. */
 const CLUSTER_WIDE: ReadonlySet<string> = new Set([
   "APIService",
   "CSIDriver",

@@ -4,6 +4,8 @@ import {
   type BuiltObject,
   type Fields,
   copy,
+  copyFields,
+  fieldsOf,
   groupOf,
   isFields,
   metadataOf,
@@ -12,21 +14,11 @@ import {
   textOf,
 } from "./objects.ts";
 
-const Text = z.string().optional();
-/** The objects that a patch or a replacement selects; names are regular expressions. */
-export const Selector = z.object({
-  group: Text,
-  version: Text,
-  kind: Text,
-  name: Text,
-  namespace: Text,
-  labelSelector: Text,
-  annotationSelector: Text,
-});
-export type Selector = z.infer<typeof Selector>;
-
-export function selects(selector: Selector, object: BuiltObject): boolean {
-  const { group, version, kind, name, namespace, labelSelector, annotationSelector } = selector;
+/** Whether the target of a patch or a replacement selects an object. Names are regular expressions. */
+export function selects(selector: unknown, object: BuiltObject): boolean {
+  const { group, version, kind, name, namespace, labelSelector, annotationSelector } = Object.fromEntries(
+    Object.entries(fieldsOf(selector)).map(([key, value]) => [key, textOf(value)]),
+  );
   const { labels, annotations } = metadataOf(object);
   const called = [{ name: nameOf(object), namespace: namespaceOf(object) }, ...object.formerly];
   return (
@@ -48,7 +40,7 @@ function matches(pattern: string | undefined, value = ""): boolean {
   }
 }
 
-/** Labels as kubectl selects by them: a=b, a!=b, a in (b, c), a notin (b), a, !a. */
+/** Label selectors: a=b, a!=b, a in (b, c), a notin (b), a, !a. */
 function hasAll(selector: string | undefined, found: unknown): boolean {
   const labels = isFields(found) ? found : {};
   return (selector ?? "")
@@ -68,19 +60,6 @@ function hasAll(selector: string | undefined, found: unknown): boolean {
     });
 }
 
-/** The object that a patch without a target names itself. */
-export function matchesPatch(patch: Fields, object: BuiltObject): boolean {
-  const meant: BuiltObject = { body: patch, file: "", line: 0, formerly: [] };
-  return (
-    patch["kind"] === object.body["kind"] &&
-    groupOf(meant) === groupOf(object) &&
-    [{ name: nameOf(object), namespace: namespaceOf(object) }, ...object.formerly].some(
-      ({ name, namespace }) =>
-        name === nameOf(meant) && (namespace ?? "default") === (namespaceOf(meant) ?? "default"),
-    )
-  );
-}
-
 const Operations = z.array(
   z.discriminatedUnion("op", [
     z.object({ op: z.enum(["add", "replace", "test"]), path: z.string(), value: z.unknown() }),
@@ -89,15 +68,18 @@ const Operations = z.array(
   ]),
 );
 
-/** @throws where an operation names what is not there */
-export function applyOperations(object: BuiltObject, operations: readonly unknown[]): void {
-  object.body = immutableJSONPatch<Fields>(object.body, Operations.parse(operations));
+/** Applies a JSON patch or a strategic merge. If that fails, only the real kustomize knows the result. */
+export function applyPatch(object: BuiltObject, patch: unknown): void {
+  object.formerly.push({ name: nameOf(object), namespace: namespaceOf(object) });
+  try {
+    if (isFields(patch)) mergeInto(object, patch);
+    else object.body = copyFields(immutableJSONPatch<Fields>(object.body, Operations.parse(patch)));
+  } catch {
+    object.isUncertain = true;
+  }
 }
 
-/**
- * The keys that identify the items of a list; lists of built-in kinds without any, and all of other kinds, are replaced
- * whole.
- */
+/** Merge keys of lists in built-in kinds. All other lists are replaced. */
 const KEYS: Readonly<Record<string, readonly string[]>> = {
   containers: ["name"],
   initContainers: ["name"],
@@ -117,21 +99,17 @@ const KEYS: Readonly<Record<string, readonly string[]>> = {
 const BUILT_IN = /^(?:|apps|batch|autoscaling|policy|extensions|.+\.k8s\.io)$/;
 const NOT_BUILT_IN: ReadonlySet<string> = new Set(["gateway.networking.k8s.io", "snapshot.storage.k8s.io"]);
 
-/** A strategic merge, as kustomize and kubectl do it. */
-export function mergeInto(object: BuiltObject, patch: Fields): "deleted" | "merged" {
-  const directive = patch["$patch"];
-  if (directive === "delete") return "deleted";
+function mergeInto(object: BuiltObject, patch: Fields): void {
   const group = groupOf(object);
   const { apiVersion, kind } = object.body;
   const { name, namespace } = metadataOf(object);
   object.body = mergeFields(object.body, patch, BUILT_IN.test(group) && !NOT_BUILT_IN.has(group));
-  // With a target the patch's own name counts for nothing.
+  // A patch does not rename its target.
   const metadata = metadataOf(object);
   Object.assign(object.body, { apiVersion, kind });
   metadata["name"] = name;
   if (namespace === undefined) delete metadata["namespace"];
   else metadata["namespace"] = namespace;
-  return "merged";
 }
 
 function mergeFields(target: Fields, patch: Fields, byKeys: boolean): Fields {
@@ -156,7 +134,7 @@ function mergeLists(field: string, before: readonly unknown[], patch: readonly u
     return patch.filter((item) => !isFields(item) || item["$patch"] === undefined).map(copy);
   }
   if (key === undefined || items.length !== patch.length) return patch.map(copy);
-  // What the patch names comes first, in its order: later patches may count on it.
+  // As in kustomize, the patch's items come first. Later patches may rely on that order.
   const rest: unknown[] = [...before];
   const merged: unknown[] = [];
   for (const item of items) {

@@ -14,19 +14,20 @@ afterEach(() => {
   for (const folder of folders.splice(0)) rmSync(folder, { recursive: true });
 });
 
-/** Reads a folder of these files as `castle doctor repo` from beside it. */
-function read(files: Readonly<Record<string, string | Buffer>>) {
+/** Reads a folder of these files as `castle doctor repo` from its parent. */
+async function read(files: Readonly<Record<string, string | Buffer>>) {
   const above = mkdtempSync(join(tmpdir(), "castle-repository-"));
   folders.push(above);
   for (const [name, content] of Object.entries(files)) {
     mkdirSync(dirname(join(above, "repo", name)), { recursive: true });
     writeFileSync(join(above, "repo", name), content);
   }
-  const found = readPath("repo", above);
+  const found = await readPath("repo", above);
   const diagnoses = [...found.diagnoses, ...found.charts.flatMap(diagnose)];
   return { ...found, found: diagnoses.map(({ disease, object }) => `${disease}: ${object}`), diagnoses };
 }
 
+const FALLBACK = expect.stringContaining("castle approximated the builds");
 const flux = (name: string, path: string, rest = "") => `
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
@@ -62,9 +63,9 @@ metadata: {name: ${name}}
 spec: {selector: {app: ${name}}, ports: [{port: 80, targetPort: ${targetPort}}]}
 `;
 
-describe("what Flux brings", () => {
-  test("is built with its target namespace, patches and variables", () => {
-    const { charts, found } = read({
+describe("what Flux deploys", () => {
+  test("is built with its target namespace, patches and variables", async () => {
+    const { charts, found } = await read({
       "clusters/home/films.yaml": flux(
         "films",
         "./apps/films",
@@ -78,8 +79,8 @@ describe("what Flux brings", () => {
     expect(service?.body).toMatchObject({ spec: { ports: [{ port: 81, targetPort: "http" }] } });
   });
 
-  test("a path that is not there is reported with the one that is", () => {
-    const { diagnoses } = read({
+  test("a path that is not there is reported with the one that is", async () => {
+    const { diagnoses } = await read({
       "clusters/home/films.yaml": flux("films", "./app/films"),
       "apps/films/app.yaml": app("films"),
     });
@@ -88,14 +89,14 @@ describe("what Flux brings", () => {
         disease: "kustomize-build",
         severity: "critical",
         object: "Flux Kustomization flux-system/films",
-        fix: "name ./apps/films, which is there",
+        fix: "did you mean ./apps/films?",
         command: "${EDITOR:-vi} +6 repo/clusters/home/films.yaml",
       }),
     ]);
   });
 
-  test("two clusters do not see each other's objects", () => {
-    const { charts, found } = read({
+  test("two clusters do not see each other's objects", async () => {
+    const { charts, found } = await read({
       "clusters/east/films.yaml": flux("films", "./east"),
       "clusters/west/films.yaml": flux("films", "./west"),
       "east/app.yaml": app("films"),
@@ -107,14 +108,14 @@ describe("what Flux brings", () => {
     expect(found).toEqual(["service-target-port: Service default/films"]);
   });
 
-  test("a suspended Kustomization that does not build is no fault, and is called suspended", () => {
-    const { found } = read({ "films.yaml": flux("films", "./nowhere", "suspend: true") });
+  test("a suspended Kustomization that does not build is only reported as suspended", async () => {
+    const { found } = await read({ "films.yaml": flux("films", "./nowhere", "suspend: true") });
     expect(found).toEqual(["flux: Kustomization flux-system/films"]);
   });
 });
 
-test("components that Flux adds come before the patches of the folder's own kustomization", () => {
-  const { found } = read({
+test("components that Flux adds come before the patches of the folder's own kustomization", async () => {
+  const { found } = await read({
     "clusters/home/films.yaml": flux("films", "./apps/films", "components: [../../shared]"),
     "apps/films/kustomization.yaml":
       "resources: []\npatches: [{patch: '{apiVersion: v1, kind: Service, metadata: {name: films}, spec: {type: LoadBalancer}}'}]",
@@ -124,8 +125,8 @@ test("components that Flux adds come before the patches of the folder's own kust
   expect(found).toEqual([]);
 });
 
-test("what no app brings, in a repository that has apps, is no more than a warning; hidden folders are left alone", () => {
-  const { diagnoses } = read({
+test("what no app deploys, in a repository that has apps, is no more than a warning; hidden folders are left alone", async () => {
+  const { diagnoses } = await read({
     "clusters/home/films.yaml": flux("films", "./apps/films"),
     "apps/films/app.yaml": app("films"),
     "old/app.yaml": app("songs", "metrics"),
@@ -140,9 +141,9 @@ test("what no app brings, in a repository that has apps, is no more than a warni
   ]);
 });
 
-describe("what Argo CD brings", () => {
-  test("goes into the destination's namespace, files of the folder alone", () => {
-    const { charts, found } = read({
+describe("what Argo CD deploys", () => {
+  test("goes into the destination's namespace, files of the folder alone", async () => {
+    const { charts, found } = await read({
       "root/films.yaml": argo("films", "apps/films"),
       "apps/films/app.yaml": app("films"),
       "apps/films/later/app.yaml": app("songs", "nobody"),
@@ -155,15 +156,19 @@ describe("what Argo CD brings", () => {
   });
 });
 
-test("Helm charts are reported as not checked, and a plugin's kustomization is built", () => {
-  const { unseen, found } = read({
+test("Helm charts are reported as not checked, and a plugin's kustomization is built", async () => {
+  const { unseen, found } = await read({
     "root/films.yaml": argo("films", "apps/films, plugin: {name: kustomize-with-helm}"),
     "root/songs.yaml": argo("songs", "charts/songs"),
     "apps/films/kustomization.yaml": "resources: [app.yaml]",
     "apps/films/app.yaml": app("films", "metrics"),
     "charts/songs/Chart.yaml": "{apiVersion: v2, name: songs, version: 1.0.0}",
   });
-  expect(unseen).toEqual(["what 1 Helm chart makes is not looked at"]);
+  expect(unseen).toEqual([
+    "repo/root/films.yaml:2: plugin for apps/films was not checked",
+    "1 Helm chart was not checked",
+    FALLBACK,
+  ]);
   expect(found).toEqual(["service-target-port: Service films/films"]);
 });
 
@@ -171,19 +176,19 @@ describe("what cannot be read is reported", () => {
   test.each([
     ["tabs", "kind: Service\n\tmetadata: {}", "repo/a.yaml:2 cannot be read"],
     ["bytes that are no text", Buffer.from([0x6b, 0xff, 0x80, 0x80]), "repo/a.yaml:1 cannot be read"],
-  ])("%s", (_, content, place) => {
-    expect(read({ "a.yaml": content }).unread).toEqual([expect.stringContaining(place)]);
+  ])("%s", async (_, content, place) => {
+    expect((await read({ "a.yaml": content })).unread).toEqual([expect.stringContaining(place)]);
   });
 
   test.each([
     ["UTF-16 with a byte order mark", "a.yaml", Buffer.from(`\uFEFF${app("films", "metrics")}`, "utf16le")],
     ["an extension in capitals", "a.YAML", app("films", "metrics")],
-  ])("%s is read", (_, name, content) => {
-    expect(read({ [name]: content }).found).toEqual(["service-target-port: Service default/films"]);
+  ])("%s is read", async (_, name, content) => {
+    expect((await read({ [name]: content })).found).toEqual(["service-target-port: Service default/films"]);
   });
 
-  test("a Helm chart's templates are no manifests", () => {
-    const { unread, unseen, charts } = read({
+  test("a Helm chart's templates are not manifests", async () => {
+    const { unread, unseen, charts } = await read({
       "chart/Chart.yaml": "{apiVersion: v2, name: films, version: 1.0.0}",
       "chart/templates/a.yaml": "{{- if .Values.on }}\nkind: Service\n{{- end }}",
       "talos/node.yaml": "{% for node in nodes %}\nname: {{ node }}\n{% endfor %}",
@@ -194,7 +199,7 @@ describe("what cannot be read is reported", () => {
   });
 });
 
-describe("a castle's repository", () => {
+describe("a repository that castle generated", () => {
   const castle = platformCastle();
   const platform = renderPlatform(castle, smallSources, {
     repository: { url: "https://git.lan/home.git" },
@@ -211,14 +216,16 @@ describe("a castle's repository", () => {
   ]);
   const apps = "clusters/fortress/apps";
 
-  test("has nothing that does not build or stays unseen", () => {
-    const { found, unread, unseen } = read(fresh);
+  test("has nothing that does not build or stays unseen", async () => {
+    const { found, unread, unseen } = await read(fresh);
     // The small upstream manifests are incomplete.
-    expect([...found.filter((one) => !one.startsWith("refused-object")), ...unread, ...unseen]).toEqual([]);
+    expect([...found.filter((one) => !one.startsWith("refused-object")), ...unread, ...unseen]).toEqual([
+      FALLBACK,
+    ]);
   });
 
-  test("deploys each folder in PATH/apps that is not ignored", () => {
-    const { diagnoses } = read({
+  test("deploys each folder in PATH/apps that is not ignored", async () => {
+    const { diagnoses } = await read({
       ...fresh,
       [`${apps}/shop/deep/web.yaml`]: app("shop", "web").replaceAll("{name: shop", "$&, namespace: default"),
       [`${apps}/wiki/kustomization.yaml`]: "resources: [absent.yaml]\n",
@@ -236,3 +243,20 @@ describe("a castle's repository", () => {
     ]);
   });
 });
+
+test.each(["[]", "[root.yaml]"])(
+  "an Argo CD that manages itself is one cluster (resources: %s)",
+  async (resources) => {
+    const { charts, diagnoses } = await read({
+      "setup/root.yaml": argo("root", "all, directory: {recurse: true}"),
+      "setup/kustomization.yaml": `resources: ${resources}`,
+      "all/system/argo.yaml": argo("argo", "setup"),
+      "all/video/films.yaml": argo("films", "films"),
+      "all/audio/songs.yaml": argo("songs", "songs"),
+      "films/app.yaml": app("films"),
+      "songs/app.yaml": app("songs", "metrics"),
+    });
+    expect(charts.filter(({ manifests }) => manifests.length > 0)).toHaveLength(1);
+    expect(diagnoses).toMatchObject([{ severity: "critical", object: "Service songs/songs" }]);
+  },
+);

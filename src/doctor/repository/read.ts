@@ -1,4 +1,4 @@
-import { extname } from "node:path";
+import { basename, extname } from "node:path";
 import type { DoctorInput, Diagnosis } from "../disease.ts";
 import { parseHeredocs } from "../manifests/heredoc.ts";
 import {
@@ -9,30 +9,33 @@ import {
   readYaml,
 } from "../manifests/manifest.ts";
 import { unseenObjects } from "../unseen.ts";
-import { render } from "./repository.ts";
+import type { KustomizeProgram } from "./kustomize-program.ts";
+import { Kustomize } from "./kustomize.ts";
+import { type Cluster, render } from "./repository.ts";
 import { SourceFiles } from "./source-files.ts";
 
-/** What a doctor reads of one path: a file, a folder of manifests, or a repository. */
+const FALLBACK_NOTE =
+  "no usable kustomize or kubectl was found, so castle approximated the builds; install either for a complete check";
+
+/** The contents of a file, a folder of manifests, or a repository. */
 export interface ReadPath {
-  /** Apart from each other: one for each cluster, and for each app whose cluster is unknown. */
+  /** One for each cluster, and for each app whose cluster is unknown. */
   readonly charts: readonly DoctorInput[];
-  /** Of what does not build. */
+  /** Build errors. */
   readonly diagnoses: readonly Diagnosis[];
-  /** Files that cannot be read, as sentences with FILE:LINE. */
+  /** Messages about files that cannot be read or built, with FILE:LINE. */
   readonly unread: readonly string[];
-  /** What is known and not looked at, as sentences. */
+  /** Messages about what was not checked. */
   readonly unseen: readonly string[];
 }
 
-/**
- * @param path as typed
- * @param cwd where castle was called: places are named as seen from there
- */
-export function readPath(path: string, cwd: string): ReadPath {
+/** Without a program, kustomizations are built by the fallback. */
+export async function readPath(path: string, cwd: string, program?: KustomizeProgram): Promise<ReadPath> {
   const files = new SourceFiles(path, cwd);
   const all = files.paths().filter((file) => readerOf(file) !== undefined);
   const yaml = all.filter((file) => readerOf(file) === "yaml");
-  const { clusters, diagnoses, unread: needed, isGoverned, hasApps } = render(files, yaml);
+  const kustomize = new Kustomize(files, program);
+  const { clusters, diagnoses, unread: needed, isGoverned, hasApps } = await render(files, yaml, kustomize);
   const plain: { manifests: Manifest[]; others: LooseDocument[] } = { manifests: [], others: [] };
   const unread = [...needed];
   const unseen: string[] = [];
@@ -47,12 +50,11 @@ export function readPath(path: string, cwd: string): ReadPath {
     const [fault] = governed && !files.isTemplate(file) ? [] : faults;
     if (fault === undefined) continue;
     const place = files.place(file, fault.line);
-    if (files.isTemplate(file))
-      unseen.push(`${place} is a template, which becomes YAML somewhere else: not looked at`);
+    if (files.isTemplate(file)) unseen.push(`${place} is a template and was not checked`);
     else if (/encrypted/.test(fault.reason)) unseen.push(`${files.show(file)}: ${fault.reason}`);
     else unread.push(`${place} cannot be read: ${fault.reason}`);
   }
-  const beside = { manifests: plain.manifests, unseen: [], isLeftOver: hasApps };
+  const beside = { manifests: plain.manifests, uncertain: [], unseen: [], isLeftOver: hasApps };
   const parts = [...clusters, beside].filter(
     ({ manifests, unseen: named }) => manifests.length + named.length > 0,
   );
@@ -61,15 +63,13 @@ export function readPath(path: string, cwd: string): ReadPath {
       ...part,
       others: [],
       repository: { isWhole: files.given === files.root, documents: plain.others },
-      elsewhere: parts.flatMap((other) => (other === part ? [] : other.manifests)),
+      elsewhere: parts.flatMap((other) =>
+        other === part ? other.uncertain : other.manifests.concat(other.uncertain),
+      ),
     }),
   );
-  for (const { source, origin } of clusters.flatMap((cluster) => cluster.unseen)) {
-    if (source.startsWith("remote ")) unseen.push(`${origin}: ${source} is not looked at`);
-  }
-  const helm = charts.flatMap(unseenObjects).filter(({ source }) => source.startsWith("Helm chart "));
-  const count = new Set(helm.map(({ source, origin }) => `${source} ${origin}`)).size;
-  if (count > 0) unseen.push(`what ${count} Helm chart${count === 1 ? " makes" : "s make"} is not looked at`);
+  unseen.push(...describeUnchecked(clusters, charts), ...(program?.notes ?? []));
+  if (kustomize.usedFallback) unseen.push(FALLBACK_NOTE);
   return {
     charts: plain.others.length === 0 ? charts : [...charts, { manifests: [], others: plain.others }],
     diagnoses,
@@ -78,23 +78,36 @@ export function readPath(path: string, cwd: string): ReadPath {
   };
 }
 
+function describeUnchecked(clusters: readonly Cluster[], inputs: readonly DoctorInput[]): readonly string[] {
+  const helm = inputs.flatMap(unseenObjects).filter(({ source }) => source.startsWith("Helm chart "));
+  const charts = new Set(helm.map(({ source, origin }) => `${source} ${origin}`)).size;
+  const [first, ...more] = new Set(
+    clusters.flatMap(({ uncertain }) => uncertain.map(({ origin }) => origin)),
+  );
+  const objects = more.length === 0 ? "this object was" : `this object and ${more.length} more were`;
+  return [
+    ...clusters
+      .flatMap(({ unseen }) => unseen)
+      .filter(({ source }) => /^(?:remote|plugin|encrypted) /.test(source))
+      .map(({ source, origin }) => `${origin}: ${source} was not checked`),
+    ...(first === undefined ? [] : [`${first}: ${objects} not checked, because a build step was skipped`]),
+    ...(charts === 0 ? [] : [`${charts} Helm chart${charts === 1 ? " was" : "s were"} not checked`]),
+  ];
+}
+
 type Reader = "yaml" | "enclosed";
 
 function readerOf(file: string): Reader | undefined {
   const extension = extname(file).toLowerCase();
-  if (extension === ".yaml" || extension === ".yml") return "yaml";
+  if (extension === ".yaml" || extension === ".yml" || basename(file) === "Kustomization") return "yaml";
   return extension === ".tf" || extension === ".sh" ? "enclosed" : undefined;
 }
 
-/** Most of what scripts write is no YAML, and is ignored. */
+/** Most heredocs are not YAML, so syntax errors are ignored. */
 function readEmbedded(files: SourceFiles, file: string): ReadYaml {
-  let text: string;
-  try {
-    text = files.text(file);
-  } catch {
-    return { manifests: [], others: [], faults: [] };
-  }
-  const found = parseHeredocs(text).map((one) => readYaml(one.text, files.show(file), one.line));
+  const found = parseHeredocs(files.textOrEmpty(file)).map((one) =>
+    readYaml(one.text, files.show(file), one.line),
+  );
   return {
     manifests: found.flatMap(({ manifests }) => manifests),
     others: found.flatMap(({ others }) => others),

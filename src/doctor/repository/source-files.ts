@@ -1,5 +1,15 @@
-import { type Dirent, existsSync, readFileSync, readdirSync, statSync } from "node:fs";
+import {
+  type Dirent,
+  type Stats,
+  existsSync,
+  readFileSync,
+  readdirSync,
+  realpathSync,
+  statSync,
+} from "node:fs";
 import { basename, dirname, isAbsolute, join, relative, resolve } from "node:path";
+import { nearest } from "../../spec/nearest.ts";
+import { itemsOf } from "../manifests/manifest.ts";
 import { decodeText } from "../manifests/text.ts";
 import {
   type YamlFile,
@@ -8,31 +18,34 @@ import {
   lineAt,
   readDocuments,
 } from "../manifests/yaml-documents.ts";
+import { type BuiltObject, type FieldPath, isFields } from "./objects.ts";
 
-/** Folders that are skipped: their files are not the user's own. */
+/** Folders that tools manage. */
 const SKIPPED: ReadonlySet<string> = new Set([".git", ".terraform", ".castle", "node_modules"]);
-/** Bytes; manifests written by hand are shorter. */
+/** Handwritten manifests are smaller. */
 const MAX_FILE_BYTES = 2_000_000;
 const KUSTOMIZATIONS = ["kustomization.yaml", "kustomization.yml", "Kustomization"] as const;
 
-/**
- * Files as a build reads them, each once. Reading waits, one file after the other: a build asks for the next file where
- * the last one names it, and there are thousands of small ones.
- */
+/** A field of the YAML document that starts at a line. */
+export interface Position {
+  readonly file: string;
+  readonly line: number;
+  readonly path: FieldPath;
+}
+
+/** Reads and caches a repository's files. It reads synchronously, which is faster for thousands of small files. */
 export class SourceFiles {
-  /** Of the repository, or the folder that was given where it lies in none. Absolute. */
+  /** The absolute path of the repository, or of the given folder if it is not in one. */
   readonly root: string;
-  /** The folder that was given, or that of the file. Absolute. */
+  /** The absolute path of the given folder, or of the given file's folder. */
   readonly given: string;
   readonly #path: string;
   readonly #shown: (file: string) => string;
   readonly #yaml = new Map<string, YamlFile>();
+  readonly #stats = new Map<string, Stats | undefined>();
   readonly #text = new Map<string, string | undefined>();
 
-  /**
-   * @param given as typed
-   * @param cwd where castle was called: places are named as seen from there
-   */
+  /** Paths are shown relative to `cwd`, unless `given` is absolute. */
   constructor(given: string, cwd: string) {
     const path = resolve(cwd, given);
     this.#path = path;
@@ -41,7 +54,7 @@ export class SourceFiles {
     this.#shown = isAbsolute(given) ? (file) => file : (file) => relative(cwd, file) || ".";
   }
 
-  /** All files that were given; of a Helm chart without its templates, and none of hidden folders below. */
+  /** All files in the given path, except Helm templates and those in hidden folders. */
   paths(): readonly string[] {
     if (!this.isFolder(this.#path)) return [this.#path];
     return this.filesBelow(
@@ -52,7 +65,7 @@ export class SourceFiles {
     );
   }
 
-  /** A file as seen from where castle was called. */
+  /** A path for messages. */
   show(file: string): string {
     return this.#shown(file);
   }
@@ -63,24 +76,84 @@ export class SourceFiles {
   }
 
   isFolder(path: string): boolean {
-    return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+    return this.#stat(path)?.isDirectory() === true;
   }
 
   isFile(path: string): boolean {
-    return statSync(path, { throwIfNoEntry: false })?.isFile() === true;
+    return this.#stat(path)?.isFile() === true;
   }
 
-  /** Undefined: it has none. */
+  #stat(path: string): Stats | undefined {
+    try {
+      if (!this.#stats.has(path)) this.#stats.set(path, statSync(path, { throwIfNoEntry: false }));
+    } catch {
+      // A link loop, or text that is not a valid path.
+    }
+    return this.#stats.get(path);
+  }
+
+  /** Follows links below the root, as kustomize does before it resolves `..`. */
+  resolveLinks(folder: string): string {
+    return join(this.root, relative(realpathSync.native(this.root), realpathSync.native(folder)));
+  }
+
+  kustomizationsOf(folder: string): readonly string[] {
+    return KUSTOMIZATIONS.map((name) => join(folder, name)).filter((file) => this.isFile(file));
+  }
+
   kustomizationOf(folder: string): string | undefined {
-    return KUSTOMIZATIONS.map((name) => join(folder, name)).find((file) => this.isFile(file));
+    return this.kustomizationsOf(folder)[0];
   }
 
-  /** @throws where the file cannot be read */
+  /** The existing path that a misspelled one most likely means. */
+  findSimilar(path: string): string | undefined {
+    const parent = this.isFolder(dirname(path)) ? dirname(path) : this.findSimilar(dirname(path));
+    if (parent === undefined || !this.isFolder(parent)) return undefined;
+    const names = this.entries(parent).map(({ name }) => name);
+    const name = nearest(basename(path), names);
+    return name === undefined || join(parent, name) === path ? undefined : join(parent, name);
+  }
+
+  /** Whether a path is in a Git submodule that is not checked out. */
+  isInSubmodule(path: string): boolean {
+    return [...this.textOrEmpty(join(this.root, ".gitmodules")).matchAll(/^\s*path\s*=\s*(.*\S)/gm)]
+      .map(([, name = ""]) => join(this.root, name))
+      .some((folder) => isBelow(`${path}/`, folder) && !existsSync(join(folder, ".git")));
+  }
+
+  /** Whether git-crypt or SOPS encrypted more than the values of a Kubernetes object. */
+  isEncrypted(file: string): boolean {
+    try {
+      const text = this.text(file);
+      return text.includes("ENC[AES256_GCM,") && !/\bkind"?: *["']?\w+["']?\s*(?:[,#]|$)/m.test(text);
+    } catch (error) {
+      return String(error).includes("encrypted by git-crypt");
+    }
+  }
+
+  textOrEmpty(file: string): string {
+    try {
+      return this.isFile(file) ? this.text(file) : "";
+    } catch {
+      return "";
+    }
+  }
+
+  /** The maps in a YAML file. Their bodies are shared, so copy them before any change. */
+  objects(file: string, reader?: YamlReader): readonly BuiltObject[] {
+    return this.yaml(file, reader).documents.flatMap(({ body, line }) =>
+      itemsOf(body).flatMap((item) =>
+        isFields(item) && Object.keys(item).length > 0 ? [{ body: item, file, line, formerly: [] }] : [],
+      ),
+    );
+  }
+
+  /** @throws if the file cannot be read */
   text(file: string): string {
     const known = this.#text.get(file);
     if (known !== undefined) return known;
     if (statSync(file).size > MAX_FILE_BYTES)
-      throw new Error(`it is longer than ${MAX_FILE_BYTES / 1_000_000} MB`);
+      throw new Error(`it is larger than ${MAX_FILE_BYTES / 1_000_000} MB`);
     const decoded = decodeText(readFileSync(file));
     if ("reason" in decoded) throw new Error(decoded.reason);
     this.#text.set(file, decoded.text);
@@ -106,18 +179,18 @@ export class SourceFiles {
     }
   }
 
-  /** Templates of Helm, Jinja and the like: their result depends on values that are not here. */
+  /** Whether it is a template for Helm, Jinja or a similar tool. */
   isTemplate(file: string): boolean {
-    try {
-      return /\{\{|\{%|<%|\[%/.test(this.text(file)) || /\.(?:tpl|j2|tmpl)\./.test(file);
-    } catch {
-      return false;
-    }
+    return /\{\{|\{%|<%|\[%/.test(this.textOrEmpty(file)) || /\.(?:tpl|j2|tmpl)\./.test(file);
   }
 
-  /** FILE:LINE of what a file's first document has at a path of keys. */
-  placeOf(file: string, path: readonly (string | number)[], document = 0): string {
-    return this.place(file, lineAt(this.text(file), document, path));
+  lineOf({ file, line, path }: Position): number {
+    return path.length === 0 ? line : lineAt(this.textOrEmpty(file), line, path);
+  }
+
+  /** FILE:LINE */
+  placeOf(position: Position): string {
+    return this.place(position.file, this.lineOf(position));
   }
 
   /** All files below a folder, sorted; some folders are skipped. */
@@ -138,10 +211,14 @@ export class SourceFiles {
   }
 }
 
-/** The nearest folder above that Git knows. */
+/** The closest parent folder with a `.git`. */
 function findRepositoryRoot(path: string): string | undefined {
   for (let folder = path; ; folder = dirname(folder)) {
     if (existsSync(join(folder, ".git"))) return folder;
     if (dirname(folder) === folder) return undefined;
   }
+}
+
+export function isBelow(file: string, folder: string): boolean {
+  return file.startsWith(folder) && file[folder.length] === "/";
 }

@@ -2,10 +2,7 @@ import { join } from "node:path";
 import type { App } from "./app.ts";
 import type { SourceFiles } from "./source-files.ts";
 
-/**
- * Which sources are this repository. Their names do not say it: it is the one whose paths are here, and Flux' own where
- * none are.
- */
+/** Finds the sources that refer to this repository: those whose paths exist here, or else flux-system. */
 export function findOwnSources(
   files: SourceFiles,
   apps: readonly App[],

@@ -2,7 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
-import { Kustomize } from "./kustomize.ts";
+import { buildWithoutProgram } from "./fallback.ts";
+import { loadTree } from "./load-tree.ts";
 import { SourceFiles } from "./source-files.ts";
 
 const folders: string[] = [];
@@ -10,7 +11,7 @@ afterEach(() => {
   for (const folder of folders.splice(0)) rmSync(folder, { recursive: true });
 });
 
-/** Builds the folder `app` of these files, which are named as seen from above it. */
+/** Builds the folder `app` of these files. */
 function build(files: Readonly<Record<string, string>>) {
   const root = mkdtempSync(join(tmpdir(), "castle-kustomize-"));
   folders.push(root);
@@ -18,9 +19,11 @@ function build(files: Readonly<Record<string, string>>) {
     mkdirSync(dirname(join(root, name)), { recursive: true });
     writeFileSync(join(root, name), text);
   }
-  const built = new Kustomize(new SourceFiles(".", root)).build(join(root, "app"));
+  const source = new SourceFiles(".", root);
+  const tree = loadTree(source, join(root, "app"));
+  const built = buildWithoutProgram(source, tree);
   const object = (kind: string) => built.objects.find(({ body }) => body["kind"] === kind)?.body;
-  return { ...built, object };
+  return { ...built, faults: [...tree.faults, ...built.faults], unseen: tree.unseen, object };
 }
 
 const DEPLOYMENT = `
@@ -44,12 +47,11 @@ metadata: {name: films}
 spec: {selector: {app: films}, ports: [{port: 80, targetPort: http}]}
 `;
 
-describe("a build gives what kustomize gives", () => {
-  test("namespace, names and labels reach references and selectors", () => {
+describe("the fallback applies", () => {
+  test("namespace and labels, including selectors", () => {
     const { object, faults } = build({
       "app/kustomization.yaml": `
 namespace: media
-namePrefix: my-
 resources: [films.yaml, service.yaml, account.yaml]
 labels: [{pairs: {part: tv}, includeSelectors: true}, {pairs: {only: here}}]
 `,
@@ -59,17 +61,17 @@ labels: [{pairs: {part: tv}, includeSelectors: true}, {pairs: {only: here}}]
     });
     expect(faults).toEqual([]);
     expect(object("Deployment")).toMatchObject({
-      metadata: { name: "my-films", namespace: "media", labels: { part: "tv", only: "here" } },
+      metadata: { name: "films", namespace: "media", labels: { part: "tv", only: "here" } },
       spec: {
         selector: { matchLabels: { app: "films", part: "tv" } },
         template: {
           metadata: { labels: { app: "films", part: "tv" } },
-          spec: { serviceAccountName: "my-films" },
+          spec: { serviceAccountName: "films" },
         },
       },
     });
     expect(object("Service")).toMatchObject({
-      metadata: { name: "my-films", namespace: "media" },
+      metadata: { name: "films", namespace: "media" },
       spec: { selector: { app: "films", part: "tv" } },
     });
   });
@@ -109,32 +111,32 @@ spec:
     });
   });
 
-  test("bases, components, images, replicas, generators and replacements", () => {
+  test("bases, components, images and generators", () => {
     const { object, faults } = build({
       "base/kustomization.yaml":
         "resources: [films.yaml]\nconfigMapGenerator: [{name: settings, literals: [HOST=a.example.org, PORT=80]}]",
       "base/films.yaml": DEPLOYMENT,
       "base/left-out.yaml": SERVICE,
-      "three/kustomization.yaml": "kind: Component\nreplicas: [{name: films, count: 3}]",
+      "media/kustomization.yaml": "kind: Component\nnamespace: media",
       "app/kustomization.yaml": `
 resources: [../base]
-components: [../three]
+components: [../media]
 images: [{name: registry.lan/films, newName: mirror.lan/films, newTag: 1.0.1}]
 configMapGenerator: [{name: settings, behavior: merge, literals: [HOST=b.example.org]}]
-replacements:
-  - source: {kind: ConfigMap, name: settings, fieldPath: data.HOST}
-    targets: [{select: {kind: Deployment}, fieldPaths: ["spec.template.spec.containers.[name=films].env.[name=A].value"]}]
 `,
     });
     expect(faults).toEqual([]);
     expect(object("Service")).toBeUndefined();
     expect(object("ConfigMap")?.["data"]).toEqual({ HOST: "b.example.org", PORT: "80" });
     const env = [
-      { name: "A", value: "b.example.org" },
+      { name: "A", value: "a" },
       { name: "B", value: "b" },
     ];
     const containers = [{ image: "mirror.lan/films:1.0.1", env }, { image: "proxy:2" }];
-    expect(object("Deployment")).toMatchObject({ spec: { replicas: 3, template: { spec: { containers } } } });
+    expect(object("Deployment")).toMatchObject({
+      metadata: { namespace: "media" },
+      spec: { template: { spec: { containers } } },
+    });
   });
 
   test("yes and off are text in its objects", () => {
@@ -146,17 +148,17 @@ replacements:
   });
 });
 
-describe("where kustomize stops, the place is named", () => {
+describe("errors have a file and line", () => {
   test.each([
-    ["resources:\n  - a.yaml\n  - fims.yaml", "app/kustomization.yaml:3", "there is no app/fims.yaml"],
-    ["resources: [films.yaml]\nresuorces: []", "app/kustomization.yaml:2", "no field resuorces"],
-    ["resources: [films.yaml, films.yaml]", "app/kustomization.yaml:1", "comes twice"],
+    ["resources:\n  - a.yaml\n  - fims.yaml", "app/kustomization.yaml:3", "app/fims.yaml does not exist"],
+    ["resources: [films.yaml]\nresuorces: []", "app/kustomization.yaml:2", 'unknown field "resuorces"'],
+    ["resources: [films.yaml, films.yaml]", "app/kustomization.yaml:1", "included twice"],
     ["resources: [films.yaml, ../empty]", "app/kustomization.yaml:1", "has no kustomization.yaml"],
-    ["resources: [films.yaml, ../app]", "app/kustomization.yaml:1", "leads back"],
+    ["resources: [films.yaml, ../app]", "app/kustomization.yaml:1", "creates a cycle"],
     [
       "resources: [films.yaml]\npatches:\n  - patch: '{apiVersion: apps/v1, kind: Deployment, metadata: {name: songs}}'",
       "app/kustomization.yaml:3",
-      "for Deployment songs, which the kustomization does not have",
+      "no resource matches the patch for Deployment songs",
     ],
     ["resources: [films.yaml, broken.yaml]", "app/broken.yaml:2", "cannot be read"],
   ])("%s", (kustomization, place, message) => {
@@ -170,7 +172,7 @@ describe("where kustomize stops, the place is named", () => {
     expect(faults).toEqual([expect.objectContaining({ place, message: expect.stringContaining(message) })]);
   });
 
-  test("a remote base is not looked at, and what patches it is no fault", () => {
+  test("a remote base is omitted, and a patch for it is not an error", () => {
     const { faults, unseen } = build({
       "app/kustomization.yaml": `
 resources: ["https://github.com/example/app//deploy?ref=v1"]
