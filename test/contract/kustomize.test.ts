@@ -262,3 +262,16 @@ it("applies the kustomize options of Argo CD", async () => {
     },
   });
 });
+
+it.each([
+  ["v1", [{ port: 587 }, { port: 25 }]],
+  ["a.test/v1", [{ port: 587 }]],
+])("merges lists by key only in built-in kinds: %s", async (apiVersion, ports) => {
+  const service = (port: number) =>
+    `{apiVersion: ${apiVersion}, kind: Service, metadata: {name: a}, spec: {ports: [{port: ${port}}]}}`;
+  const { manifests } = await check({
+    "kustomization.yaml": `resources: [a.yaml]\npatches: [{patch: "${service(587)}"}]`,
+    "a.yaml": service(25),
+  });
+  expect(manifests).toMatchObject([{ body: { spec: { ports } } }]);
+});

@@ -19,6 +19,9 @@ const PROBE: Kustomization = {
   entries: [],
 };
 
+/** As a kustomization's `openapi` field, it stops kustomize from loading the Kubernetes schema. */
+export const EMPTY_SCHEMA = { path: "../schema.json" };
+
 export interface ProgramOptions {
   /** Names or paths of kustomize and kubectl, in order of preference. */
   readonly commands: () => AsyncIterable<string> | Iterable<string>;
@@ -75,6 +78,7 @@ export class KustomizeProgram {
       this.notes.push("kustomize was not used: cannot create a temporary folder (check TMPDIR)");
       return undefined;
     }
+    writeFileSync(join(this.#scratch.path, basename(EMPTY_SCHEMA.path)), '{"definitions":{}}');
     for await (const command of this.#options.commands()) {
       this.#command = command;
       const [probe, version] = await Promise.all([
@@ -134,7 +138,8 @@ export class KustomizeProgram {
     const { signal, timeout = TIMEOUT_MS } = this.#options;
     if (this.#timeouts >= MAX_TIMEOUTS) return Promise.resolve({ failure: "timed out on earlier builds" });
     // A folder is not a valid kubeconfig. That stops kubectl wrappers from querying a cluster for its version.
-    const env = { ...this.#options.env, KUBECONFIG: this.#scratch?.path, KUBERC: "off" };
+    // Builds run in parallel, so each uses one thread.
+    const env = { ...this.#options.env, KUBECONFIG: this.#scratch?.path, KUBERC: "off", GOMAXPROCS: "1" };
     const options = { env, signal, timeout, maxBuffer: MAX_OUTPUT_BYTES, killSignal: "SIGKILL" } as const;
     return new Promise((resolve, reject) => {
       execFile(this.#command, args, options, (failed, output, stderr) => {

@@ -9,9 +9,10 @@ import {
   readPatches,
 } from "./kustomization.ts";
 import { describeError, findCause } from "./kustomize-errors.ts";
-import type { KustomizeProgram } from "./kustomize-program.ts";
-import { type BuiltObject, fieldsOf, nameOf, textOf } from "./objects.ts";
+import { EMPTY_SCHEMA, type KustomizeProgram } from "./kustomize-program.ts";
+import { type BuiltObject, fieldsOf, listLeaves, nameOf, textOf } from "./objects.ts";
 import { locateObjects, trackChanges } from "./origins.ts";
+import { selects } from "./patches.ts";
 import type { SourceFiles } from "./source-files.ts";
 
 const NO_TARGET =
@@ -60,9 +61,13 @@ export class Kustomize {
     const file = files.kustomizationOf(tree.root.folder) ?? tree.root.folder;
     const top = files.place(file, 1);
     let entries = all.filter((entry) => !targetsOmitted(files, entry, sources));
+    const canSkipSchema = entries.length > 0 && !entries.some((entry) => needsSchema(files, entry, sources));
+    const root = canSkipSchema
+      ? { ...tree.root, header: { ...tree.root.header, openapi: EMPTY_SCHEMA } }
+      : tree.root;
     let isUncertain = tree.isUncertain;
     for (;;) {
-      const outcome = await program.build(tree.root, entries);
+      const outcome = await program.build(root, entries);
       if ("output" in outcome) {
         const objects = locateObjects(outcome.output, sources, file);
         return { objects: objects.map((object) => ({ ...object, isUncertain })), faults };
@@ -73,7 +78,7 @@ export class Kustomize {
       const cause = findCause(outcome.error);
       if (isUncertain && !INVALID_FILE.test(cause)) return fail();
       const entry = await bisect(entries, async (some) => {
-        const result = await program.build(tree.root, some);
+        const result = await program.build(root, some);
         return "error" in result && findCause(result.error) === cause;
       });
       entries = entries.filter((other) => other !== entry);
@@ -114,4 +119,24 @@ function targetsOmitted(files: SourceFiles, entry: Entry, sources: readonly Buil
   };
   const patches = readPatches(files, entry);
   return patches.length > 0 && patches.every(isForeign);
+}
+
+/**
+ * kustomize loads the Kubernetes schema for every strategic merge, which takes most of a build's time. The schema only
+ * affects built-in kinds, and many Flux repositories patch a HelmRelease in every build.
+ */
+function needsSchema(files: SourceFiles, entry: Entry, sources: readonly BuiltObject[]): boolean {
+  if (entry.field === "openapi" || entry.isPlugin === true) return true;
+  if (!entry.field.endsWith("Generator") && entry.files.some((file) => files.yaml(file).faults.length > 0))
+    return true;
+  const patches = readPatches(files, entry);
+  if (patches.length === 0) return entry.field.startsWith("patches");
+  return patches.some(({ body }) => {
+    if (Array.isArray(body)) return body.some((operation) => fieldsOf(operation)["path"] === "/kind");
+    const { kind } = fieldsOf(fieldsOf(entry.value)["target"] ?? body);
+    const bodies = [body, ...sources.filter((one) => selects({ kind }, one)).map((one) => one.body)];
+    return listLeaves(bodies).some(
+      ({ path, value }) => path.at(-1) === "apiVersion" && /^[^.]*$|\.k8s\.io\//.test(textOf(value)),
+    );
+  });
 }

@@ -260,3 +260,14 @@ test.each(["[]", "[root.yaml]"])(
     expect(diagnoses).toMatchObject([{ severity: "critical", object: "Service songs/songs" }]);
   },
 );
+
+test("files that are generated later are not critical", async () => {
+  const { diagnoses } = await read({
+    "films.yaml": flux("films", "./packed").replace("GitRepository", "ExternalArtifact"),
+    "songs/Chart.yaml": "name: songs",
+    "songs/kustomization.yaml": "resources: [rendered.yaml]",
+  });
+  expect(diagnoses.filter(({ disease }) => disease === "kustomize-build")).toMatchObject([
+    { severity: "warning", object: "repo/songs/kustomization.yaml" },
+  ]);
+});

@@ -272,7 +272,9 @@ class Renderer {
     return mapLimit(topmost, PARALLEL_BUILDS, async ({ tree }) => {
       const build = await this.#buildTree(tree);
       const source = `kustomization ${files.show(tree.root.folder)}`;
-      this.#reportFaults(build, source, isLeftOver ? "warning" : "critical");
+      // A kustomization in a chart is built after Helm has written its input.
+      const isInChart = files.isFile(join(tree.root.folder, "Chart.yaml"));
+      this.#reportFaults(build, source, isLeftOver || isInChart ? "warning" : "critical");
       const broken = build.faults.map(({ place }) => ({ source, origin: place }));
       return { ...this.#createCluster(build.objects, [...build.unseen, ...broken]), isLeftOver };
     });

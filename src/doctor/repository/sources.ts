@@ -9,6 +9,8 @@ export function findOwnSources(
 ): ReadonlyMap<string, "certain" | "likely"> {
   const counts = new Map<string, { there: number; missing: number }>();
   for (const { source, path } of apps) {
+    // Its paths are relative to a generated archive.
+    if (source.startsWith("ExternalArtifact ") && !files.isFolder(join(files.root, path))) continue;
     const count = counts.get(source) ?? { there: 0, missing: 0 };
     counts.set(source, count);
     if (/^[./]*$/.test(path) || path.includes("${")) continue;
