@@ -4,7 +4,7 @@ import type { Manifest } from "../manifests/manifest.ts";
 import { isVariable } from "../manifests/variables.ts";
 import { findIngressAnnotations } from "../references/annotations.ts";
 import { type Inventory, checkFiles, locate, readNamespace } from "../references/inventory.ts";
-import { checkReference, mayExist, readTarget } from "../references/resolve.ts";
+import { type Target, checkReference, mayExist, readTarget } from "../references/resolve.ts";
 
 const ANNOTATION = "traefik.ingress.kubernetes.io/router.middlewares";
 const PROVIDER = "@kubernetescrd";
@@ -70,15 +70,7 @@ function checkId(
     return [];
   const kind = chooseKind(from);
   const middlewares = inventory.objects.filter((one) => one.kind === kind);
-  // Any hyphen may be the one between the namespace and the name.
-  const targets =
-    text.endsWith(PROVIDER) && id === normalize(id)
-      ? [...id.matchAll(/-/g)].map(({ index }) => ({
-          kind,
-          namespace: id.slice(0, index),
-          name: id.slice(index + 1),
-        }))
-      : [];
+  const targets = text.endsWith(PROVIDER) ? splitId(id, kind) : [];
   const all = [...middlewares, ...(inventory.input.elsewhere ?? [])];
   if (all.some((one) => one.kind === kind && formatId(one) === text)) return [];
   if (targets.some((target) => mayExist(inventory, target))) return [];
@@ -110,6 +102,16 @@ function checkId(
     effect,
     suggest: (one) => `use ${formatId(one)}`,
   });
+}
+
+/** Any hyphen may be the one between the namespace and the name. */
+function splitId(id: string, kind: string): readonly (Target & { namespace: string })[] {
+  if (id !== normalize(id)) return [];
+  return [...id.matchAll(/-/g)].map(({ index }) => ({
+    kind,
+    namespace: id.slice(0, index),
+    name: id.slice(index + 1),
+  }));
 }
 
 function usesNamespace({ body }: Manifest, namespace: string): boolean {
