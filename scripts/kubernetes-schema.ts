@@ -1,12 +1,12 @@
-import { execFileSync } from "node:child_process";
 import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { z } from "zod";
+import { downloadModule } from "./go-module.ts";
 
-// Makes src/doctor/schema/kubernetes.json: which fields the objects of Kubernetes' own kinds have. Run it for a new release:
+// Generates src/doctor/schema/kubernetes.json, the fields of the built-in kinds. Run it for a new release:
 //   npx tsx scripts/kubernetes-schema.ts 1.37.3
-// Types come from the API's OpenAPI document, the words that a field may have from its Go source, which the document lacks.
+// Types come from the OpenAPI document. Enum values, which it lacks, come from the Go source.
 
 const Schema = z.looseObject({
   type: z.string().optional(),
@@ -37,10 +37,10 @@ const SKIPPED_KINDS = /(?:List|Status|Event|Review|Binding|Eviction|Scale|Option
 const version = process.argv[2] ?? "1.37.3";
 const { definitions } = OpenApi.parse(
   JSON.parse(
-    readFileSync(join(download("kubernetes", `v${version}`), "api/openapi-spec/swagger.json"), "utf8"),
+    readFileSync(join(downloadModule(`k8s.io/kubernetes@v${version}`), "api/openapi-spec/swagger.json"), "utf8"),
   ),
 );
-const words = fieldWords(download("api", version.replace(/^1\./, "v0.")));
+const words = fieldWords(downloadModule(`k8s.io/api@${version.replace(/^1\./, "v0.")}`));
 
 const kinds: Record<string, string> = {};
 const types: Record<string, Record<string, string>> = {};
@@ -64,15 +64,6 @@ writeFileSync(
 
 function byName<Value>(entries: Readonly<Record<string, Value>>): readonly [string, Value][] {
   return Object.entries(entries).sort(([one], [other]) => (one < other ? -1 : 1));
-}
-
-/** @returns the folder of a module of k8s.io */
-function download(module: string, release: string): string {
-  const output = execFileSync("go", ["mod", "download", "-json", `k8s.io/${module}@${release}`], {
-    encoding: "utf8",
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  return z.object({ Dir: z.string() }).parse(JSON.parse(output)).Dir;
 }
 
 function addType(name: string): void {

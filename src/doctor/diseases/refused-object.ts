@@ -1,96 +1,96 @@
-import type { DoctorInput, Disease, DiagnosisBody } from "../disease.ts";
-import type { Manifest } from "../manifests/manifest.ts";
-import { objectName } from "../manifests/manifest.ts";
+import type { Disease, DiagnosisBody } from "../disease.ts";
+import { type Manifest, objectName } from "../manifests/manifest.ts";
+import { isVariable } from "../manifests/variables.ts";
 import { editCommand } from "../remedy.ts";
-import { type Mismatch, checkType } from "../schema/check.ts";
-import { checkRules } from "../schema/rules.ts";
-import { type KubernetesSchema, kubernetesSchema } from "../schema/schema.ts";
+import { type Mismatch, addReason, checkType, isTypeError } from "../schema/check.ts";
+import { type Definition, indexDefinitions, isCrd } from "../schema/definitions.ts";
+import { checkObjectRules } from "../schema/rules.ts";
+import { isTypo } from "../schema/suggest.ts";
 
-/** A cluster has no such objects: its API server refused them. In files they wait to be applied. */
+type Problem = Required<Pick<DiagnosisBody, "severity" | "message" | "evidence" | "fix">>;
+
+/** Applies only to files: the objects in a cluster have already passed validation. */
 export const refusedObject: Disease = {
   id: "refused-object",
-  title: "The API server refuses an object, or drops a field of it",
+  title: "The API server rejects an object or drops one of its fields",
   diagnose: (input) => {
-    if (input.at !== undefined || input.manifests.length === 0) return [];
-    const schema = kubernetesSchema();
-    return input.manifests.flatMap((manifest) => diagnoseManifest(input, schema, manifest));
+    if (input.at !== undefined) return [];
+    const findDefinitions = indexDefinitions(input);
+    return input.manifests.flatMap((manifest) => {
+      if (isCrd(manifest) || isVariable(manifest.apiVersion)) return [];
+      // If several definitions may apply, the most lenient one decides.
+      const [problems = []] = findDefinitions(manifest)
+        .map((definition) => checkManifest(manifest, definition))
+        .filter((result) => result !== undefined)
+        .toSorted((one, other) => countCritical(one) - countCritical(other) || one.length - other.length);
+      return problems.map((one) => ({ object: objectName(manifest), ...one, command: editCommand(input, manifest) }));
+    });
   },
 };
 
-function diagnoseManifest(input: DoctorInput, schema: KubernetesSchema, manifest: Manifest): DiagnosisBody[] {
-  // Programs write them, and readers of files leave their long schemas out.
-  if (manifest.kind === "CustomResourceDefinition") return [];
+function countCritical(problems: readonly Problem[]): number {
+  return problems.filter(({ severity }) => severity === "critical").length;
+}
+
+/** Undefined if the definition does not cover the object. */
+function checkManifest(manifest: Manifest, definition: Definition): readonly Problem[] | undefined {
+  const { schema, source, basis } = definition;
   const type = schema.kinds.get(`${manifest.apiVersion} ${manifest.kind}`);
-  if (type === undefined) return diagnoseUnknownVersion(input, schema, manifest);
-  const mismatches = checkType(schema, type, manifest.body);
-  // A fault of a field's type is often the reason why a rule seems broken.
-  const refused = mismatches.filter(({ outcome }) => outcome === "refused");
-  const broken = refused.length > 0 ? refused : checkRules(manifest);
-  const dropped = mismatches.filter(({ outcome }) => outcome === "dropped");
+  if (type === undefined) return checkVersion(manifest, definition);
+  const found = checkType(schema, type, manifest.body);
+  const rules = found.some(isTypeError) ? [] : addReason("rule", checkObjectRules(manifest));
+  const mismatches = [...found, ...rules].filter(
+    ({ path }, index, all) => all.findIndex((one) => one.path === path) === index,
+  );
+  const rejected = mismatches.filter((one) => isRejected(one, manifest, basis));
+  const report = (selected: readonly Mismatch[], problem: Omit<Problem, "evidence">): Problem[] => {
+    const lines = selected.map(({ path, message }) => (path === "" ? message : `${path}: ${message}`));
+    const evidence = lines.map((line) => `${manifest.origin}: ${line}`);
+    if (basis !== "built-in") evidence.push(`checked against ${source}`);
+    return lines.length === 0 ? [] : [{ ...problem, message: `${problem.message}: ${lines[0]}`, evidence }];
+  };
   return [
-    ...createDiagnosis(input, manifest, broken, {
+    ...report(rejected, {
       severity: "critical",
-      message: "the API server refuses it",
-      fix: "mend what is named; until then nothing of the object arrives in the cluster",
+      message: "the API server rejects it",
+      fix: "correct the listed fields; until then, the object cannot be applied",
     }),
-    ...createDiagnosis(input, manifest, dropped, {
+    ...report(mismatches.filter((one) => !rejected.includes(one)), {
       severity: "warning",
-      message: "it has a field that Kubernetes does not know",
-      fix: "put the field where it belongs: kubectl apply and Flux refuse it there, others leave it out silently",
+      message: "the API server may reject or drop a field",
+      fix: "correct the listed fields, unless your cluster supports them; kubectl and Flux reject unknown fields, and other tools drop them silently",
     }),
   ];
 }
 
-function createDiagnosis(
-  input: DoctorInput,
-  manifest: Manifest,
-  mismatches: readonly Mismatch[],
-  { severity, message, fix }: Pick<DiagnosisBody, "severity" | "message" | "fix">,
-): DiagnosisBody[] {
-  const [first] = mismatches;
-  if (first === undefined) return [];
-  return [
-    {
-      severity,
-      object: objectName(manifest),
-      message: `${message}: ${formatMismatch(first)}`,
-      evidence: mismatches.map((one) => `${manifest.origin}: ${formatMismatch(one)}`),
-      ...(fix === undefined ? {} : { fix }),
-      command: editCommand(input, manifest),
-    },
-  ];
+function isRejected({ reason, isUncertain = false }: Mismatch, manifest: Manifest, basis: Definition["basis"]): boolean {
+  if (reason === "type" || reason === "rule") return !isUncertain;
+  // By default, Argo CD lets the API server drop unknown fields.
+  const isArgo = manifest.appliedBy?.apiVersion.startsWith("argoproj.io/") === true;
+  if (reason === "unknown-field" && (basis === "built-in" || isArgo)) return false;
+  return basis === "deployed" || !isUncertain;
 }
 
-function formatMismatch({ path, message }: Mismatch): string {
-  return path === "" ? message : `${path}: ${message}`;
-}
-
-/** Groups whose kinds are all Kubernetes' own. */
-const BUILT_IN =
-  /^(?:v1|(?:apps|batch|autoscaling|policy|extensions|[a-z]+\.k8s\.io|rbac\.authorization\.k8s\.io)\/v\w+)$/;
-
-/** An apiVersion that was removed, or that another kind has. */
-function diagnoseUnknownVersion(
-  input: DoctorInput,
-  schema: KubernetesSchema,
-  manifest: Manifest,
-): DiagnosisBody[] {
-  const { apiVersion, kind, origin } = manifest;
-  if (!BUILT_IN.test(apiVersion)) return [];
-  const versions = [...schema.kinds.keys()].flatMap((key) => {
-    const [version = "", name] = key.split(" ");
-    return name === kind ? [version] : [];
-  });
-  const best = versions.find((version) => /(?:^|\/)v\d+$/.test(version));
-  if (best === undefined) return [];
+/** Finds an apiVersion that is not served, a kind in the wrong API group, and a misspelled kind. */
+function checkVersion({ apiVersion, kind, origin }: Manifest, { schema, source, basis }: Definition): readonly Problem[] | undefined {
+  const served = [...schema.kinds.keys()].map((key) => key.split(" "));
+  const versions = served.flatMap(([version = "", name]) => (name === kind ? [version] : []));
+  const best = versions.find((one) => /(?:^|\/)v\d+$/.test(one)) ?? (basis === "built-in" ? undefined : versions.at(-1));
+  const similar = served.find(([version, name = ""]) => version === apiVersion && isTypo(kind, name))?.[1];
+  const missing = `${source} has no ${kind} in ${apiVersion}`;
+  const evidence = [`${origin}: apiVersion ${apiVersion}, kind ${kind}`];
+  if (best === undefined) {
+    if (similar === undefined) return undefined;
+    return [{ severity: "critical", message: `${missing}; did you mean ${similar}?`, evidence, fix: `set kind: ${similar}` }];
+  }
+  // Another release of a controller may serve this version, but not in another group.
+  const isCertain = basis === "deployed" || (basis === "assumed" && best.split("/")[0] !== apiVersion.split("/")[0]);
   return [
     {
-      severity: "warning",
-      object: objectName(manifest),
-      message: `Kubernetes ${schema.version} has no ${kind} in ${apiVersion}: it is in ${best}`,
-      evidence: [`${origin}: apiVersion ${apiVersion}`],
-      fix: `apiVersion: ${best}, with the fields that it has there`,
-      command: editCommand(input, manifest),
+      severity: isCertain ? "critical" : "warning",
+      message: `${missing}: it is in ${best}`,
+      evidence,
+      fix: `migrate the object to apiVersion: ${best}${isCertain ? "" : ", unless your cluster serves its version"}`,
     },
   ];
 }

@@ -37,7 +37,7 @@ const GO_OCTAL = {
 };
 const MAX_ALIASES = 1000;
 
-/** A definition of a kind says nothing of what runs, and is the longest of all: its head is enough. */
+/** Long CRDs are slow to parse and rarely needed, so their `spec` stays text until the schema check reads it. */
 const DEFINITION = /^kind:\s*["']?CustomResourceDefinition["']?\s*$/m;
 const MAX_DEFINITION_LENGTH = 5000;
 
@@ -63,6 +63,7 @@ export function readDocuments(text: string, line = 1, reader: YamlReader = "kube
       const start = document.contents?.range[0] ?? 0;
       const at = first + counter.linePos(start).line - 1;
       try {
+        if (part.spec !== undefined && isMap(document.contents)) document.set("spec", part.spec);
         documents.push({ body: document.toJS({ maxAliasCount: MAX_ALIASES }), line: at });
       } catch (error) {
         faults.push({ line: at, reason: describeError(error) });
@@ -132,6 +133,8 @@ function separateAliases(text: string): string {
 
 interface Part {
   readonly text: string;
+  /** The rest of a long CRD, starting at `spec:`. */
+  readonly spec?: string;
   /** Lines before it. */
   readonly line: number;
 }
@@ -144,7 +147,7 @@ function splitDefinitions(text: string): readonly Part[] {
   for (const part of text.split(/^(?=---(?:\s|$))/m)) {
     const spec =
       part.length > MAX_DEFINITION_LENGTH && DEFINITION.test(part) ? /^spec:/m.exec(part)?.index : undefined;
-    parts.push({ text: spec === undefined ? part : part.slice(0, spec), line });
+    parts.push(spec === undefined ? { text: part, line } : { text: part.slice(0, spec), spec: part.slice(spec), line });
     line += part.split("\n").length - 1;
   }
   return parts;

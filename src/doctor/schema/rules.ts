@@ -1,185 +1,147 @@
-import { z } from "zod";
-import { lenientList } from "../manifests/lenient.ts";
 import type { Manifest } from "../manifests/manifest.ts";
-import { podTemplates } from "../manifests/pods.ts";
-import { isVariable } from "../manifests/variables.ts";
-import type { Mismatch } from "./check.ts";
+import { isUnresolved, joinPath, readField, readMap, selectFields } from "./fields.ts";
+import * as format from "./formats.ts";
+import { podRules } from "./pod-rules.ts";
+import { type Rule, type RuleTable, type Violation, allowOne, forbid, match, matchKeys, need, needAny, needOne, needOrder, needUnique, warn, when, within } from "./rule.ts";
 
-/** Rules of the API server beyond the type of each field. */
-export function checkRules(manifest: Manifest): readonly Mismatch[] {
-  const faults = [
-    ...metadataFaults(manifest),
-    ...selectorFaults(manifest),
-    ...containerFaults(manifest),
-    ...(ofKind.get(manifest.kind)?.(manifest) ?? []),
-  ];
-  return faults.map((fault) => ({ ...fault, outcome: "refused" }));
-}
+const RBAC_GROUP = format.oneOf("rbac.authorization.k8s.io");
+const NODE_PORT = { ...format.between(30_000, 32_767), expected: "in the node port range (30000-32767 by default)" };
+const REQUIREMENT = [
+  match("key", format.LABEL_KEY),
+  when("operator", ["In", "NotIn", "Gt", "Lt"], need("values")),
+  when("operator", ["Exists", "DoesNotExist"], forbid("values")),
+];
+const AUTOSCALER = [match("maxReplicas", format.pattern(/^[1-9]/, "greater than 0")), needOrder("minReplicas", "maxReplicas")];
 
-type Fault = Pick<Mismatch, "path" | "message">;
+/** The validation of the API server beyond OpenAPI, from pkg/apis/GROUP/validation of Kubernetes. */
+export const typeRules: RuleTable = {
+  ...podRules,
+  "meta.v1.ObjectMeta": [
+    matchKeys("labels", format.LABEL_KEY),
+    match("labels.*", format.LABEL_VALUE),
+    matchKeys("annotations", format.ANNOTATION_KEY),
+    limitSize("annotations", 256),
+  ],
+  "meta.v1.LabelSelector": [matchKeys("matchLabels", format.LABEL_KEY), match("matchLabels.*", format.LABEL_VALUE)],
+  "meta.v1.LabelSelectorRequirement": [...REQUIREMENT, match("operator", format.oneOf("In", "NotIn", "Exists", "DoesNotExist"))],
+  "core.v1.NodeSelectorRequirement": REQUIREMENT,
+  "core.v1.Namespace": [match("metadata.name", format.DNS_LABEL)],
+  "core.v1.ConfigMap": [matchKeys("data binaryData", format.DATA_KEY), limitSize("data", 1024)],
+  "core.v1.Secret": [
+    matchKeys("data stringData", format.DATA_KEY),
+    when("type", ["kubernetes.io/tls"], needSecretKey("tls.crt"), needSecretKey("tls.key")),
+    when("type", ["kubernetes.io/dockerconfigjson"], needSecretKey(".dockerconfigjson")),
+    when("type", ["kubernetes.io/ssh-auth"], needSecretKey("ssh-privatekey")),
+    when("type", ["kubernetes.io/basic-auth"], needSecretKey("username", "password")),
+  ],
+  "core.v1.PersistentVolumeClaimSpec": [need("accessModes resources.requests.storage"), match("storageClassName", format.DNS_NAME)],
+  "core.v1.PersistentVolume": [within("spec", need("accessModes capacity.storage"), allowOne("hostPath local nfs iscsi csi"), when("local", ["*"], need("nodeAffinity")))],
 
-/** Letters, digits, - and . in lower case; the kinds of RBAC take more. */
-const NAME = /^[a-z0-9](?:[-a-z0-9.]{0,251}[a-z0-9])?$/;
-const LABEL_VALUE = /^(?:[A-Za-z0-9](?:[-\w.]{0,61}[A-Za-z0-9])?)?$/;
+  "core.v1.Service": [need("spec"), match("metadata.name", format.DNS_LABEL)],
+  "core.v1.ServiceSpec": [
+    checkServicePorts,
+    ...["name", "port", "nodePort"].map((field) => needUnique("ports.*", field)),
+    matchKeys("selector", format.LABEL_KEY),
+    match("selector.*", format.LABEL_VALUE),
+    match("externalIPs.*", format.IP),
+    match("loadBalancerSourceRanges.*", format.CIDR),
+    when("type", ["ExternalName"], need("externalName"), match("externalName", format.EXTERNAL_NAME), forbid("clusterIP")),
+    when("type", ["NodePort", "LoadBalancer"], match("clusterIP", format.IP)),
+    when("type", ["", "ClusterIP"], forbid("ports.*.nodePort"), when("externalIPs", [""], forbid("externalTrafficPolicy"))),
+    when("type", ["", "ClusterIP", "NodePort"], forbid("loadBalancerSourceRanges loadBalancerClass allocateLoadBalancerNodePorts")),
+  ],
+  "core.v1.ServicePort": [
+    match("name", format.DNS_LABEL),
+    match("port", format.PORT),
+    match("targetPort", format.orZero(format.PORT_OR_NAME)),
+    match("nodePort", format.orZero(format.PORT)),
+    warn(match("nodePort", format.orZero(NODE_PORT))),
+  ],
+  "networking.v1.Ingress": [needAny("spec.rules spec.defaultBackend")],
+  "networking.v1.IngressSpec": [
+    match("rules.*.host tls.*.hosts.*", format.HOST),
+    match("rules.*.host", { fits: (host) => !format.IP.fits(host), expected: "a DNS name, not an IP address" }),
+    match("ingressClassName tls.*.secretName", format.DNS_NAME),
+  ],
+  "networking.v1.HTTPIngressPath": [match("path", format.ABSOLUTE_PATH), when("pathType", ["Exact", "Prefix"], need("path"))],
+  "networking.v1.IngressBackend": [needOne("service resource")],
+  "networking.v1.IngressServiceBackend": [
+    match("name", format.DNS_LABEL),
+    needAny("port.name port.number"),
+    when("port.name", ["*"], forbid("port.number")),
+    match("port.name", format.PORT_NAME),
+    match("port.number", format.orZero(format.PORT)),
+  ],
+  "networking.v1.NetworkPolicyPeer": [needAny("podSelector namespaceSelector ipBlock"), when("ipBlock", ["*"], forbid("podSelector namespaceSelector"))],
+  "networking.v1.NetworkPolicyPort": [match("port", format.PORT_OR_NAME), needOrder("port", "endPort")],
+  "networking.v1.IPBlock": [match("cidr except.*", format.CIDR)],
 
-function metadataFaults({ apiVersion, name, labels }: Manifest): readonly Fault[] {
-  if (name === "") return [{ path: "metadata.name", message: "it needs a name" }];
-  const isNamed = apiVersion.startsWith("rbac.") || NAME.test(name) || isVariable(name);
-  const wrong = Object.entries(labels).filter(([, value]) => !LABEL_VALUE.test(value) && !isVariable(value));
+  "rbac.v1.PolicyRule": [
+    need("verbs"),
+    when("nonResourceURLs", [""], need("apiGroups resources")),
+    when("nonResourceURLs", ["*"], forbid("apiGroups resources")),
+  ],
+  "rbac.v1.Role": [forbid("rules.*.nonResourceURLs")],
+  "rbac.v1.RoleRef": [match("apiGroup", RBAC_GROUP)],
+  "rbac.v1.Subject": [
+    match("kind", format.oneOf("ServiceAccount", "User", "Group")),
+    when("kind", ["ServiceAccount"], forbid("apiGroup"), match("name", format.DNS_NAME)),
+    when("kind", ["User", "Group"], match("apiGroup", RBAC_GROUP)),
+  ],
+  "rbac.v1.RoleBinding": [match("roleRef.kind", format.oneOf("Role", "ClusterRole"))],
+  "rbac.v1.ClusterRoleBinding": [match("roleRef.kind", format.oneOf("ClusterRole")), within("subjects.*", when("kind", ["ServiceAccount"], need("namespace")))],
+  "policy.v1.PodDisruptionBudgetSpec": [allowOne("minAvailable maxUnavailable"), match("minAvailable maxUnavailable", format.COUNT_OR_PERCENT)],
+  "autoscaling.v1.HorizontalPodAutoscalerSpec": AUTOSCALER,
+  "autoscaling.v2.HorizontalPodAutoscalerSpec": AUTOSCALER,
+};
+
+/** The CEL and webhook rules of the platform that are most often broken, by "APIVERSION KIND". They apply to `spec`. */
+const CUSTOM_RULES: RuleTable = {
+  "helm.toolkit.fluxcd.io/v2 HelmRelease": [needOne("chart chartRef")],
+  "cert-manager.io/v1 Certificate": [
+    needAny("dnsNames commonName literalSubject ipAddresses uris emailAddresses otherNames"),
+    match("duration renewBefore", format.pattern(/^(?:[\d.]+(?:[nuµm]?s|m|h))+$/, "a duration in h, m or s, such as 2160h")),
+  ],
+};
+
+/** Kinds whose names need not be DNS names. */
+const FREE_NAME = /^(?:(?:Cluster)?Role(?:Binding)?|APIService|ClusterTrustBundle|CSIDriver|IPAddress|PodDisruptionBudget)$/;
+
+/** The rules for a whole object, in addition to those of its types. */
+export function checkObjectRules({ apiVersion, kind, body }: Manifest): readonly Violation[] {
   return [
-    ...(isNamed
-      ? []
-      : [
-          {
-            path: "metadata.name",
-            message: `"${name}" is no name: small letters, digits, - and . make one`,
-          },
-        ]),
-    ...wrong.map(([label]) => ({
-      path: `metadata.labels.${label}`,
-      message:
-        "a label has at most 63 letters, digits, -, _ and ., and begins and ends with a letter or digit",
-    })),
-  ];
+    when("metadata.generateName", [""], need("metadata.name")),
+    ...(FREE_NAME.test(kind) ? [] : [match("metadata.name", format.DNS_NAME)]),
+    match("metadata.namespace", format.DNS_LABEL),
+    within("spec", ...(CUSTOM_RULES[`${apiVersion} ${kind}`] ?? [])),
+  ].flatMap((rule) => rule(body));
 }
 
-const Selector = z.object({
-  spec: z.object({
-    selector: z.object({
-      matchLabels: z.record(z.string(), z.unknown()).nullish(),
-      matchExpressions: z.array(z.unknown()).nullish(),
-    }),
-  }),
-});
-const SELECTING: ReadonlySet<string> = new Set(["Deployment", "DaemonSet", "StatefulSet", "ReplicaSet"]);
-
-/** A workload has to select the pods that it makes. */
-function selectorFaults(manifest: Manifest): readonly Fault[] {
-  if (!SELECTING.has(manifest.kind)) return [];
-  const selector = Selector.safeParse(manifest.body).data?.spec.selector;
-  const [pod] = podTemplates([manifest]);
-  if (selector === undefined || pod === undefined) return [];
-  const wanted = Object.entries(selector.matchLabels ?? {});
-  if (wanted.length === 0 && (selector.matchExpressions ?? []).length === 0) {
-    return [{ path: "spec.selector", message: `a ${manifest.kind} needs labels to select its pods by` }];
+function checkServicePorts(spec: unknown): readonly Violation[] {
+  if (selectFields(spec, "ports.*").length > 1) {
+    const message = "is required when a Service has more than one port";
+    return need("ports.*.name")(spec).map(({ path }) => ({ path, message }));
   }
-  return wanted.flatMap(([label, value]) => {
-    const has = pod.labels[label];
-    if (typeof value !== "string" || value === has || isVariable(`${label}${value}${has ?? ""}`)) return [];
-    return [
-      {
-        path: `spec.selector.matchLabels.${label}`,
-        message: `it selects ${label}=${value}, and its own pods have ${has === undefined ? "no such label" : `${label}=${has}`}`,
-      },
-    ];
-  });
+  const isOptional = selectFields(spec, "type clusterIP clusterIPs.*").some(
+    ({ value }) => value === "ExternalName" || value === "None" || isUnresolved(value),
+  );
+  return isOptional ? [] : need("ports")(spec);
 }
 
-const Mounts = lenientList(
-  z.object({
-    name: z.string(),
-    image: z.unknown().optional(),
-    volumeMounts: lenientList(z.object({ name: z.string() })),
-  }),
-);
-const PodSpec = z.object({
-  volumes: lenientList(z.object({ name: z.string() })),
-  containers: Mounts,
-  initContainers: Mounts,
-});
-const Claims = lenientList(z.object({ metadata: z.object({ name: z.string() }) }));
-const Template = z.object({ template: z.object({ spec: PodSpec }), volumeClaimTemplates: Claims });
-const Spec = z.union([
-  z.object({ spec: Template }).transform(({ spec }) => spec),
-  z
-    .object({ spec: z.object({ jobTemplate: z.object({ spec: Template }) }) })
-    .transform(({ spec }) => spec.jobTemplate.spec),
-]);
-const MAKING_PODS: ReadonlySet<string> = new Set([...SELECTING, "Job", "CronJob"]);
-
-/** A container needs an image, and its pod what it mounts. */
-function containerFaults({ kind, body }: Manifest): readonly Fault[] {
-  const spec = MAKING_PODS.has(kind) ? Spec.safeParse(body).data : undefined;
-  if (spec === undefined) return [];
-  const { volumes, containers, initContainers } = spec.template.spec;
-  const names = new Set([
-    ...volumes.map(({ name }) => name),
-    ...spec.volumeClaimTemplates.map(({ metadata }) => metadata.name),
-  ]);
-  return [...initContainers, ...containers].flatMap((container) => [
-    ...((container.image ?? "") === ""
-      ? [{ path: `container ${container.name}`, message: "it needs an image" }]
-      : []),
-    ...container.volumeMounts
-      .filter(({ name }) => !names.has(name) && !isVariable(name))
-      .map(({ name }) => ({
-        path: `container ${container.name}, volumeMounts`,
-        message: `it mounts volume ${name}, which the pod does not have${names.size === 0 ? "" : ` (it has ${[...names].join(", ")})`}`,
-      })),
-  ]);
+function needSecretKey(key: string, alternative = key): Rule {
+  return (secret) => {
+    const hasKey = (path: string) =>
+      isUnresolved(readField(secret, path)) ||
+      Object.keys(readMap(secret, path)).some((one) => one === key || one === alternative || isUnresolved(one));
+    return hasKey("data") || hasKey("stringData") ? [] : [{ path: joinPath("data", key), message: "is required" }];
+  };
 }
 
-const Ingress = z.object({
-  spec: z.looseObject({ rules: lenientList(z.unknown()), defaultBackend: z.unknown().optional() }).nullish(),
-});
-const Service = z.object({
-  spec: z.object({
-    type: z.string().nullish(),
-    clusterIP: z.string().nullish(),
-    externalName: z.string().nullish(),
-    ports: lenientList(z.looseObject({ name: z.string().nullish() })),
-  }),
-});
-
-const Binding = z.object({
-  subjects: lenientList(z.object({ kind: z.string(), name: z.string(), namespace: z.string().nullish() })),
-});
-const Claim = z.object({ spec: z.object({ accessModes: lenientList(z.unknown()) }) });
-
-/** Rules of one kind. */
-const ofKind = new Map<string, (manifest: Manifest) => readonly Fault[]>([
-  [
-    "Ingress",
-    ({ body }) => {
-      const spec = Ingress.safeParse(body).data?.spec;
-      if (spec !== undefined && spec !== null && (spec.rules.length > 0 || spec.defaultBackend !== undefined))
-        return [];
-      return [{ path: "spec", message: "an Ingress needs rules or a defaultBackend" }];
-    },
-  ],
-  [
-    "ClusterRoleBinding",
-    ({ body }) =>
-      (Binding.safeParse(body).data?.subjects ?? [])
-        .filter(({ kind, namespace }) => kind === "ServiceAccount" && (namespace ?? "") === "")
-        .map(({ name }) => ({ path: "subjects", message: `ServiceAccount ${name} needs its namespace` })),
-  ],
-  [
-    "PersistentVolumeClaim",
-    ({ body }) => {
-      const spec = Claim.safeParse(body).data?.spec;
-      return spec === undefined || spec.accessModes.length > 0
-        ? []
-        : [{ path: "spec.accessModes", message: "a claim needs at least one" }];
-    },
-  ],
-  [
-    "Service",
-    ({ body }) => {
-      const spec = Service.safeParse(body).data?.spec;
-      if (spec === undefined) return [];
-      if (spec.type === "ExternalName") {
-        return (spec.externalName ?? "") === ""
-          ? [{ path: "spec.externalName", message: "an ExternalName needs one" }]
-          : [];
-      }
-      if (spec.ports.length === 0) {
-        return spec.clusterIP === "None"
-          ? []
-          : [{ path: "spec.ports", message: "a Service needs a port, unless its clusterIP is None" }];
-      }
-      const isUnnamed = spec.ports.length > 1 && spec.ports.some(({ name }) => (name ?? "") === "");
-      return isUnnamed ? [{ path: "spec.ports", message: "of several ports each needs a name" }] : [];
-    },
-  ],
-]);
+function limitSize(path: string, kibibytes: number): Rule {
+  return (root) => {
+    const texts = Object.values(readMap(root, path)).map(String);
+    // SOPS ciphertext is longer than the value.
+    const bytes = texts.reduce((sum, text) => sum + (text.startsWith("ENC[") ? 0 : Buffer.byteLength(text)), 0);
+    return bytes > kibibytes * 1024 ? [{ path, message: `must be at most ${kibibytes} KiB` }] : [];
+  };
+}
