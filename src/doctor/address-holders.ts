@@ -17,7 +17,7 @@ export function describeOwner({ manifests, examination }: DoctorInput, address: 
 /** A network card by the node that it is in. */
 export function describeMac({ castle }: Examination, mac: string): string {
   const node = castle.nodes.find((one) => one.mac === mac);
-  return node === undefined ? `${mac} (no machine of the castle)` : `${mac} (${node.name})`;
+  return node === undefined ? `${mac} (not a cluster node)` : `${mac} (${node.name})`;
 }
 
 /** Why the holders of an address are unknown, although ARP could show them. */

@@ -14,8 +14,8 @@ export function describeExpiry(
   const left = until.getTime() - at.getTime();
   const life = from === undefined ? Number.POSITIVE_INFINITY : until.getTime() - from.getTime();
   if (left > Math.min(WARN_BEFORE_MS, life * SHORT_LIFE_SHARE)) return undefined;
-  if (left <= 0) return `it ended on ${until.toISOString()}`;
+  if (left <= 0) return `it expired on ${until.toISOString()}`;
   return left < DAY_MS
-    ? `it ends in ${Math.floor(left / 3_600_000)} hours`
-    : `it ends in ${Math.floor(left / DAY_MS)} days`;
+    ? `it expires in ${Math.floor(left / 3_600_000)} hours`
+    : `it expires in ${Math.floor(left / DAY_MS)} days`;
 }

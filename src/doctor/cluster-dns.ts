@@ -27,9 +27,9 @@ export function findWrongAnswers(
   )?.clusterIP;
   return answers.flatMap(({ host, server, addresses, failed, unreached }) => {
     if (unreached !== undefined) return [];
-    if (failed !== undefined) return [{ server, message: `asked for ${host} it does not answer: ${failed}` }];
+    if (failed !== undefined) return [{ server, message: `the query for ${host} failed: ${failed}` }];
     if (expected === undefined || addresses.includes(expected)) return [];
-    const result = addresses.length === 0 ? "is not known to it" : `leads to ${addresses.join(", ")} by it`;
-    return [{ server, message: `${host} ${result}, the API is at ${expected}` }];
+    const result = addresses.length === 0 ? "does not resolve" : `resolves to ${addresses.join(", ")}`;
+    return [{ server, message: `${host} ${result}, but the API is at ${expected}` }];
   });
 }

@@ -31,18 +31,18 @@ const FIXES: readonly (readonly [RegExp, string])[] = [
     /values don't meet|(?:execution|parse) error (?:at|in|on)|executing ".*" at </,
     "correct the values: the chart cannot be rendered with them",
   ],
-  [/chart requires kubeVersion/, "choose a version of the chart that supports this Kubernetes"],
+  [/chart requires kubeVersion/, "choose a chart version that supports this Kubernetes version"],
   [/cannot be imported into the current release/, "rename the object, or remove it from its other owner"],
   [/is SOPS encrypted/, "set spec.decryption, with provider sops and the Secret that holds the key"],
   [
     /decryption failed|error decrypting|sops data key|decryption Secret|secrets? "\S*sops\S*" not found/i,
-    "add the file's SOPS key to the Secret in spec.decryption; in a castle: CASTLE_SOPS_AGE_KEY=FILE castle up",
+    "add the file's SOPS key to the Secret in spec.decryption; with castle: CASTLE_SOPS_AGE_KEY=FILE castle up",
   ],
   [/namespaces "\S+" not found/, "add a manifest for that Namespace"],
   [/namespace not specified/, "set metadata.namespace in the manifest, or namespace in kustomization.yaml"],
   [
     /no matches for kind "HelmRelease" in version "\S+\/v2"/,
-    "install helm-controller; in a castle, run castle up",
+    "install helm-controller; if castle manages the cluster, run castle up",
   ],
   [
     /no matches for kind/,
@@ -58,17 +58,17 @@ const FIXES: readonly (readonly [RegExp, string])[] = [
   [/^BuildFailed|dry-run failed/, "correct the manifest and push; castle doctor FOLDER checks a checkout"],
   [
     UNHEALTHY,
-    "check the readiness probes and logs of its pods; raise spec.timeout if they only start slowly. A change to spec starts another attempt",
+    "check the readiness probes and logs of its pods; increase spec.timeout if they are just slow to start. Changing spec triggers a retry",
   ],
   [/secrets? "\S+" not found/i, "create that Secret, or correct the reference to it"],
 ];
 
 const DOWNLOAD_FIXES: Readonly<Partial<Record<DownloadError, string>>> = {
-  "rate-limit": "wait, or give the source a login with spec.secretRef",
-  tls: "give the source the server's authority as ca.crt in its Secret, or correct its URL",
-  login: "check the source's URL; if it is private, give it a valid login with spec.secretRef",
-  unreachable: "check the source's URL, and DNS, proxy and firewall on the way to it",
-  "not-found": "correct the source's URL, or the name and version that are requested from it",
+  "rate-limit": "wait, or add credentials to the source with spec.secretRef",
+  tls: "add the server's CA certificate to the source's Secret as ca.crt, or correct its URL",
+  login: "check the source's URL; if it is private, add valid credentials with spec.secretRef",
+  unreachable: "check the source's URL, and your DNS, proxy and firewall",
+  "not-found": "correct the source's URL, or the requested name and version",
 };
 
 /** @param isDownload the message is that of a source or a HelmChart */

@@ -61,8 +61,8 @@ export function diagnoseFailure(input: DoctorInput, flux: FluxObject, failed = f
     fix:
       suggestFluxFix(input, words, isSource(failed)) ??
       (isStalled
-        ? "Flux does not try again by itself: change what it was given"
-        : "Flux tries again by itself once the cause is gone"),
+        ? "correct its configuration; Flux does not retry until it changes"
+        : "correct the cause; Flux retries automatically"),
     command: kubectlCommand(
       input,
       `-n ${manifest.namespace} describe ${manifest.kind.toLowerCase()} ${manifest.name}`,
@@ -93,13 +93,13 @@ function diagnoseSuspended(input: DoctorInput, { object, manifest, revision }: F
     severity: "warning",
     object,
     ...(input.at === undefined ? {} : { cause: object }),
-    message: "it is suspended: nothing that is pushed arrives",
+    message: "it is suspended, so new commits are not applied",
     evidence: [
       input.at === undefined
         ? `${manifest.origin}: spec.suspend true`
         : `${object}: spec.suspend true, last revision ${revision ?? "none"}`,
     ],
-    fix: addGitHint(input, manifest, "let it go on"),
+    fix: addGitHint(input, manifest, "resume it"),
     command: patchCommand(input, manifest, { type: "merge", value: { spec: { suspend: false } } }),
   };
 }
@@ -122,9 +122,9 @@ function diagnoseUnseen(
       ({ verdict, since }) =>
         verdict.words.startsWith("Progressing") && measureAge(input, since) < 10 * QUEUE_TIMEOUT_MS,
     ),
-    message: `Flux has never looked at it in ${Math.round(age / 60_000)} minutes`,
-    evidence: [`${object}: made ${created.toISOString()}, no status`],
-    fix: `${controller} does not run, or does not watch this namespace${input.castle?.gitops ? "; castle up installs it" : ""}`,
+    message: `Flux has not reconciled it since it was created ${Math.round(age / 60_000)} minutes ago`,
+    evidence: [`${object}: created ${created.toISOString()}, no status`],
+    fix: `check that ${controller} is running and watches this namespace${input.castle?.gitops ? "; castle up installs it" : ""}`,
     command: kubectlCommand(input, `-n ${FLUX_NAMESPACE} get pods`),
   };
 }

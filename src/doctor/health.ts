@@ -107,5 +107,5 @@ function explainUnreachable(
 ): { unknown: string } | undefined {
   if (asks === undefined) return undefined;
   const reachable = asks === "nodes" ? reachableNodes(examination) : reachableControlPlanes(examination);
-  return reachable.length === 0 ? { unknown: `none of the ${asks} answered` } : undefined;
+  return reachable.length === 0 ? { unknown: `none of the ${asks} responded` } : undefined;
 }

@@ -26,12 +26,12 @@ export function explainRefusedPort(
 }
 
 function explainPort(input: DoctorInput, { spec }: PodTemplate, port: number): string | undefined {
-  if (spec.hostNetwork) return "hostNetwork: the node's own rule counts, and it starts at 1024";
+  if (spec.hostNetwork) return "hostNetwork: the node allows only root to bind ports below 1024";
   const sysctl = spec.securityContext?.sysctls.find(({ name }) => name === SYSCTL);
   if (sysctl !== undefined)
     return Number(sysctl.value) > port ? `sysctl ${SYSCTL} ${sysctl.value}` : undefined;
   const runtime = findStrictRuntime(input);
-  return runtime === undefined ? undefined : `${runtime} lets root alone listen below 1024`;
+  return runtime === undefined ? undefined : `${runtime} allows only root to bind ports below 1024`;
 }
 
 /**

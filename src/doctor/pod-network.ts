@@ -6,7 +6,7 @@ export type NetworkChoice = Pick<Network, "cni" | "kubeProxy">;
 /** The object of findings about a network that has no workload. */
 export const POD_NETWORK = "pod network";
 export const INSTALL_NETWORK =
-  "install your CNI, or name it under network.bootstrap in castle.yaml and run castle up";
+  "install your CNI, or add it to network.bootstrap in castle.yaml and run castle up";
 
 export interface SystemWorkload extends WorkloadState {
   readonly isMissing?: true;
@@ -52,5 +52,5 @@ export function nameWorkload({ kind, namespace, name }: WorkloadState): string {
 }
 
 export function describeReadiness({ isMissing, ready, wanted }: SystemWorkload): string {
-  return isMissing ? "it is not there" : `${ready} of ${wanted} are ready`;
+  return isMissing ? "it does not exist" : `${ready} of ${wanted} are ready`;
 }

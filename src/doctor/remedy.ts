@@ -46,7 +46,7 @@ export function patchCommand(
 /** The hint beside a fix for an object whose changes in the cluster are reverted. */
 export function addGitHint(input: RemedyInput, manifest: Manifest, fix: string): string {
   const git = input.at === undefined ? undefined : findGitOrigin(input, manifest);
-  return git === undefined ? fix : `${fix}, in Git: ${git.owner} undoes changes in the cluster`;
+  return git === undefined ? fix : `${fix}; do this in Git, because ${git.owner} reverts changes in the cluster`;
 }
 
 /** @param origin FILE:LINE */
@@ -112,7 +112,7 @@ function findGitOrigin(input: RemedyInput, manifest: Manifest): GitOrigin | unde
   const application = readAnnotation(manifest, "argocd.argoproj.io/tracking-id")?.split(":")[0];
   return application === undefined
     ? undefined
-    : { owner: `Argo CD's application ${application}`, name: manifest.name, path: undefined };
+    : { owner: `Argo CD application ${application}`, name: manifest.name, path: undefined };
 }
 
 /** To be run in a checkout of the repository. */

@@ -12,7 +12,7 @@ export function findUnexplained(
       .filter(({ object }) => !explained.has(object))
       .map((finding) => ({
         disease: id,
-        evidence: [`not true: ${title}`],
+        evidence: [`failed check: ${title}`],
         ...finding,
         ...extractCommand(finding.fix),
       })),
@@ -21,6 +21,6 @@ export function findUnexplained(
 
 /** A check's fix may be a command, or a sentence that begins with one: "castle status shows …". */
 function extractCommand(fix: string | undefined): { readonly command?: string } {
-  const command = /^castle .*?(?=$|[,;]| (?:shows|writes|knows|names|tells) )/.exec(fix ?? "")?.[0];
+  const command = /^castle .*?(?=$|[,;]| (?:shows|issues|provides) )/.exec(fix ?? "")?.[0];
   return command === undefined ? {} : { command };
 }

@@ -2,7 +2,7 @@ import type { Check } from "../check.ts";
 
 export const apidReady: Check = {
   id: "apid-ready",
-  title: "The machine API of every node answers",
+  title: "The machine API responds on every node",
   judge: ({ nodes }) =>
     nodes.flatMap(({ node, silent }) =>
       silent === undefined
@@ -11,7 +11,7 @@ export const apidReady: Check = {
             {
               severity: "critical" as const,
               object: node.name,
-              message: `its machine API does not answer: ${silent}`,
+              message: `its machine API does not respond: ${silent}`,
               fix: "castle status shows whether its machine is on",
             },
           ],

@@ -108,7 +108,7 @@ function checkWebhooks({ kind, name, body }: Manifest, all: readonly Manifest[])
     return {
       severity: "critical",
       object: `${kind} ${name}`,
-      message: `${wanted} has no ready pod, so Kubernetes refuses every change that the webhook ${webhook.name} checks (${resources})`,
+      message: `${wanted} has no ready pod, so Kubernetes rejects every change that the webhook ${webhook.name} checks (${resources})`,
       fix: `repair its pods, or remove the application and run: castle kubectl -- delete ${kind.toLowerCase()} ${name}`,
     };
   }

@@ -4,21 +4,21 @@ const HOUR_MS = 60 * 60 * 1000;
 
 export const backupAge: Check = {
   id: "backup-age",
-  title: "The newest backup is young enough, and one was proved",
+  title: "The latest backup is recent, and a backup has been verified",
   judge: ({ castle, at, backups }) => {
     // A castle whose spec says nothing of backups is thrown away without one.
     if (castle.backup === undefined) return [];
-    if (backups === undefined) return { unknown: "the backups were not examined" };
+    if (backups === undefined) return { unknown: "the backups were not checked" };
     if ("silent" in backups) return { unknown: backups.silent };
     const { place, newest, lacks = [], proved } = backups;
     const { maxAgeHours } = castle.backup;
     const fix = "castle backup --prove";
     if (newest === undefined) {
-      return [{ severity: "critical", object: place, message: "holds no backup of this castle", fix }];
+      return [{ severity: "critical", object: place, message: "has no backup of this cluster", fix }];
     }
     const hours = Math.floor((at.getTime() - newest.getTime()) / HOUR_MS);
     if (hours >= maxAgeHours) {
-      const message = `the newest backup is ${hours} hours old, and should be at most ${maxAgeHours}`;
+      const message = `the newest backup is ${hours} hours old; the limit is ${maxAgeHours}`;
       return [{ severity: "warning", object: place, message, fix }];
     }
     if (lacks.length > 0)
@@ -27,6 +27,6 @@ export const backupAge: Check = {
       ];
     return proved
       ? []
-      : [{ severity: "warning", object: place, message: "no backup was ever restored to prove it", fix }];
+      : [{ severity: "warning", object: place, message: "no backup has been verified by a test restore", fix }];
   },
 };

@@ -4,7 +4,7 @@ import { reachableNodes } from "../examination.ts";
 
 export const bootFinished: Check = {
   id: "boot-finished",
-  title: "Every node has finished its boot",
+  title: "Every node has finished booting",
   requires: "nodes",
   judge: (examination) =>
     reachableNodes(examination).flatMap(({ node, state, services }) => {

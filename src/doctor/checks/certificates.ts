@@ -3,7 +3,7 @@ import { describeExpiry } from "../certificate-lifetime.ts";
 
 export const certificates: Check = {
   id: "certificates",
-  title: "No certificate of nodes, etcd, Kubernetes, sites or castle itself ends soon",
+  title: "No node, etcd, Kubernetes, site or client certificate expires soon",
   judge: ({ certificates: held, at }) =>
     held.flatMap(({ object, ...life }) => {
       const ends = describeExpiry(life, at);
@@ -15,8 +15,8 @@ export const certificates: Check = {
           message: ends,
           // A site's is cert-manager's, and renewed by then.
           fix: object.startsWith("TLS of ")
-            ? "castle certs says what its renewal waits for"
-            : "castle up writes fresh ones",
+            ? "castle certs shows why it has not been renewed"
+            : "castle up issues new certificates",
         },
       ];
     }),

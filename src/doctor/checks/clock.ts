@@ -5,11 +5,11 @@ import { describeSkew } from "../clock-skew.ts";
 
 /** Milliseconds: a kubelet renews its lease every ten seconds; a clock ahead of ours shows in the lease. */
 const MAX_SKEW_MS = 5_000;
-const FIX = "network.ntp in castle.yaml names the time servers";
+const FIX = "check the time servers in network.ntp in castle.yaml";
 
 export const clock: Check = {
   id: "clock",
-  title: "The nodes' clocks are synchronised and agree",
+  title: "Node clocks are synchronized",
   requires: "nodes",
   judge: (examination) => [
     ...reachableNodes(examination).flatMap(({ node, clock: state }): Finding[] =>
@@ -18,7 +18,7 @@ export const clock: Check = {
             {
               severity: "warning",
               object: node.name,
-              message: "its clock is not synchronised",
+              message: "its clock is not synchronized",
               fix: FIX,
             },
           ]

@@ -3,7 +3,7 @@ import { reachableNodes } from "../examination.ts";
 
 export const diagnostics: Check = {
   id: "diagnostics",
-  title: "Talos itself warns of nothing",
+  title: "Talos reports no warnings",
   requires: "nodes",
   judge: (examination) =>
     reachableNodes(examination).flatMap(({ node, diagnostics: found }) =>

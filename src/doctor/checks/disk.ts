@@ -7,7 +7,7 @@ const MIN_DISK_MIB = 6 * 1024 - 1400;
 /** A lab's nodes have folders for disks: those are as large as this machine's, and have no size of their own. */
 export const disk: Check = {
   id: "disk",
-  title: "Every node has the disk that Talos asks for",
+  title: "Every node meets the Talos disk requirement",
   requires: "nodes",
   judge: (examination) =>
     reachableNodes(examination).flatMap(({ node, disk: found }) =>
@@ -17,7 +17,7 @@ export const disk: Check = {
             {
               severity: "warning" as const,
               object: node.name,
-              message: `its EPHEMERAL volume has ${found} MiB, Talos asks for ${MIN_DISK_MIB}`,
+              message: `its EPHEMERAL volume has ${found} MiB, but Talos requires ${MIN_DISK_MIB}`,
               fix: "give it a larger disk in castle.yaml, then: castle up",
             },
           ],

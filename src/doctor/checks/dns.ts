@@ -6,7 +6,7 @@ import type { Finding } from "../finding.ts";
 
 export const dns: Check = {
   id: "dns",
-  title: "The sites' names lead to the ingress, and pods have a name server that answers",
+  title: "Site hosts resolve to the ingress, and cluster DNS responds",
   judge: (examination) => {
     const { castle, lan, objects, nameServers } = examination;
     const outside = lan.silent === undefined ? lan.names : [];
@@ -38,8 +38,8 @@ function checkClusterDns({ castle, objects, nameServers }: Examination): readonl
       criticalFinding(
         CLUSTER_DNS_SERVICE,
         findClusterDns(objects.objects) === undefined
-          ? "it is not there"
-          : "no CoreDNS is ready: no pod finds another by its name",
+          ? "it does not exist"
+          : "no CoreDNS pod is ready, so pods cannot resolve names",
       ),
     ];
   }

@@ -4,7 +4,7 @@ import { reachableControlPlanes } from "../examination.ts";
 
 export const etcdHealthy: Check = {
   id: "etcd-healthy",
-  title: "etcd runs and is healthy on every control plane",
+  title: "etcd is healthy on every control plane",
   requires: "control planes",
   judge: (examination) =>
     reachableControlPlanes(examination).flatMap(({ node, services, etcd }) => {
@@ -14,7 +14,7 @@ export const etcdHealthy: Check = {
       const words = [
         service === undefined ? "etcd was never started" : `etcd is ${service.state}, ${service.health}`,
         ...(service?.message === undefined || service.message === "" ? [] : [service.message]),
-        ...(well && etcd?.status.leader === undefined ? ["it follows no leader"] : []),
+        ...(well && etcd?.status.leader === undefined ? ["it has no leader"] : []),
         ...(etcd?.alarms ?? []).map((alarm) => `it has raised the alarm ${alarm}`),
       ];
       return [

@@ -6,12 +6,12 @@ import type { Finding } from "../finding.ts";
 /** Also where the strange member has the address of a control plane: the ghost that `talosctl health` lets pass. */
 export const etcdMembers: Check = {
   id: "etcd-members",
-  title: "etcd's members are the control planes of the spec, all voters, and all members agree on it",
+  title: "etcd members match the control planes in castle.yaml, can vote, and agree on the member list",
   requires: "control planes",
   judge: (examination) => {
     const lists = collectMemberLists(examination);
     const first = lists[0];
-    if (first === undefined) return { unknown: "no control plane listed its members" };
+    if (first === undefined) return { unknown: "no control plane returned the etcd member list" };
     return [...findDisagreement(lists), ...compareWithSpec(examination, first)];
   },
 };
@@ -44,7 +44,7 @@ function findDisagreement(lists: readonly MemberList[]): Finding[] {
   return texts.map(({ reporter, text }) => ({
     severity: "critical",
     object: reporter,
-    message: `its list of members is another than its neighbours': ${text}`,
+    message: `its etcd member list differs from the others: ${text}`,
     fix: "castle ghosts",
   }));
 }
@@ -59,13 +59,13 @@ function compareWithSpec({ castle }: Examination, { members }: MemberList): Find
     ...missing.map(({ name }) => ({
       severity: "critical" as const,
       object: name,
-      message: "it has no vote in etcd",
+      message: "it is not a voting etcd member",
       fix: "castle ghosts",
     })),
     ...strange.map(({ id, name, peerUrls }) => ({
       severity: "critical" as const,
       object: name === "" ? id : name,
-      message: `etcd has a member that the spec does not know: ${id}, peer ${peerUrls.join(", ")}`,
+      message: `etcd has a member that is not in castle.yaml: ${id}, peer ${peerUrls.join(", ")}`,
       fix: "castle ghosts --cure",
     })),
   ];

@@ -5,7 +5,7 @@ import { ETCD_QUOTA_BYTES, isNearlyFull } from "../etcd-quota.ts";
 
 export const etcdSpace: Check = {
   id: "etcd-space",
-  title: "etcd has room and no alarm",
+  title: "etcd has free space and no alarms",
   requires: "control planes",
   judge: (examination) =>
     reachableControlPlanes(examination).flatMap(({ node, etcd }): Finding[] => {
@@ -27,7 +27,7 @@ export const etcdSpace: Check = {
               {
                 severity: "warning" as const,
                 object: node.name,
-                message: `etcd's database has ${mebibytes} MiB of its quota of ${ETCD_QUOTA_BYTES / 1024 ** 2}`,
+                message: `the etcd database uses ${mebibytes} MiB of its ${ETCD_QUOTA_BYTES / 1024 ** 2} MiB quota`,
                 fix: `castle talosctl -- -n ${node.address} etcd defrag`,
               },
             ]

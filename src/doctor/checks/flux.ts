@@ -7,7 +7,7 @@ import type { Manifest } from "../manifests/manifest.ts";
 
 export const flux: Check = {
   id: "flux",
-  title: "Flux has fetched what Git holds and applied all of it",
+  title: "Flux has fetched and applied the latest commit",
   judge: ({ castle, objects, git }) => {
     if (castle.gitops === undefined) return [];
     if (objects.silent !== undefined) return { unknown: objects.silent };
@@ -83,7 +83,7 @@ function checkKustomization(
 }
 
 function missingFinding(object: string): Finding {
-  return { severity: "critical", object, message: "it is not there", fix: "castle up" };
+  return { severity: "critical", object, message: "it does not exist", fix: "castle up" };
 }
 
 function notReadyFinding(object: string, words: string): Finding {
@@ -94,7 +94,7 @@ function outdatedFinding(object: string, has: string | undefined, wanted: string
   return {
     severity: "warning",
     object,
-    message: `it is at ${has ?? "nothing"}, wanted is ${wanted ?? "nothing"}`,
+    message: `its revision is ${has ?? "none"}, expected ${wanted ?? "none"}`,
     fix: "castle reconcile",
   };
 }

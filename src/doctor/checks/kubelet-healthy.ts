@@ -3,7 +3,7 @@ import { reachableNodes } from "../examination.ts";
 
 export const kubeletHealthy: Check = {
   id: "kubelet-healthy",
-  title: "The kubelet runs and is healthy on every node",
+  title: "The kubelet is healthy on every node",
   requires: "nodes",
   judge: (examination) =>
     reachableNodes(examination).flatMap(({ node, services }) => {

@@ -12,7 +12,7 @@ const INGRESS = `Service ${TRAEFIK_NAMESPACE}/${TRAEFIK_SERVICE}`;
 /** The way of a visitor, hop by hop: after a hop that fails, the next ones are not checked. */
 export const loadBalancers: Check = {
   id: "load-balancers",
-  title: "Every load balancer's address answers: ARP, TCP, TLS, HTTP",
+  title: "Every load balancer address responds to ARP, TCP, TLS and HTTP",
   judge: ({ castle, lan, objects }) => {
     if (lan.silent !== undefined) return { unknown: lan.silent };
     const { holders, exposedPorts } = lan;
@@ -28,9 +28,9 @@ export const loadBalancers: Check = {
         // No machine answers ARP for an address that is routed, as with BGP.
         const machines = answers === 0 && castle.loadBalancer?.provider === "external" ? 1 : answers;
         const isFirst = port === exposedPorts.find(({ address }) => address === port.address);
-        const answer = machines === 0 ? "no machine answers" : `${machines} machines answer`;
+        const answer = machines === 0 ? "no machine responds" : `${machines} machines respond`;
         return [
-          ...(isFirst && machines !== 1 ? [criticalFinding(port.address, `${answer} ARP for it`)] : []),
+          ...(isFirst && machines !== 1 ? [criticalFinding(port.address, `${answer} to ARP for it`)] : []),
           ...(machines === 0 ? [] : checkPort(port)),
         ].map((finding) => mark(finding, `Service ${port.service}`));
       }),
@@ -43,12 +43,12 @@ export const loadBalancers: Check = {
 
 function checkPort({ address, port, service, refused, pages }: ExposedPort): readonly Finding[] {
   if (refused !== undefined)
-    return [criticalFinding(`${address}:${port}`, `Service ${service} does not answer: ${refused}`)];
+    return [criticalFinding(`${address}:${port}`, `Service ${service} does not respond: ${refused}`)];
   return pages.flatMap(({ host, status, failed }) => {
     const object = `https://${host}/`;
     if (failed !== undefined) return [criticalFinding(object, failed)];
     return status === undefined || status >= 400
-      ? [criticalFinding(object, `it answers with ${status ?? "nothing"}`)]
+      ? [criticalFinding(object, `it returns ${status ?? "no status"}`)]
       : [];
   });
 }

@@ -6,7 +6,7 @@ const MIN_MEMORY_MIB = { controlplane: 2048 - 256, worker: 1024 - 128 } as const
 
 export const memory: Check = {
   id: "memory",
-  title: "Every node has the memory that Talos asks for",
+  title: "Every node meets the Talos memory requirement",
   requires: "nodes",
   judge: (examination) =>
     reachableNodes(examination).flatMap(({ node, memory: found }) =>
@@ -16,7 +16,7 @@ export const memory: Check = {
             {
               severity: "warning" as const,
               object: node.name,
-              message: `it has ${found} MiB of memory, Talos asks for ${MIN_MEMORY_MIB[node.role]}`,
+              message: `it has ${found} MiB of memory, but Talos requires ${MIN_MEMORY_MIB[node.role]}`,
               fix: "give it more memory in castle.yaml, then: castle up",
             },
           ],

@@ -3,7 +3,7 @@ import type { Finding } from "../finding.ts";
 
 export const nodesReady: Check = {
   id: "nodes-ready",
-  title: "Kubernetes knows every node of the spec, and all are Ready and take pods",
+  title: "Every node in castle.yaml is registered, Ready and schedulable",
   judge: ({ castle, cluster }) => {
     if (cluster.silent !== undefined) return { unknown: cluster.silent };
     return castle.nodes.flatMap(({ name }): Finding[] => {
@@ -13,7 +13,7 @@ export const nodesReady: Check = {
           {
             severity: "critical",
             object: name,
-            message: "Kubernetes does not know it",
+            message: "it is not registered with Kubernetes",
             fix: "castle up",
           },
         ];
@@ -30,7 +30,7 @@ export const nodesReady: Check = {
               {
                 severity: "warning" as const,
                 object: name,
-                message: "it is cordoned: no new pods",
+                message: "it is cordoned and accepts no new pods",
                 fix: `castle kubectl -- uncordon ${name}`,
               },
             ]

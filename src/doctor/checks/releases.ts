@@ -12,7 +12,7 @@ const Pod = z.object({
 
 export const releases: Check = {
   id: "releases",
-  title: "Every site's pods run the release that Git names",
+  title: "Every site runs the release specified in Git",
   judge: ({ castle, git, objects }) => {
     if (castle.gitops === undefined || git === undefined) return [];
     if (git.silent !== undefined) return { unknown: git.silent };
@@ -26,10 +26,10 @@ export const releases: Check = {
       const namespace = siteNamespace(name);
       const deployment = `Deployment ${namespace}/${SITE}`;
       const template = templates.find(({ manifest }) => objectName(manifest) === deployment);
-      if (template === undefined) return [wrongReleaseFinding(deployment, "it is not there")];
+      if (template === undefined) return [wrongReleaseFinding(deployment, "it does not exist")];
       const named = template.spec.containers.find((one) => one.name === SITE)?.image;
       if (named !== wanted)
-        return [wrongReleaseFinding(deployment, `it runs ${named ?? "nothing"}, Git names ${wanted}`)];
+        return [wrongReleaseFinding(deployment, `it runs ${named ?? "nothing"}, but Git specifies ${wanted}`)];
       return objects.objects.flatMap((manifest): Finding[] => {
         if (manifest.kind !== "Pod" || manifest.namespace !== namespace) return [];
         if (!hasLabels(manifest.labels, template.labels)) return [];
@@ -41,7 +41,7 @@ export const releases: Check = {
           : [
               wrongReleaseFinding(
                 `Pod ${namespace}/${manifest.name}`,
-                `it runs ${runs ?? "nothing"}, Git names ${wanted}`,
+                `it runs ${runs ?? "nothing"}, but Git specifies ${wanted}`,
               ),
             ];
       });

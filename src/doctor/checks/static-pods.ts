@@ -4,7 +4,7 @@ import { reachableControlPlanes } from "../examination.ts";
 
 export const staticPods: Check = {
   id: "static-pods",
-  title: "API server, controller manager and scheduler run and are ready on every control plane",
+  title: "The API server, controller manager and scheduler are ready on every control plane",
   requires: "control planes",
   judge: (examination) =>
     reachableControlPlanes(examination).flatMap(({ node, staticPods: pods }) =>
@@ -26,7 +26,7 @@ export const staticPods: Check = {
 };
 
 function describeFault(pod: { readonly ready: boolean } | undefined, hangs: boolean): string | undefined {
-  if (pod === undefined) return "its static pod is not there";
+  if (pod === undefined) return "its static pod does not exist";
   if (!pod.ready) return "its static pod is not ready";
-  return hangs ? "it accepts connections, and does not answer" : undefined;
+  return hangs ? "it accepts connections but does not respond" : undefined;
 }

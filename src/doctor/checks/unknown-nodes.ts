@@ -2,7 +2,7 @@ import type { Check } from "../check.ts";
 
 export const unknownNodes: Check = {
   id: "unknown-nodes",
-  title: "Kubernetes knows no node that the spec does not",
+  title: "Every Kubernetes node is listed in castle.yaml",
   judge: ({ castle, cluster }) => {
     if (cluster.silent !== undefined) return { unknown: cluster.silent };
     return cluster.nodes
@@ -10,10 +10,10 @@ export const unknownNodes: Check = {
       .map(({ name, ready }) => ({
         severity: "warning",
         object: name,
-        message: `Kubernetes lists it (${ready ? "Ready" : "NotReady"}), the spec does not`,
+        message: `it is a Kubernetes node (${ready ? "Ready" : "NotReady"}) but is not in castle.yaml`,
         // Its kubelet lives: a deleted Node would come back, and the cure of ghosts leaves it alone.
         fix: ready
-          ? `castle kubectl -- get node ${name} -o wide shows its address: name the machine in castle.yaml, or switch it off, then: castle ghosts --cure`
+          ? `castle kubectl -- get node ${name} -o wide shows its address; add the machine to castle.yaml, or power it off and run castle ghosts --cure`
           : "castle ghosts --cure",
       }));
   },

@@ -5,14 +5,14 @@ import type { Finding } from "../finding.ts";
 
 export const versions: Check = {
   id: "versions",
-  title: "Talos, etcd and Kubernetes run in the versions of the spec",
+  title: "Talos, etcd and Kubernetes run the configured versions",
   requires: "nodes",
   judge: (examination) => {
     const { castle, cluster } = examination;
     const talos = reachableNodes(examination).flatMap(({ node, talos: running }) =>
       running === castle.talos.version
         ? []
-        : [versionFinding(node.name, `it runs Talos ${running}, the spec says ${castle.talos.version}`)],
+        : [versionFinding(node.name, `it runs Talos ${running}, but castle.yaml specifies ${castle.talos.version}`)],
     );
     const etcd = new Set(reachableNodes(examination).flatMap(({ etcd: own }) => own?.status.version ?? []));
     const mixed =
@@ -21,7 +21,7 @@ export const versions: Check = {
             {
               severity: "warning",
               object: controlPlanes(castle)[0]?.name ?? "etcd",
-              message: `etcd runs in ${[...etcd].sort().join(" and ")}`,
+              message: `etcd members run versions ${[...etcd].sort().join(" and ")}`,
             } as const,
           ]
         : [];
@@ -29,7 +29,7 @@ export const versions: Check = {
     const kubelets = cluster.nodes.flatMap(({ name, kubelet }) =>
       kubelet === castle.kubernetes.version
         ? []
-        : [versionFinding(name, `its kubelet is ${kubelet}, the spec says ${castle.kubernetes.version}`)],
+        : [versionFinding(name, `its kubelet is ${kubelet}, but castle.yaml specifies ${castle.kubernetes.version}`)],
     );
     const server =
       cluster.version === castle.kubernetes.version
@@ -37,7 +37,7 @@ export const versions: Check = {
         : [
             versionFinding(
               "kube-apiserver",
-              `it is ${cluster.version}, the spec says ${castle.kubernetes.version}`,
+              `it is ${cluster.version}, but castle.yaml specifies ${castle.kubernetes.version}`,
             ),
           ];
     return [...talos, ...mixed, ...kubelets, ...server];
@@ -46,6 +46,6 @@ export const versions: Check = {
 
 /** `castle up` changes no versions. */
 function versionFinding(object: string, message: string): Finding {
-  const fix = "castle upgrade takes the castle there; or put the version that runs back into castle.yaml";
+  const fix = "castle upgrade, or set the running version in castle.yaml";
   return { severity: "warning", object, message, fix };
 }

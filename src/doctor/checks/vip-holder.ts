@@ -17,8 +17,8 @@ export const vipHolder: Check = {
         {
           severity: "critical",
           object: `VIP ${vip}`,
-          message: "no node holds it; after a crash of its holder Talos needs up to 60 s",
-          fix: "castle kubeconfig --lan knows every control plane meanwhile",
+          message: "no node holds it; Talos takes up to 60 s to move it after a crash",
+          fix: "castle kubeconfig --lan provides direct access to every control plane",
         },
       ];
     }
@@ -27,7 +27,7 @@ export const vipHolder: Check = {
         severity: "critical",
         object: `VIP ${vip}`,
         message: `${holders.length} nodes hold it: ${holders.join(", ")}`,
-        fix: "castle doctor names the machine that answers for it on the LAN",
+        fix: "castle doctor shows which machine responds to it on the LAN",
       },
     ];
   },

@@ -4,7 +4,7 @@ import { listSystemWorkloads } from "./system-workloads.ts";
 
 export const workloads: Check = {
   id: "workloads",
-  title: "Everything that Kubernetes should run is ready",
+  title: "All workloads are ready",
   judge: ({ castle, cluster, objects }) => {
     if (cluster.silent !== undefined) return { unknown: cluster.silent };
     const system = listSystemWorkloads(castle.network, cluster);

@@ -5,7 +5,7 @@ import { explainMissingArp, describeMac, collectHolders, describeOwner } from ".
 /** Two machines on one address: connections reach now the one, now the other. */
 export const addressConflict: Disease = {
   id: "address-conflict",
-  title: "Two machines answer for one address",
+  title: "Two machines use the same address",
   // Without ARP of our own, the nodes' neighbor tables still show what they have seen.
   unknown: (examination) =>
     reachableNodes(examination).length === 0 ? explainMissingArp(examination) : undefined,
@@ -31,12 +31,12 @@ function conflict(
   return {
     severity: "critical",
     object: owner === undefined ? address : `${owner} ${address}`,
-    message: `${macs.length} machines answer for it: ${macs.map((mac) => describeMac(examination, mac)).join(", ")}`,
+    message: `${macs.length} machines use it: ${macs.map((mac) => describeMac(examination, mac)).join(", ")}`,
     evidence: macs.map((mac) => `ARP: who has ${address}? ${describeMac(examination, mac)}`),
-    fix: "take the address away from the machine that it is not meant for, or that machine off the network",
+    fix: "remove the address from the machine that should not have it, or disconnect that machine",
     command:
       strangerNode === undefined
-        ? `ip neigh; the switch's table of MAC addresses shows the port of ${stranger}`
+        ? `ip neigh; the switch's MAC address table shows the port of ${stranger}`
         : `castle talosctl -- -n ${strangerNode.address} get addresses`,
     symptoms: owner === undefined ? [address] : [address, owner],
   };

@@ -7,7 +7,7 @@ import { objectName } from "../manifests/manifest.ts";
 /** Certificates that sites show; those of nodes and of castle itself are health's. */
 export const certificateExpiry: Disease = {
   id: "certificate-expiry",
-  title: "A certificate in the cluster ends soon, or has ended",
+  title: "A certificate in the cluster has expired or expires soon",
   requiredKinds: ["Secret", "Ingress", "IngressRoute"],
   diagnose: (input) => {
     const { at, manifests } = input;
@@ -27,9 +27,9 @@ export const certificateExpiry: Disease = {
           message: ends,
           evidence: [
             `${object}: valid from ${from.toISOString()} to ${until.toISOString()}`,
-            ...shown.map(({ manifest: by, host }) => `${objectName(by)} shows it for ${host}`),
+            ...shown.map(({ manifest: by, host }) => `${objectName(by)} serves it for ${host}`),
           ],
-          fix: "renew it; cert-manager renews its own with a third of their life left, and orders where the Secret is missing",
+          fix: "renew it; cert-manager renews its certificates after two thirds of their lifetime, or if the Secret is deleted",
           command: kubectlCommand(input, `-n ${manifest.namespace} delete secret ${manifest.name}`),
           symptoms: shown.map(({ host }) => `TLS of ${host}`),
         },

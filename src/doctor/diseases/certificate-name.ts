@@ -5,7 +5,7 @@ import { objectName } from "../manifests/manifest.ts";
 
 export const certificateName: Disease = {
   id: "certificate-name",
-  title: "A certificate is not for the host that shows it",
+  title: "A certificate does not match the host that serves it",
   requiredKinds: ["Secret", "Ingress", "IngressRoute"],
   diagnose: (input) => {
     const secrets = tlsSecrets(input.manifests);
@@ -19,12 +19,12 @@ export const certificateName: Disease = {
         {
           severity: "critical" as const,
           object: found.object,
-          message: `${host} shows it, and it is for ${names}`,
+          message: `${host} serves it, but it is for ${names}`,
           evidence: [
             `${objectName(manifest)}: host ${host}, secretName ${secret}`,
-            `${found.object}: names ${names}, issued by ${found.certificate.issuer.replaceAll("\n", ", ")}`,
+            `${found.object}: valid for ${names}, issued by ${found.certificate.issuer.replaceAll("\n", ", ")}`,
           ],
-          fix: `a certificate for ${host}; cert-manager orders one where the Secret is missing`,
+          fix: `get a certificate for ${host}; cert-manager requests one if the Secret is deleted`,
           command: kubectlCommand(input, `-n ${namespace} delete secret ${secret}`),
         },
       ];

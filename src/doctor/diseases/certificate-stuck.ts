@@ -33,13 +33,13 @@ export const certificateStuck: Disease = {
           evidence: [
             ...(error === undefined ? [] : [`last order: ${error}`]),
             ...(message === undefined ? [] : [`cert-manager: ${message}`]),
-            ...(nextTry === undefined ? [] : [`next try ${nextTry}`]),
+            ...(nextTry === undefined ? [] : [`next attempt ${nextTry}`]),
             ...why,
           ],
           fix:
             why.length === 0
-              ? "what cert-manager waits for; over HTTP, the challenge has to reach the ingress on port 80 at that name"
-              : "mend that, and the next try succeeds",
+              ? "check what cert-manager is waiting for; an HTTP challenge must reach the ingress on port 80 of that host"
+              : "correct the cause; cert-manager retries automatically",
           command: kubectlCommand(input, `-n ${namespace} describe certificate ${name}`),
           symptoms: [
             ...hosts.flatMap((host) => [`https://${host}/`, `TLS of ${host}`]),
@@ -65,7 +65,7 @@ function explainChallenge(input: DoctorInput, host: string): readonly string[] {
   return [
     ...(astray === undefined ? [] : [astray]),
     ...(exposed !== undefined && findHolders(input, exposed.address)?.length === 0
-      ? [`no machine answers ARP for ${exposed.address}`]
+      ? [`no machine responds to ARP for ${exposed.address}`]
       : []),
     ...(exposed?.refused === undefined ? [] : [`${exposed.address}:${exposed.port}: ${exposed.refused}`]),
   ];

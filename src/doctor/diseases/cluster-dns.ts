@@ -7,7 +7,7 @@ import { kubectlCommand } from "../remedy.ts";
 /** No pod finds any other by its name. */
 export const clusterDns: Disease = {
   id: "cluster-dns",
-  title: "The cluster's name server has no pod that is ready, or one that does not answer what is so",
+  title: "Cluster DNS has no ready pod or returns wrong results",
   requiredKinds: ["Service", "EndpointSlice", "Deployment"],
   diagnose: (input) => {
     const service = input.at === undefined ? undefined : findClusterDns(input.manifests);
@@ -24,14 +24,14 @@ function notReadyDiagnosis(input: DoctorInput, service: ServiceObject): Diagnosi
     severity: "critical",
     object: CLUSTER_DNS_SERVICE,
     explainedBy: [CLUSTER_DNS_SERVICE],
-    message: "names do not resolve in any pod: no CoreDNS is ready",
+    message: "pods cannot resolve names: no CoreDNS pod is ready",
     evidence: [
       describeService(service),
       endpoints.length === 0
-        ? "its EndpointSlices name no pod"
+        ? "its EndpointSlices list no pod"
         : `not ready: ${endpoints.map(({ pod, node }) => `${pod} on ${node ?? "no node"}`).join(", ")}`,
     ],
-    fix: "CoreDNS needs at least one pod that runs",
+    fix: "make sure that at least one CoreDNS pod is running",
     command:
       endpoints.length === 0
         ? kubectlCommand(input, "-n kube-system scale deployment coredns --replicas=2")
@@ -48,9 +48,9 @@ function wrongAnswerDiagnoses(input: DoctorInput, service: ServiceObject): reado
     {
       severity: "critical",
       object: CLUSTER_DNS_SERVICE,
-      message: "names do not resolve in pods as they should",
+      message: "names do not resolve correctly in pods",
       evidence: [describeService(service), ...answers.map(({ server, message }) => `${server}: ${message}`)],
-      fix: "CoreDNS' Corefile, or the pod that does not answer, is made right",
+      fix: "correct the Corefile, or repair the CoreDNS pod that does not respond",
       command: kubectlCommand(input, "-n kube-system get configmap coredns -o yaml"),
       symptoms: ["Deployment kube-system/coredns", "CoreDNS"],
     },
@@ -58,5 +58,5 @@ function wrongAnswerDiagnoses(input: DoctorInput, service: ServiceObject): reado
 }
 
 function describeService({ clusterIP }: ServiceObject): string {
-  return `${CLUSTER_DNS_SERVICE}: cluster IP ${clusterIP}, asked by every pod`;
+  return `${CLUSTER_DNS_SERVICE}: cluster IP ${clusterIP}, used by every pod`;
 }

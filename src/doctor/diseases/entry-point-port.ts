@@ -25,7 +25,7 @@ const Values = z.object({
 /** `exposedPort` and `port` of Traefik's chart mistaken for each other. */
 export const entryPointPort: Disease = {
   id: "entry-point-port",
-  title: "A Traefik entry point that may not listen below 1024, or exposedPort taken for port",
+  title: "A Traefik entry point cannot bind a port below 1024, or port and exposedPort are swapped",
   requiredKinds: ["Deployment", "DaemonSet", "StatefulSet"],
   diagnose: (input) => [
     ...podTemplates(input.manifests).flatMap((pod) =>
@@ -72,7 +72,7 @@ function checkValues(values: unknown, origin: string): DiagnosisBody[] {
         {
           severity: "critical",
           object,
-          message: `port and exposedPort are the wrong way round: port ${port} is inside the pod, exposedPort ${exposedPort} outside`,
+          message: `port and exposedPort are swapped: port ${port} is inside the pod, and exposedPort ${exposedPort} is outside`,
           evidence: [`${origin}: ports.${name}.port ${port}, ports.${name}.exposedPort ${exposedPort}`],
           fix: `ports.${name}: {port: ${exposedPort}, exposedPort: ${port}}`,
         },
@@ -97,8 +97,8 @@ function lowPortDiagnosis(
   return {
     severity: "critical",
     object,
-    message: `entry point ${name} is to listen on ${port} inside the pod, where Traefik is not root`,
+    message: `entry point ${name} cannot bind port ${port} in the pod, because Traefik does not run as root`,
     evidence,
-    fix: `listen on ${port + 8000} inside (port) and offer ${port} outside (exposedPort, or the Service's port)`,
+    fix: `listen on ${port + 8000} in the pod (port) and expose ${port} (exposedPort, or the Service's port)`,
   };
 }

@@ -22,15 +22,15 @@ export const etcdAlarm: Disease = {
           object: node.name,
           message:
             alarms.length > 0
-              ? `its etcd has raised ${alarms.join(", ")}: ${alarms.includes("CORRUPT") ? "its data differs from the other members'" : "no write is accepted"}`
-              : `its etcd's database has ${size} MiB of its quota of ${ETCD_QUOTA_BYTES / MIB}`,
+              ? `its etcd has raised ${alarms.join(", ")}: ${alarms.includes("CORRUPT") ? "its data differs from that of the other members" : "all writes are rejected"}`
+              : `its etcd database uses ${size} MiB of its ${ETCD_QUOTA_BYTES / MIB} MiB quota`,
           evidence: [
             `etcd ${status.version} on ${node.name}: ${size} MiB on disk, ${used} MiB in use`,
             ...alarms.map((alarm) => `alarm ${alarm}`),
           ],
           fix: alarms.includes("CORRUPT")
-            ? "give the member an empty disk, and let it join anew"
-            : "give the unused pages back (defrag), member by member, then disarm the alarm",
+            ? "replace the member, so that it rejoins with an empty disk"
+            : "defragment the members one at a time, then disarm the alarm",
           command: alarms.includes("CORRUPT")
             ? `castle replace ${node.name}`
             : `castle talosctl -- -n ${node.address} etcd defrag && castle talosctl -- -n ${node.address} etcd alarm disarm`,

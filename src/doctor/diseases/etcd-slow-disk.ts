@@ -6,7 +6,7 @@ const MIN_LOG_LINES = 5;
 
 export const etcdSlowDisk: Disease = {
   id: "etcd-slow-disk",
-  title: "etcd waits for its disk",
+  title: "The disk is too slow for etcd",
   diagnose: ({ examination }) => {
     if (examination === undefined) return [];
     return reachableControlPlanes(examination)
@@ -14,9 +14,9 @@ export const etcdSlowDisk: Disease = {
       .map(({ node, etcd }) => ({
         severity: "warning" as const,
         object: node.name,
-        message: `its etcd waited ${etcd?.slow.length} times for its disk within the last minutes: elections are lost that way`,
+        message: `its etcd reported a slow disk ${etcd?.slow.length} times in the last few minutes, which can cause leader elections`,
         evidence: (etcd?.slow ?? []).slice(-3).map((line) => `etcd on ${node.name}: ${line}`),
-        fix: "a faster disk for the control planes, or a quieter one: etcd needs less than 10 ms for each sync",
+        fix: "move the control planes to a faster or less busy disk; etcd needs each sync to take less than 10 ms",
         command: `castle talosctl -- -n ${node.address} logs etcd`,
       }));
   },

@@ -30,7 +30,7 @@ export const etcdStuck: Disease = {
               ({ id, name, peerUrls, learner }) =>
                 `member ${id} ${name === "" ? "(unnamed)" : name}${learner ? ", learner" : ""}: ${peerUrls.join(", ")}`,
             ),
-            ...(members.length > 0 && own === undefined ? [`no member is called ${node.name}`] : []),
+            ...(members.length > 0 && own === undefined ? [`no member is named ${node.name}`] : []),
           ],
           fix:
             squatter === undefined

@@ -8,7 +8,7 @@ import { addGitHint, patchCommand } from "../remedy.ts";
 
 export const flux: Disease = {
   id: "flux",
-  title: "Flux does not follow Git: suspended, stalled, on another branch, or never begun",
+  title: "Flux is not syncing from Git: suspended, stalled, on the wrong branch, or never started",
   requiredKinds: ["GitRepository", "Kustomization"],
   diagnose: (input) => {
     const chartSources = input.at === undefined ? [] : (["HelmRepository", "OCIRepository"] as const);
@@ -66,12 +66,12 @@ function diagnoseBranch(input: DoctorInput, source: FluxObject): DiagnosisBody |
       severity: "critical",
       object,
       cause: object,
-      message: `it follows branch ${branch}, the spec says ${wanted}`,
+      message: `it tracks branch ${branch}, but castle.yaml specifies ${wanted}`,
       evidence: [
         `${object}: spec.ref.branch ${branch}, fetched ${revision ?? "nothing"}`,
         `castle.yaml: gitops.branch ${wanted}`,
       ],
-      fix: addGitHint(input, manifest, `let it follow ${wanted}`),
+      fix: addGitHint(input, manifest, `set the branch to ${wanted}`),
       command: patchCommand(input, manifest, { type: "merge", value: { spec: { ref: { branch: wanted } } } }),
     };
   }

@@ -4,7 +4,7 @@ import { fluxObjects } from "../manifests/flux-objects.ts";
 
 export const helmRelease: Disease = {
   id: "helm-release",
-  title: "A HelmRelease is not installed or upgraded",
+  title: "A HelmRelease fails to install or upgrade",
   requiredKinds: ["HelmRelease", "HelmChart", "HelmRepository", "OCIRepository"],
   diagnose: (input) => {
     if (input.at === undefined) return [];

@@ -50,12 +50,12 @@ const EXPLANATIONS: Readonly<Record<PullError, Explanation>> = {
   },
   tls: {
     why: "the registry has no certificate that the node trusts",
-    fix: "give the nodes the registry's authority or its http:// endpoint (on Talos: machine.registries)",
+    fix: "configure the registry's CA certificate or http:// endpoint on the nodes (on Talos: machine.registries)",
     isRegistryWide: true,
   },
   unreachable: {
     why: "the registry is unreachable",
-    fix: "check the registry's host name, and DNS, proxy and firewall on the way to it",
+    fix: "check the registry's host name, and your DNS, proxy and firewall",
     isRegistryWide: true,
     mayPass: true,
   },

@@ -6,7 +6,7 @@ import { type Examination, reachableNodes } from "../examination.ts";
 /** A node that runs, but whose kubelet has ended, so that no pod starts on it. */
 export const kubeletEnded: Disease = {
   id: "kubelet-ended",
-  title: "The kubelet has ended and does not start again",
+  title: "The kubelet has stopped and does not restart",
   diagnose: ({ examination }) => {
     if (examination === undefined) return [];
     return reachableNodes(examination).flatMap(({ node, services }): DiagnosisBody[] => {
@@ -16,9 +16,9 @@ export const kubeletEnded: Disease = {
         {
           severity: "critical",
           object: node.name,
-          message: "its kubelet has ended: nothing manages its pods, and it counts as dead",
+          message: "its kubelet has stopped, so its pods are unmanaged and the node is considered down",
           evidence: [`${node.name}: service kubelet ${kubelet.state}: ${kubelet.message}`],
-          fix: "castle up starts it as well",
+          fix: "start the kubelet; castle up also does this",
           command: `castle talosctl -- -n ${node.address} service kubelet start`,
           symptoms: [...staticPodNames(node), ...listAffectedWorkloads(examination, node.name)],
         },

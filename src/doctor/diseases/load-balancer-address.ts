@@ -36,8 +36,8 @@ export const loadBalancerAddress: Disease = {
           ],
           fix:
             provider === "external"
-              ? "check that your load balancer runs, and that it serves the Service's address, labels and class"
-              : "ask for an address that a pool has, or make the pool larger: loadBalancer.pool in castle.yaml",
+              ? "check that your load balancer is running and covers the Service's address, labels and class"
+              : "request an address from a pool, or extend loadBalancer.pool in castle.yaml",
           command: editCommand(input, manifest),
         };
       });

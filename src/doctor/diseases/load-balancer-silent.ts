@@ -23,7 +23,7 @@ const Pod = z.object({
 /** The Service has its address, and no machine on the network answers for it. */
 export const loadBalancerSilent: Disease = {
   id: "load-balancer-silent",
-  title: "No node answers ARP for a load balancer's address",
+  title: "No node responds to ARP for a load balancer address",
   requiredKinds: ["Service", "EndpointSlice", "Node", "Pod", "IPAddressPool", "L2Advertisement"],
   byArp: true,
   diagnose: (input) =>
@@ -104,13 +104,13 @@ function findCause(
   if (provider === undefined && pool !== undefined && !isAdvertised(pool, input.manifests)) {
     return {
       object: name,
-      message: `no node answers for ${address}: no L2Advertisement names ${pool.object}`,
+      message: `no node announces ${address}: no L2Advertisement lists ${pool.object}`,
       evidence: [
         ...observations,
         `${pool.object}: ${pool.text}`,
-        `no L2Advertisement in ${pool.manifest.namespace} names ${pool.manifest.name}`,
+        `no L2Advertisement in ${pool.manifest.namespace} lists ${pool.manifest.name}`,
       ],
-      fix: `an L2Advertisement with ipAddressPools: [${pool.manifest.name}]`,
+      fix: `add an L2Advertisement with ipAddressPools: [${pool.manifest.name}]`,
       command: kubectlCommand(input, `-n ${pool.manifest.namespace} get l2advertisements -o yaml`),
     };
   }
@@ -118,17 +118,17 @@ function findCause(
   if (ready.length === 0) {
     return {
       object: name,
-      message: `no node answers for ${address}: none of its pods is ready${provider === undefined ? ", and MetalLB announces for those that are" : ""}`,
-      evidence: [...observations, "its EndpointSlices name no pod that is ready"],
+      message: `no node announces ${address}: none of its pods is ready${provider === undefined ? ", and MetalLB requires a ready pod" : ""}`,
+      evidence: [...observations, "its EndpointSlices list no ready pod"],
       explainedBy: podsOf(service, podTemplates(input.manifests)).map((pods) => objectName(pods.manifest)),
-      fix: "let its pods become ready",
+      fix: "check why its pods are not ready",
       command: kubectlCommand(input, `-n ${manifest.namespace} get pods -o wide`),
     };
   }
   if (provider !== undefined) {
     if (provider === "cilium" && !proved) return undefined;
     const { fix, args } = ADVICE[provider];
-    const message = `${address} does not answer, although the Service has ready pods`;
+    const message = `${address} does not respond, although the Service has ready pods`;
     return { object: name, message, evidence: observations, fix, command: kubectlCommand(input, args) };
   }
   const endpointNodes = new Set(
@@ -142,9 +142,9 @@ function findCause(
     const names = excluded.map((node) => node.name);
     return {
       object: `Node ${names.join(", ")}`,
-      message: `no node answers for ${address} of ${name}: every node that could is excluded from external load balancers`,
+      message: `no node announces ${address} of ${name}: every eligible node is excluded from external load balancers`,
       evidence: [...observations, ...names.map((node) => `Node ${node}: label ${EXCLUDED}`)],
-      fix: "take the label away from a node that may answer",
+      fix: "remove the label from a node that should announce the address",
       command: kubectlCommand(input, `label node ${names[0] ?? ""} ${EXCLUDED}-`),
     };
   }
@@ -154,13 +154,13 @@ function findCause(
     object: name,
     message:
       speakers.length === 0
-        ? `no node answers for ${address}: no MetalLB speaker is ready on ${[...endpointNodes].join(", ")}`
-        : `no node answers for ${address}, although MetalLB's speakers run`,
+        ? `no node announces ${address}: no MetalLB speaker is ready on ${[...endpointNodes].join(", ")}`
+        : `no node announces ${address}, although the MetalLB speakers are running`,
     evidence: [
       ...observations,
       speakers.length === 0 ? "no speaker is ready" : `speakers: ${speakers.join(", ")}`,
     ],
-    fix: "MetalLB's speaker says what keeps it",
+    fix: "check the logs of the MetalLB speakers",
     command: kubectlCommand(input, "-n metallb-system logs -l app.kubernetes.io/name=speaker --tail=50"),
   };
 }

@@ -7,7 +7,7 @@ import { editCommand } from "../remedy.ts";
 
 export const outOfMemory: Disease = {
   id: "out-of-memory",
-  title: "A container is killed for lack of memory",
+  title: "A container runs out of memory",
   requiredKinds: ["Pod"],
   diagnose: (input) =>
     listLiveContainers(input.manifests).flatMap(({ pod, container }): DiagnosisBody[] => {

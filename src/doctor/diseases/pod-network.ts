@@ -20,7 +20,7 @@ const ANY_NETWORK: NetworkChoice = { cni: "none", kubeProxy: true };
 
 export const podNetwork: Disease = {
   id: "pod-network",
-  title: "No CNI gives pods an address",
+  title: "No CNI assigns addresses to pods",
   requiredKinds: ["Node", "DaemonSet"],
   diagnose: (input) => {
     const { at, castle, examination, manifests: objects } = input;
@@ -61,7 +61,7 @@ function diagnoseAgent(
     cause: object,
     // For example an image that cannot be pulled.
     explainedBy: [object],
-    message: `new pods get no address: ${isInstalled ? "the CNI is ready on no node" : "no CNI is installed"}`,
+    message: `new pods get no address: ${isInstalled ? "the CNI is not ready on any node" : "no CNI is installed"}`,
     evidence: [
       agent === undefined
         ? "no DaemonSet writes to the nodes' /etc/cni"
@@ -91,7 +91,7 @@ function suggestRemedy(
   }
   if (agent.name === "cilium") return { fix: "install Cilium again", command: "castle up" };
   return {
-    fix: "apply the objects of Talos' manifest again",
+    fix: "reapply the objects in the Talos manifest",
     command: "castle talosctl -- get manifests 05-flannel -o yaml",
   };
 }

@@ -19,7 +19,7 @@ const Node = z.object({
 /** Pending for ever: the scheduler says why, in a condition of the pod alone. */
 export const podPending: Disease = {
   id: "pod-pending",
-  title: "No node takes a pod",
+  title: "A pod cannot be scheduled",
   requiredKinds: ["Pod", "Node", "Deployment", "DaemonSet", "StatefulSet"],
   diagnose: (input) => {
     const { at, manifests } = input;
@@ -38,7 +38,7 @@ export const podPending: Disease = {
           object,
           cause: object,
           ...(UNBOUND.test(message) ? { explainedBy: listClaims(manifest), isOnlySymptom: true } : {}),
-          message: `no node takes one of its pods: ${message}`,
+          message: `one of its pods cannot be scheduled: ${message}`,
           evidence: [`${objectName(manifest)}: ${condition.message ?? ""}`],
           ...(fix === undefined ? {} : { fix }),
           command: editCommand(input, workload),

@@ -9,7 +9,7 @@ import { editCommand } from "../remedy.ts";
 /** Sooner or later a Service gets an address that another machine has. */
 export const poolClash: Disease = {
   id: "pool-clash",
-  title: "A pool of load balancer addresses holds one that another machine has",
+  title: "A load balancer pool contains an address that is already in use",
   requiredKinds: ["IPAddressPool", "Service"],
   byArp: true,
   diagnose: (input) => {
@@ -38,9 +38,9 @@ function findOverlaps(input: DoctorInput, pools: readonly AddressPool[]): readon
       .map((other) => ({
         severity: "critical" as const,
         object: pool.object,
-        message: `it shares addresses with ${other.object}`,
+        message: `it overlaps with ${other.object}`,
         evidence: [`${pool.manifest.origin}: ${pool.text}`, `${other.manifest.origin}: ${other.text}`],
-        fix: "let every address lie in one pool",
+        fix: "put each address in only one pool",
         command: editCommand(input, other.manifest),
       })),
   );
@@ -63,9 +63,9 @@ function findSpecClashes(
     .map(({ who, address }) => ({
       severity: "critical",
       object: pool.object,
-      message: `it holds ${address}, which is ${who}'s`,
+      message: `it contains ${address}, which belongs to ${who}`,
       evidence: [`${pool.manifest.origin}: ${pool.text}`, `castle.yaml: ${who} ${address}`],
-      fix: "take the address out of the pool",
+      fix: "remove the address from the pool",
       command: editCommand(input, pool.manifest),
     }));
 }
@@ -93,13 +93,13 @@ function findForeignHolders(
       {
         severity: "critical",
         object: address,
-        message: `it is in ${pool.object}, no Service has it, and ${describeMac(examination, mac)} answers for it`,
+        message: `it is unassigned in ${pool.object}, but ${describeMac(examination, mac)} uses it`,
         evidence: [
           `${pool.object}: ${pool.text}`,
           `no Service of type LoadBalancer has ${address}`,
           `ARP: who has ${address}? ${describeMac(examination, mac)}`,
         ],
-        fix: "give that machine another address, or take this one out of the pool",
+        fix: "give that machine another address, or remove this one from the pool",
         command: editCommand(input, pool.manifest),
       },
     ];

@@ -7,7 +7,7 @@ import { objectName } from "../manifests/manifest.ts";
 /** A container that may not be root and is to listen below 1024, where its pod's network allows that only to root. */
 export const privilegedPort: Disease = {
   id: "privileged-port",
-  title: "A container that is not root is to listen on a port below 1024, and may not",
+  title: "A non-root container cannot bind a port below 1024",
   requiredKinds: ["Deployment", "DaemonSet", "StatefulSet"],
   diagnose: (input) =>
     podTemplates(input.manifests).flatMap((pod) =>
@@ -20,7 +20,7 @@ export const privilegedPort: Disease = {
             {
               severity: "critical" as const,
               object: objectName(pod.manifest),
-              message: `container ${container.name} is not root and listens on ${port}: it may not`,
+              message: `container ${container.name} does not run as root and cannot bind port ${port}`,
               evidence: [
                 `${pod.manifest.origin}: container ${container.name}, containerPort ${port}`,
                 `${pod.manifest.origin}: runAsNonRoot or a runAsUser other than 0, without NET_BIND_SERVICE`,
@@ -28,8 +28,8 @@ export const privilegedPort: Disease = {
               ],
               command: editCommand(input, pod.manifest),
               fix: pod.spec.hostNetwork
-                ? `listen on ${port + 8000}, or leave hostNetwork away: in a network of its own a pod may listen on ${port}`
-                : `listen on ${port + 8000} and let the Service's port ${port} send there`,
+                ? `listen on ${port + 8000}, or remove hostNetwork, so that the pod can bind port ${port} in its own network`
+                : `listen on ${port + 8000} and make that the targetPort of Service port ${port}`,
             },
           ];
         });

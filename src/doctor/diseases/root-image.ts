@@ -11,7 +11,7 @@ const REFUSED = /container has runAsNonRoot and image (?:will run as root|has no
 /** The pod may not be root, and neither its securityContext nor its image names another user by number. */
 export const rootImage: Disease = {
   id: "root-image",
-  title: "A container that may not be root has an image that would be",
+  title: "A container sets runAsNonRoot, but its image runs as root",
   requiredKinds: ["Pod", "Deployment", "DaemonSet", "StatefulSet"],
   diagnose: (input) =>
     listLiveContainers(input.manifests).flatMap(({ pod, container }): DiagnosisBody[] => {
@@ -23,9 +23,9 @@ export const rootImage: Disease = {
           severity: "critical",
           object,
           cause: object,
-          message: `${container.title} is not started: it may not be root, and its image names no other user by number`,
+          message: `${container.title} cannot start: runAsNonRoot is set, but its image has no numeric non-root user`,
           evidence: [`${objectName(pod.manifest)}, image ${container.image}: ${message}`],
-          fix: "set runAsUser to the number of the image's user, or take an image whose USER is a number other than 0",
+          fix: "set runAsUser to the ID of the image's user, or use an image whose USER is a number other than 0",
           command: editCommand(input, pod.workload),
         },
       ];

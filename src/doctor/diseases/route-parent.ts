@@ -17,7 +17,7 @@ import { findUnseenObjects } from "../unseen.ts";
 /** The route is there, and its Gateway, or the namespace that it sends to, does not take it: visitors get a 404 or a 500. */
 export const routeParent: Disease = {
   id: "route-parent",
-  title: "A Gateway API route that its Gateway does not take, or that may not send where it wants",
+  title: "A Gateway API route is not accepted by its Gateway or is not allowed to use its backend",
   requiredKinds: ["HTTPRoute", "Gateway", "ReferenceGrant"],
   diagnose: (input) => {
     const known = gateways([...input.manifests, ...(input.elsewhere ?? [])]);
@@ -60,13 +60,13 @@ function missingGatewayDiagnosis(
   ];
   const fix =
     namesake === undefined
-      ? "name a Gateway that is there"
+      ? "refer to an existing Gateway"
       : `add namespace: ${namesake.manifest.namespace} to that parentRef`;
-  const message = `it wants Gateway ${namespace}/${name}, which is not`;
-  if (input.at !== undefined) return { severity: "critical", message: `${message} there`, evidence, fix };
+  const message = `it refers to Gateway ${namespace}/${name}, which`;
+  if (input.at !== undefined) return { severity: "critical", message: `${message} does not exist`, evidence, fix };
   // Charts make Gateways as well, and most folders do not show theirs.
   if (namesake === undefined || findUnseenObjects(input, namespace).length > 0) return undefined;
-  return { severity: "warning", message: `${message} in what was read`, evidence, fix };
+  return { severity: "warning", message: `${message} is not in these files`, evidence, fix };
 }
 
 /** Why none of a Gateway's listeners takes a route; undefined: one does, or may. */
@@ -88,9 +88,9 @@ function explainRefusal(
     const wanted = sectionName === undefined ? `on port ${port}` : sectionName;
     return {
       severity: "critical",
-      message: `it wants listener ${wanted} of ${objectName(gateway)}, which has ${listeners.map(({ name }) => name).join(", ")}`,
+      message: `it refers to listener ${wanted} of ${objectName(gateway)}, which has only ${listeners.map(({ name }) => name).join(", ")}`,
       evidence,
-      fix: `name one of them as sectionName, or leave it away`,
+      fix: "set sectionName to one of them, or omit it",
     };
   }
   const open = candidates.filter(
@@ -101,9 +101,9 @@ function explainRefusal(
   if (open.length === 0) {
     return {
       severity: "critical",
-      message: `${objectName(gateway)} takes routes of its own namespace alone`,
+      message: `${objectName(gateway)} accepts routes only from its own namespace`,
       evidence,
-      fix: "give the listener allowedRoutes: {namespaces: {from: All}}",
+      fix: "set allowedRoutes: {namespaces: {from: All}} on the listener",
     };
   }
   const hosts = open.map(({ hostname }) => hostname ?? "");
@@ -114,7 +114,7 @@ function explainRefusal(
     severity: "critical",
     message: `${objectName(gateway)} does not listen for ${hostnames.join(", ")}: its hosts are ${hosts.join(", ")}`,
     evidence,
-    fix: "give the listener that host, or the route one of the listener's",
+    fix: "make the hostnames of the listener and the route match",
   };
 }
 
@@ -133,9 +133,9 @@ function diagnoseMissingGrants(input: DoctorInput, { manifest }: GatewayRoute): 
       {
         severity: input.at === undefined ? "warning" : "critical",
         object: objectName(manifest),
-        message: `it sends to Service ${name}, and no ReferenceGrant of namespace ${other} lets it`,
+        message: `it routes to Service ${name}, but no ReferenceGrant in namespace ${other} allows that`,
         evidence: [`${manifest.origin}: backendRefs: Service ${name}`],
-        fix: `a ReferenceGrant in namespace ${other} from ${manifest.kind} of namespace ${namespace} to Service ${service}`,
+        fix: `add a ReferenceGrant in namespace ${other} from ${manifest.kind} in namespace ${namespace} to Service ${service}`,
         command: editCommand(input, manifest),
       },
     ];

@@ -4,7 +4,7 @@ import { fluxObjects } from "../manifests/flux-objects.ts";
 /** A rebuild brings back what the store holds: if that differs from what runs, the castle comes back changed. */
 export const secretsOutOfStep: Disease = {
   id: "secrets-out-of-step",
-  title: "The secret store holds something else than the castle uses",
+  title: "The secret store and the cluster are out of sync",
   unknown: ({ store }) => store.silent,
   diagnose: (input) => {
     const store = input.examination?.store;
@@ -15,23 +15,23 @@ export const secretsOutOfStep: Disease = {
         .map(({ name, object, kept, live }) => ({
           severity: "warning" as const,
           object,
-          message: `it is not what ${store.description} holds as ${name}`,
+          message: `it differs from ${name} in ${store.description}`,
           evidence: [
-            `${store.description}: ${name} ${kept ?? "is not there"}`,
-            `${object}: ${live ?? "is not there"}`,
+            `${store.description}: ${name} ${kept ?? "is missing"}`,
+            `${object}: ${live ?? "is missing"}`,
           ],
           fix: name.startsWith("certificate-")
             ? "castle up keeps the newer certificate"
-            : "castle up puts the store's into the cluster again",
+            : "castle up restores it from the secret store",
           command: "castle up",
           symptoms: listAffected(input, object),
         })),
       ...store.pending.map((name) => ({
         severity: "warning" as const,
         object: name,
-        message: `${store.description} does not hold it yet: it did not answer when it was made`,
-        evidence: [`waiting beside the spec, encrypted: ${name}`],
-        fix: "write it once the store answers",
+        message: `it is not yet in ${store.description}, which was unreachable when the secret was created`,
+        evidence: [`queued in an encrypted local file: ${name}`],
+        fix: "sync it when the store is reachable",
         command: "castle secrets sync",
       })),
     ];

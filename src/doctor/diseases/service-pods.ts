@@ -10,7 +10,7 @@ import { findUnseenObjects } from "../unseen.ts";
 /** A selector that matches no pod: connections are refused although pods of that name run. */
 export const servicePods: Disease = {
   id: "service-pods",
-  title: "A Service selects pods that no workload makes",
+  title: "A Service selector matches no workload",
   requiredKinds: ["Service", "Deployment", "DaemonSet", "StatefulSet", "Pod", "EndpointSlice"],
   diagnose: (input) => {
     const templates = podTemplates(input.manifests);
@@ -29,16 +29,16 @@ export const servicePods: Disease = {
         {
           severity: "critical",
           object: objectName(manifest),
-          message: "no pod has the labels that it selects",
+          message: "its selector matches no pod",
           evidence: [
             `${input.at === undefined ? `${manifest.origin}: ` : `${objectName(manifest)}: `}selector ${formatLabels(selector)}`,
             ...(nearMatch === undefined
-              ? [`no workload in ${manifest.namespace} makes such pods`]
+              ? [`no workload in ${manifest.namespace} creates matching pods`]
               : [
                   `${input.at === undefined ? `${nearMatch.manifest.origin}: ` : ""}${objectName(nearMatch.manifest)}: ${formatLabels(nearMatch.labels)}`,
                 ]),
           ],
-          fix: "let selector and labels be the same",
+          fix: "make the selector match the pod labels",
           command: editCommand(input, manifest),
           symptoms: addresses.flatMap((address) => service.ports.map(({ port }) => `${address}:${port}`)),
         },

@@ -15,7 +15,7 @@ const Pod = z.object({ spec: z.looseObject({ nodeName: z.string().optional() }) 
 /** Both ends are healthy: a node takes the connection, the pods listen, and the node does not forward to them. */
 export const serviceRules: Disease = {
   id: "service-rules",
-  title: "A node takes a load balancer's connections and does not send them on to pods that listen",
+  title: "A node does not forward load balancer connections to healthy pods",
   requiredKinds: ["Service", "EndpointSlice", "Pod"],
   byArp: true,
   diagnose: (input) => {
@@ -80,7 +80,7 @@ function lostConnectionDiagnosis(
   return {
     severity: "critical",
     object: objectName(service.manifest),
-    message: `${announcingNode.name} takes connections to ${address}:${outside} and does not send them on, although its pods listen`,
+    message: `${announcingNode.name} does not forward connections for ${address}:${outside}, although the pods are listening`,
     evidence: [
       `ARP: who has ${address}? ${describeMac(examination, announcingNode.mac)}`,
       ...unreachable.map(({ port, refused }) => `${address}:${port}: ${refused}`),
@@ -89,10 +89,10 @@ function lostConnectionDiagnosis(
           `Pod ${pod} on ${node ?? "no node"} listens on ${[...ports.values()].join(", ")}`,
       ),
       proxy === undefined
-        ? `no ${program} runs on ${announcingNode.name}`
-        : `${objectName(proxy)} writes that node's rules`,
+        ? `no ${program} is running on ${announcingNode.name}`
+        : `${objectName(proxy)} manages that node's forwarding rules`,
     ],
-    fix: `the ${program} on ${announcingNode.name} writes its rules anew when it starts`,
+    fix: `restart the ${program} on ${announcingNode.name} to rebuild its rules`,
     command:
       proxy === undefined
         ? kubectlCommand(input, kubeProxy ? "-n kube-system get daemonset kube-proxy" : "get daemonsets -A")

@@ -11,7 +11,7 @@ type ServicePort = ServiceObject["ports"][number];
 /** `Connection refused`: pods run, and the Service sends to a port that has no listener. */
 export const serviceTargetPort: Disease = {
   id: "service-target-port",
-  title: "A Service sends to a port that has no listener in its pods",
+  title: "A Service targets a port that its pods do not listen on",
   requiredKinds: ["Service", "Deployment", "DaemonSet", "StatefulSet", "EndpointSlice"],
   diagnose: (input) => {
     const templates = podTemplates(input.manifests);
@@ -57,7 +57,7 @@ function traceConnection(
       object: objectName(service.manifest),
       message:
         target === undefined
-          ? `port ${port.port} goes to target port ${wanted}, which no container of Pod ${endpoint.pod} has`
+          ? `port ${port.port} goes to target port ${wanted}, which Pod ${endpoint.pod} does not declare`
           : `port ${port.port} goes to target port ${target}, which has no listener in ${pods(closed.length, hopList.length)}`,
       evidence: [
         `${formatEntry(service, port)}${objectName(service.manifest)}: port ${port.port}, targetPort ${wanted}`,
@@ -67,7 +67,7 @@ function traceConnection(
         input,
         service.manifest,
         better === undefined
-          ? `send to a port that is open: ${open.length === 0 ? "there is none yet" : open.join(", ")}`
+          ? `set targetPort to an open port: ${open.length === 0 ? "there is none yet" : open.join(", ")}`
           : `targetPort: ${better}`,
       ),
       command:
@@ -142,7 +142,7 @@ function checkDeclaredPorts(
       severity: isNamed ? "critical" : "warning",
       object: objectName(service.manifest),
       message: isNamed
-        ? `port ${port} goes to target port ${targetPort}, and no container of ${names} has a port of that name`
+        ? `port ${port} goes to target port ${targetPort}, but no container of ${names} has a port of that name`
         : `port ${port} goes to target port ${targetPort}, which ${names} does not declare`,
       evidence: [
         `${service.manifest.origin}: port ${port}, targetPort ${targetPort}`,
@@ -158,7 +158,7 @@ function checkDeclaredPorts(
 }
 
 function fixOf(ports: readonly (string | number)[], isNamed: boolean): string {
-  if (ports.length === 0) return "give the container's port that name, or name the port by its number";
+  if (ports.length === 0) return "give the container's port that name, or use the port number";
   const change = `set targetPort of that port to ${ports.length === 1 ? ports[0] : `one of ${ports.join(", ")}`}`;
   return isNamed ? change : `${change}, unless the container listens there without declaring it`;
 }

@@ -8,7 +8,7 @@ import type { NameAnswer } from "../examination.ts";
 /** Visitors, and the authority that issues certificates, look somewhere else. */
 export const siteName: Disease = {
   id: "site-name",
-  title: "A site's host does not lead to the ingress",
+  title: "A site's host does not resolve to the ingress",
   unknown: ({ lan, castle }) => {
     if (lan.silent !== undefined) return lan.silent;
     const silent = lan.names.find(({ failed }) => failed !== undefined);
@@ -33,10 +33,10 @@ export const siteName: Disease = {
           object: name.host,
           message: wrong,
           evidence: [
-            `name server ${name.server}: ${name.host} ${name.addresses.length === 0 ? "is not known" : `is ${name.addresses.join(", ")}`}`,
+            `name server ${name.server}: ${name.host} ${name.addresses.length === 0 ? "does not resolve" : `is ${name.addresses.join(", ")}`}`,
             `the ingress is at ${ingress}`,
           ],
-          fix: `an A record: ${name.host} → ${ingress}${outside}`,
+          fix: `add an A record: ${name.host} → ${ingress}${outside}`,
           command:
             castle.hypervisor.kind === "lab"
               ? "castle up"
@@ -51,11 +51,11 @@ export const siteName: Disease = {
 export function describeWrongTarget(castle: Castle, { host, addresses }: NameAnswer): string | undefined {
   const ingress = ingressAddress(castle);
   if (ingress === undefined || addresses.includes(ingress)) return undefined;
-  if (addresses.length === 0) return `no name server of the castle's network knows ${host}`;
+  if (addresses.length === 0) return `${host} does not resolve on the cluster's network`;
   const network = parseCidr(castle.network.cidr);
   const inside = addresses.filter((text) => {
     const address = parseAddress(text) ?? -1;
     return network !== undefined && network.base <= address && address <= network.last;
   });
-  return inside.length === 0 ? undefined : `it leads to ${inside.join(", ")}, the ingress is at ${ingress}`;
+  return inside.length === 0 ? undefined : `it resolves to ${inside.join(", ")}, but the ingress is at ${ingress}`;
 }

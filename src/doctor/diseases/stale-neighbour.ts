@@ -5,7 +5,7 @@ import { describeMac, findHolders, describeOwner } from "../address-holders.ts";
 /** A neighbor that still sends to the machine that had the address before. */
 export const staleNeighbour: Disease = {
   id: "stale-neighbour",
-  title: "A node sends to a machine that does not hold the address any more",
+  title: "A node has a stale ARP entry",
   byArp: true,
   diagnose: (input) => {
     const { examination } = input;
@@ -22,14 +22,14 @@ export const staleNeighbour: Disease = {
           {
             severity: permanent ? "critical" : "warning",
             object: node.name,
-            message: `it sends what is for ${owner ?? "another machine"} at ${address} to ${describeMac(examination, mac)}, which does not hold it`,
+            message: `it sends traffic for ${owner ?? "another machine"} at ${address} to ${describeMac(examination, mac)}, which does not have that address`,
             evidence: [
-              `/proc/net/arp of ${node.name}: ${address} is at ${mac}${permanent ? ", for ever" : ""}`,
+              `/proc/net/arp of ${node.name}: ${address} is at ${mac}${permanent ? ", permanent" : ""}`,
               `ARP: who has ${address}? ${describeMac(examination, holder)}`,
             ],
             fix: permanent
-              ? "the entry was written by hand: it stays until the machine is restarted"
-              : "the entry goes with the next connection that fails; a restart of the machine makes it go at once",
+              ? "reboot the node; the entry was added manually and does not expire"
+              : "the entry expires after the next failed connection; a reboot clears it immediately",
             command: `castle talosctl -- -n ${node.address} reboot`,
           },
         ];

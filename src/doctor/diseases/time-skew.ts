@@ -19,9 +19,9 @@ export const timeSkew: Disease = {
           evidence: [
             `boot time and uptime of ${node.name}: ${new Date(examination.at.getTime() + skew).toISOString()}`,
             `this machine: ${examination.at.toISOString()}`,
-            `Talos says that the clock is ${clock}`,
+            `time sync in Talos: ${clock}`,
           ],
-          fix: "network.ntp in castle.yaml names the time servers",
+          fix: "check the time servers in network.ntp in castle.yaml",
           command: "castle up",
         },
       ];

@@ -92,7 +92,7 @@ function explainClaim(
   // Kubernetes writes the default class into every claim without one, also afterwards.
   if (name === undefined) {
     return {
-      why: "it names no StorageClass, and the cluster has no default",
+      why: "it specifies no StorageClass, and the cluster has no default",
       fix: `${classes.length === 0 ? "install a storage provisioner, and " : ""}annotate a StorageClass with storageclass.kubernetes.io/is-default-class=true`,
     };
   }
@@ -125,7 +125,7 @@ function explainProvisioning(
   if (hasFailed) {
     return {
       why: `provisioner ${provisioner} fails`,
-      fix: "correct what the provisioner reports; it retries by itself",
+      fix: "correct the provisioner's error; it retries automatically",
     };
   }
   if (started.some((time) => measureAge(input, time) < PROVISION_MS)) return undefined;

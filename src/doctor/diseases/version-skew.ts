@@ -35,7 +35,7 @@ export const versionSkew: Disease = {
               object: objectName(manifest),
               message: `kube-proxy ${version} ${wrong} the API server's ${server}`,
               evidence: [`API server: ${server}`, `image ${image}`],
-              fix: `one version for both: ${server}`,
+              fix: `run both at version ${server}`,
               command: editCommand(input, manifest),
             },
           ];
@@ -61,7 +61,7 @@ function diagnoseNode(manifest: Manifest, server: string): DiagnosisBody[] {
       object: manifest.name,
       message: `its kubelet ${info.kubeletVersion} ${wrong} the API server's ${server}`,
       evidence: [`API server: ${server}`, `Node ${manifest.name}: kubelet ${info.kubeletVersion}`],
-      fix: "kubernetes.version in castle.yaml is for all of them",
+      fix: "bring all components to kubernetes.version in castle.yaml",
       command: "castle upgrade",
     },
   ];
@@ -71,5 +71,5 @@ function describeSkew(version: string, server: string): string | undefined {
   const [one, other] = [parseVersion(version)?.minor, parseVersion(server)?.minor];
   if (one === undefined || other === undefined) return undefined;
   if (one > other) return "is newer than";
-  return other - one > MAX_MINORS_BEHIND ? `is ${other - one} minors older than` : undefined;
+  return other - one > MAX_MINORS_BEHIND ? `is ${other - one} minor versions older than` : undefined;
 }

@@ -39,7 +39,7 @@ export async function examine(probes: Probes): Promise<Examination> {
       answerInTime<LanExamination>({ signal, timeout }, (until) => examineLan(probes, objects, until)),
       examineServers(probes, timeout),
       git === undefined ? undefined : answerInTime({ signal, timeout }, git),
-      thorough ? answerInTime({ signal, timeout }, store) : { silent: "it was not asked" },
+      thorough ? answerInTime({ signal, timeout }, store) : { silent: "it was not queried" },
       examineSchedule(probes),
     ]);
   const cluster = clusterObjects.silent === undefined ? clusterState(clusterObjects) : clusterObjects;
@@ -124,7 +124,7 @@ async function answerInTime<T extends object | undefined>(
   } catch (error) {
     if (signal.aborted) throw error;
     if (deadline.aborted || (error instanceof Error && error.name === "TimeoutError"))
-      return { silent: `no complete answer within ${timeout / 1000} s` };
+      return { silent: `no complete response within ${timeout / 1000} s` };
     if (isFailure(error)) return { silent: error.message };
     throw error;
   }

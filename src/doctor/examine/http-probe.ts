@@ -106,7 +106,7 @@ function handshake(
       ...(/^[\d.]+$/.test(host) ? {} : { servername: host }),
       ...(roots === undefined ? {} : { ca: [...rootCertificates, roots] }),
     });
-    const late = () => secured.destroy(new Error("no answer to the TLS handshake"));
+    const late = () => secured.destroy(new Error("the TLS handshake timed out"));
     signal.addEventListener("abort", late, { once: true });
     secured.once("error", reject);
     secured.once("secureConnect", () => {
@@ -126,7 +126,7 @@ export function certificateLifetime(object: string, certificate: X509Certificate
 }
 
 async function readStatus(connection: Socket, host: string, signal: AbortSignal): Promise<number> {
-  const late = () => connection.destroy(new Error("no page within the time"));
+  const late = () => connection.destroy(new Error("the HTTP request timed out"));
   signal.addEventListener("abort", late, { once: true });
   let text = "";
   try {
@@ -139,12 +139,12 @@ async function readStatus(connection: Socket, host: string, signal: AbortSignal)
   } finally {
     signal.removeEventListener("abort", late);
   }
-  throw new Error("it hung up without an answer");
+  throw new Error("the connection closed without a response");
 }
 
 export function errorText(error: unknown): string {
   if (error instanceof Error && error.name === "TimeoutError") {
-    return "no answer in time";
+    return "timed out";
   }
   return error instanceof Error ? error.message : String(error);
 }

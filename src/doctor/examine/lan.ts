@@ -49,7 +49,7 @@ export async function examineLan(
     exposedPorts: [...ingress, ...probed],
     ...(probed.length === others.doors.length
       ? {}
-      : { late: "not every load balancer could be tried in time" }),
+      : { late: "timed out before all load balancers were probed" }),
     names,
   };
 }
@@ -122,7 +122,7 @@ async function probeArp(
     return { holders };
   } catch (error) {
     if (signal.aborted) throw error;
-    return { holders: undefined, arpError: `addresses could not be probed by ARP: ${errorText(error)}` };
+    return { holders: undefined, arpError: `the ARP probe failed: ${errorText(error)}` };
   }
 }
 
@@ -190,7 +190,7 @@ async function resolveHost(
   const server = castle.network.dns[0] ?? castle.network.gateway;
   try {
     const connection = await lan.dial(server, DNS_PORT, withTimeout(lan, signal));
-    connection.setTimeout(lan.timeout, () => connection.destroy(new Error("it did not answer in time")));
+    connection.setTimeout(lan.timeout, () => connection.destroy(new Error("timed out")));
     return { host, server, addresses: await queryName(connection, host), failed: undefined };
   } catch (error) {
     if (signal.aborted) throw error;

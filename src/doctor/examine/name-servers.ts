@@ -59,7 +59,7 @@ async function queryNameServer(
     return { ...unanswered, unreached: failureText(error, signal) };
   }
   const opened = performance.now();
-  const late = () => connection.destroy(new Error("it did not answer in time"));
+  const late = () => connection.destroy(new Error("timed out"));
   deadline.addEventListener("abort", late, { once: true });
   try {
     return { ...unanswered, addresses: await queryName(connection, `${API_NAME}.${domain}`) };

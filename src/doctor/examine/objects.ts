@@ -132,7 +132,7 @@ async function readLists(
     if (status === 404) return [];
     const list = status === 200 ? listShape.safeParse(body).data : undefined;
     if (list === undefined) {
-      unread.set(kind, refusalShape.safeParse(body).data?.message ?? `the API answered ${status}`);
+      unread.set(kind, refusalShape.safeParse(body).data?.message ?? `the API returned ${status}`);
       return [];
     }
     // Objects in a list carry neither kind nor version.
