@@ -10,7 +10,12 @@ import { build } from "esbuild";
 const KEPT = 24 * 60 * 60_000;
 
 /** Read at run time by the module that they lie beside; all code of dist lies in one folder. */
-const READ = ["src/talos/proto", "src/lab/lan/discovery/cluster.proto", "src/doctor/schema/kubernetes.json", "src/doctor/schema/platform.json"];
+const READ = [
+  "src/talos/proto",
+  "src/lab/lan/discovery/cluster.proto",
+  "src/doctor/schema/kubernetes.json",
+  "src/doctor/schema/platform.json",
+];
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const dist = join(root, "dist");

@@ -37,7 +37,10 @@ const SKIPPED_KINDS = /(?:List|Status|Event|Review|Binding|Eviction|Scale|Option
 const version = process.argv[2] ?? "1.37.3";
 const { definitions } = OpenApi.parse(
   JSON.parse(
-    readFileSync(join(downloadModule(`k8s.io/kubernetes@v${version}`), "api/openapi-spec/swagger.json"), "utf8"),
+    readFileSync(
+      join(downloadModule(`k8s.io/kubernetes@v${version}`), "api/openapi-spec/swagger.json"),
+      "utf8",
+    ),
   ),
 );
 const words = fieldWords(downloadModule(`k8s.io/api@${version.replace(/^1\./, "v0.")}`));

@@ -102,7 +102,7 @@ describe("the sick one is found by name, with the right object", () => {
   it("unless a Helm chart makes it, which no folder shows", () => {
     const lost = blog().replace("name: hugo-blog, port:", "name: grafana, port:");
     const release = (namespace: string) =>
-      `${lost}---\napiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: { name: grafana, namespace: flux-system }\nspec: { targetNamespace: ${namespace} }\n`;
+      `${lost}---\napiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: { name: grafana, namespace: flux-system }\nspec: { interval: 1h, chartRef: { kind: OCIRepository, name: grafana }, targetNamespace: ${namespace} }\n`;
     expect(found(release("blog"))).toEqual([]);
     expect(found(release("monitoring"))).toEqual(["ingress-port: Ingress blog/hugo-blog"]);
     const [one] = diagnose(readYaml(lost, "blog.yaml"));
@@ -152,7 +152,7 @@ describe("the seed's bug was in main.tf", () => {
   it.each([
     [
       "port: 80\n        exposedPort: 8000",
-      "port and exposedPort are the wrong way round: port 80 is inside the pod, exposedPort 8000 outside",
+      "port and exposedPort are swapped: port 80 is inside the pod, and exposedPort 8000 is outside",
     ],
   ])("%s", async (web, message) => {
     const folder = await mkdtemp(join(tmpdir(), "castle-doctor-"));
@@ -179,7 +179,7 @@ describe("the seed's bug was in main.tf", () => {
 
 /** A HelmRelease with these values. */
 function release(values: string): string {
-  return `apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: { name: web }\nspec: { values: ${values} }\n`;
+  return `apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: { name: web }\nspec: { interval: 1h, chartRef: { kind: OCIRepository, name: web }, values: ${values} }\n`;
 }
 
 describe("a tag that moves is found in Helm values", () => {

@@ -42,7 +42,7 @@ describe("diseases of the castle are found by name, with their object and nothin
           etcd: etcd === undefined ? undefined : { ...etcd, alarms: ["NOSPACE"] },
         })),
       },
-      "no write is accepted",
+      "all writes are rejected",
     ],
     [
       "etcd-slow-disk: fortress-cp-1",
@@ -54,7 +54,7 @@ describe("diseases of the castle are found by name, with their object and nothin
               : { ...etcd, slow: Array.from({ length: 6 }, () => "slow fdatasync (1.2s)") },
         })),
       },
-      "waited 6 times",
+      "slow disk 6 times",
     ],
     [
       "kubelet-ended: fortress-worker-1",
@@ -65,14 +65,14 @@ describe("diseases of the castle are found by name, with their object and nothin
           ),
         })),
       },
-      "its kubelet has ended",
+      "its kubelet has stopped",
     ],
     [
       "version-skew: fortress-cp-1",
       {
         objects: withFields("Node", "fortress-cp-1", { status: { nodeInfo: { kubeletVersion: "v1.33.0" } } }),
       },
-      "4 minors older",
+      "4 minor versions older",
     ],
     [
       "secrets-out-of-step: Secret flux-system/sops-age",
@@ -94,7 +94,7 @@ describe("diseases of the castle are found by name, with their object and nothin
               }
             : {},
       },
-      "not what fortress.secrets.age holds",
+      "differs from sops-age-key in fortress.secrets.age",
     ],
     [
       "cluster-dns: Service kube-system/kube-dns",
@@ -109,7 +109,7 @@ describe("diseases of the castle are found by name, with their object and nothin
           ],
         }),
       },
-      "names do not resolve",
+      "pods cannot resolve names",
     ],
     [
       "cluster-dns: Service kube-system/kube-dns",
@@ -118,7 +118,7 @@ describe("diseases of the castle are found by name, with their object and nothin
           nameServers: nameServers.map((one) => ({ ...one, addresses: [], failed: "connection refused" })),
         }),
       },
-      "names do not resolve in pods",
+      "names do not resolve correctly in pods",
     ],
     [
       "flux: GitRepository flux-system/flux-system",
@@ -132,7 +132,7 @@ describe("diseases of the castle are found by name, with their object and nothin
     [
       "flux: GitRepository flux-system/flux-system",
       { objects: withFields("GitRepository", "flux-system", { spec: { ref: { branch: "old" } } }) },
-      "follows branch old, the spec says main",
+      "tracks branch old, but castle.yaml specifies main",
     ],
     [
       "flux: GitRepository flux-system/flux-system",
@@ -149,7 +149,7 @@ describe("diseases of the castle are found by name, with their object and nothin
     [
       "flux: Kustomization flux-system/mine",
       { objects: (healthy) => [...healthy, flux("Kustomization", "mine", {})] },
-      "never looked at it",
+      "has not reconciled it",
     ],
     [
       "flux: Kustomization flux-system/mine",
@@ -215,7 +215,7 @@ describe("diseases of the castle are found by name, with their object and nothin
             }),
           ],
         },
-        "container web is not started",
+        "container web cannot start",
       ],
     ),
     [

@@ -107,7 +107,7 @@ describe("a selector that does not fit", () => {
   const chess = pod("chess", "app: chess", "");
   const lost = service("chess", "selector: { app: chess, tier: front }, ports: [{ port: 80 }]");
   const chart =
-    "---\napiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: { name: pods, namespace: games }\nspec: {}\n";
+    "---\napiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: { name: pods, namespace: games }\nspec: { interval: 1h, chartRef: { kind: OCIRepository, name: pods } }\n";
 
   it("is found where the workload of the Service's name has other labels", () => {
     expect(found(chess + lost)).toEqual(["critical service-pods: Service games/chess"]);

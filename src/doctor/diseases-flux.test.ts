@@ -72,7 +72,7 @@ test.each([
     "choose a version",
     withChart("web", "InvalidChartReference", "no 'web' chart with version matching '9' found"),
   ],
-  ["valid login", withChart("web", "ChartPullError", "401 Unauthorized")],
+  ["valid credentials", withChart("web", "ChartPullError", "401 Unauthorized")],
   ["correct the values", [rolledBack("execution error at (web/templates/web.yaml:4:9): host is required")]],
   ["valuesFrom", [release("web", [notReady("ValuesError", 'secrets "values" not found')])]],
   ["spec.timeout", [rolledBack(TIMEOUT)]],
@@ -84,7 +84,7 @@ test.each([
   ["spec.timeout", [rolledBack("context canceled")]],
   ["add the dependency", [dependent("web", "db", 'helmreleases.helm.toolkit.fluxcd.io "db" not found')]],
   ["cycle", [dependent("web", "db"), dependent("db", "web")]],
-  ["helm-controller does not run", [release("web", undefined), release("db", undefined)]],
+  ["check that helm-controller is running", [release("web", undefined), release("db", undefined)]],
 ])("a failed HelmRelease is one finding: %s", (fix, objects) => {
   expect(diagnoseObjects(...objects)).toMatchObject([
     { disease: "helm-release", object: "HelmRelease shop/web", fix: expect.stringContaining(fix) },

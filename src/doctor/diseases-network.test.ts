@@ -25,7 +25,7 @@ describe("diseases of the network are found by name, with their object and nothi
     [
       "address-conflict: fortress-worker-1 192.168.1.214",
       { examination: holders("192.168.1.214", [stranger, "BC:24:11:00:00:01"]) },
-      "2 machines answer",
+      "2 machines use it",
     ],
     [
       "address-conflict: Service site-blog/web 192.168.1.230",
@@ -49,7 +49,7 @@ describe("diseases of the network are found by name, with their object and nothi
           spec: { addresses: ["192.168.1.212/32", "192.168.1.230-192.168.1.239"] },
         }),
       },
-      "fortress-cp-2's",
+      "belongs to fortress-cp-2",
     ],
     [
       "load-balancer-address: Service site-blog/far",
@@ -89,7 +89,7 @@ describe("diseases of the network are found by name, with their object and nothi
             spec: { nodeName: "fortress-worker-1", containers: [{ args: [IGNORES_EXCLUSION] }] },
           })(exclude("fortress-worker-1")(healthy)),
       },
-      "although MetalLB's speakers run",
+      "although the MetalLB speakers are running",
     ],
     [
       "load-balancer-silent: Service site-blog/web",
@@ -97,7 +97,7 @@ describe("diseases of the network are found by name, with their object and nothi
         examination: holders(INGRESS, []),
         objects: withFields("L2Advertisement", "castle", { spec: { ipAddressPools: ["other"] } }),
       },
-      "no L2Advertisement names",
+      "no L2Advertisement lists",
     ],
     [
       "load-balancer-silent: Service site-blog/web",
@@ -112,7 +112,7 @@ describe("diseases of the network are found by name, with their object and nothi
       {
         examination: shut(INGRESS, 80),
       },
-      "fortress-worker-1 takes connections to 192.168.1.230:80",
+      "fortress-worker-1 does not forward connections for 192.168.1.230:80",
     ],
     [
       // Without a listener it is no node's fault.
@@ -135,7 +135,7 @@ describe("diseases of the network are found by name, with their object and nothi
             ? { lan: { ...lan, names: lan.names.map((name) => ({ ...name, addresses: ["192.168.1.99"] })) } }
             : {},
       },
-      "leads to 192.168.1.99",
+      "resolves to 192.168.1.99",
     ],
   ])("%s", (name, change, words) => {
     const found = diagnose(platformDoctorInput(change));
@@ -197,13 +197,25 @@ describe("from a machine that is not on the castle's network", () => {
   const silent = "load-balancer-silent: Service site-blog/web";
 
   it.each<FaultyObject>([
-    ["pool-clash: IPAddressPool metallb-system/castle", { objects: pool("192.168.1.212/32") }, "cp-2's"],
-    ["pool-clash: IPAddressPool metallb-system/castle", { objects: pool("192.168.1.210/32") }, "the VIP's"],
-    ["pool-clash: IPAddressPool metallb-system/castle", { objects: pool("192.168.1.1/32") }, "the gateway's"],
+    [
+      "pool-clash: IPAddressPool metallb-system/castle",
+      { objects: pool("192.168.1.212/32") },
+      "belongs to fortress-cp-2",
+    ],
+    [
+      "pool-clash: IPAddressPool metallb-system/castle",
+      { objects: pool("192.168.1.210/32") },
+      "belongs to the VIP",
+    ],
+    [
+      "pool-clash: IPAddressPool metallb-system/castle",
+      { objects: pool("192.168.1.1/32") },
+      "belongs to the gateway",
+    ],
     [
       "pool-clash: IPAddressPool metallb-system/castle",
       { objects: (healthy) => [...healthy, second] },
-      "shares addresses",
+      "overlaps with",
     ],
     [
       silent,
@@ -211,7 +223,7 @@ describe("from a machine that is not on the castle's network", () => {
         examination: mute,
         objects: withFields("L2Advertisement", "castle", { spec: { ipAddressPools: ["other"] } }),
       },
-      "no L2Advertisement names",
+      "no L2Advertisement lists",
     ],
     [
       "load-balancer-silent: Node fortress-worker-1",

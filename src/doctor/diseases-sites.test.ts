@@ -25,7 +25,7 @@ describe("diseases of the sites are found by name, with their object and nothing
           }),
         ],
       },
-      "no pod has the labels",
+      "selector matches no pod",
     ],
     [
       "service-target-port: Service site-blog/web",
@@ -60,7 +60,7 @@ describe("diseases of the sites are found by name, with their object and nothing
           metadata: { labels: { "kubernetes.io/service-name": "web" } },
         }),
       },
-      "which no container of Pod site-blog/web-1 has",
+      "which Pod site-blog/web-1 does not declare",
     ],
     [
       "certificate-stuck: Certificate site-blog/web",
@@ -85,7 +85,7 @@ describe("diseases of the sites are found by name, with their object and nothing
         objects: (healthy) => [...healthy, tls(HOST, 90), route],
         examination: () => ({ at: new Date(Date.now() + 80 * 86_400_000) }),
       },
-      "ends in",
+      "expires in",
     ],
     [
       "static-tag: Deployment site-blog/web",

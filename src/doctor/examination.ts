@@ -158,7 +158,7 @@ export interface NodeState {
   /** Only with `storage`. */
   readonly dataDisk?: DiskSpace | "not mounted" | undefined;
   /** `off`: the configuration says not to synchronise. */
-  readonly clock: "synchronised" | "not synchronised" | "off";
+  readonly clock: "synchronized" | "not synchronized" | "off";
   /** Milliseconds that its clock is ahead of this machine's, to two seconds. */
   readonly skew: number | undefined;
   /** Its neighbor table. */

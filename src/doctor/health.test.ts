@@ -75,9 +75,9 @@ describe("every fault is found by the check that is named after it, with its obj
     ["disk", withNode("fortress-cp-1", () => ({ disk: 3_000 })), "warning fortress-cp-1", "3000 MiB"],
     [
       "clock",
-      withNode("fortress-cp-1", () => ({ clock: "not synchronised" })),
+      withNode("fortress-cp-1", () => ({ clock: "not synchronized" })),
       "warning fortress-cp-1",
-      "not synchronised",
+      "not synchronized",
     ],
     ["clock", withNode("fortress-cp-1", () => ({ skew: 60_000 })), "critical fortress-cp-1", "60 s ahead"],
     ["clock", withNode("fortress-cp-1", () => ({ skew: -60_000 })), "critical fortress-cp-1", "60 s behind"],
@@ -102,7 +102,7 @@ describe("every fault is found by the check that is named after it, with its obj
         etcd: etcd === undefined ? undefined : { ...etcd, status: { ...etcd.status, leader: undefined } },
       })),
       "critical fortress-cp-3",
-      "follows no leader",
+      "has no leader",
     ],
     [
       "etcd-healthy",
@@ -122,7 +122,7 @@ describe("every fault is found by the check that is named after it, with its obj
         etcd: etcd === undefined ? undefined : { ...etcd, status: { ...etcd.status, size: 1900 * MIB } },
       })),
       "warning fortress-cp-3",
-      "1900 MiB of its quota of 2048",
+      "1900 MiB of its 2048 MiB quota",
     ],
     [
       "vip-holder",
@@ -146,13 +146,13 @@ describe("every fault is found by the check that is named after it, with its obj
       "static-pods",
       withNode("fortress-cp-2", ({ staticPods }) => ({ staticPods: staticPods.slice(1) })),
       "critical kube-apiserver on fortress-cp-2",
-      "is not there",
+      "does not exist",
     ],
     [
       "nodes-ready",
       withCluster(({ nodes }) => ({ nodes: nodes.slice(0, 4) })),
       "critical fortress-worker-2",
-      "does not know it",
+      "is not registered",
     ],
     [
       "nodes-ready",
@@ -202,8 +202,8 @@ describe("every fault is found by the check that is named after it, with its obj
       "warning Deployment traefik/traefik",
       "1 of 2",
     ],
-    ["dns", answering({ addresses: ["10.0.0.9"] }), `critical ${COREDNS}`, "leads to 10.0.0.9"],
-    ["dns", answering({ addresses: [] }), `critical ${COREDNS}`, "is not known to it"],
+    ["dns", answering({ addresses: ["10.0.0.9"] }), `critical ${COREDNS}`, "resolves to 10.0.0.9"],
+    ["dns", answering({ addresses: [] }), `critical ${COREDNS}`, "does not resolve"],
     ["dns", answering({ failed: "connection refused" }), `critical ${COREDNS}`, "connection refused"],
     [
       "versions",
@@ -218,7 +218,7 @@ describe("every fault is found by the check that is named after it, with its obj
         certificates: [{ object: "talosconfig", until: new Date("2026-02-05T00:00:00Z") }],
       },
       "warning talosconfig",
-      "ends in 4 days",
+      "expires in 4 days",
     ],
   ])("%s", (id, examination, object, words) => {
     const first = judgeHealth(examination).checks.find(({ verdict }) => verdict !== "healthy");
@@ -254,7 +254,7 @@ describe("etcd's members", () => {
       list.map((member) => (member.id === memberId(1) ? { ...member, learner: true } : member)),
     );
     expect(found?.map(({ object, message }) => `${object}: ${message}`)).toEqual([
-      "fortress-cp-2: it has no vote in etcd",
+      "fortress-cp-2: it is not a voting etcd member",
     ]);
   });
 

@@ -83,7 +83,7 @@ test.each<[string, Partial<Network>, Manifest[], string[]]>([
 test.each<[Partial<Network>, Manifest[], string, string]>([
   [NONE, [], "pod network", "no CNI is installed"],
   [CILIUM, [], "DaemonSet kube-system/cilium", "no CNI is installed"],
-  [CILIUM, [agent("cilium", 0), operator], "DaemonSet kube-system/cilium", "ready on no node"],
+  [CILIUM, [agent("cilium", 0), operator], "DaemonSet kube-system/cilium", "not ready on any node"],
 ])("the CNI is the one cause of unready nodes and CoreDNS: %j", (network, workloads, name, words) => {
   const examination = examine(network, [...workloads, deployment("coredns", 0)], NO_CNI);
   const found = diagnose(createDoctorInput(examination.objects, examination));

@@ -46,7 +46,9 @@ export function patchCommand(
 /** The hint beside a fix for an object whose changes in the cluster are reverted. */
 export function addGitHint(input: RemedyInput, manifest: Manifest, fix: string): string {
   const git = input.at === undefined ? undefined : findGitOrigin(input, manifest);
-  return git === undefined ? fix : `${fix}; do this in Git, because ${git.owner} reverts changes in the cluster`;
+  return git === undefined
+    ? fix
+    : `${fix}; do this in Git, because ${git.owner} reverts changes in the cluster`;
 }
 
 /** @param origin FILE:LINE */

@@ -15,12 +15,12 @@ it.each<[string, BackupsExamination, string | undefined]>([
   [
     "none at all",
     { place: "s3://b", newest: undefined, proved: false },
-    "critical: holds no backup of this castle",
+    "critical: has no backup of this cluster",
   ],
   [
     "too old",
     { place: "s3://b", newest: hoursAgo(50), proved: true },
-    "warning: the newest backup is 50 hours old, and should be at most 26",
+    "warning: the newest backup is 50 hours old; the limit is 26",
   ],
   [
     "incomplete",
@@ -30,7 +30,7 @@ it.each<[string, BackupsExamination, string | undefined]>([
   [
     "never proved",
     { place: "s3://b", newest: hoursAgo(1), proved: false },
-    "warning: no backup was ever restored to prove it",
+    "warning: no backup has been verified by a test restore",
   ],
 ])("%s", (_, backups, finding) => {
   const found = backupAge.judge(examined(backups));

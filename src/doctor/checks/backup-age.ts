@@ -27,6 +27,13 @@ export const backupAge: Check = {
       ];
     return proved
       ? []
-      : [{ severity: "warning", object: place, message: "no backup has been verified by a test restore", fix }];
+      : [
+          {
+            severity: "warning",
+            object: place,
+            message: "no backup has been verified by a test restore",
+            fix,
+          },
+        ];
   },
 };

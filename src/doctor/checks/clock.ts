@@ -13,7 +13,7 @@ export const clock: Check = {
   requires: "nodes",
   judge: (examination) => [
     ...reachableNodes(examination).flatMap(({ node, clock: state }): Finding[] =>
-      state === "not synchronised"
+      state === "not synchronized"
         ? [
             {
               severity: "warning",

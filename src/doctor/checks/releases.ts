@@ -29,7 +29,9 @@ export const releases: Check = {
       if (template === undefined) return [wrongReleaseFinding(deployment, "it does not exist")];
       const named = template.spec.containers.find((one) => one.name === SITE)?.image;
       if (named !== wanted)
-        return [wrongReleaseFinding(deployment, `it runs ${named ?? "nothing"}, but Git specifies ${wanted}`)];
+        return [
+          wrongReleaseFinding(deployment, `it runs ${named ?? "nothing"}, but Git specifies ${wanted}`),
+        ];
       return objects.objects.flatMap((manifest): Finding[] => {
         if (manifest.kind !== "Pod" || manifest.namespace !== namespace) return [];
         if (!hasLabels(manifest.labels, template.labels)) return [];

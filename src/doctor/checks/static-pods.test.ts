@@ -4,6 +4,6 @@ import { staticPods } from "./static-pods.ts";
 
 it("names an API server that hangs although its pod is ready", () => {
   expect(staticPods.judge({ ...healthyExamination(), hangingApiServers: ["fortress-cp-3"] })).toMatchObject([
-    { object: "kube-apiserver on fortress-cp-3", message: "it accepts connections, and does not answer" },
+    { object: "kube-apiserver on fortress-cp-3", message: "it accepts connections but does not respond" },
   ]);
 });

@@ -40,7 +40,9 @@ export const systemWorkloads: Check = {
   judge: ({ castle: { network }, cluster }) => {
     if (cluster.silent !== undefined) return { unknown: cluster.silent };
     if (lacksNetwork(network, cluster)) {
-      return [{ severity: "critical", object: POD_NETWORK, message: "no CNI is running", fix: INSTALL_NETWORK }];
+      return [
+        { severity: "critical", object: POD_NETWORK, message: "no CNI is running", fix: INSTALL_NETWORK },
+      ];
     }
     return listSystemWorkloads(network, cluster).flatMap((workload): Finding[] => {
       const { kind, namespace, name, ready, wanted } = workload;

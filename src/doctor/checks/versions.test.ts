@@ -10,5 +10,5 @@ test("with edited versions in castle.yaml, each finding leads to castle upgrade"
   if ("unknown" in found) throw new Error(found.unknown);
   const nodes = healthy.castle.nodes.map(({ name }) => name);
   expect(found.map(({ object }) => object)).toEqual([...nodes, ...nodes, "kube-apiserver"]);
-  expect(new Set(found.map(({ fix }) => fix?.startsWith("castle upgrade ")))).toEqual(new Set([true]));
+  expect(new Set(found.map(({ fix }) => fix?.startsWith("castle upgrade, ")))).toEqual(new Set([true]));
 });

@@ -12,7 +12,12 @@ export const versions: Check = {
     const talos = reachableNodes(examination).flatMap(({ node, talos: running }) =>
       running === castle.talos.version
         ? []
-        : [versionFinding(node.name, `it runs Talos ${running}, but castle.yaml specifies ${castle.talos.version}`)],
+        : [
+            versionFinding(
+              node.name,
+              `it runs Talos ${running}, but castle.yaml specifies ${castle.talos.version}`,
+            ),
+          ],
     );
     const etcd = new Set(reachableNodes(examination).flatMap(({ etcd: own }) => own?.status.version ?? []));
     const mixed =
@@ -29,7 +34,12 @@ export const versions: Check = {
     const kubelets = cluster.nodes.flatMap(({ name, kubelet }) =>
       kubelet === castle.kubernetes.version
         ? []
-        : [versionFinding(name, `its kubelet is ${kubelet}, but castle.yaml specifies ${castle.kubernetes.version}`)],
+        : [
+            versionFinding(
+              name,
+              `its kubelet is ${kubelet}, but castle.yaml specifies ${castle.kubernetes.version}`,
+            ),
+          ],
     );
     const server =
       cluster.version === castle.kubernetes.version

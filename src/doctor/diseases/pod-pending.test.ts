@@ -31,7 +31,7 @@ test("a pod that no node takes is named by its workload, with the scheduler's re
       disease: "pod-pending",
       object: "Deployment site-blog/web",
       message:
-        "no node takes one of its pods: 0/5 nodes are available: 2 Insufficient memory, 3 node(s) had untolerated taint(s)",
+        "one of its pods cannot be scheduled: 0/5 nodes are available: 2 Insufficient memory, 3 node(s) had untolerated taint(s)",
       fix: "lower the resource requests, or add a worker: castle scale --workers N",
     },
   ]);

@@ -1,4 +1,4 @@
-import type { Disease, DiagnosisBody } from "../disease.ts";
+import type { Disease, DiagnosisBody, DoctorInput } from "../disease.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
 import { isVariable } from "../manifests/variables.ts";
 import { editCommand } from "../remedy.ts";
@@ -16,17 +16,38 @@ export const refusedObject: Disease = {
   diagnose: (input) => {
     if (input.at !== undefined) return [];
     const findDefinitions = indexDefinitions(input);
-    return input.manifests.flatMap((manifest) => {
+    return listObjects(input).flatMap((manifest) => {
       if (isCrd(manifest) || isVariable(manifest.apiVersion)) return [];
       // If several definitions may apply, the most lenient one decides.
       const [problems = []] = findDefinitions(manifest)
         .map((definition) => checkManifest(manifest, definition))
         .filter((result) => result !== undefined)
         .toSorted((one, other) => countCritical(one) - countCritical(other) || one.length - other.length);
-      return problems.map((one) => ({ object: objectName(manifest), ...one, command: editCommand(input, manifest) }));
+      return problems.map((one) => ({
+        object: objectName(manifest),
+        ...one,
+        command: editCommand(input, manifest),
+      }));
     });
   },
 };
+
+/** Includes the objects that a cluster starts from, which are applied by hand. */
+function listObjects({
+  manifests,
+  roots = [],
+  elsewhere = [],
+  isLeftOver,
+}: DoctorInput): readonly Manifest[] {
+  // An unapplied Flux Kustomization is either checked as a root, or may rely on the patches of a former parent.
+  if (isLeftOver === true) return manifests.filter(({ kind }) => kind !== "Kustomization");
+  const unapplied = roots.flatMap((root) => {
+    const isSame = ({ origin }: Manifest) => origin === root.origin;
+    // A root is as written in its file; a build may have patched it.
+    return manifests.some(isSame) ? [] : [elsewhere.find(isSame) ?? root];
+  });
+  return [...unapplied, ...manifests];
+}
 
 function countCritical(problems: readonly Problem[]): number {
   return problems.filter(({ severity }) => severity === "critical").length;
@@ -37,7 +58,11 @@ function checkManifest(manifest: Manifest, definition: Definition): readonly Pro
   const { schema, source, basis } = definition;
   const type = schema.kinds.get(`${manifest.apiVersion} ${manifest.kind}`);
   if (type === undefined) return checkVersion(manifest, definition);
-  const found = checkType(schema, type, manifest.body);
+  const found = checkType(schema, type, manifest.body).filter(
+    // Other controllers, such as Flux Operator, add their kinds to these enums.
+    ({ reason, path, isUncertain }) =>
+      !(basis === "assumed" && reason === "constraint" && isUncertain === true && path.endsWith(".kind")),
+  );
   const rules = found.some(isTypeError) ? [] : addReason("rule", checkObjectRules(manifest));
   const mismatches = [...found, ...rules].filter(
     ({ path }, index, all) => all.findIndex((one) => one.path === path) === index,
@@ -55,15 +80,22 @@ function checkManifest(manifest: Manifest, definition: Definition): readonly Pro
       message: "the API server rejects it",
       fix: "correct the listed fields; until then, the object cannot be applied",
     }),
-    ...report(mismatches.filter((one) => !rejected.includes(one)), {
-      severity: "warning",
-      message: "the API server may reject or drop a field",
-      fix: "correct the listed fields, unless your cluster supports them; kubectl and Flux reject unknown fields, and other tools drop them silently",
-    }),
+    ...report(
+      mismatches.filter((one) => !rejected.includes(one)),
+      {
+        severity: "warning",
+        message: "the API server may reject or drop a field",
+        fix: "correct the listed fields, unless your cluster supports them; kubectl and Flux reject unknown fields, and other tools drop them silently",
+      },
+    ),
   ];
 }
 
-function isRejected({ reason, isUncertain = false }: Mismatch, manifest: Manifest, basis: Definition["basis"]): boolean {
+function isRejected(
+  { reason, isUncertain = false }: Mismatch,
+  manifest: Manifest,
+  basis: Definition["basis"],
+): boolean {
   if (reason === "type" || reason === "rule") return !isUncertain;
   // By default, Argo CD lets the API server drop unknown fields.
   const isArgo = manifest.appliedBy?.apiVersion.startsWith("argoproj.io/") === true;
@@ -72,19 +104,31 @@ function isRejected({ reason, isUncertain = false }: Mismatch, manifest: Manifes
 }
 
 /** Finds an apiVersion that is not served, a kind in the wrong API group, and a misspelled kind. */
-function checkVersion({ apiVersion, kind, origin }: Manifest, { schema, source, basis }: Definition): readonly Problem[] | undefined {
+function checkVersion(
+  { apiVersion, kind, origin }: Manifest,
+  { schema, source, basis }: Definition,
+): readonly Problem[] | undefined {
   const served = [...schema.kinds.keys()].map((key) => key.split(" "));
   const versions = served.flatMap(([version = "", name]) => (name === kind ? [version] : []));
-  const best = versions.find((one) => /(?:^|\/)v\d+$/.test(one)) ?? (basis === "built-in" ? undefined : versions.at(-1));
+  const best =
+    versions.find((one) => /(?:^|\/)v\d+$/.test(one)) ?? (basis === "built-in" ? undefined : versions.at(-1));
   const similar = served.find(([version, name = ""]) => version === apiVersion && isTypo(kind, name))?.[1];
   const missing = `${source} has no ${kind} in ${apiVersion}`;
   const evidence = [`${origin}: apiVersion ${apiVersion}, kind ${kind}`];
   if (best === undefined) {
     if (similar === undefined) return undefined;
-    return [{ severity: "critical", message: `${missing}; did you mean ${similar}?`, evidence, fix: `set kind: ${similar}` }];
+    return [
+      {
+        severity: "critical",
+        message: `${missing}; did you mean ${similar}?`,
+        evidence,
+        fix: `set kind: ${similar}`,
+      },
+    ];
   }
   // Another release of a controller may serve this version, but not in another group.
-  const isCertain = basis === "deployed" || (basis === "assumed" && best.split("/")[0] !== apiVersion.split("/")[0]);
+  const isCertain =
+    basis === "deployed" || (basis === "assumed" && best.split("/")[0] !== apiVersion.split("/")[0]);
   return [
     {
       severity: isCertain ? "critical" : "warning",

@@ -63,7 +63,8 @@ function missingGatewayDiagnosis(
       ? "refer to an existing Gateway"
       : `add namespace: ${namesake.manifest.namespace} to that parentRef`;
   const message = `it refers to Gateway ${namespace}/${name}, which`;
-  if (input.at !== undefined) return { severity: "critical", message: `${message} does not exist`, evidence, fix };
+  if (input.at !== undefined)
+    return { severity: "critical", message: `${message} does not exist`, evidence, fix };
   // Charts make Gateways as well, and most folders do not show theirs.
   if (namesake === undefined || findUnseenObjects(input, namespace).length > 0) return undefined;
   return { severity: "warning", message: `${message} is not in these files`, evidence, fix };

@@ -57,5 +57,7 @@ export function describeWrongTarget(castle: Castle, { host, addresses }: NameAns
     const address = parseAddress(text) ?? -1;
     return network !== undefined && network.base <= address && address <= network.last;
   });
-  return inside.length === 0 ? undefined : `it resolves to ${inside.join(", ")}, but the ingress is at ${ingress}`;
+  return inside.length === 0
+    ? undefined
+    : `it resolves to ${inside.join(", ")}, but the ingress is at ${ingress}`;
 }

@@ -62,7 +62,7 @@ test.each<[string, () => Promise<undefined>, object]>([
   [
     "was not answered in time is reported",
     () => Promise.reject(new Error("too late")),
-    { arpError: "addresses could not be probed by ARP: too late" },
+    { arpError: "the ARP probe failed: too late" },
   ],
 ])("who %s", async (_, holders, expected) => {
   const lan = { timeout: 1_000, verified: true, dial: rejectConnection, holders };
@@ -112,7 +112,7 @@ test("a silent load balancer that a slow API names is not waited for longer than
     until.signal,
   );
   expect(found.exposedPorts.map(({ address }) => address)).not.toContain(FREE);
-  expect(found.late).toContain("in time");
+  expect(found.late).toContain("timed out");
 });
 
 test("an API server hangs where it accepts and is silent: not where it refuses or hangs up, and no other server", async () => {

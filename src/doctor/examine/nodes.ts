@@ -98,7 +98,7 @@ function mebibytes(bytes: number | undefined): number | undefined {
 
 function toClockState(time: { synced: boolean; syncDisabled: boolean } | undefined): NodeState["clock"] {
   if (time === undefined || time.syncDisabled) return "off";
-  return time.synced ? "synchronised" : "not synchronised";
+  return time.synced ? "synchronized" : "not synchronized";
 }
 
 /** Undefined: this node's etcd does not answer; its service's state says why. */

@@ -147,7 +147,9 @@ function splitDefinitions(text: string): readonly Part[] {
   for (const part of text.split(/^(?=---(?:\s|$))/m)) {
     const spec =
       part.length > MAX_DEFINITION_LENGTH && DEFINITION.test(part) ? /^spec:/m.exec(part)?.index : undefined;
-    parts.push(spec === undefined ? { text: part, line } : { text: part.slice(0, spec), spec: part.slice(spec), line });
+    parts.push(
+      spec === undefined ? { text: part, line } : { text: part.slice(0, spec), spec: part.slice(spec), line },
+    );
     line += part.split("\n").length - 1;
   }
   return parts;

@@ -35,6 +35,8 @@ metadata: {name: ${name}, namespace: flux-system}
 spec:
   path: ${path}
   sourceRef: {kind: GitRepository, name: flux-system}
+  interval: 1h
+  prune: true
   ${rest}
   ${rest.includes("targetNamespace") ? "" : "targetNamespace: default"}
 `;

@@ -26,7 +26,6 @@ const OMISSIBLE: ReadonlySet<string> = new Set([
   "storage.v1.TokenRequest.audience",
 ]);
 
-
 interface Place {
   readonly path: string;
   /** The objects around the value, innermost first. */
@@ -34,7 +33,12 @@ interface Place {
 }
 
 /** Checks a value against its type. Nulls count as missing, and unresolved values fit any type. */
-export function checkType(schema: Schema, type: string, value: unknown, place: Place = { path: "", scopes: [] }): readonly Mismatch[] {
+export function checkType(
+  schema: Schema,
+  type: string,
+  value: unknown,
+  place: Place = { path: "", scopes: [] },
+): readonly Mismatch[] {
   if (value === null || value === undefined || type === "any" || isUnresolved(value)) return [];
   const { path, scopes } = place;
   const constraints = schema.constrained[type];
@@ -47,12 +51,18 @@ export function checkType(schema: Schema, type: string, value: unknown, place: P
   const shape = checkShape(schema, type, value);
   if (shape !== undefined) return [{ path, reason: "type", message: shape }];
   if (Array.isArray(value)) {
-    return value.flatMap((item: unknown, index) => checkType(schema, type.slice(1), item, { scopes, path: `${path}[${index}]` }));
+    return value.flatMap((item: unknown, index) =>
+      checkType(schema, type.slice(1), item, { scopes, path: `${path}[${index}]` }),
+    );
   }
   return isFields(value) ? checkFields(schema, type, value, place) : [];
 }
 
-export function addReason(reason: Mismatch["reason"], violations: readonly Violation[], parent = ""): readonly Mismatch[] {
+export function addReason(
+  reason: Mismatch["reason"],
+  violations: readonly Violation[],
+  parent = "",
+): readonly Mismatch[] {
   return violations.map((one) => ({ ...one, reason, path: appendPath(parent, one.path) }));
 }
 
@@ -60,7 +70,12 @@ export function isTypeError({ reason }: Mismatch): boolean {
   return reason === "type";
 }
 
-function checkFields(schema: Schema, type: string, value: Readonly<Record<string, unknown>>, place: Place): readonly Mismatch[] {
+function checkFields(
+  schema: Schema,
+  type: string,
+  value: Readonly<Record<string, unknown>>,
+  place: Place,
+): readonly Mismatch[] {
   const fields = schema.types.get(type) ?? new Map<string, Field>();
   const rest = type.startsWith("{") ? type.slice(1) : fields.get("*")?.type;
   const scopes = [{ path: place.path, type }, ...place.scopes];
@@ -70,7 +85,8 @@ function checkFields(schema: Schema, type: string, value: Readonly<Record<string
     const innerType = fields.get(name)?.type ?? rest;
     if (innerType !== undefined) return checkType(schema, innerType, inner, { path, scopes });
     if (isUnresolved(name)) return [];
-    const fits = (other: string) => inner === null || isUnresolved(inner) || checkShape(schema, other, inner) === undefined;
+    const fits = (other: string) =>
+      inner === null || isUnresolved(inner) || checkShape(schema, other, inner) === undefined;
     const hint = suggestField(schema, name, scopes, fits);
     const message = hint === undefined ? "unknown field" : `unknown field; ${hint}`;
     return [{ path, reason: "unknown-field", message, isUncertain: hint === undefined || inner === null }];
@@ -84,7 +100,14 @@ function checkFields(schema: Schema, type: string, value: Readonly<Record<string
   // A wrong type would make rules fail for the wrong reason.
   if (rules === undefined || found.some(isTypeError)) return found;
   const known = Object.fromEntries(Object.entries(value).filter(([name]) => fields.has(name)));
-  return [...found, ...addReason("rule", rules.flatMap((rule) => rule(known)), place.path)];
+  return [
+    ...found,
+    ...addReason(
+      "rule",
+      rules.flatMap((rule) => rule(known)),
+      place.path,
+    ),
+  ];
 }
 
 const isText = (value: unknown): value is string => typeof value === "string";
@@ -100,9 +123,18 @@ const SHAPES = new Map<string, Format>([
   ["integer", { fits: Number.isInteger, expected: "an integer" }],
   ["number", { fits: (value) => typeof value === "number", expected: "a number" }],
   ["boolean", { fits: (value) => typeof value === "boolean", expected: "true or false" }],
-  ["bytes", { fits: (value) => isText(value) && isBase64(value.replaceAll(/[\r\n]/g, "")), expected: "base64" }],
-  ["quantity", { fits: (value) => !Number.isNaN(parseQuantity(value)), expected: "a quantity such as 500m or 2Gi" }],
-  ["int-or-string", { fits: (value) => Number.isInteger(value) || isText(value), expected: "an integer or a string" }],
+  [
+    "bytes",
+    { fits: (value) => isText(value) && isBase64(value.replaceAll(/[\r\n]/g, "")), expected: "base64" },
+  ],
+  [
+    "quantity",
+    { fits: (value) => !Number.isNaN(parseQuantity(value)), expected: "a quantity such as 500m or 2Gi" },
+  ],
+  [
+    "int-or-string",
+    { fits: (value) => Number.isInteger(value) || isText(value), expected: "an integer or a string" },
+  ],
 ]);
 
 /** Checks a value without its items and fields. The message leaves the value out, because it may be a secret. */
@@ -115,6 +147,7 @@ function checkShape(schema: Schema, name: string, value: unknown): string | unde
   const shape = SHAPES.get(type) ?? SHAPES.get(schema.types.has(type) ? "{" : type.charAt(0));
   if (shape === undefined || shape.fits(value)) return undefined;
   if (type === "bytes" || type === "quantity") return `must be ${shape.expected}`;
-  if (typeof value === "object") return `must be ${shape.expected}, not a ${Array.isArray(value) ? "list" : "map"}`;
+  if (typeof value === "object")
+    return `must be ${shape.expected}, not a ${Array.isArray(value) ? "list" : "map"}`;
   return `must be ${shape.expected}, not a ${typeof value}${name === "string" ? "; put it in quotes" : ""}`;
 }

@@ -30,7 +30,12 @@ const OpenApiSchema = Constraints.extend({
 type OpenApiSchema = z.infer<typeof OpenApiSchema>;
 
 /** Every resource may have these, whatever its CRD lists. */
-const RESOURCE_FIELDS = { apiVersion: "string", kind: "string", metadata: "meta.v1.ObjectMeta", status: "any" };
+const RESOURCE_FIELDS = {
+  apiVersion: "string",
+  kind: "string",
+  metadata: "meta.v1.ObjectMeta",
+  status: "any",
+};
 /** Deeper values are not checked. A YAML alias can make a schema contain itself. */
 const MAX_DEPTH = 40;
 
@@ -67,7 +72,8 @@ function compileShape(tables: SchemaTables, schema: OpenApiSchema, depth: number
     .filter(([name]) => !Object.hasOwn(implicit, name))
     .map(([name, inner]) => {
       // Defaults are applied before validation.
-      const isRequired = schema.required.includes(name) && !("default" in inner) && inner["nullable"] !== true;
+      const isRequired =
+        schema.required.includes(name) && !("default" in inner) && inner["nullable"] !== true;
       return [isRequired ? `${name}!` : name, compile(inner)] as const;
     });
   // Server-side apply treats an object without properties as a map of anything.

@@ -4,7 +4,11 @@ import type { Constraints } from "./schema.ts";
 import { isTypo } from "./suggest.ts";
 
 /** Checks a value of the right type. A violation is uncertain if other releases of a CRD tend to differ in it. */
-export function checkConstraints(constraints: Constraints, path: string, value: unknown): readonly Violation[] {
+export function checkConstraints(
+  constraints: Constraints,
+  path: string,
+  value: unknown,
+): readonly Violation[] {
   const { enum: allowed, pattern } = constraints;
   if (allowed !== undefined && typeof value !== "object" && !allowed.includes(value)) {
     const words = allowed.map(String);
@@ -15,7 +19,9 @@ export function checkConstraints(constraints: Constraints, path: string, value: 
   }
   if (pattern !== undefined && typeof value === "string" && !mayMatch(pattern, value)) {
     const isDuration = pattern.includes("ms|s|m");
-    return [{ path, message: `must match ${pattern}${isDuration ? " (a duration such as 30s or 10m)" : ""}` }];
+    return [
+      { path, message: `must match ${pattern}${isDuration ? " (a duration such as 30s or 10m)" : ""}` },
+    ];
   }
   const [size, minimum = -Infinity, maximum = Infinity, subject] = measure(constraints, value);
   if (size < minimum) return [{ path, message: `${subject}must be at least ${minimum}` }];
@@ -24,8 +30,10 @@ export function checkConstraints(constraints: Constraints, path: string, value: 
 }
 
 function measure(limits: Constraints, value: unknown) {
-  if (Array.isArray(value)) return [value.length, limits.minItems, limits.maxItems, "the number of items "] as const;
-  if (typeof value === "string") return [Array.from(value).length, limits.minLength, limits.maxLength, "the length "] as const;
+  if (Array.isArray(value))
+    return [value.length, limits.minItems, limits.maxItems, "the number of items "] as const;
+  if (typeof value === "string")
+    return [Array.from(value).length, limits.minLength, limits.maxLength, "the length "] as const;
   return [typeof value === "number" ? value : Number.NaN, limits.minimum, limits.maximum, ""] as const;
 }
 
@@ -48,7 +56,9 @@ function mayMatch(pattern: string, text: string): boolean {
   if (GO_SYNTAX.test(pattern)) return true;
   context ??= createContext();
   try {
-    return MATCH.runInContext(Object.assign(context, { pattern, text }), { timeout: MATCH_TIMEOUT_MS }) === true;
+    return (
+      MATCH.runInContext(Object.assign(context, { pattern, text }), { timeout: MATCH_TIMEOUT_MS }) === true
+    );
   } catch {
     return true;
   }

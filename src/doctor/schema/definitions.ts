@@ -24,7 +24,11 @@ export function indexDefinitions(input: DoctorInput): (manifest: Manifest) => re
   const others = (input.elsewhere ?? []).filter(isCrd);
   return ({ apiVersion, kind }) => {
     const kubernetes = kubernetesSchema();
-    const builtIn = { schema: kubernetes, source: `Kubernetes ${kubernetes.version}`, basis: "built-in" } as const;
+    const builtIn = {
+      schema: kubernetes,
+      source: `Kubernetes ${kubernetes.version}`,
+      basis: "built-in",
+    } as const;
     if (kubernetes.kinds.has(`${apiVersion} ${kind}`)) return [builtIn];
     const [group = ""] = apiVersion.split("/");
     const select = (crds: readonly Manifest[], basis: Definition["basis"]) =>

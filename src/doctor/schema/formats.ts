@@ -36,15 +36,33 @@ const DOMAIN = `${LABEL}(?:\\.${LABEL})*`;
 const NAME = "[A-Za-z0-9](?:[-\\w.]{0,61}[A-Za-z0-9])?";
 const ENDS = "starting and ending with a letter or digit";
 
-export const DNS_LABEL = pattern(new RegExp(`^(?!.{64})${LABEL}$`), `at most 63 lowercase letters, digits or '-', ${ENDS}`);
-export const DNS_NAME = pattern(new RegExp(`^(?!.{254})${DOMAIN}$`), `at most 253 lowercase letters, digits, '-' or '.', ${ENDS}`);
+export const DNS_LABEL = pattern(
+  new RegExp(`^(?!.{64})${LABEL}$`),
+  `at most 63 lowercase letters, digits or '-', ${ENDS}`,
+);
+export const DNS_NAME = pattern(
+  new RegExp(`^(?!.{254})${DOMAIN}$`),
+  `at most 253 lowercase letters, digits, '-' or '.', ${ENDS}`,
+);
 const BARE_HOST = "a lowercase DNS name without a scheme, port or path";
 export const HOST = pattern(new RegExp(`^(?!.{254})(?:\\*\\.)?${DOMAIN}$`), BARE_HOST);
 export const EXTERNAL_NAME = pattern(new RegExp(`^${DOMAIN}\\.?$`), BARE_HOST);
-export const LABEL_VALUE = pattern(new RegExp(`^${NAME}$`), `at most 63 letters, digits, '-', '_' or '.', ${ENDS}`);
-export const LABEL_KEY = pattern(new RegExp(`^(?:${DOMAIN}/)?${NAME}$`), `NAME or DOMAIN/NAME, where NAME is ${LABEL_VALUE.expected}`);
-export const ANNOTATION_KEY = pattern({ test: (text) => LABEL_KEY.fits(text.toLowerCase()) }, LABEL_KEY.expected);
-export const DATA_KEY = pattern(/^(?!\.\.|\.$)[-.\w]{1,253}$/, "a file name of letters, digits, '-', '_' or '.'");
+export const LABEL_VALUE = pattern(
+  new RegExp(`^${NAME}$`),
+  `at most 63 letters, digits, '-', '_' or '.', ${ENDS}`,
+);
+export const LABEL_KEY = pattern(
+  new RegExp(`^(?:${DOMAIN}/)?${NAME}$`),
+  `NAME or DOMAIN/NAME, where NAME is ${LABEL_VALUE.expected}`,
+);
+export const ANNOTATION_KEY = pattern(
+  { test: (text) => LABEL_KEY.fits(text.toLowerCase()) },
+  LABEL_KEY.expected,
+);
+export const DATA_KEY = pattern(
+  /^(?!\.\.|\.$)[-.\w]{1,253}$/,
+  "a file name of letters, digits, '-', '_' or '.'",
+);
 export const RELATIVE_PATH = pattern(/^(?!\/|(?:.*\/)?\.\.(?:\/|$))/, "a relative path without '..'");
 export const ABSOLUTE_PATH = pattern(/^\//, "an absolute path");
 export const NON_NEGATIVE = pattern(/^(?!-)/, "0 or greater");
@@ -65,7 +83,10 @@ export const COUNT_OR_PERCENT: Format = {
 export const IP = pattern({ test: (text) => isIP(text) !== 0 }, "an IP address");
 export const CIDR = pattern({ test: isCidr }, "a CIDR such as 10.0.0.0/24");
 export const TIME_ZONE = pattern({ test: isTimeZone }, "a time zone such as Europe/Rome");
-export const CRON = pattern({ test: isCron }, "five valid cron fields (weekdays are 0-6) or a macro such as @daily, without a time zone");
+export const CRON = pattern(
+  { test: isCron },
+  "five valid cron fields (weekdays are 0-6) or a macro such as @daily, without a time zone",
+);
 
 function isCidr(text: string): boolean {
   const [, address = "", bits] = /^(.+)\/(\d+)$/.exec(text.trim()) ?? [];
@@ -84,14 +105,18 @@ const CRON_RANGES = [between(0, 59), between(0, 23), between(1, 31), between(1, 
 
 /** As github.com/robfig/cron parses it, except that any three letters pass as a month or weekday. */
 function isCron(text: string): boolean {
-  if (text.startsWith("@")) return /^@(?:yearly|annually|monthly|weekly|daily|midnight|hourly|every \S+)$/.test(text);
+  if (text.startsWith("@"))
+    return /^@(?:yearly|annually|monthly|weekly|daily|midnight|hourly|every \S+)$/.test(text);
   const fields = text.trim().split(/\s+/);
   const fitsField = (field: string, index: number) =>
     field.split(",").every((item) => {
       const bounds = item.replace(/\/0*[1-9]\d*$/, "").split("-");
       if (Number(bounds[0]) > Number(bounds[1])) return false;
       return bounds.every(
-        (one) => /^[*?]?$/.test(one) || (index > 2 && /^[a-z]{3}$/i.test(one)) || CRON_RANGES[index]?.fits(Number(one)),
+        (one) =>
+          /^[*?]?$/.test(one) ||
+          (index > 2 && /^[a-z]{3}$/i.test(one)) ||
+          CRON_RANGES[index]?.fits(Number(one)),
       );
     });
   return fields.length === 5 && fields.every(fitsField);

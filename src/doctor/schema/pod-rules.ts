@@ -1,12 +1,29 @@
 import { isUnresolved, joinPath, readField, readMap, selectFields } from "./fields.ts";
 import * as format from "./formats.ts";
-import { type Rule, type RuleTable, type Violation, allowOne, forbid, isSet, match, matchKeys, need, needOne, needUnique, when, within } from "./rule.ts";
+import {
+  type Rule,
+  type RuleTable,
+  type Violation,
+  allowOne,
+  forbid,
+  isSet,
+  match,
+  matchKeys,
+  need,
+  needOne,
+  needUnique,
+  when,
+  within,
+} from "./rule.ts";
 
 const ENV_FIELD = format.pattern(
   /^(?:metadata\.(?:name|namespace|uid|(?:labels|annotations)\['.+'\])|spec\.(?:host|nodeName|serviceAccountName)|status\.(?:host|pod)IPs?)$/,
   "a downward API field such as metadata.name, spec.nodeName or status.podIP",
 );
-const RESOURCE_NAME = format.pattern(/^(?:cpu|memory|ephemeral-storage|hugepages-.+|.+\/.+)$/, "cpu, memory, ephemeral-storage, hugepages-SIZE or DOMAIN/NAME");
+const RESOURCE_NAME = format.pattern(
+  /^(?:cpu|memory|ephemeral-storage|hugepages-.+|.+\/.+)$/,
+  "cpu, memory, ephemeral-storage, hugepages-SIZE or DOMAIN/NAME",
+);
 const USER_ID = format.between(0, 2 ** 31 - 1);
 
 const KEY_SELECTOR = [need("name"), match("name", format.DNS_NAME), match("key", format.DATA_KEY)];
@@ -37,7 +54,10 @@ export const podRules: RuleTable = {
     match("dnsConfig.nameservers.* hostAliases.*.ip", format.IP),
     when("dnsPolicy", ["None"], need("dnsConfig.nameservers")),
     when("hostNetwork", [true], within("containers.*.ports.*", checkHostPort)),
-    within("initContainers.*", when("restartPolicy", [""], forbid("lifecycle livenessProbe readinessProbe startupProbe"))),
+    within(
+      "initContainers.*",
+      when("restartPolicy", [""], forbid("lifecycle livenessProbe readinessProbe startupProbe")),
+    ),
   ],
   "core.v1.Container": [
     need("name image"),
@@ -47,19 +67,43 @@ export const podRules: RuleTable = {
     match("livenessProbe.successThreshold startupProbe.successThreshold", format.orZero(format.oneOf(1))),
     forbid("readinessProbe.terminationGracePeriodSeconds"),
   ],
-  "core.v1.ContainerPort": [match("name", format.PORT_NAME), match("containerPort", format.PORT), match("hostPort", format.orZero(format.PORT))],
-  "core.v1.EnvVar": [need("name"), match("name", format.pattern(/^[ -<>-~]+$/, "printable ASCII without '='")), allowOne("value valueFrom")],
-  "core.v1.EnvVarSource": [needOne("secretKeyRef configMapKeyRef fieldRef resourceFieldRef fileKeyRef"), match("fieldRef.fieldPath", ENV_FIELD)],
-  "core.v1.EnvFromSource": [needOne("configMapRef secretRef"), within("configMapRef secretRef", need("name"))],
+  "core.v1.ContainerPort": [
+    match("name", format.PORT_NAME),
+    match("containerPort", format.PORT),
+    match("hostPort", format.orZero(format.PORT)),
+  ],
+  "core.v1.EnvVar": [
+    need("name"),
+    match("name", format.pattern(/^[ -<>-~]+$/, "printable ASCII without '='")),
+    allowOne("value valueFrom"),
+  ],
+  "core.v1.EnvVarSource": [
+    needOne("secretKeyRef configMapKeyRef fieldRef resourceFieldRef fileKeyRef"),
+    match("fieldRef.fieldPath", ENV_FIELD),
+  ],
+  "core.v1.EnvFromSource": [
+    needOne("configMapRef secretRef"),
+    within("configMapRef secretRef", need("name")),
+  ],
   "core.v1.SecretKeySelector": KEY_SELECTOR,
   "core.v1.ConfigMapKeySelector": KEY_SELECTOR,
-  "core.v1.Probe": [needOne("exec httpGet tcpSocket grpc"), match("initialDelaySeconds timeoutSeconds periodSeconds failureThreshold", format.NON_NEGATIVE)],
+  "core.v1.Probe": [
+    needOne("exec httpGet tcpSocket grpc"),
+    match("initialDelaySeconds timeoutSeconds periodSeconds failureThreshold", format.NON_NEGATIVE),
+  ],
   "core.v1.LifecycleHandler": [needOne("exec httpGet tcpSocket sleep")],
   "core.v1.ExecAction": [need("command")],
   "core.v1.HTTPGetAction": [match("port", format.PORT_OR_NAME)],
   "core.v1.TCPSocketAction": [match("port", format.PORT_OR_NAME)],
-  "core.v1.ResourceRequirements": [matchKeys("requests limits", RESOURCE_NAME), match("requests.* limits.*", format.NON_NEGATIVE), checkRequests],
-  "core.v1.SecurityContext": [match("runAsUser runAsGroup", USER_ID), when("privileged", [true], match("allowPrivilegeEscalation", format.oneOf(true)))],
+  "core.v1.ResourceRequirements": [
+    matchKeys("requests limits", RESOURCE_NAME),
+    match("requests.* limits.*", format.NON_NEGATIVE),
+    checkRequests,
+  ],
+  "core.v1.SecurityContext": [
+    match("runAsUser runAsGroup", USER_ID),
+    when("privileged", [true], match("allowPrivilegeEscalation", format.oneOf(true))),
+  ],
   "core.v1.PodSecurityContext": [match("runAsUser runAsGroup fsGroup supplementalGroups.*", USER_ID)],
   "core.v1.SeccompProfile": [when("type", ["Localhost"], need("localhostProfile"))],
   "core.v1.Toleration": [
@@ -77,7 +121,11 @@ export const podRules: RuleTable = {
     within("secret", need("secretName")),
     within("configMap", need("name")),
   ],
-  "core.v1.VolumeMount": [need("mountPath"), match("subPath subPathExpr", format.RELATIVE_PATH), allowOne("subPath subPathExpr")],
+  "core.v1.VolumeMount": [
+    need("mountPath"),
+    match("subPath subPathExpr", format.RELATIVE_PATH),
+    allowOne("subPath subPathExpr"),
+  ],
   "core.v1.KeyToPath": [match("path", format.RELATIVE_PATH), match("mode", format.FILE_MODE)],
   "core.v1.NFSVolumeSource": [match("path", format.ABSOLUTE_PATH)],
 
@@ -99,7 +147,11 @@ export const podRules: RuleTable = {
     match("parallelism completions backoffLimit ttlSecondsAfterFinished", format.NON_NEGATIVE),
   ],
   "batch.v1.CronJob": [match("metadata.name", format.maxLength(52))],
-  "batch.v1.CronJobSpec": [need("jobTemplate.spec"), match("schedule", format.CRON), match("timeZone", format.TIME_ZONE)],
+  "batch.v1.CronJobSpec": [
+    need("jobTemplate.spec"),
+    match("schedule", format.CRON),
+    match("timeZone", format.TIME_ZONE),
+  ],
 };
 
 /** A controller must select the pods of its own template. */
@@ -116,7 +168,12 @@ function checkSelector(spec: unknown): readonly Violation[] {
     if (typeof value !== "string" || value === actual) return [];
     if ([key, value, actual, ...Object.keys(labels)].some(isUnresolved)) return [];
     const found = typeof actual === "string" ? `${key}=${actual}` : "no such label";
-    return [{ path: joinPath("selector.matchLabels", key), message: `selects ${key}=${value}, but the pod template has ${found}` }];
+    return [
+      {
+        path: joinPath("selector.matchLabels", key),
+        message: `selects ${key}=${value}, but the pod template has ${found}`,
+      },
+    ];
   });
 }
 
@@ -127,7 +184,10 @@ function checkMounts(pod: string): Rule {
     const names = volumes.map(({ value }) => String(value));
     if (names.some(isUnresolved)) return [];
     const defined = names.length === 0 ? "" : ` (it has ${names.join(", ")})`;
-    return selectFields(root, `${pod}.initContainers.*.volumeMounts.*.name ${pod}.containers.*.volumeMounts.*.name`)
+    return selectFields(
+      root,
+      `${pod}.initContainers.*.volumeMounts.*.name ${pod}.containers.*.volumeMounts.*.name`,
+    )
       .filter(({ value }) => isSet(value) && !isUnresolved(value) && !names.includes(String(value)))
       .map(({ path, value }) => ({ path, message: `the pod has no volume ${String(value)}${defined}` }));
   };
@@ -147,6 +207,8 @@ function checkRequests(resources: unknown): readonly Violation[] {
     if (excess > 0) return [{ path, message: `${String(request)} exceeds the limit of ${String(limit)}` }];
     // Huge pages and extended resources, such as GPUs, cannot be overcommitted.
     const needsLimit = /^hugepages-|(?<!kubernetes\.io)\//.test(name) && isSet(request);
-    return needsLimit && (limit === undefined || excess < 0) ? [{ path, message: "needs an equal limit" }] : [];
+    return needsLimit && (limit === undefined || excess < 0)
+      ? [{ path, message: "needs an equal limit" }]
+      : [];
   });
 }

@@ -80,7 +80,9 @@ export function needUnique(items: string, field: string): Rule {
       const key = JSON.stringify([value, protocol]);
       const first = seen.get(key);
       seen.set(key, first ?? item.path);
-      return first === undefined ? [] : [{ path: joinPath(item.path, field), message: `is already used by ${first}` }];
+      return first === undefined
+        ? []
+        : [{ path: joinPath(item.path, field), message: `is already used by ${first}` }];
     });
   };
 }

@@ -24,7 +24,11 @@ describe("what the API server refuses is critical", () => {
     ],
     ["a word that the field does not know", deployment(container("imagePullPolicy: always")), "IfNotPresent"],
     ["a list that is an object", deployment(container("ports: { containerPort: 80 }")), "a list"],
-    ["a field that is missing", deployment(container("ports: [{ name: web }]")), "needs containerPort"],
+    [
+      "a field that is missing",
+      deployment(container("ports: [{ name: web }]")),
+      "containerPort: is required",
+    ],
     ["a quantity", deployment(container("resources: { limits: { memory: 2GB } }")), "2Gi"],
     [
       "a selector for other pods",
@@ -58,12 +62,12 @@ describe("what it leaves out is a warning with its place", () => {
   it.each([
     [
       deployment(container("hostNetwork: true")),
-      "spec.template.spec.containers[0].hostNetwork: Container has no field hostNetwork; it belongs to spec.template.spec",
+      "spec.template.spec.containers[0].hostNetwork: unknown field; it belongs in spec.template.spec",
     ],
-    [deployment(container("prots: []")), "Container has no field prots; ports is meant?"],
+    [deployment(container("prots: []")), "prots: unknown field; did you mean ports?"],
     [
       "apiVersion: v1\nkind: Service\nmetadata: { name: x }\nspec: { ports: [{ port: 80 }] }\nselector: { app: x }\n",
-      "selector: Service has no field selector; it belongs to spec",
+      "selector: unknown field; it belongs in spec",
     ],
   ])("%s", (yaml, words) => {
     const [first, ...others] = judged(yaml);

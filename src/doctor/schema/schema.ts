@@ -67,7 +67,11 @@ function readSchema(file: string, base?: Schema): BundledSchema {
 /** @param base has further types that the tables refer to */
 export function createSchema({ kinds, types, constrained }: SchemaTables, base?: Schema): Schema {
   const own = Object.entries(types).map(([name, fields]) => [name, parseFields(fields)] as const);
-  return { kinds: new Map(Object.entries(kinds)), types: new Map([...(base?.types ?? []), ...own]), constrained };
+  return {
+    kinds: new Map(Object.entries(kinds)),
+    types: new Map([...(base?.types ?? []), ...own]),
+    constrained,
+  };
 }
 
 function parseFields(fields: Readonly<Record<string, string>>): ReadonlyMap<string, Field> {

@@ -14,8 +14,15 @@ const MAX_SUGGESTIONS = 3;
  * @param scopes the objects that contain the field, innermost first
  * @param fits whether the field's value has this type
  */
-export function suggestField(schema: Schema, name: string, scopes: readonly Scope[], fits: (type: string) => boolean): string | undefined {
-  const similar = [...(schema.types.get(scopes[0]?.type ?? "")?.keys() ?? [])].find((one) => isTypo(name, one));
+export function suggestField(
+  schema: Schema,
+  name: string,
+  scopes: readonly Scope[],
+  fits: (type: string) => boolean,
+): string | undefined {
+  const similar = [...(schema.types.get(scopes[0]?.type ?? "")?.keys() ?? [])].find((one) =>
+    isTypo(name, one),
+  );
   if (similar !== undefined) return `did you mean ${similar}?`;
   const descend = (parents: readonly Scope[]) => parents.flatMap((parent) => listChildren(schema, parent));
   const accepts = ({ type }: Scope) => {
@@ -23,7 +30,8 @@ export function suggestField(schema: Schema, name: string, scopes: readonly Scop
     return field !== undefined && fits(field.type);
   };
   const parent = scopes.find(accepts);
-  const nearby = parent === undefined ? [...descend(scopes), ...descend(descend(scopes.slice(0, 1)))] : [parent];
+  const nearby =
+    parent === undefined ? [...descend(scopes), ...descend(descend(scopes.slice(0, 1)))] : [parent];
   const places = nearby.filter(accepts).map(({ path }) => (path === "" ? "at the top level" : `in ${path}`));
   return places.length === 0 ? undefined : `it belongs ${places.slice(0, MAX_SUGGESTIONS).join(" or ")}`;
 }
@@ -31,7 +39,10 @@ export function suggestField(schema: Schema, name: string, scopes: readonly Scop
 function listChildren(schema: Schema, { path, type }: Scope): readonly Scope[] {
   return [...(schema.types.get(type) ?? [])].map(([name, field]) => {
     const inner = schema.constrained[field.type]?.type ?? field.type;
-    return { path: `${joinPath(path, name)}${inner.startsWith("[") ? "[]" : ""}`, type: inner.replace(/^\[/, "") };
+    return {
+      path: `${joinPath(path, name)}${inner.startsWith("[") ? "[]" : ""}`,
+      type: inner.replace(/^\[/, ""),
+    };
   });
 }
 
@@ -50,4 +61,3 @@ export function isTypo(one: string, other: string): boolean {
     (restLeft[0] === restRight[1] && restLeft[1] === restRight[0] && restLeft.slice(2) === restRight.slice(2))
   );
 }
-
