@@ -108,18 +108,20 @@ function isCron(text: string): boolean {
   if (text.startsWith("@"))
     return /^@(?:yearly|annually|monthly|weekly|daily|midnight|hourly|every \S+)$/.test(text);
   const fields = text.trim().split(/\s+/);
-  const fitsField = (field: string, index: number) =>
-    field.split(",").every((item) => {
-      const bounds = item.replace(/\/0*[1-9]\d*$/, "").split("-");
-      if (Number(bounds[0]) > Number(bounds[1])) return false;
-      return bounds.every(
-        (one) =>
-          /^[*?]?$/.test(one) ||
-          (index > 2 && /^[a-z]{3}$/i.test(one)) ||
-          CRON_RANGES[index]?.fits(Number(one)),
-      );
-    });
-  return fields.length === 5 && fields.every(fitsField);
+  return fields.length === 5 && fields.every(isCronField);
+}
+
+function isCronField(field: string, index: number): boolean {
+  return field.split(",").every((item) => {
+    const bounds = item.replace(/\/0*[1-9]\d*$/, "").split("-");
+    if (Number(bounds[0]) > Number(bounds[1])) return false;
+    return bounds.every(
+      (one) =>
+        /^[*?]?$/.test(one) ||
+        (index > 2 && /^[a-z]{3}$/i.test(one)) ||
+        CRON_RANGES[index]?.fits(Number(one)),
+    );
+  });
 }
 
 const QUANTITY = /^([+-]?(?:\d+\.?\d*|\.\d+))(?:([KMGTPE])i|([numkMGTPE])|[eE]([+-]?\d+))?$/;

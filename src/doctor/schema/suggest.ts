@@ -29,9 +29,8 @@ export function suggestField(
     const field = schema.types.get(type)?.get(name);
     return field !== undefined && fits(field.type);
   };
-  const parent = scopes.find(accepts);
-  const nearby =
-    parent === undefined ? [...descend(scopes), ...descend(descend(scopes.slice(0, 1)))] : [parent];
+  const rings = [scopes, descend(scopes), descend(descend(scopes.slice(0, 1)))];
+  const nearby = rings.find((ring) => ring.some(accepts)) ?? [];
   const places = nearby.filter(accepts).map(({ path }) => (path === "" ? "at the top level" : `in ${path}`));
   return places.length === 0 ? undefined : `it belongs ${places.slice(0, MAX_SUGGESTIONS).join(" or ")}`;
 }
