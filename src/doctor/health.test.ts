@@ -69,7 +69,7 @@ describe("every fault is found by the check that is named after it, with its obj
         state: { stage: "booting", ready: false, unmet: [{ name: "time", reason: "not synced" }] },
       })),
       "critical fortress-cp-2",
-      "waits for time (not synced)",
+      "waiting for time (not synced)",
     ],
     ["memory", withNode("fortress-cp-1", () => ({ memory: 900 })), "warning fortress-cp-1", "900 MiB"],
     ["disk", withNode("fortress-cp-1", () => ({ disk: 3_000 })), "warning fortress-cp-1", "3000 MiB"],

@@ -64,7 +64,8 @@ function compileShape(tables: SchemaTables, schema: OpenApiSchema, depth: number
   const compile = (inner: unknown) => compileType(tables, inner, depth + 1);
   const isOpen = schema["x-kubernetes-preserve-unknown-fields"];
   if (schema["x-kubernetes-int-or-string"]) return "int-or-string";
-  if (type === "array") return isOpen ? "[any" : `[${compile(schema.items)}`;
+  // `maxItems: 0` marks a removed field, whose items had another type in older releases.
+  if (type === "array") return isOpen || schema.maxItems === 0 ? "[any" : `[${compile(schema.items)}`;
   if (type === "string") return schema.format === "byte" ? "bytes" : type;
   if (type !== "object") return /^(?:integer|number|boolean)$/.test(type) ? type : "any";
   const implicit = depth === 0 || schema["x-kubernetes-embedded-resource"] ? RESOURCE_FIELDS : {};
