@@ -1,12 +1,13 @@
 import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { type TLSSocket, connect, rootCertificates } from "node:tls";
+import { abortAfter } from "../../support/abort-after.ts";
 import type { CertificateLifetime, PageResponse } from "../examination.ts";
 import type { LanAccess } from "./probes.ts";
 
 /** For one probe: a visit from the first packet to the page's first line, for example. */
 export function withTimeout({ timeout }: Pick<LanAccess, "timeout">, signal: AbortSignal): AbortSignal {
-  return AbortSignal.any([signal, AbortSignal.timeout(timeout)]);
+  return abortAfter(signal, timeout);
 }
 
 /** Why no connection was opened; undefined: one was, and was closed again. */
@@ -108,6 +109,7 @@ function handshake(
     });
     const late = () => secured.destroy(new Error("the TLS handshake timed out"));
     signal.addEventListener("abort", late, { once: true });
+    if (signal.aborted) late();
     secured.once("error", reject);
     secured.once("secureConnect", () => {
       signal.removeEventListener("abort", late);
@@ -128,6 +130,7 @@ export function certificateLifetime(object: string, certificate: X509Certificate
 async function readStatus(connection: Socket, host: string, signal: AbortSignal): Promise<number> {
   const late = () => connection.destroy(new Error("the HTTP request timed out"));
   signal.addEventListener("abort", late, { once: true });
+  if (signal.aborted) late();
   let text = "";
   try {
     connection.write(`GET / HTTP/1.1\r\nHost: ${host}\r\nUser-Agent: castle\r\nConnection: close\r\n\r\n`);

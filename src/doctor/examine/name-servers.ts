@@ -2,6 +2,7 @@ import type { Duplex } from "node:stream";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { openPodPort } from "../../kubernetes/pod-port.ts";
 import type { Secret } from "../../support/secret.ts";
+import { abortAfter } from "../../support/abort-after.ts";
 import { listReadyDnsPods } from "../cluster-dns.ts";
 import type { NameServerAnswer } from "../examination.ts";
 import type { ClusterObjects } from "../manifests/cluster-objects.ts";
@@ -23,7 +24,7 @@ export async function queryNameServers(
   { signal, timeout }: { readonly signal: AbortSignal; readonly timeout: number },
   domain = "cluster.local",
 ): Promise<readonly NameServerAnswer[]> {
-  const deadline = AbortSignal.any([signal, AbortSignal.timeout(timeout)]);
+  const deadline = abortAfter(signal, timeout);
   const objects = await cluster;
   if (objects.silent !== undefined) return [];
   const api = new KubernetesApi(kubeconfig);

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { mapLimit } from "../../support/map-limit.ts";
+import { abortAfter } from "../../support/abort-after.ts";
 import { type Crash, listCrashes } from "../crashes.ts";
 import type { DoctorInput } from "../disease.ts";
 import { listBlockedPods } from "../diseases/missing-config.ts";
@@ -30,7 +31,7 @@ export async function readPodDetails(
   input: Pick<DoctorInput, "at" | "manifests">,
   outer: AbortSignal,
 ): Promise<PodDetails> {
-  const signal = AbortSignal.any([outer, AbortSignal.timeout(TIMEOUT_MS)]);
+  const signal = abortAfter(outer, TIMEOUT_MS);
   const get = (path: string) =>
     api.call({ path: `/api/v1/namespaces/${path}`, signal }).catch((error: unknown) => {
       if (!outer.aborted && (signal.aborted || isFailure(error))) return { status: 0, body: undefined };
