@@ -236,8 +236,8 @@ describe("Flux", () => {
   it("has a failing patch reported in its own file, even after a field that it tolerates", async () => {
     const { diagnoses } = await check({
       ...BASE,
-      ...flux("patches:\n  - {target: {kind: Service}, patch: '[{op: remove, path: /spec/absent}]'}"),
-      "base/kustomization.yaml": "resources: [mail.yaml]\nowner: post",
+      ...flux("patches:\n  - {target: {kind: Service}, patch: '- {op: remove, path: /spec/absent}'}"),
+      "base/kustomization.yaml": "resources: [mail.yaml]\nowner: post\nnamespace: default",
     });
     expect(diagnoses).toMatchObject([
       { severity: "warning", command: edit(2, "base/kustomization.yaml") },

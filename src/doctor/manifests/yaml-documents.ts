@@ -124,7 +124,7 @@ function parse(text: string, counter: LineCounter, reader: YamlReader): readonly
   return Array.isArray(found) ? found : [];
 }
 
-/** Go reads `*name:` as a key that is an alias; for others the colon belongs to the alias' name. */
+/** Go reads `*name:` as a key that is an alias; YAML 1.2 makes the colon part of the name. */
 function separateAliases(text: string): string {
   return text.replaceAll(/^([ \t-]*\*([\w-]+)):(?=\s|$)/gm, (whole, alias: string, name: string) =>
     text.includes(`&${name}`) ? `${alias} :` : whole,
@@ -139,7 +139,7 @@ interface Part {
   readonly line: number;
 }
 
-/** The text as it is, unless long definitions of kinds are in it: then document by document, and only the head of those. */
+/** Splits text that contains long CRDs into documents, and separates their `spec`. */
 function splitDefinitions(text: string): readonly Part[] {
   if (text.length < MAX_DEFINITION_LENGTH || !DEFINITION.test(text)) return [{ text, line: 0 }];
   const parts: Part[] = [];

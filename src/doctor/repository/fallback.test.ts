@@ -185,3 +185,14 @@ patches: [{patch: "{apiVersion: apps/v1, kind: Deployment, metadata: {name: song
     ]);
   });
 });
+
+test("a generated Secret is encoded, and gets the labels and annotations of its options", () => {
+  const { object } = build({
+    "app/kustomization.yaml":
+      "generatorOptions: {annotations: {a: b}}\nsecretGenerator: [{name: s, literals: [k=v], options: {labels: {c: d}}}]",
+  });
+  expect(object("Secret")).toMatchObject({
+    metadata: { annotations: { a: "b" }, labels: { c: "d" } },
+    data: { k: "dg==" },
+  });
+});

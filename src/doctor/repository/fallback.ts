@@ -51,6 +51,7 @@ class Fallback {
   }
 
   accumulate({ entries }: Kustomization, objects: BuiltObject[]): BuiltObject[] {
+    const common = entries.find(({ field }) => field === "generatorOptions")?.value;
     for (const entry of entries) {
       const { field, child, isRewritten = false } = entry;
       if (!FIELDS.includes(field)) {
@@ -59,7 +60,7 @@ class Fallback {
       } else if (isResource(entry)) this.#addResources(objects, entry);
       else if (child !== undefined) this.accumulate(child, objects);
       else if (field.startsWith("patches")) this.#patch(objects, entry);
-      else if (/generators?$/i.test(field)) this.#generate(objects, entry);
+      else if (/generators?$/i.test(field)) this.#generate(objects, entry, common);
       else for (const object of objects) transform(object, entry);
     }
     return objects;
@@ -88,9 +89,13 @@ class Fallback {
     }
   }
 
-  #generate(objects: BuiltObject[], entry: Entry): void {
-    const { behavior } = fieldsOf(entry.value);
+  #generate(objects: BuiltObject[], entry: Entry, common: unknown): void {
+    const { behavior, options } = fieldsOf(entry.value);
     for (const object of readObjects(this.#files, entry)) {
+      for (const { labels, annotations } of [common, options].map(fieldsOf)) {
+        addPairs(object, "metadata.labels", labels);
+        addPairs(object, "metadata.annotations", annotations);
+      }
       const base = objects.find((one) => selects({ kind: object.body["kind"], ...metadataOf(object) }, one));
       if (base !== undefined && (behavior === "merge" || behavior === "replace"))
         applyPatch(base, object.body);

@@ -86,11 +86,15 @@ export function readObjects(files: SourceFiles, entry: Entry): readonly BuiltObj
   const kind = /^s/i.test(generator) ? "Secret" : "ConfigMap";
   const { name, namespace } = { ...fieldsOf(config["metadata"]), ...config };
   const data = readGeneratorData(files, config);
+  if (kind === "Secret") {
+    for (const [key, value] of Object.entries(data))
+      data[key] = Buffer.from(textOf(value)).toString("base64");
+  }
   const body = {
     apiVersion: "v1",
     kind,
     metadata: { name, ...(namespace === undefined ? {} : { namespace }) },
-    [kind === "Secret" ? "stringData" : "data"]: data,
+    data,
   };
   return [{ body, file: entry.at.file, line: files.lineOf(entry.at), formerly: [] }];
 }

@@ -127,7 +127,7 @@ function listSecrets(files: SourceFiles, entries: readonly Entry[]): readonly st
     .flatMap((entry) => [...readObjects(files, entry), ...readPatches(files, entry)])
     .flatMap(({ body }) => {
       const { kind, data, stringData } = fieldsOf(body);
-      if (kind === "Secret") return [data, stringData];
+      if (kind === "Secret") return [data, stringData, Object.values(fieldsOf(data)).map(decodeBase64)];
       return listOf(body)
         .map(fieldsOf)
         .map(({ path, value }) => (/^\/(?:data|stringData)/.test(textOf(path)) ? value : ""));
@@ -143,4 +143,8 @@ function mask(message: string, secret: string): string {
   return message.replaceAll(secret, (match, at: number) =>
     /\w/.test(`${message[at - 1] ?? ""}${message[at + match.length] ?? ""}`) ? match : "[secret]",
   );
+}
+
+function decodeBase64(value: unknown): string {
+  return Buffer.from(textOf(value), "base64").toString();
 }

@@ -164,6 +164,9 @@ class TreeLoader implements KustomizationTree {
       return this.#fail(entry, `${shown} is excluded from the Flux source`, fix);
     }
     if (this.#source.isEncrypted(file)) return this.#omit(entry, `encrypted file ${shown}`);
+    // kustomize would read this absolute path as KEY=PATH.
+    if (/generator/i.test(entry.field) && folder.includes("="))
+      return this.#omit(entry, `generator input ${shown}`);
     // kustomize would expand these aliases until it runs out of memory.
     const faults = entry.field.endsWith("Generator") ? [] : listUnreadable(this.#source, file);
     if (!faults.some(({ message }) => message.includes("Excessive alias count"))) return [file];

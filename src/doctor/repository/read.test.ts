@@ -273,3 +273,7 @@ test("files that are generated later are not critical", async () => {
     { severity: "warning", object: "repo/songs/kustomization.yaml" },
   ]);
 });
+
+test("a path that does not exist is not reported as healthy", async () => {
+  expect((await read({})).unread).toEqual(["repo does not exist"]);
+});

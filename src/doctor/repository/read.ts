@@ -1,4 +1,5 @@
-import { basename, extname } from "node:path";
+import { existsSync } from "node:fs";
+import { basename, extname, resolve } from "node:path";
 import type { DoctorInput, Diagnosis } from "../disease.ts";
 import { parseHeredocs } from "../manifests/heredoc.ts";
 import {
@@ -38,6 +39,7 @@ export async function readPath(path: string, cwd: string, program?: KustomizePro
   const { clusters, diagnoses, unread: needed, isGoverned, hasApps } = await render(files, yaml, kustomize);
   const plain: { manifests: Manifest[]; others: LooseDocument[] } = { manifests: [], others: [] };
   const unread = [...needed];
+  if (all.length === 0 && !existsSync(resolve(cwd, path))) unread.push(`${path} does not exist`);
   const unseen: string[] = [];
   for (const file of all) {
     const governed = isGoverned(file);
@@ -88,7 +90,7 @@ function describeUnchecked(clusters: readonly Cluster[], inputs: readonly Doctor
   return [
     ...clusters
       .flatMap(({ unseen }) => unseen)
-      .filter(({ source }) => /^(?:remote|plugin|encrypted) /.test(source))
+      .filter(({ source }) => /^(?:remote|plugin|generator|encrypted) /.test(source))
       .map(({ source, origin }) => `${origin}: ${source} was not checked`),
     ...(first === undefined ? [] : [`${first}: ${objects} not checked, because a build step was skipped`]),
     ...(charts === 0 ? [] : [`${charts} Helm chart${charts === 1 ? " was" : "s were"} not checked`]),
