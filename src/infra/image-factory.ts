@@ -2,6 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fetch, type Response } from "undici";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
+import { abortAfter } from "../support/abort-after.ts";
 import type { Castle, TalosSettings } from "../spec/castle.ts";
 import { schematic, schematicId, TALOS_FACTORY } from "./schematic.ts";
 
@@ -32,14 +33,13 @@ export async function registerSchematic(
 ): Promise<void> {
   if (extensions.length + kernelArgs.length === 0) return;
   const expected = schematicId(extensions, kernelArgs);
-  const deadline = AbortSignal.timeout(20_000);
   const hint =
     "check the extensions and talos.kernelArgs in castle.yaml, and that this machine can reach the factory";
   try {
     const answer = await fetch(`${factory}/schematics`, {
       method: "POST",
       body: schematic(extensions, kernelArgs),
-      signal: signal === undefined ? deadline : AbortSignal.any([deadline, signal]),
+      signal: abortAfter(signal, 20_000),
     });
     if (!answer.ok) {
       const message = `${factory} rejected the schematic of ${extensions.join(", ") || "talos.kernelArgs"}: ${answer.status} ${await answer.text()}`;

@@ -4,6 +4,7 @@ import { CastleError } from "../errors/castle-error.ts";
 import { parseJson } from "../support/json.ts";
 import { poll } from "../support/poll.ts";
 import type { Secret } from "../support/secret.ts";
+import { abortAfter } from "../support/abort-after.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { parseTags } from "./ownership.ts";
 import {
@@ -303,14 +304,13 @@ export class ProxmoxClient {
     method = "GET",
     form?: Readonly<Record<string, string>>,
   ): Promise<Response> {
-    const deadline = AbortSignal.timeout(CALL_TIMEOUT_MS);
     try {
       return await fetch(`${this.#connection.endpoint}/api2/json/${path}`, {
         method,
         dispatcher: this.#agent,
         headers: { authorization: `PVEAPIToken=${this.#token.reveal()}` },
         ...(form === undefined ? {} : { body: new URLSearchParams(form) }),
-        signal: signal === undefined ? deadline : AbortSignal.any([signal, deadline]),
+        signal: abortAfter(signal, CALL_TIMEOUT_MS),
       });
     } catch (error) {
       signal?.throwIfAborted();

@@ -1,4 +1,5 @@
 import { request } from "node:https";
+import { abortAfter } from "../support/abort-after.ts";
 
 /**
  * Whether an API server answers there at all: any HTTP status counts, because anonymous access is off and a client
@@ -12,7 +13,6 @@ export function apiAnswers(
   signal?: AbortSignal,
 ): Promise<boolean> {
   return new Promise((resolve) => {
-    const deadline = AbortSignal.timeout(timeout);
     const probe = request({
       host,
       port,
@@ -21,7 +21,7 @@ export function apiAnswers(
       // Loading all of Node's default CAs takes longer than the rest of the probe.
       ca: [],
       agent: false,
-      signal: signal === undefined ? deadline : AbortSignal.any([signal, deadline]),
+      signal: abortAfter(signal, timeout),
     });
     probe.on("response", (response) => {
       response.resume();

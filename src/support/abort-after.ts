@@ -3,9 +3,9 @@
  * garbage collection cancels the timeout.
  * @param timeout milliseconds
  */
-export function abortAfter(signal: AbortSignal, timeout: number): AbortSignal {
+export function abortAfter(signal: AbortSignal | undefined, timeout: number): AbortSignal {
   const timer = AbortSignal.timeout(timeout);
-  const combined = AbortSignal.any([signal, timer]);
+  const combined = AbortSignal.any(signal === undefined ? [timer] : [signal, timer]);
   // Node.js retains a timeout signal that has a listener, and the listener retains the result.
   timer.addEventListener("abort", () => combined, { once: true });
   return combined;

@@ -9,6 +9,7 @@ import { isFailure } from "../errors/failure.ts";
 import { type Report, runStep } from "../journal/step.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import { formatBytes } from "../support/format.ts";
+import { abortAfter } from "../support/abort-after.ts";
 import { lockDisks } from "./backup-lock.ts";
 import { listForeignVolumes } from "./foreign.ts";
 import { findUnusedSnapshots, pruneSnapshots, type RepositorySession } from "./repository-upkeep.ts";
@@ -78,10 +79,7 @@ const FOREIGN_TIMEOUT_MS = 5_000;
 async function findForeign({ cluster, report, signal }: BackupTarget): Promise<BackupVolumes["foreign"]> {
   if (cluster === undefined) return [];
   try {
-    const found = await listForeignVolumes(
-      cluster.api,
-      AbortSignal.any([signal, AbortSignal.timeout(FOREIGN_TIMEOUT_MS)]),
-    );
+    const found = await listForeignVolumes(cluster.api, abortAfter(signal, FOREIGN_TIMEOUT_MS));
     return found.map(({ claim, storageClass }) => ({ claim, storageClass }));
   } catch (error) {
     if (!(error instanceof CastleError) || signal.aborted) throw error;

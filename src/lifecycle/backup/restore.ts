@@ -2,6 +2,7 @@ import type { BackupContents } from "../../backup/contents.ts";
 import { type Difference, compareKeys } from "../../backup/snapshot/difference.ts";
 import { type EtcdHistory, REGISTRY } from "../../backup/snapshot/history.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { abortAfter } from "../../support/abort-after.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { isSecretName, type SecretValues } from "../../secrets/store.ts";
@@ -108,9 +109,8 @@ export async function findDataLoss(
     return { kind: "unknown", reason: `${run.store.description} has no credentials for the cluster` };
   }
   const clients = new NodeClients(run, readCredentials(talosconfig));
-  const deadline = AbortSignal.timeout(READ_TIMEOUT_MS);
   try {
-    const { history } = await readEtcd(run.castle, clients, AbortSignal.any([run.signal, deadline]));
+    const { history } = await readEtcd(run.castle, clients, abortAfter(run.signal, READ_TIMEOUT_MS));
     return toDataLoss(compareKeys(backup.keysAt(), history.keysAt()));
   } catch (error) {
     if (!(error instanceof CastleError) || run.signal.aborted) throw error;

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { CastleError } from "../../errors/castle-error.ts";
+import { abortAfter } from "../../support/abort-after.ts";
 
 /** Milliseconds for all queries of one scan together, so that the result is available within five seconds. */
 const SCAN_TIMEOUT_MS = 3_700;
@@ -23,7 +24,7 @@ export class TimeBudget {
 
   /** A signal for functions that take no deadline. @param limit as above */
   signalFor(limit = SCAN_TIMEOUT_MS): AbortSignal {
-    return AbortSignal.any([this.signal, AbortSignal.timeout(this.settings(limit).deadline)]);
+    return abortAfter(this.signal, this.settings(limit).deadline);
   }
 
   /**

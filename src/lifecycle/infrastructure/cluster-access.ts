@@ -4,6 +4,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { TRANSIENT_ERRORS } from "../../kubernetes/conditions.ts";
 import { poll } from "../../support/poll.ts";
+import { abortAfter } from "../../support/abort-after.ts";
 import { localKubeconfig } from "./client-config.ts";
 import { NodeClients } from "./node-clients.ts";
 import { PowerControl } from "./power-control.ts";
@@ -52,7 +53,7 @@ export async function queryRunningCluster<T>(
 ): Promise<T | undefined> {
   const kubeconfig = await run.store.get("kubeconfig");
   if (kubeconfig === undefined) return undefined;
-  const signal = AbortSignal.any([run.signal, AbortSignal.timeout(QUERY_TIMEOUT_MS)]);
+  const signal = abortAfter(run.signal, QUERY_TIMEOUT_MS);
   const api = new KubernetesApi(await localKubeconfig(run, kubeconfig));
   try {
     return await query(api, signal);

@@ -10,6 +10,7 @@ import { ingressAddress } from "../../platform/pool.ts";
 import { siteTrust } from "../../platform/site-trust.ts";
 import type { Castle, Site } from "../../spec/castle.ts";
 import { poll } from "../../support/poll.ts";
+import { abortAfter } from "../../support/abort-after.ts";
 import type { Endpoint } from "../../talos/client.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { Infrastructure } from "../infrastructure.ts";
@@ -184,7 +185,7 @@ function requestPage(
       agent: false,
       rejectUnauthorized: trust.rejectUnauthorized,
       ...(trust.ca === undefined ? {} : { ca: trust.ca }),
-      signal: AbortSignal.any([signal, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]),
+      signal: abortAfter(signal, REQUEST_TIMEOUT_MS),
     });
     pageRequest.on("response", (response) => {
       response.resume();

@@ -2,6 +2,7 @@ import type { Finding } from "../../doctor/finding.ts";
 import { isFailure } from "../../errors/failure.ts";
 import type { UpgradeCheck } from "../../spec/castle.ts";
 import { run } from "../../support/run.ts";
+import { abortAfter } from "../../support/abort-after.ts";
 
 /** Milliseconds for one check. */
 const CHECK_TIMEOUT_MS = 30_000;
@@ -26,7 +27,7 @@ export async function findFailingUserChecks(
 /** @returns why the check fails; undefined: it passes */
 async function checkUrl(url: string, signal: AbortSignal): Promise<string | undefined> {
   try {
-    const ended = AbortSignal.any([signal, AbortSignal.timeout(CHECK_TIMEOUT_MS)]);
+    const ended = abortAfter(signal, CHECK_TIMEOUT_MS);
     const { ok, status, body } = await fetch(url, { signal: ended });
     await body?.cancel();
     return ok ? undefined : `it returns HTTP ${status}`;

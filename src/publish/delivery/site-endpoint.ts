@@ -2,6 +2,7 @@ import { Agent as PlainAgent, request as plainRequest } from "node:http";
 import { Agent as SecureAgent, request as secureRequest } from "node:https";
 import { isIP } from "node:net";
 import { CastleError } from "../../errors/castle-error.ts";
+import { abortAfter } from "../../support/abort-after.ts";
 
 /** A response of a server, with the bytes as transferred. */
 export interface HttpResponse {
@@ -71,7 +72,7 @@ function createWebRequester({
         headers: { host },
         agent,
         timeout: idleTimeout,
-        signal: AbortSignal.any([signal, AbortSignal.timeout(RESPONSE_TIMEOUT_MS)]),
+        signal: abortAfter(signal, RESPONSE_TIMEOUT_MS),
         ...(secure
           ? {
               rejectUnauthorized: verified,

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { fetch, type Response } from "undici";
 import { CastleError } from "../../../errors/castle-error.ts";
+import { abortAfter } from "../../../support/abort-after.ts";
 import { type S3Credentials, type S3Request, signHeaders, encodeStrict } from "./signature.ts";
 
 export interface S3Connection {
@@ -71,7 +72,7 @@ export class S3Client {
       method: request.method,
       headers,
       redirect: "manual",
-      signal: AbortSignal.any([signal, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]),
+      signal: abortAfter(signal, REQUEST_TIMEOUT_MS),
       ...(body === undefined ? {} : { body }),
     });
     return { status: response.status, bytes: Buffer.from(await response.arrayBuffer()) };
