@@ -19,7 +19,7 @@ export const platformSection: Section = {
         wanted: "at most 2.2 times, aim 100 s",
       },
       {
-        what: "castle health is green",
+        what: "health checks pass",
         unit: "s",
         values: product.map(({ healthy }) => healthy),
       },

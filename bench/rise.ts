@@ -21,7 +21,7 @@ export const riseSection: Section = {
       both("API answers on the VIP", "api", "aim 20 s"),
       both("five nodes Ready", "ready", "at most 1.1 times"),
       {
-        what: "castle health is green",
+        what: "health checks pass",
         unit: "s",
         values: product.map(({ healthy }) => healthy),
       },

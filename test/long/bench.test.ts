@@ -18,13 +18,14 @@ const report = z.object({
   ),
 });
 
-/** Figures are for people to judge; that every one of them is still measured is for this test. */
+/** Checks that every figure is still measured, and prints it. No figure is compared with a limit. */
 describe.skipIf(!canRunLab)("npm run bench", () => {
   it.each(sections.map(({ name }) => name))("measures %s", async (name) => {
     const { stdout } = await execa("npx", ["tsx", "bench/main.ts", name, "--runs", "1", "-o", "json"], {
       cwd: ROOT,
       stdin: "ignore",
     });
+    console.log(JSON.stringify(JSON.parse(stdout)));
     expect(report.parse(JSON.parse(stdout)).sections.map((section) => section.name)).toEqual([name]);
   });
 });
