@@ -74,12 +74,12 @@ export async function raiseCastle(place: CastlePlace, spec = BENCH_SPEC): Promis
   };
 }
 
-/** @returns seconds */
+/** Uses only flags that earlier releases have too. These clusters have no volumes. @returns seconds */
 export async function removeCastle(place: CastlePlace): Promise<number> {
   if (!existsSync(place.folder)) return 0;
   const begin = performance.now();
   // Not with the bench's signal: an interrupted bench cleans up, too.
-  await castle({ ...place, signal: AbortSignal.timeout(120_000) }, ["down", "--yes", "--delete-volumes"]);
+  await castle({ ...place, signal: AbortSignal.timeout(120_000) }, ["down", "--yes"]);
   await castle({ ...place, signal: AbortSignal.timeout(120_000) }, ["lab", "down", "--yes"]);
   const seconds = (performance.now() - begin) / 1000;
   await rm(place.folder, { recursive: true, force: true });

@@ -55,7 +55,8 @@ describe.skipIf(!canRunLab)("kill -9 at every journal step, from the releases be
 
   it("upgrade", async () => {
     const kills = await killAtEveryStep(castle, ["upgrade", "--no-prove"], async (description) => {
-      const { nodes } = await castle.ask(statusShape, "status");
+      // status exits with code 3 while a node restarts.
+      const { nodes } = statusShape.parse(JSON.parse((await castle.try("status", "-o", "json")).stdout));
       const away = nodes.filter(({ talos }) => talos !== "running").map(({ name }) => name);
       expect(away.length, `${away.join(", ")} ${description}`).toBeLessThanOrEqual(1);
     });
