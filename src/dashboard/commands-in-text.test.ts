@@ -27,7 +27,12 @@ it.each([
   ["run castle secrets sync. Then try again", ["castle secrets sync"]],
   ["castle down --yes && castle up", ["castle down --yes", "castle up"]],
   ["castle volumes restore postgres restores it", ["castle volumes restore postgres"]],
-  ["use the spec that castle was raised with", []],
+  ["castle volumes restore a/b --from old (check the bucket)", ["castle volumes restore a/b --from old"]],
+  ["castle publish will update that line", ["castle publish"]],
+  ["castle replace oak\nthen wait", ["castle replace oak"]],
+  ["delete it: CASTLE_LABS=/srv castle lab down north", ["CASTLE_LABS=/srv castle lab down north"]],
+  ["set TMPDIR=/srv; castle up", ["castle up"]],
+  ["use the file that castle was started with", []],
 ])("finds the commands in: %s", (hint, commands) => {
   expect(commandsIn(hint)).toEqual(commands);
   expect(
@@ -37,7 +42,8 @@ it.each([
   ).toBe(hint);
 });
 
-it("names the spec in them", () => {
+it("adds the configuration file to them", () => {
+  expect(commandsIn("CASTLE_YES=1 castle down", "/c.yaml")).toEqual(["CASTLE_YES=1 castle down -f /c.yaml"]);
   expect(commandsIn("castle up", "/a b/c.yaml")).toEqual(["castle up -f '/a b/c.yaml'"]);
   expect(commandsIn("castle kubectl -- get pods", "/c.yaml")).toEqual([
     "castle kubectl -f /c.yaml -- get pods",

@@ -10,7 +10,11 @@ const FLAGS_ONLY =
   /^castle (backups?|certs|down|events|ghosts|health|init|kubeconfig|plan|rebuild|reconcile|status|talosconfig|up|upgrade|validate)(?= [^-])/;
 /** Words that start the prose after a command: "castle status shows which machines are on". */
 const PROSE =
-  /^(&&|again|and|as|brings|builds|checks|compiles|continues|creates|deletes|does|downloads|ends|for|from|goes|identifies|if|includes|installs|is|lists|looks|makes|moves|needs|once|only|or|proves|provides|recreates|removes|reports|restores|resumes|says|scales|shows?|starts|takes|tells|then|to|which|while|wipes|without|with|writes|adds)$/;
+  /^(&&|again|and|as|brings|builds|checks|compiles|continues|creates|deletes|does|downloads|for|from|identifies|if|includes|installs|is|lists|moves|needs|once|only|or|provides|recreates|removes|reports|restores|resumes|scales|shows?|starts|takes|then|to|which|while|will|wipes|without|with|works|would|writes|adds|\(.*)$/;
+/** The start of a command, with any variables that are set for it: "CASTLE_LABS=/srv castle lab down". */
+const START = new RegExp(
+  String.raw`\b((?:[A-Z][A-Z\d_]*=\S*[^\s,;:] )*)castle (?:${COMMAND_WORDS.join("|")})\b(?!-)`,
+);
 
 export interface TextPart {
   readonly text: string;
@@ -25,12 +29,17 @@ export function splitCommands(hint: string, file?: string): readonly TextPart[] 
   const parts: TextPart[] = [];
   let rest = hint.replaceAll("`", "");
   for (;;) {
-    const found = new RegExp(String.raw`\bcastle (?:${COMMAND_WORDS.join("|")})\b(?!-)`).exec(rest);
+    const found = START.exec(rest);
     if (found === null) break;
     if (found.index > 0) parts.push({ text: rest.slice(0, found.index), isCommand: false });
-    const command = takeCommand(rest.slice(found.index));
-    parts.push({ text: file === undefined ? command : addFile(command, file), isCommand: true });
-    rest = rest.slice(found.index + command.length);
+    const [, variables = ""] = found;
+    const start = found.index + variables.length;
+    const command = takeCommand(rest.slice(start));
+    parts.push({
+      text: variables + (file === undefined ? command : addFile(command, file)),
+      isCommand: true,
+    });
+    rest = rest.slice(start + command.length);
   }
   return rest === "" ? parts : [...parts, { text: rest, isCommand: false }];
 }
@@ -38,9 +47,9 @@ export function splitCommands(hint: string, file?: string): readonly TextPart[] 
 function takeCommand(text: string): string {
   const bare = FLAGS_ONLY.exec(text)?.[0];
   if (bare !== undefined) return bare;
-  const words = text.split(" ");
+  const words = text.replace(/\n.*/s, "").split(" ");
   const end = words.findIndex(
-    (word, index) => index > 1 && (PROSE.test(word) || /([,;:)\n]|\w\.)$/.test(words[index - 1] ?? "")),
+    (word, index) => index > 1 && (PROSE.test(word) || /([,;:)]|\w\.)$/.test(words[index - 1] ?? "")),
   );
   return (end < 0 ? words : words.slice(0, end)).join(" ").replace(/[,;:).\s]+$/, "");
 }
