@@ -13,7 +13,7 @@ export async function confirmDeletion(
   disks: readonly ExtraDisk[],
 ): Promise<void> {
   if (disks.length === 0) return confirm(context, yes, what);
-  const loss = `destroy these data disks: ${disks.map(describeExtraDisk).join(", ")}`;
+  const loss = `destroy these additional disks: ${disks.map(describeExtraDisk).join(", ")}`;
   if (yes) context.report({ type: "warning", message: `This will ${loss}` });
   return confirm(context, yes, `${what}, and ${loss}`);
 }

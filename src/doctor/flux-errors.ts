@@ -77,6 +77,6 @@ export function suggestFluxFix(input: DoctorInput, message: string, isDownload: 
   const error = isDownload ? classifyDownloadError(message) : undefined;
   if (fix !== undefined || error === undefined) return fix;
   return error === "unreachable" && (getLabInternet(input) ?? true) !== true
-    ? `check the source's URL; if it is outside of the lab, ${ENABLE_INTERNET}`
+    ? `check the source's URL; if it is outside the lab, ${ENABLE_INTERNET}`
     : DOWNLOAD_FIXES[error];
 }

@@ -79,7 +79,7 @@ export async function findMappingFaults(
         return [
           {
             message,
-            hint: `add a device of that host under ${MAPPINGS_PAGE}, or change the nodes' hosts in castle.yaml`,
+            hint: `add a device on that host under ${MAPPINGS_PAGE}, or change the nodes' hosts in castle.yaml`,
           },
         ];
       }

@@ -58,7 +58,7 @@ export function findDiskConflicts(
   const attached = findDataDisks(options);
   const isFull = DATA_SLOTS.every((slot) => slot in options);
   if (isFull && storage !== undefined && findStorageSlot(options) === undefined)
-    return [`${name} has no free SCSI slot for the data disk of storage`];
+    return [`${name} has no free SCSI slot for its data disk`];
   return [disk, ...disks.map(({ size }) => size)].flatMap((wanted, position) => {
     const [title, key] =
       position === 0 ? ["the system disk", SYSTEM_DISK] : [`data disk ${position}`, attached.get(position)];

@@ -71,7 +71,7 @@ export async function listExtraDisks(
 
 /** For example "local-lvm:vm-100-disk-1 (scsi1 of fortress-cp-1)". */
 export function describeExtraDisk({ node, volume, key }: ExtraDisk): string {
-  return `${volume} (${key ?? "not attached, with the VM id"} of ${node})`;
+  return `${volume} (${key ?? "unattached disk"} of ${node})`;
 }
 
 /** A broken storage must not prevent the replacement of a node, so it becomes a warning. */

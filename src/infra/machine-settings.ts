@@ -41,7 +41,7 @@ export function findConflicts(node: CastleNode, options: MachineOptions): readon
   const current = options["bios"] === "ovmf" ? "uefi" : "bios";
   const { name, firmware = current } = node;
   // Talos may have only the boot loader for the firmware that it has run on.
-  const reason = `the firmware of ${name} changes from ${current} to ${firmware} only with castle replace ${name}`;
+  const reason = `changing the firmware of ${name} from ${current} to ${firmware} requires castle replace ${name}`;
   return [...findDiskConflicts(node, options), ...(firmware === current ? [] : [reason])];
 }
 

@@ -150,7 +150,7 @@ export class ProxmoxClient {
     if (isSuccess(ended)) return;
     throw new CastleError("infra/api-failed", {
       message: `VM ${machine.vmid} on ${machine.host}: ${action} failed: ${ended}`,
-      hint: "fix the cause or undo the edit of castle.yaml, then run castle up again",
+      hint: "fix the cause or revert the change to castle.yaml, then run castle up again",
     });
   }
 

@@ -13,7 +13,7 @@ export async function withStoreLock<T>(root: string, action: () => Promise<T>): 
   const refused = (holder: { process: { pid: number } } | undefined) =>
     holder === undefined
       ? new CastleError("parts/busy", {
-          message: `the lock ${path} keeps being taken by other processes`,
+          message: `cannot acquire ${path}: other processes keep taking it`,
           hint: "try again",
         })
       : new CastleError("parts/busy", {

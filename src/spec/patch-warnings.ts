@@ -60,7 +60,7 @@ const RULES: readonly Rule[] = [
         String(getAt(patch, "kind")).endsWith("VolumeConfig") &&
         typeof match === "string" &&
         !/^system_disk|wwid|serial|symlinks|nvme|usb/.test(match) &&
-        `the volume could take the data disk that ${name} has for storage`
+        `the volume could take the data disk of ${name}`
       );
     },
   },

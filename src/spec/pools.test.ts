@@ -131,7 +131,7 @@ talos: { extensions: [e/all] }`,
 
 describe("one mistake is one fault", () => {
   it.each([
-    ["count: 3", "names 2 of 3 nodes"],
+    ["count: 3", "has names for only 2 of 3 nodes"],
     ["hosts: [pve1, pve9]", "list pve9 in hypervisor.proxmox.nodes"],
     ["host: pve1, hosts: [pve2]", "both host and hosts"],
     ["cputype: host", "did you mean cpuType?"],
@@ -174,7 +174,7 @@ describe("one mistake is one fault", () => {
       `    app: { count: 2, from: 10.0.1.1, vmIds: { from: ${derivePoolVmId("home", "db")} } }`,
       "set nodes.pools.app.vmIds.from",
     ],
-    [`  overrides: { a: { mac: "${deriveMac("home", "b").toLowerCase()}" } }`, "which b has too"],
+    [`  overrides: { a: { mac: "${deriveMac("home", "b").toLowerCase()}" } }`, "which b already has"],
     ['  overrides: { a: { mac: "01:00:00:00:00:01" } }', "unicast"],
     ["  overrides: { home-cp1: { cores: 2 } }", "did you mean home-cp-1?"],
     ["  overrides: { home-cp-1: { memory: 1GiB } }", "for a control plane"],

@@ -19,7 +19,7 @@ const INTRODUCTION = `# castle.yaml
 Create this file with \`castle init\` and check it with \`castle validate\`. Editors can use its [JSON Schema](schemas/castle.schema.json).
 
 - You must set a *required* key whenever its parent is a mapping.
-- Lab defaults do not apply to a rack (your Proxmox hosts).
+- Lab defaults do not apply on Proxmox.
 - \`nodes.*\` means \`nodes.controlPlanes\`, \`nodes.workers\`, \`nodes.pools.NAME\`, and \`nodes.overrides.NAME\`.
 `;
 

@@ -34,16 +34,15 @@ function addDisk(node: CastleNode, spec: Spec): CastleNode {
 function checkEncryption({ disks }: Castle, draft: Draft): void {
   if (disks?.encryption === undefined || disks.encryption.key === "static" || disks.encryption.state) return;
   draft.fault(["disks", "encryption", "key"], {
-    message:
-      "disks.encryption.key is tied to a machine, but the data disks of storage outlive their machines",
+    message: "disks.encryption.key is tied to a machine, but data disks outlive their machines",
     hint: "set disks.encryption.state: true, so that this key protects a stored key for the data disks; or use key: static",
   });
 }
 
 function checkVersions(castle: Castle, draft: Draft): void {
   for (const [product, minor, feature] of [
-    ["talos", 10, "user volumes of Talos"],
-    ["kubernetes", 30, "admission policies of Kubernetes"],
+    ["talos", 10, "user volumes in Talos"],
+    ["kubernetes", 30, "admission policies in Kubernetes"],
   ] as const) {
     const { version } = castle[product];
     if (minorOf(version) >= minor) continue;

@@ -124,7 +124,7 @@ function ingressWithoutPool({ ingress, loadBalancer }: Castle): SpecWarning | un
     return {
       id: "ingress-without-address",
       message: "castle cannot check or open the sites without knowing the address of the ingress",
-      hint: "set ingress.address to an address of your load balancer",
+      hint: "set ingress.address to an address from your load balancer",
     };
   }
   return {

@@ -75,7 +75,7 @@ function distrustError(node: string, call: string, cause: ServiceError): CastleE
 /** castle and the node do trust each other's CA. `details` records that, so callers do not treat the node as foreign. */
 function expiredError(node: string, call: string, cause: ServiceError): CastleError {
   return new CastleError("talos/refused", {
-    message: `A certificate between ${node} and this machine is outside its validity period: it has expired, or a clock is wrong`,
+    message: `A certificate used to connect to ${node} is outside its validity period: it has expired, or a clock is wrong`,
     hint: "compare this machine's clock with castle talosctl -- time; castle up writes a fresh talosconfig",
     cause,
     details: { node, call, isExpired: true },

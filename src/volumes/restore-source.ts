@@ -21,7 +21,7 @@ export async function openRestoreSource(
   const key = secrets.get("volumes-key");
   if (key === undefined) {
     throw new CastleError("backup/damaged", {
-      message: `The backup of ${manifest.taken} lists volumes, but lacks their key`,
+      message: `The backup taken at ${manifest.taken} lists volumes, but lacks their key`,
       hint: "castle backups lists the others",
     });
   }

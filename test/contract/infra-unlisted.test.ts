@@ -99,6 +99,6 @@ it("neither rebuilds nor shifts a castle that its hosts could not raise again", 
 it("wipes no node for a rebuild with a firmware that needs a new machine", async () => {
   const report = vi.fn<CastleRun["report"]>();
   const run = { ...(await edit("ash]", "ash], firmware: uefi")), report };
-  await expect(rebuild(run)).rejects.toThrow("the firmware of ash changes from bios to uefi");
+  await expect(rebuild(run)).rejects.toThrow("changing the firmware of ash from bios to uefi");
   expect(report).not.toHaveBeenCalled();
 });

@@ -94,7 +94,7 @@ describe.skipIf(!canRunLab)("the ACME server on the lab's LAN", () => {
     const missing = join(folder, "nothing");
     await expect(lan.ensureServices({ acme: true, pebble: missing })).rejects.toMatchObject({
       code: "lan/service-failed",
-      message: expect.stringContaining("acme of the lab's LAN"),
+      message: expect.stringContaining("acme on the lab's LAN"),
     });
     expect(lan.endpoints.acme).toBeUndefined();
     expect(await lan.ensureServices({ acme: true, pebble })).toHaveProperty("acme");

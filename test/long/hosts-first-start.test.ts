@@ -59,7 +59,7 @@ test("the first npm start needs neither Go nor Terraform, and ends with the blog
 
   const [url = ""] = /http:\/\/blog\.localhost:\d+\//.exec(all) ?? [];
   expect((await execa`curl --silent --fail ${url}posts/`).stdout).toContain("/posts/");
-  expect(all).toContain("The VIP warden is not installed");
+  expect(all).toContain("vip-warden is not installed");
   // Flux applies the commit of the publication to the other components afterwards.
   await expect.poll(() => castle("health"), EVENTUALLY).toMatchObject({ exitCode: 0 });
   expect(mirror.requests.filter(({ path }) => !mirror.files.has(path))).toEqual([]);

@@ -256,7 +256,7 @@ function formatNodeChange(
           nothing
             ? `castle ${verb} would change nothing`
             : `castle ${verb} would make these changes to cluster ${castle.name}:`,
-          ...extraDisks.map((disk) => `  ! destroy the data disk ${describeExtraDisk(disk)}`),
+          ...extraDisks.map((disk) => `  ! destroy the additional disk ${describeExtraDisk(disk)}`),
           ...planLines(plan),
         ].join("\n"),
     exit: done || (nothing && allowed) ? 0 : 3,
@@ -267,7 +267,7 @@ function formatNodeChange(
 function dnsRecordLines({ records }: Pick<NodeChangePlan, "records">): readonly string[] {
   return records.map(
     ({ host, address }) =>
-      `  ! ${host} must resolve to ${address}: change its A record, or the forwarding rule of the router`,
+      `  ! ${host} must resolve to ${address}: change its A record, or the router's forwarding rule`,
   );
 }
 

@@ -118,7 +118,7 @@ export const pruneParts = createCommand(async (context, { yes }: OutputFlags & Y
   const find = async () => findLeftovers(store, await findObjectsInUse(labs));
   const { objects, bytes } = await find();
   if (objects.length === 0) return formatPruned(store, { objects: 0, bytes: 0 });
-  const count = `${objects.length} objects of other versions of castle (${formatBytes(bytes)})`;
+  const count = `${objects.length} objects from other versions of castle (${formatBytes(bytes)})`;
   await confirm(context, yes, `remove ${count} from ${store.objects.root}`);
   return withStoreLock(store.objects.root, async () => {
     // Search again: another process may have used some of them before it released the lock.
@@ -134,7 +134,7 @@ function formatPruned(
 ): ResultOf<"PartsPruned"> {
   const text =
     removed.objects === 0
-      ? `${root} has no parts of other versions`
+      ? `${root} has no parts from other versions`
       : `Removed ${removed.objects} objects from ${root}, ${formatBytes(removed.bytes)}`;
   return { kind: "PartsPruned", data: { store: root, ...removed }, text };
 }

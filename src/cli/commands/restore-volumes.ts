@@ -45,13 +45,13 @@ export async function checkVolumes(
   const size = `${name} contains ${formatBytes(sumBytes(held))} of volumes`;
   if (capacity === 0) {
     throw new CastleError("volume/no-storage", {
-      message: `${size}, and castle ${castle.name} has no data disks; nothing was changed`,
+      message: `${size}, but cluster ${castle.name} has no data disks; nothing was changed`,
       hint: `add storage to castle.yaml; ${SKIP_HINT}`,
     });
   }
   // Sparse files and hard links may still fit.
   if (sumBytes(held) > capacity)
-    warn(`${size}, and the data disks have ${formatBytes(capacity)}`, "increase storage.size first");
+    warn(`${size}, but the data disks have ${formatBytes(capacity)}`, "increase storage.size first");
   try {
     return {
       held,

@@ -65,7 +65,7 @@ export const listSecrets = createCommand(async (context, { file }: FileFlags & O
 });
 
 function toRow({ name, kept, pending }: KeptSecret): string[] {
-  return [name, pending ? `not in the store yet, since ${kept}: castle secrets sync` : kept];
+  return [name, pending ? `pending since ${kept}: castle secrets sync` : kept];
 }
 
 async function readClusterSecrets(

@@ -75,7 +75,7 @@ function describeProof(unproved: string | undefined) {
 function stepLines({ step, minutes, breakages }: PlannedStep): readonly string[] {
   const { id, product, from, to, nodes } = step;
   const change = from.every((version) => version === to)
-    ? `${to} with the extensions of castle.yaml`
+    ? `${to} with the extensions in castle.yaml`
     : `${from.join(" and ")} → ${to}`;
   return [
     `  ${id}: ${formatProduct(product)} ${change}, about ${minutes} min: ${nodes.join(", ")}`,

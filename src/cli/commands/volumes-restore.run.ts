@@ -47,7 +47,7 @@ export const restoreVolume = createCommand(
     const { claim, bytes } = source;
     const { node } = planned;
     const replaced = planned.action === "replaced";
-    const state = `its backup of ${taken} (${formatBytes(bytes)})`;
+    const state = `the backup taken at ${taken} (${formatBytes(bytes)})`;
     const what = [
       replaced
         ? `replace the data of ${claim} on ${node} with ${state}`

@@ -13,7 +13,7 @@ export const extraDisks = z
       key: z.string().optional().meta({ description: "The Proxmox option that refers to it, if any" }),
     }),
   )
-  .meta({ description: "Data disks that are destroyed with their machines" });
+  .meta({ description: "Additional disks that are destroyed with their machines" });
 
 export const nodeChangeDocuments = {
   CastleMove: z

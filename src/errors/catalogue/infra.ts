@@ -42,7 +42,7 @@ export const infraErrors = {
   "infra/machine-running": { exit: 1, meaning: "A machine was started while castle was changing it." },
   "infra/extra-disks": {
     exit: 1,
-    meaning: "A machine was not deleted, because it has data disks.",
+    meaning: "A machine was not deleted, because it has additional disks.",
   },
   "infra/disk-in-use": {
     exit: 1,

@@ -8,7 +8,7 @@ export const platformErrors = {
   },
   "platform/apps-dropped": {
     exit: 3,
-    meaning: "An edit of `gitops` would make Flux delete applications, and was not applied.",
+    meaning: "A change to `gitops` would make Flux delete applications, and was not applied.",
   },
   "platform/stalled": {
     exit: 1,

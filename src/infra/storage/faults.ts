@@ -134,7 +134,7 @@ function checkDisk(
   if (disk.isEncrypted !== encryptsDisks(castle)) {
     faults.push({
       message: `${describeDisk(disk)} is ${disk.isEncrypted ? "" : "not "}encrypted, and Talos cannot change that`,
-      hint: `undo the edit of disks.encryption. For new disks: ${RECREATE}`,
+      hint: `revert the change to disks.encryption. For new disks: ${RECREATE}`,
     });
   }
   return faults;

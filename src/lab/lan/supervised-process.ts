@@ -154,7 +154,7 @@ export class SupervisedProcess {
       this.#state = { kind: "restarting", attempt };
       this.#options.report?.({
         type: "warning",
-        message: `${this.name} of the lab's LAN ${detail}; restarting it`,
+        message: `${this.name} on the lab's LAN ${detail}; restarting it`,
         hint: `see its log: ${this.#options.log}`,
       });
       const pause = Math.min(100 * 2 ** (attempt - 1), 5_000);
@@ -178,7 +178,7 @@ export class SupervisedProcess {
     this.#state = { kind: "failed", detail };
     this.#options.report?.({
       type: "warning",
-      message: `${this.name} of the lab's LAN will not be restarted: it ${detail}`,
+      message: `${this.name} on the lab's LAN will not be restarted: it ${detail}`,
       hint: `see its log: ${this.#options.log}`,
     });
   }
@@ -187,7 +187,7 @@ export class SupervisedProcess {
     const log = await readFile(this.#options.log, "utf8").catch(() => "");
     const lastLines = log.trimEnd().split("\n").slice(-5).join("\n");
     return new CastleError("lan/service-failed", {
-      message: `${this.name} of the lab's LAN ${what}: ${lastLines === "" ? "no output" : lastLines}`,
+      message: `${this.name} on the lab's LAN ${what}: ${lastLines === "" ? "no output" : lastLines}`,
       hint: `read ${this.#options.log}`,
       details: { service: this.name, log: this.#options.log },
     });

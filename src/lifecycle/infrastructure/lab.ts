@@ -150,7 +150,7 @@ export const LAB_DIFFERENCES = [
   "machines are containers in network namespaces: they share the host's kernel and have no firmware, boot loader or Talos installer",
   "the Talos image is not downloaded or verified: machines boot from the lab's parts",
   "system disks are folders: no partitions, no encryption, and the configured size is not enforced",
-  "the data disks of storage are sparse ext4 files that the hypervisor formats, grows and mounts: no Talos user volume, no encryption, and a power cut loses no cached writes",
+  "data disks are sparse ext4 files that the hypervisor formats, grows and mounts: no Talos user volume, no encryption, and a power cut loses no cached writes",
   "an S3 server on this machine's loopback is relayed to pods at the gateway's address",
   "other disks, PCI and USB devices, CPU type and machine type are stored in the configuration but not applied to the machine",
   "cores are a CPU quota and memory is a limit: a node sees all of the host's cores and memory",

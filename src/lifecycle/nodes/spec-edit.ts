@@ -71,7 +71,7 @@ function assertNamesUsed({ castle }: SpecEdit, names: readonly string[]): void {
   const unused = names.filter((name) => castle.nodes.every((node) => node.name !== name));
   if (unused.length === 0) return;
   throw new CastleError("command/usage", {
-    message: `No new node is left for ${unused.join(", ")}: a pool uses its spare names first`,
+    message: `No new node would be named ${unused.join(", ")}: a pool uses its spare names first`,
     hint: "request more nodes, or delete the spare names from castle.yaml",
   });
 }

@@ -58,7 +58,7 @@ it.each([
   expect(manifests).toContain("EtcdQuorumLost");
   expect(manifests).not.toMatch(/tazlab\/exporter|MonitoringBlind/);
   expect(warnings).toMatchObject(
-    ["VIP warden", "exporter"].map((name) => ({
+    ["vip-warden", "exporter"].map((name) => ({
       message: expect.stringContaining(`${name} is not installed`),
       hint: expect.stringContaining("install Go"),
     })),

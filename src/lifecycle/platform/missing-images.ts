@@ -17,9 +17,9 @@ type ImageRun = Pick<
 
 const WARNINGS = {
   "vip-warden":
-    "The VIP warden is not installed: when a control plane fails, the VIP moves within 60 s instead of 5 s",
+    "vip-warden is not installed: when a control plane fails, the VIP moves within 60 s instead of 5 s",
   exporter:
-    "castle's exporter is not installed: there are no alerts for sites, certificates, stalled Flux objects and stale etcd members",
+    "castle's exporter is not installed: there are no alerts for sites, certificates, stalled Flux objects or stale etcd members",
 } as const;
 type Workload = keyof typeof WARNINGS;
 

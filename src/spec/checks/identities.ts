@@ -27,7 +27,7 @@ export function checkIdentities(draft: Draft, nodes: readonly CastleNode[]): voi
     if (holder === undefined || !draft.isIntact(path)) continue;
     const key = formatPath("remedy" in claim ? claim.remedy : path);
     draft.fault(path, {
-      message: `${name} would have the ${what}, which ${holder} has too`,
+      message: `${name} would have the ${what}, which ${holder} already has`,
       hint: `set ${key} to a free value; if ${name} is already running, change ${holder} instead`,
     });
   }

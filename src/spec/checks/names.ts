@@ -28,7 +28,7 @@ function checkGroup(draft: Draft, { section, names, addresses }: Group): void {
   const tooLong = names.find((name) => name.length > MAX_NAME_LENGTH);
   if (names.length < addresses.length) {
     draft.fault(path, {
-      message: `${formatPath(path)} names ${names.length} of ${addresses.length} nodes`,
+      message: `${formatPath(path)} has names for only ${names.length} of ${addresses.length} nodes`,
       hint: "list a name for each node",
     });
   } else if (tooLong !== undefined) {
