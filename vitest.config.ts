@@ -5,12 +5,12 @@ import { defineConfig } from "vitest/config";
 process.env["CASTLE_PARTS_SOURCE"] = "build";
 process.env["CASTLE_LAB_UPSTREAMS"] = "*=deny";
 
-// The default of one second is a time limit that a busy machine misses.
+// The default of one second is too short on a busy machine.
 const expect = { poll: { timeout: 30_000 } };
 const withParts = {
   expect,
   globalSetup: ["test/setup/build-parts.ts"],
-  // A command gives each of its waits 300 s and then reports what was late. That has to happen before the test's timeout.
+  // Must exceed a command's 300 s timeouts, so that the command reports what it was waiting for.
   testTimeout: 1_200_000,
   hookTimeout: 1_200_000,
 };
@@ -31,10 +31,10 @@ export default defineConfig({
           include: ["src/**/*.test.ts", "bench/**/*.test.ts", "test/unit/**/*.test.ts"],
           setupFiles: ["test/setup/seed-properties.ts"],
           expect,
-          // Many run Git and other programs, and some wait for seconds by design: a slow core is no fault.
+          // Many tests run Git and other programs, which is slow on a busy machine.
           testTimeout: 120_000,
           hookTimeout: 120_000,
-          // No test replaces a module: what is imported once serves all files of a process.
+          // No test mocks a module, so test files can share imports.
           isolate: false,
           // Vitest would leave one processor free, and so run one file at a time on two.
           maxWorkers: availableParallelism(),

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Before castle's code is loaded: where a fault is to be shown, it is shown as a place in src.
+// Enable source maps before loading the bundle, so that stack traces point to src.
 if (process.env.CASTLE_DEBUG !== undefined) process.setSourceMapsEnabled(true);
 
 const { main } = await import("../dist/main.js");

@@ -1,15 +1,14 @@
-// Makes dist of src: few files where tsc makes a thousand, which each command would open one after the other. What a
-// command needs only at times lies in files of its own, as src imports it. docs/decisions/bundle.md has the reasons.
+// Bundles src into dist, splitting at dynamic imports. See docs/decisions/bundle.md.
 import { cp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
-/** Milliseconds. A castle that runs while another is built still finds what it has yet to load. */
+/** How long files from earlier builds remain, in milliseconds, because a running command may still load them. */
 const KEPT = 24 * 60 * 60_000;
 
-/** Read at run time by the module that they lie beside; all code of dist lies in one folder. */
+/** Runtime assets, which are copied next to the bundle. */
 const READ = [
   "src/talos/proto",
   "src/lab/lan/discovery/cluster.proto",
@@ -27,9 +26,9 @@ const FOR_NODE = {
   target: "node20.19",
   minifyWhitespace: true,
   minifySyntax: true,
-  // Large, and loaded by those alone who keep their secrets there.
+  // Large, and loaded only if Infisical is the secret store.
   external: ["@infisical/sdk"],
-  // How packages in CommonJS ask for Node's own modules.
+  // CommonJS packages need `require` to load built-in modules.
   banner: {
     js: 'import { createRequire as requireFrom } from "node:module"; const require = requireFrom(import.meta.url);',
   },

@@ -105,7 +105,7 @@ function compareMembers(where, type, original) {
   }
 }
 
-// For modules without a .proto that loads by itself: the struct tags that protoc generated hold the numbers.
+// For modules without a standalone .proto file, reads the field numbers from the generated struct tags.
 async function compareWithGo(prefix, module, path) {
   const folder = join(await downloadModule(module), path);
   const files = (await readdir(folder)).filter((file) => file.endsWith(".pb.go"));

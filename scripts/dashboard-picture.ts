@@ -1,4 +1,5 @@
-// Takes the picture in README.md of a standing castle: npx tsx scripts/dashboard-picture.ts FILE, as root, with Chromium.
+// Takes the README screenshot of a running cluster. Run as root, with Chromium: npx tsx scripts/dashboard-picture.ts
+// FILE
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import { openDashboardPage } from "../test/e2e/dashboard-page.ts";

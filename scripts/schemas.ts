@@ -6,7 +6,7 @@ import { documentKinds, renderDocumentSchema, schemaFile } from "../src/cli/docu
 import { renderJsonSchema, SCHEMA_FILE } from "../src/spec/json-schema.ts";
 import { REFERENCE_PAGE, renderReferencePage } from "../src/spec/reference-page.ts";
 
-// Regenerates what editors and scripts read of castle; unit tests fail while a file lags behind its source.
+// The generated files. Unit tests fail if one is out of date.
 const files = new Map([
   [SCHEMA_FILE, renderJsonSchema()],
   ...documentKinds.map((kind) => [schemaFile(kind), renderDocumentSchema(kind)] as const),

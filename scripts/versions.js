@@ -1,4 +1,4 @@
-// npm run versions: which newer releases there are of all programs that `parts/` pins. Asks the Go module proxy.
+// npm run versions: queries the Go module proxy for newer releases of the programs that `parts/` pins.
 import { execFile } from "node:child_process";
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -37,7 +37,7 @@ function programModules(text) {
   return [...new Set([...owners, ...required.filter(({ isDirect }) => isDirect)])];
 }
 
-/** Oldest first, without previews; undefined where the proxy lists none. */
+/** Oldest first, without prereleases; undefined if the proxy lists none. */
 async function listReleases(path) {
   const env = { ...process.env, GOFLAGS: "-mod=mod" };
   const listing = promisify(execFile)("go", ["list", "-m", "-versions", path], { cwd: "/", env });

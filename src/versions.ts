@@ -1,20 +1,20 @@
-/** What a release of Talos brings along, as its own package `constants` names it. */
+/** The component versions of a Talos release, from its `constants` package. */
 interface TalosComponents {
-  /** The release of Kubernetes that came out with it; `parts/kubernetes` pins its etcd beside that one. */
+  /** The Kubernetes release that it shipped with. `parts/kubernetes` pins its etcd with that release. */
   readonly kubernetes: KubernetesRelease;
   readonly etcd: TaggedProgram & { readonly repository: string };
   readonly flannel: TaggedProgram;
   readonly coredns: string;
-  /** That of the nearest release: containerd reads the same configuration in all of them. */
+  /** From the nearest release, since all use the same containerd configuration. */
   readonly containerd: "v2.1.5" | "v2.3.5";
-  /** The version that its containers' configurations name. */
+  /** The version in its container configurations. */
   readonly runtimeSpec: "1.2.1" | "1.3.0";
 }
 
 interface TaggedProgram {
-  /** Of the image that Talos asks for. */
+  /** The image tag that Talos requests. */
   readonly tag: string;
-  /** What is in the lab's image of that tag: the next patch release where Talos' own is not to be had as a module. */
+  /** The version in the lab's image: the next patch release if the exact one is not available as a Go module. */
   readonly version: string;
 }
 
@@ -60,8 +60,8 @@ export const talosComponents = {
 export type TalosRelease = keyof typeof talosComponents;
 
 /**
- * Every other version that castle builds, installs or names as a default; go.mod files in `parts/` pin the same. New
- * castles get this Talos and this Kubernetes. A platform component's version is in its descriptor.
+ * All other versions that castle builds, installs or uses by default. They must match the go.mod files in `parts/`.
+ * Platform components have their versions in their descriptors.
  */
 export const versions = {
   talos: "v1.14.1",
@@ -80,6 +80,6 @@ export const versions = {
   nodeImage: "24.13.0-alpine",
 
   pebble: "v2.10.0",
-  /** Newer ones want Go 1.27. */
+  /** Newer versions require Go 1.27. */
   hugo: "v0.165.0",
 } as const;

@@ -102,8 +102,8 @@ function packFiles(files: BackupContents["files"]): Entries {
 }
 
 /**
- * Opens a backup and checks every byte of it.
- * @param name what errors call it
+ * Decrypts and verifies a backup.
+ * @param name used in error messages
  * @throws CastleError backup/damaged, backup/key
  */
 export async function openBackup(

@@ -45,7 +45,7 @@ export const manifestShape = z.strictObject({
   talos: z.string(),
   kubernetes: z.string(),
   etcd: z.strictObject({
-    /** Of the newest write in it. */
+    /** The latest revision in the snapshot. */
     revision: z.string(),
     /** The number of keys under /registry, that is, of Kubernetes objects. */
     objects: z.int(),
@@ -63,7 +63,7 @@ export interface BackupContents {
   readonly manifest: Manifest;
   /** castle.yaml, as its author wrote it. */
   readonly spec: string;
-  /** The files that the spec names, as they were on disk, by their paths from its folder. */
+  /** The unmodified files that castle.yaml references, by relative path. */
   readonly files: ReadonlyMap<string, Uint8Array>;
   /** The contents of the secret store, by name. */
   readonly secrets: ReadonlyMap<string, Secret>;

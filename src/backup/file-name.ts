@@ -13,7 +13,7 @@ export function backupFileName({ castle, taken }: BackupName): string {
   return `${castle}-${stamp}${SUFFIX}`;
 }
 
-/** Undefined: it is no backup's. */
+/** Returns undefined if the file is not a backup. */
 export function parseBackupName(file: string): BackupName | undefined {
   const { castle, stamp } = pattern.exec(file)?.groups ?? {};
   if (castle === undefined || stamp === undefined) return undefined;

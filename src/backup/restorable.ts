@@ -3,7 +3,7 @@ import type { Castle } from "../spec/castle.ts";
 import type { ClusterIdentity } from "../talos/cluster-identity.ts";
 import type { Manifest } from "./contents.ts";
 
-/** Days after which a backup is old: by then hardly anything in it is up to date. */
+/** The age at which a restore requires --allow-old. */
 const MAX_AGE_DAYS = 7;
 const DAY_MS = 24 * 60 * 60 * 1000;
 

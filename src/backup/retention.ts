@@ -3,7 +3,7 @@ import type { StoredBackup } from "./stored-backups.ts";
 
 /** Which backups to keep. If neither field is set, all are kept. */
 export interface Retention {
-  /** That many of the newest. */
+  /** The number of recent backups to keep. */
   readonly count?: number;
   /** Keep all backups up to this many days old. */
   readonly days?: number;

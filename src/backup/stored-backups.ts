@@ -6,17 +6,17 @@ import { parseJson } from "../support/json.ts";
 import { mapLimit } from "../support/map-limit.ts";
 
 const proofShape = z.object({
-  /** SHA-256 of the file that was proved, in hexadecimal digits. */
+  /** The hex SHA-256 of the verified file. */
   sha256: z.string(),
   at: z.iso.datetime(),
-  /** Objects that came back the same. */
+  /** The number of objects that were restored unchanged. */
   objects: z.int(),
 });
 
-/** That a backup was restored and every object of it came back. */
+/** The record of a successful verification. */
 export type Proof = Readonly<z.infer<typeof proofShape>>;
 
-/** A backup as a list shows it; nothing of it was opened. */
+/** The information about a backup that is available without decrypting it. */
 export interface StoredBackup {
   /** The file's name in its storage. */
   readonly name: string;

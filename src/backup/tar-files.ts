@@ -1,4 +1,4 @@
-/** The regular files of a tar archive as castle writes them: names that fit into their field, nothing else. */
+/** Reads the regular files of a tar archive that castle wrote. Long names are not supported. */
 export function readTarFiles(archive: Buffer): ReadonlyMap<string, Buffer> {
   const files = new Map<string, Buffer>();
   let at = 0;

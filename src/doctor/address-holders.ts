@@ -4,7 +4,7 @@ import { type Examination, reachableNodes } from "./examination.ts";
 import { services } from "./manifests/services.ts";
 import { objectName } from "./manifests/manifest.ts";
 
-/** The owner of an address on the castle's network, for people. */
+/** Describes the owner of an address on the cluster's network. */
 export function describeOwner({ manifests, examination }: DoctorInput, address: string): string | undefined {
   const castle = examination?.castle;
   const node = castle?.nodes.find((one) => one.address === address);
@@ -14,32 +14,30 @@ export function describeOwner({ manifests, examination }: DoctorInput, address: 
   return service === undefined ? undefined : objectName(service.manifest);
 }
 
-/** A network card by the node that it is in. */
+/** Formats a MAC address with its node's name. */
 export function describeMac({ castle }: Examination, mac: string): string {
   const node = castle.nodes.find((one) => one.mac === mac);
   return node === undefined ? `${mac} (not a cluster node)` : `${mac} (${node.name})`;
 }
 
-/** Why the holders of an address are unknown, although ARP could show them. */
+/** Why the ARP probe has no result, although it should have one. */
 export function explainMissingArp({ lan }: Examination): string | undefined {
   return lan.silent ?? lan.arpError;
 }
 
-/** This machine is not on the castle's network, so ARP never shows the holders of its addresses. */
+/** Whether this machine is outside the cluster's network, where it cannot use ARP. */
 export function isOffNetwork({ lan }: Examination): boolean {
   return lan.silent === undefined && lan.holders === undefined && lan.arpError === undefined;
 }
 
-/** The machines that answer ARP for an address; undefined: unknown. */
+/** The machines that reply to ARP for an address, if known. */
 export function findHolders({ examination }: DoctorInput, address: string): readonly string[] | undefined {
   const lan = examination?.lan;
   if (examination === undefined || lan?.silent !== undefined || lan?.holders === undefined) return undefined;
   return collectHolders(examination).get(address);
 }
 
-/**
- * The holders of each address by ARP; where ARP cannot show several, or any, also those in the nodes' neighbor tables.
- */
+/** The holders of each address according to ARP. If ARP is limited, adds those from the nodes' neighbor tables. */
 export function collectHolders(examination: Examination): ReadonlyMap<string, readonly string[]> {
   const { lan } = examination;
   const { holders: arpHolders, oneHolder } = lan.silent === undefined ? lan : {};
@@ -53,8 +51,8 @@ export function collectHolders(examination: Examination): ReadonlyMap<string, re
 }
 
 /**
- * The holders of the nodes' addresses and the VIP by the nodes' neighbor tables. A node of the castle that itself says
- * that it does not have the address is left out: it had the VIP once.
+ * The holders of node addresses and the VIP according to the neighbor tables. Omits nodes that report not having the
+ * address, such as a former VIP holder.
  */
 function listNodeNeighbors(examination: Examination): readonly NeighborEntry[] {
   const { nodes, network } = examination.castle;

@@ -1,12 +1,12 @@
 import type { CertificateLifetime } from "./examination.ts";
 
 const DAY_MS = 24 * 3_600_000;
-/** Milliseconds before its end at which a certificate is reported. */
+/** How long before expiry a certificate is reported. */
 const WARN_BEFORE_MS = 14 * DAY_MS;
-/** For a short-lived certificate: this share of its life. Automatic renewal comes before that. */
+/** The threshold for short-lived certificates, as a fraction of their lifetime. Renewal happens earlier. */
 const SHORT_LIFE_SHARE = 0.2;
 
-/** Describes how long a certificate lasts; undefined: long enough. */
+/** Describes the expiry of a certificate that has expired or expires soon. */
 export function describeExpiry(
   { from, until }: Omit<CertificateLifetime, "object">,
   at: Date,

@@ -1,15 +1,15 @@
 import type { Examination } from "./examination.ts";
 import type { Verdict } from "./finding.ts";
 
-/** One question about a castle, answered from an examination's data; it makes no calls of its own. */
+/** A health check: a pure function of an examination. */
 export interface Check {
   /** Stable, for scripts: etcd-healthy, vip-holder … */
   readonly id: string;
-  /** What is true when nothing is found. */
+  /** The condition that holds if the check passes. */
   readonly title: string;
-  /** The nodes whose machine API it needs: if none of them answered, the result is unknown. */
+  /** The result is unknown if none of these nodes responded. */
   readonly requires?: "nodes" | "control planes";
-  /** Absent: it applies to every castle. */
+  /** By default, a check applies to every cluster. */
   readonly appliesTo?: (castle: Examination["castle"]) => boolean;
   readonly judge: (examination: Examination) => Verdict;
 }

@@ -3,7 +3,7 @@ import { type Endpoint, endpointsOf } from "./manifests/endpoints.ts";
 import { type Manifest, objectName } from "./manifests/manifest.ts";
 import { type ServiceObject, services } from "./manifests/services.ts";
 
-/** Talos' name for it, whatever runs there. */
+/** Talos uses this name regardless of the DNS server. */
 export const CLUSTER_DNS_SERVICE = "Service kube-system/kube-dns";
 const API_SERVICE = "Service default/kubernetes";
 
@@ -11,13 +11,12 @@ export function findClusterDns(manifests: readonly Manifest[]): ServiceObject | 
   return services(manifests).find(({ manifest }) => objectName(manifest) === CLUSTER_DNS_SERVICE);
 }
 
-/** Its pods that are ready for queries. */
 export function listReadyDnsPods(manifests: readonly Manifest[]): readonly Endpoint[] {
   const service = findClusterDns(manifests);
   return service === undefined ? [] : endpointsOf(service, manifests).filter(({ ready }) => ready);
 }
 
-/** The wrong answers of its pods; a pod that was not reached has none. */
+/** Finds incorrect DNS responses, ignoring pods that could not be reached. */
 export function findWrongAnswers(
   manifests: readonly Manifest[],
   answers: readonly NameServerAnswer[],

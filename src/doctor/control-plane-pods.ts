@@ -1,6 +1,6 @@
 import type { CastleNode } from "../spec/castle.ts";
 
-/** What a control plane runs without the API. */
+/** The components that run as static pods. */
 export const CONTROL_PLANE_COMPONENTS = [
   "kube-apiserver",
   "kube-controller-manager",

@@ -20,7 +20,7 @@ export interface Crash {
   readonly end: Termination;
 }
 
-/** The containers that keep exiting, one for all replicas. */
+/** The containers that keep exiting. Replicas are listed once. */
 export function listCrashes(input: Pick<DoctorInput, "at" | "manifests">): readonly Crash[] {
   const crashes = listLiveContainers(input.manifests).flatMap(({ pod, container }) => {
     const end = findFailure(container);

@@ -11,7 +11,7 @@ interface NamespaceQuestion extends NamespaceScope {
 }
 
 /**
- * Why the workloads, claims and Flux objects of one namespace fail, as `castle doctor` would say it.
+ * Runs the doctor's rules on the workloads, claims and Flux objects of one namespace.
  * @throws CastleError kubernetes/unreachable, kubernetes/refused, command/interrupted
  */
 export async function diagnoseNamespace(

@@ -1,6 +1,6 @@
 import type { DoctorInput } from "./disease.ts";
 
-/** By the messages of containerd, CRI-O, Flux and common registries. The first that matches counts. */
+/** Messages from containerd, CRI-O, Flux and common registries. The first match wins. */
 const PATTERNS = [
   [
     "architecture",

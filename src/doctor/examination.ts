@@ -9,56 +9,56 @@ import type { MachineState } from "../talos/stage.ts";
 import type { ClusterObjects } from "./manifests/cluster-objects.ts";
 import type { PowerStates } from "./powered-off.ts";
 
-/** All that was seen of a castle at one moment, by queries that ran at once. Plain data: checks are pure. */
+/** A snapshot of a cluster's state as plain data, so that checks can be pure functions. */
 export interface Examination {
   readonly castle: Castle;
   readonly at: Date;
-  /** One a node of the spec, in its order: never by discovery, which knows the wrong nodes. */
+  /** The nodes in castle.yaml, in order. Discovery is not used, because it can be stale. */
   readonly nodes: readonly NodeExamination[];
   /** Only for nodes that did not respond, and only if the hypervisor did. */
   readonly powers?: PowerStates | undefined;
   readonly cluster: ClusterExamination | { readonly silent: string };
-  /** The objects that diseases are found in, as the API returns them. */
+  /** The objects that the rules inspect, as the API returns them. */
   readonly objects: ClusterObjects | { readonly silent: string };
-  /** The API's name as each pod of the cluster's own name server resolves it, queried inside the cluster. */
+  /** How each cluster DNS pod resolves the API server's name. */
   readonly nameServers: readonly NameServerAnswer[];
   readonly lan: LanExamination | { readonly silent: string };
-  /** Undefined: the castle has no gitops. */
+  /** Undefined without `gitops`. */
   readonly git: GitExamination | { readonly silent: string } | undefined;
   readonly store: StoreExamination | { readonly silent: string };
-  /** Certificates that castle itself holds, and those that nodes and sites show. */
+  /** castle's client certificates, and those that nodes and sites serve. */
   readonly certificates: readonly CertificateLifetime[];
   /** The control planes whose API server accepts connections and does not answer. */
   readonly hangingApiServers: readonly string[];
-  /** Where the spec has backups. */
+  /** Only with `backup`. */
   readonly backups?: BackupsExamination | undefined;
-  /** Undefined: the spec has no schedule, or the cluster has no CronJob for it. */
+  /** Undefined without a schedule or its CronJob. */
   readonly schedule?: ScheduleStatus | { readonly silent: string } | undefined;
 }
 
 export interface CertificateLifetime {
-  /** Whose it is, for example kube-apiserver on fortress-cp-1. */
+  /** The owner, for example kube-apiserver on fortress-cp-1. */
   readonly object: string;
-  /** Undefined: unknown; a short life is then reported like a long one's end. */
+  /** If unknown, the certificate is treated as long-lived. */
   readonly from?: Date;
   readonly until: Date;
 }
 
-/** What the castle's network shows to a visitor on it. */
+/** The results of probing the cluster's network. */
 export interface LanExamination {
   readonly silent?: never;
   /**
-   * All MAC addresses, upper case, that answer ARP, by address; undefined: this machine is not on that network, or the
-   * probe failed.
+   * The uppercase MAC addresses that reply to ARP, by IP address. Undefined if this machine is not on that network or
+   * the probe failed.
    */
   readonly holders: ReadonlyMap<string, readonly string[]> | undefined;
-  /** Only one of several machines that answer for an address is listed. */
+  /** At most one holder is listed per address. */
   readonly oneHolder?: true;
   /** Why the probe failed, although this machine is on the network; undefined otherwise. */
   readonly arpError?: string;
-  /** One a TCP port of a load balancer's address. */
+  /** One entry per load balancer address and TCP port. */
   readonly exposedPorts: readonly ExposedPort[];
-  /** Why not all of them are there; undefined otherwise. */
+  /** Why `exposedPorts` is incomplete, if it is. */
   readonly late?: string;
   /** How the network's name server resolves each site's host. */
   readonly names: readonly NameAnswer[];
@@ -69,19 +69,19 @@ export interface ExposedPort {
   readonly service: string;
   readonly address: string;
   readonly port: number;
-  /** Why no connection was opened; undefined: one was. */
+  /** Why the connection failed, if it did. */
   readonly refused: string | undefined;
-  /** What it shows for each site's host; only for the ingress' own port. */
+  /** The response for each site's host; only for the ingress port. */
   readonly pages: readonly PageResponse[];
 }
 
 export interface PageResponse {
   readonly host: string;
-  /** Of the first page; undefined: none came. */
+  /** The HTTP status of the home page, if it responded. */
   readonly status: number | undefined;
-  /** Why not, for example the certificate's fault. */
+  /** Why the request failed, for example a certificate error. */
   readonly failed: string | undefined;
-  /** The certificate that was shown; undefined: none, or no TLS. */
+  /** The certificate that the server presented, if any. */
   readonly certificate: CertificateLifetime | undefined;
 }
 
@@ -89,39 +89,39 @@ export interface NameAnswer {
   readonly host: string;
   /** The name server: an address, or Pod NAMESPACE/NAME. */
   readonly server: string;
-  /** Sorted; none: the name is not known. */
+  /** Sorted; empty if the name does not resolve. */
   readonly addresses: readonly string[];
   /** Why there was no answer. */
   readonly failed: string | undefined;
 }
 
 export interface NameServerAnswer extends NameAnswer {
-  /** Why the query did not even reach it, which is no fault of the server; undefined: it did. */
+  /** Why the query did not reach the server, which is not a DNS failure. */
   readonly unreached: string | undefined;
 }
 
 export interface GitExamination {
   readonly silent?: never;
-  /** BRANCH@sha1:COMMIT, as Flux calls it; undefined: the repository is empty. */
+  /** BRANCH@sha1:COMMIT; undefined if the repository is empty. */
   readonly revision: string | undefined;
-  /** Which image each site's manifest names, by the site's name. */
+  /** The image in each site's manifest, by site name. */
   readonly images: ReadonlyMap<string, string>;
 }
 
-/** How the secret store and what it keeps for others compare. */
+/** A comparison of the secret store with the cluster. */
 export interface StoreExamination {
   readonly silent?: never;
   readonly description: string;
   readonly pairs: readonly StorePair[];
-  /** Names of what the store could not take yet. */
+  /** The names of secrets that have not been written to the store yet. */
   readonly pending: readonly string[];
 }
 
-/** Fingerprints, never values; undefined: there is none. */
+/** Fingerprints, never values. A missing secret is undefined. */
 export interface StorePair {
-  /** In the store, for example sops-age-key. */
+  /** The name in the store, for example sops-age-key. */
   readonly name: string;
-  /** In the castle, for example Secret flux-system/sops-age. */
+  /** The object in the cluster, for example Secret flux-system/sops-age. */
   readonly object: string;
   readonly kept: string | undefined;
   readonly live: string | undefined;
@@ -153,17 +153,17 @@ export interface NodeState {
   readonly staticPods: readonly { readonly id: string; readonly ready: boolean }[];
   /** MiB */
   readonly memory: number | undefined;
-  /** MiB of the volume that everything but the configuration lies on; undefined: it is no volume of its own. */
+  /** The size of EPHEMERAL in MiB; undefined if it is not a separate volume. */
   readonly disk: number | undefined;
   /** Only with `storage`. */
   readonly dataDisk?: DiskSpace | "not mounted" | undefined;
-  /** `off`: the configuration says not to synchronise. */
+  /** `off` means that time sync is disabled. */
   readonly clock: "synchronized" | "not synchronized" | "off";
-  /** Milliseconds that its clock is ahead of this machine's, to two seconds. */
+  /** How far its clock is ahead of this machine's, in milliseconds. Accurate to two seconds. */
   readonly skew: number | undefined;
   /** Its neighbor table. */
   readonly neighbours: readonly NeighborEntry[] | undefined;
-  /** What listens in its own network and in its pods'. */
+  /** The listening sockets of the node and its pods. */
   readonly sockets: readonly ListeningSocket[] | undefined;
   /** Control planes only. */
   readonly etcd: EtcdExamination | undefined;
@@ -173,9 +173,9 @@ export interface EtcdExamination {
   readonly status: EtcdStatus;
   /** This member's own view. */
   readonly members: readonly EtcdMember[];
-  /** Those that this member has raised itself. */
+  /** The alarms that this member has raised. */
   readonly alarms: readonly string[];
-  /** Its log messages about a slow disk within the last minutes, the newest last. */
+  /** Recent slow-disk warnings, oldest first. */
   readonly slow: readonly string[];
 }
 
@@ -192,7 +192,7 @@ export interface ClusterNodeState {
   readonly name: string;
   readonly kubelet: string;
   readonly unschedulable: boolean;
-  /** Conditions that are not as they should be: Ready not True, or a pressure that is. */
+  /** Abnormal conditions: Ready is not True, or a pressure condition is True. */
   readonly troubles: readonly { readonly type: string; readonly message: string }[];
   readonly ready: boolean;
   /** When its kubelet last renewed its lease, by the kubelet's clock. */
@@ -229,7 +229,7 @@ export function reachableControlPlanes(
   return reachableNodes(examination).filter(({ node }) => node.role === "controlplane");
 }
 
-/** The versions that run, each as often as it was seen. */
+/** The running versions, including duplicates. */
 export function runningVersions(examination: Examination) {
   const { cluster } = examination;
   return {

@@ -14,7 +14,7 @@ export const MISSING_SOURCE =
   /source\.toolkit\.fluxcd\.io "\S+" not found|source \S+ not found(?<!artifact not found)/i;
 export const MISSING_DEPENDENCY = /^DependencyNotReady: .*not found/;
 
-/** What to change, by the messages of Flux, Helm and the API server. The first that matches counts. */
+/** Fixes for messages from Flux, Helm and the API server. The first match wins. */
 const FIXES: readonly (readonly [RegExp, string])[] = [
   [MISSING_SOURCE, "add the source, or correct kind, name and namespace in the reference to it"],
   [MISSING_DEPENDENCY, "add the dependency, or correct dependsOn"],

@@ -129,7 +129,7 @@ function diagnoseUnseen(
   };
 }
 
-/** Waiting for a dependency is a failure of its own only if that is missing, or waits in turn for this object. */
+/** Reports a dependency only if it is missing or circular. */
 function diagnoseDependency(
   input: DoctorInput,
   flux: FluxObject,

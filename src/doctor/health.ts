@@ -29,7 +29,7 @@ import { type Examination, reachableControlPlanes, reachableNodes } from "./exam
 import type { Finding } from "./finding.ts";
 import { explainByPower } from "./powered-off.ts";
 
-/** In the order in which a castle is built, so that the cause comes before its consequences. */
+/** In startup order, so that causes are listed before their effects. */
 const checks: readonly Check[] = [
   apidReady,
   bootFinished,

@@ -2,18 +2,18 @@ import { z } from "zod";
 import type { DoctorInput } from "./disease.ts";
 import { editCommand, openCommand } from "./remedy.ts";
 
-/** The values of a chart, which becomes objects that no folder shows. */
+/** The values of a chart whose rendered objects are not available. */
 export interface HelmValues {
   readonly values: unknown;
   /** FILE:LINE, or the cluster. */
   readonly origin: string;
-  /** Leads to where they are written. */
+  /** A command that opens or finds their source. */
   readonly command: string;
 }
 
 const Release = z.object({ kind: z.literal("HelmRelease"), spec: z.object({ values: z.unknown() }) });
 
-/** Values that lie in files of their own or inside others, and those of HelmReleases. */
+/** Collects values from standalone files, embedded YAML and HelmReleases. */
 export function collectHelmValues(input: DoctorInput): readonly HelmValues[] {
   return [
     ...input.others.map(({ body, origin }) => ({ values: body, origin, command: openCommand(origin) })),

@@ -13,7 +13,7 @@ const Node = z.object({
   }),
 });
 
-/** Why a container that is not root may not listen on a port; undefined: it may. */
+/** Why a non-root container cannot bind a port; undefined if it can. */
 export function explainRefusedPort(
   input: DoctorInput,
   pod: PodTemplate,
@@ -35,8 +35,8 @@ function explainPort(input: DoctorInput, { spec }: PodTemplate, port: number): s
 }
 
 /**
- * A container runtime of a cluster that keeps the kernel's default in pods. containerd 2, k3s and Docker let any user
- * listen on every port; in a folder there are no nodes, and the runtime is taken for one of these.
+ * Finds a container runtime that restricts low ports in pods. containerd 2, k3s and Docker do not, and one of them is
+ * assumed when checking files.
  */
 function findStrictRuntime({ manifests }: DoctorInput): string | undefined {
   return manifests.flatMap(({ kind, body }) => {

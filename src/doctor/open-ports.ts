@@ -10,13 +10,13 @@ export interface PodLocation {
   /** NAMESPACE/NAME */
   readonly pod: string;
   readonly node: string | undefined;
-  /** Its own, or its node's where it uses the node's network. */
+  /** The pod IP, or the node IP with hostNetwork. */
   readonly address: string;
 }
 
 /**
- * The TCP ports that a pod answers on from outside, sorted; undefined: unknown. Seen in the kernel's own table of
- * sockets: what a manifest declares opens no port.
+ * The pod's reachable TCP ports, sorted, if known. They come from the kernel's socket table, because a declared port is
+ * not necessarily open.
  */
 export function listOpenPorts(
   { nodes }: Examination,
@@ -26,7 +26,7 @@ export function listOpenPorts(
   if (host === undefined || host.silent !== undefined || host.sockets === undefined) return undefined;
   const onHost = address === host.node.address;
   const sockets = host.sockets.filter((socket) => socket.pod === (onHost ? undefined : pod));
-  // A node that reports no pod's sockets knows no pods, rather than none that listen.
+  // If a node reports no pod sockets at all, treat them as unknown instead of closed.
   if (!onHost && sockets.length === 0 && host.sockets.every((socket) => socket.pod === undefined))
     return undefined;
   const open = sockets.filter((socket) => !/^(127\.|::1$)/.test(socket.address)).map(({ port }) => port);
@@ -36,16 +36,15 @@ export function listOpenPorts(
 /** A ready pod behind a port of a Service. */
 export interface Hop {
   readonly endpoint: Endpoint;
-  /** Where connections go in it; undefined: its slice has no such port. */
+  /** The target port; undefined if the EndpointSlice does not have it. */
   readonly target: number | undefined;
   /** As `listOpenPorts` returns them. */
   readonly open: readonly number[] | undefined;
 }
 
 /**
- * The last hops of a connection to a Service's port, one for each ready pod that the port leads to. A target port with a
- * name leads to the pods that have a port of that name, and all others are none of its business; where no pod has one,
- * these are all pods, without a target.
+ * Lists the ready pods behind a Service port. A named target port selects only the pods that declare it. If none does,
+ * all pods are returned without a target.
  */
 export function traceHops(
   examination: Examination,
@@ -64,14 +63,14 @@ export function traceHops(
   return typeof port?.targetPort === "string" && selected.length > 0 ? selected : hops;
 }
 
-/** Milliseconds that a pod may take to open a port: the kubelet brings it a new Secret after up to 90 s. */
+/** How long a pod may take to open a port. The kubelet needs up to 90 s to deliver a new Secret. */
 const OPENING_MS = 120_000;
 const Pod = z.object({
   spec: z.object({ nodeName: z.string().optional() }),
   status: z.object({ podIP: z.string().default(""), startTime: z.coerce.date().optional() }),
 });
 
-/** Whether a pod has just started, and is to listen on the port as its containers declare. */
+/** Whether a pod declares the port and has only just started. */
 export function isStillOpening(
   { at, manifests }: Pick<DoctorInput, "at" | "manifests">,
   pod: string,
@@ -85,7 +84,7 @@ export function isStillOpening(
   return at.getTime() - started.getTime() < OPENING_MS && declaresPort(manifest, port);
 }
 
-/** Whether a pod made from this template listens on the port; undefined: there is none, or it is unknown. */
+/** Whether a pod created from this template listens on the port, if known. */
 export function isPortOpenInPods(
   input: DoctorInput,
   template: PodTemplate,

@@ -6,7 +6,7 @@ import { type Manifest, objectName } from "./manifests/manifest.ts";
 
 const CLUSTER_WIDE: ReadonlySet<string> = new Set(["Namespace", "Node"]);
 
-/** kubectl as the user calls it for these objects: a castle's own has the kubeconfig built in. */
+/** Uses `castle kubectl` for clusters that castle manages, and plain kubectl otherwise. */
 export function kubectlCommand({ castle }: Pick<DoctorInput, "castle">, args: string): string {
   return castle === undefined ? `kubectl ${args}` : `castle kubectl -- ${args}`;
 }
@@ -15,10 +15,7 @@ type RemedyInput = Pick<DoctorInput, "castle" | "at"> & {
   readonly manifests?: DoctorInput["manifests"];
 };
 
-/**
- * The command that leads to where an object is written: the line of a file, the object in its cluster, or, where Flux or
- * Argo CD would undo a change in the cluster, its place in Git.
- */
+/** The command to edit an object: in its file, in the cluster, or in Git if Flux or Argo CD manages it. */
 export function editCommand(input: RemedyInput, manifest: Manifest): string {
   const { kind, namespace, name, origin } = manifest;
   if (input.at === undefined) return openCommand(origin);
@@ -28,7 +25,7 @@ export function editCommand(input: RemedyInput, manifest: Manifest): string {
   return kubectlCommand(input, `${where}edit ${kind.toLowerCase()} ${name}`);
 }
 
-/** A change of one field in a cluster; by a patch if no controller reverts it. */
+/** The command to change one field: a patch, unless a controller would revert it. */
 export function patchCommand(
   input: RemedyInput,
   manifest: Manifest,
@@ -43,7 +40,7 @@ export function patchCommand(
   );
 }
 
-/** The hint beside a fix for an object whose changes in the cluster are reverted. */
+/** Tells the user to apply the fix in Git if a controller would revert it in the cluster. */
 export function addGitHint(input: RemedyInput, manifest: Manifest, fix: string): string {
   const git = input.at === undefined ? undefined : findGitOrigin(input, manifest);
   return git === undefined
@@ -57,13 +54,13 @@ export function openCommand(origin: string): string {
   return `\${EDITOR:-vi} +${origin.slice(colon + 1)} ${quoteForShell(origin.slice(0, colon))}`;
 }
 
-/** A word as shells take it; most need no quotes. */
+/** Quotes a word only if necessary. */
 function quoteForShell(word: string): string {
   return /^[\w./@%+=:,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
 interface GitOrigin {
-  /** The controller that keeps the object as Git says, for example "Flux Kustomization flux-system/apps". */
+  /** The controller that syncs the object, for example "Flux Kustomization flux-system/apps". */
   readonly owner: string;
   /** What to look for. */
   readonly name: string;
@@ -102,7 +99,7 @@ function readAnnotation({ body }: Manifest, name: string): string | undefined {
 }
 
 function findGitOrigin(input: RemedyInput, manifest: Manifest): GitOrigin | undefined {
-  // The Kustomization of an application's folder is in no file.
+  // An application's Kustomization is generated, so it has no file.
   if (manifest.kind === "Kustomization" && readAnnotation(manifest, APP_ANNOTATION) !== undefined)
     return undefined;
   const owner = findFluxOwner(manifest);

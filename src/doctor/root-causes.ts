@@ -45,7 +45,7 @@ function findRoots(candidates: readonly Candidate[]): ReadonlyMap<Candidate, Can
   const roots = new Map<Candidate, Candidate>();
   const firstOfCause = new Map<string, Candidate>();
   const visited = new Set<Candidate>();
-  // Undefined for a mere symptom without an explanation, and on the way back into a cycle.
+  // Returns undefined for an unexplained symptom or a cycle.
   const resolve = (one: Candidate): Candidate | undefined => {
     if (visited.has(one)) return roots.get(one);
     visited.add(one);

@@ -1,7 +1,7 @@
 import type { Diagnosis } from "./disease.ts";
 import type { CheckResult } from "./health.ts";
 
-/** What health found and no disease explains: a symptom whose cause is diagnosed is not reported twice. */
+/** The health findings that no diagnosis explains, so that symptoms are not reported twice. */
 export function findUnexplained(
   checks: readonly CheckResult[],
   diagnoses: readonly Diagnosis[],

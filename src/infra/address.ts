@@ -1,7 +1,7 @@
 export const MACHINE_TYPE = "proxmox_virtual_environment_vm";
 export const IMAGE_TYPE = "proxmox_download_file";
 
-/** Terraform's names may not begin with a digit, machines' names may. */
+/** Unlike machine names, Terraform identifiers cannot start with a digit. */
 function identifier(name: string): string {
   return /^[0-9]/.test(name) ? `_${name}` : name;
 }
@@ -10,7 +10,7 @@ export function machineKey(node: string): string {
   return identifier(node);
 }
 
-/** @param variant tells the image of nodes with extensions of their own from the common one */
+/** @param variant distinguishes images with node-specific extensions from the common one */
 export function imageKey(host: string, variant?: string): string {
   return `talos-${host.replaceAll(".", "_")}${variant === undefined ? "" : `__${variant}`}`;
 }
@@ -20,7 +20,7 @@ export function machineAddress(node: string): string {
   return `${MACHINE_TYPE}.${machineKey(node)}`;
 }
 
-/** The resource's name for people. */
+/** The resource's display name. */
 export function titleOf(address: string): string {
   const [type, key = address] = address.split(".", 2);
   if (type === MACHINE_TYPE) return `machine ${key.replace(/^_/, "")}`;

@@ -64,8 +64,8 @@ export async function findOrphans(
 }
 
 /**
- * The state's images that are in the way of an adoption: the host already has the file that their address is to get, or
- * their own file is now wanted at another address, and Terraform would delete it.
+ * Finds images in the state that block an adoption: either the host already has the file intended for their address, or
+ * their file is needed at another address and Terraform would delete it.
  */
 export async function findSupersededImages(
   castle: Castle,

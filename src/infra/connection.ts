@@ -1,6 +1,6 @@
 import type { Secret } from "../support/secret.ts";
 
-/** How to reach a Proxmox VE API, be it a rack's or the lab's, and where on it the machines go. */
+/** The connection and placement settings for a Proxmox VE API, real or in a lab. */
 export interface ProxmoxConnection {
   /** https://host:8006, without a path. */
   readonly endpoint: string;
@@ -14,11 +14,11 @@ export interface ProxmoxConnection {
   readonly bridge: string;
 }
 
-/** Why the endpoint's certificate is believed. */
+/** How the endpoint's certificate is verified. */
 export type EndpointTrust =
-  /** The operating system's certificate authorities vouch for it. */
+  /** Against the system's CAs. */
   | { readonly kind: "system" }
-  /** A PEM certificate: the endpoint's own or its authority's. Terraform's provider honours it on Linux only. */
+  /** Against a PEM certificate of the endpoint or its CA. The Terraform provider supports this only on Linux. */
   | { readonly kind: "certificate"; readonly pem: string }
   /** Not checked at all. */
   | { readonly kind: "insecure" };

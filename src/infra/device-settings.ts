@@ -51,7 +51,7 @@ export function dropStaleTags(options: MachineOptions): readonly string[] {
 }
 
 /**
- * Further network cards, and PCI and USB devices. Their options have no place for an owner, so a tag on the machine
+ * Additional network cards, and PCI and USB devices. Their options have no place for an owner, so a tag on the machine
  * records each one that castle added. A mapping that someone else attached satisfies the spec, and stays as it is.
  */
 export function defineDevices(node: CastleNode, options: MachineOptions): readonly Setting[] {

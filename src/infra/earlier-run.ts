@@ -11,10 +11,7 @@ const LOCK_FILE = ".terraform.tfstate.lock.info";
 /** How long an orphaned Terraform gets to save its state. */
 const SAVE_TIMEOUT_MS = 25_000;
 
-/**
- * Records which process works in the folder, so that a later run can distinguish a live one from the leftovers of a
- * dead one.
- */
+/** Records the process that uses the folder, so that a later run can detect leftovers. */
 export async function recordRun(directory: string, terraform: number): Promise<void> {
   await writeFileAtomic(join(directory, PID_FILE), `${terraform} ${pid}\n`);
 }

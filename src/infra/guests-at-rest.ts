@@ -30,7 +30,7 @@ export async function guestsAtRest(
       const candidates = guests.filter(({ vmid, isBeingMade }) => isBeingMade && ids.has(vmid));
       if (candidates.length === 0) return guests;
       const hosts = await client.hosts(signal);
-      // A host that is off finishes nothing.
+      // Do not wait for guests on offline hosts.
       const unfinished = candidates.find(({ host }) => hosts.get(host) === "online");
       if (unfinished === undefined) return guests;
       waitedFor = unfinished;

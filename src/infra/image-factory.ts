@@ -65,7 +65,7 @@ export interface ImageWait {
   readonly signal: AbortSignal;
   /** Called whenever the status changes. */
   readonly onProgress: (message: string) => void;
-  /** Milliseconds for all questions together. */
+  /** The total timeout, in milliseconds. */
   readonly timeout?: number;
   /** Milliseconds between polls. */
   readonly interval?: number;
@@ -74,7 +74,7 @@ export interface ImageWait {
 /** Milliseconds. An image with many extensions takes the factory some minutes. */
 const BUILD_TIMEOUT_MS = 1_200_000;
 const RETRY_DELAY_MS = 5_000;
-/** Milliseconds after which a request is repeated: a connection that died never answers. */
+/** Requests are retried after this long, in case the connection is dead. */
 const QUESTION_TIMEOUT_MS = 240_000;
 
 /**

@@ -14,12 +14,12 @@ export interface TalosImage {
   readonly baseName: string;
 }
 
-/** Seconds that one host may take to download the image: 400 MB over 1 Mbit/s, with two more hosts on the same line. */
+/** Long enough for three hosts to download 400 MB each over a shared 1 Mbit/s link. */
 export const IMAGE_DOWNLOAD_TIMEOUT_S = 3 * 3600;
 
-/** Proxmox takes the format from the name's ending, and unpacks nothing that is to be imported. */
+/** Proxmox infers the format from the file extension, and does not decompress imports. */
 const FORMAT = "qcow2";
-/** The ending under which earlier versions of castle stored the same image. */
+/** The file extension that earlier versions of castle used. */
 const EARLIER_FORMAT = "raw";
 
 export function talosImage(castle: Castle, node: Pick<CastleNode, "host" | "extensions">): TalosImage {
@@ -42,7 +42,7 @@ export function listImages(castle: Castle): readonly TalosImage[] {
   return [...new Map(images.map((image) => [image.key, image])).values()];
 }
 
-/** The volumes that hold the image, whichever version of castle had it downloaded; the usual one first. */
+/** The possible volume IDs of the image, with the current format first. */
 export function imageVolumes({ baseName }: TalosImage, imageDatastore: string): readonly [string, string] {
   const volume = `${imageDatastore}:import/${baseName}`;
   return [`${volume}.${FORMAT}`, `${volume}.${EARLIER_FORMAT}`];

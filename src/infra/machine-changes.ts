@@ -14,7 +14,7 @@ export interface LiveMachine extends Machine {
   readonly isRunning: boolean;
   /** The options that it runs with. */
   readonly current: MachineOptions;
-  /** The options from its next start on, with pending changes. */
+  /** The options for its next start, including pending changes. */
   readonly next: MachineOptions;
 }
 

@@ -55,7 +55,7 @@ export async function powerOn(
 }
 
 export interface ShutdownOptions {
-  /** Has the guest itself begin to shut down. */
+  /** Asks the guest to shut down. */
   readonly askGuest: () => Promise<unknown>;
   /** Milliseconds that the guest may take. */
   readonly timeout: number;
@@ -106,7 +106,7 @@ async function powerAt(
     return (await client.status(host, vmid, signal)) ?? "missing";
   } catch (error) {
     signal?.throwIfAborted();
-    // The power of machines on a host that is off is unknown; all else is a fault of the call.
+    // The power state is unknown if the host is offline. Any other failure is an error.
     if ((await client.hosts(signal)).get(host) === "online") throw error;
     return "unknown";
   }

@@ -55,7 +55,7 @@ export function findOfflineHosts(
     if (machine !== undefined && hosts.get(machine.host) !== "online") {
       return [{ node, host: machine.host, exists: true }];
     }
-    // A host that the cluster does not know at all is another fault.
+    // An unknown host is reported separately.
     if (!placed.has(node.name) || hosts.get(node.host) !== "offline") return [];
     return [{ node, host: node.host, exists: false }];
   });
@@ -101,7 +101,7 @@ export function forgetLines(
   ];
 }
 
-/** A machine that is being made has no tag yet. */
+/** A machine that is being created has no tag yet. */
 function isOwn({ kind, tags, isBeingMade }: Guest, castle: string): boolean {
   return kind === "machine" && (isBeingMade || tags.includes(ownershipTag(castle)));
 }
@@ -126,7 +126,7 @@ function remedy(hosts: Hosts, stranded: readonly Stranded[]): string {
   const existing = stranded.filter(({ exists }) => exists);
   const machines = existing.map(({ host, node: { vmid } }) => ({ host, vmid }));
   const spec = `remove ${lost} from hypervisor.proxmox.nodes in castle.yaml`;
-  // etcd still counts on a control plane whose machine is gone: replace takes it out.
+  // A lost control plane is still an etcd member until `castle replace` removes it.
   const next = existing.find(({ node }) => node.role === "controlplane") ?? existing[0];
   const command = next === undefined ? "the same command again" : `castle replace ${next.node.name}`;
   if (machines.length === 0) return `power on ${lost}; or ${spec}, then run ${command}`;

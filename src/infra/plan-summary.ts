@@ -35,7 +35,7 @@ export interface ValueChange {
 export interface ResourceChange {
   readonly address: string;
   readonly title: string;
-  /** Names of the provider's attributes that differ, of a replacement those that force it; sorted; of a creation none. */
+  /** The sorted attributes that differ or force a replacement. Empty for a new resource. */
   readonly attributes: readonly string[];
   readonly values: readonly ValueChange[];
   /** The machine has to be stopped and started for it. */

@@ -116,7 +116,7 @@ interface HostCheck {
   readonly signal: AbortSignal | undefined;
 }
 
-/** Proxmox does not list what the token may not see. That is a missing privilege, and no fault of the host. */
+/** Proxmox omits what the token cannot access, so that is reported as a missing privilege instead. */
 async function checkHost(
   check: HostCheck,
   host: string,
@@ -146,7 +146,7 @@ async function checkHost(
           ? findCardFaults(
               host,
               bridges,
-              // A lab carries any VLAN, also if its daemon is too old to report that.
+              // A lab supports any VLAN, even if its daemon is too old to report that.
               castle.hypervisor.kind === "lab" ? { ...card, vlan: undefined } : card,
               index === 0 ? "hypervisor.proxmox.bridge" : `the nics of ${node.pool}`,
             )
@@ -304,7 +304,7 @@ function ownershipFaults(castle: Castle, machines: readonly Guest[]): readonly P
     if (rival === undefined) return [];
     const what = rival.vmid === node.vmid ? `VM id ${node.vmid}` : `the name ${node.name}`;
     const isContainer = rival.kind === "container";
-    // A new guest's name is known some seconds late.
+    // A new guest's name appears after a few seconds.
     const named = rival.name === "" ? "" : ` (${rival.name})`;
     const who = `${isContainer ? "the container" : "VM"} ${rival.vmid}${named} on ${rival.host}`;
     const message = `${what} is used by ${who}${isContainer ? "" : `, which lacks the tag ${tag}`}`;

@@ -18,13 +18,12 @@ export interface ProviderInstall {
   readonly program: TerraformProgram;
   readonly cliConfig?: string | undefined;
   readonly report: Report;
-  /** For messages; undefined: there is no hypervisor to speak to yet. */
+  /** Used in messages; undefined if the hypervisor is not running yet. */
   readonly endpoint?: string;
 }
 
 /**
- * Fetches the provider before there is a hypervisor: `terraform init` reads only which provider is wanted, so it need
- * not wait for a lab that is coming up. Does nothing where that has been done.
+ * Fetches the provider if it is missing. `terraform init` needs no hypervisor, so this can run while a lab starts.
  * @throws CastleError infra/provider-unavailable, command/…
  */
 export async function prefetchProvider(install: ProviderInstall, signal?: AbortSignal): Promise<void> {
@@ -37,7 +36,7 @@ export async function prefetchProvider(install: ProviderInstall, signal?: AbortS
     () => true,
     () => false,
   );
-  // The whole configuration takes its place when the hypervisor is known.
+  // The full configuration replaces this file once the hypervisor is known.
   if (!there) await writeFileAtomic(file, sortedJson({ terraform: REQUIREMENTS }));
   await installProvider(install, signal);
 }

@@ -42,7 +42,7 @@ export interface Machine {
 /** Machines and containers share a list, and their ids. */
 export interface Guest extends Machine {
   readonly kind: "machine" | "container";
-  /** It has its id and nothing else yet: no name, no tags. */
+  /** The guest has an ID, but no name or tags yet. */
   readonly isBeingMade: boolean;
 }
 
@@ -95,7 +95,7 @@ export class ProxmoxClient {
     return (await this.get("version", VersionResponse, signal)).version;
   }
 
-  /** The cluster's members. One that was taken out of it is missing here, while its machines are still listed. */
+  /** The members of the Proxmox cluster. A removed host is absent, although its machines are still listed. */
   async hosts(signal?: AbortSignal): Promise<Hosts> {
     const hosts = await this.get("nodes", NodesResponse, signal);
     return new Map(hosts.map(({ node, status }) => [node, status === "offline" ? "offline" : "online"]));
@@ -119,7 +119,7 @@ export class ProxmoxClient {
     return (await this.guests(signal)).filter(({ kind }) => kind === "machine");
   }
 
-  /** A machine's power now: the cluster's list is up to ten seconds old. Undefined: the host has no such machine. */
+  /** The current status, because the cluster's list can be ten seconds old. Undefined if the machine does not exist. */
   async status(host: string, vmid: number, signal?: AbortSignal): Promise<"running" | "stopped" | undefined> {
     return (await this.load(host, vmid, signal))?.status;
   }
@@ -267,7 +267,7 @@ export class ProxmoxClient {
     await this.#change(path, { method: "DELETE", signal, already: /does not exist/i });
   }
 
-  /** Lets the sockets go; a client that is not closed keeps the program alive for some seconds. */
+  /** Closes the sockets, which would otherwise delay the process exit by a few seconds. */
   async close(): Promise<void> {
     await this.#agent.close();
   }
@@ -289,7 +289,7 @@ export class ProxmoxClient {
     throw failure;
   }
 
-  /** @returns `already`: it was refused with a message that says that it has been done */
+  /** @returns `already` if the error shows that the change was already made */
   async #change(path: string, { method, form, signal, already }: Change): Promise<"done" | "already"> {
     const response = await this.#send(path, signal, method, form);
     if (response.ok) return "done";

@@ -47,7 +47,7 @@ function certificateHint(why: string): string {
     return "compare the clocks of both machines; to renew the certificate, run on the Proxmox host: pvecm updatecerts --force";
   }
   const file = "/etc/pve/pve-root-ca.pem from a Proxmox host";
-  // There Go reads the keychain and no file.
+  // On macOS, Go reads CAs only from the keychain.
   const keychain =
     platform === "darwin"
       ? "; Terraform's provider needs it in the keychain: security add-trusted-cert -r trustRoot -p ssl -k ~/Library/Keychains/login.keychain-db pve-root-ca.pem"

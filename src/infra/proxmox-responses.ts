@@ -1,6 +1,6 @@
 import { z } from "zod";
 
-// Proxmox writes numbers and booleans now as numbers, now as strings: take both at the edge.
+// Proxmox returns numbers and booleans as either numbers or strings.
 const count = z.coerce.number();
 const flag = z
   .union([z.boolean(), z.number(), z.string()])

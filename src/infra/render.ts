@@ -6,7 +6,7 @@ import { IMAGE_DOWNLOAD_TIMEOUT_S, imageVolumes, listImages, type TalosImage } f
 import { sortedJson } from "./sorted-json.ts";
 import { virtualMachine } from "./virtual-machine.ts";
 
-/** Pinned: what the provider sends and reads back decides whether a second plan is clean. */
+/** Pinned, because another version could show differences in an otherwise clean plan. */
 export const PROVIDER = { source: "bpg/proxmox", version: versions.proxmoxProvider.slice(1) } as const;
 
 /** The required Terraform and provider versions. `terraform init` reads nothing else. */
@@ -61,10 +61,9 @@ function renderImage(
     url,
     file_name: (stored ?? volumes[0]).replace(/^.*\//, ""),
     upload_timeout: IMAGE_DOWNLOAD_TIMEOUT_S,
-    // The factory may rebuild the same image with another size: an existing castle has no use for it.
+    // Do not download the image again if the factory rebuilds it with a different size.
     overwrite: false,
-    // An adopted file does not know where it came from. Its name holds version and schematic, so a change of those
-    // still replaces it.
+    // An adopted file has no URL. Its name contains the version and schematic, so changing those still replaces it.
     lifecycle: { ignore_changes: ["url", "decompression_algorithm", "upload_timeout"] },
   };
 }

@@ -41,7 +41,7 @@ export interface StateMachine {
 
 export interface StateResource {
   readonly address: string;
-  /** The provider's id: of a machine its VM id, of an image its volume. */
+  /** The provider's ID: the VM ID of a machine, or the volume of an image. */
   readonly id: string;
   readonly machine?: StateMachine;
   /** host/volume of an image. */
@@ -80,8 +80,8 @@ export async function readState(directory: string): Promise<readonly StateResour
 }
 
 /**
- * Adds existing machines to the state, with as little as the provider needs to read the rest, and prepares every machine
- * in it for the provider. Call it while no Terraform works in the folder.
+ * Adds minimal entries for existing machines to the state, and prepares all machines for the provider. Terraform must
+ * not be running in the folder.
  */
 export async function prepareState(
   directory: string,
@@ -148,7 +148,7 @@ async function providerAddress(directory: string): Promise<string> {
   return /provider "([^"]+\/bpg\/proxmox)"/.exec(lock)?.[1] ?? "registry.terraform.io/bpg/proxmox";
 }
 
-/** Terraform writes its state with the ordinary mode; the folder shields it until this call does. */
+/** Terraform writes its state with default permissions. Until this call, the folder's mode protects it. */
 export async function protectState(directory: string): Promise<void> {
   for (const name of ["terraform.tfstate", "terraform.tfstate.backup", "castle.tfplan"]) {
     await chmod(join(directory, name), 0o600).catch((error: unknown) => {

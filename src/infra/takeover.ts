@@ -15,7 +15,7 @@ import { prepareState, type StateResource } from "./state-file.ts";
 const FILE = "takeover.tf.json";
 const PREFIX = "taken-";
 
-/** Terraform deletes only what its state holds, and a destroy heeds no import blocks: this is how things get in there. */
+/** Resources to add to the state before a destroy, which ignores import blocks and anything not in the state. */
 export interface Takeover {
   readonly resource: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   /** Images. */
@@ -104,7 +104,7 @@ export async function removeTakeover(directory: string): Promise<void> {
   await rm(join(directory, FILE), { force: true });
 }
 
-/** Whether the resource came into the state by a takeover; of a `down` that was killed and followed by an `up`. */
+/** Whether a takeover added the resource, as when `up` follows an interrupted `down`. */
 export function isTaken({ address }: StateResource): boolean {
   return address.includes(`.${PREFIX}`);
 }

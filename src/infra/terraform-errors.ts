@@ -72,7 +72,7 @@ const TRANSLATIONS: readonly {
   },
 ];
 
-/** The one place where messages of Terraform and its provider are parsed; past it there are only castle's codes. */
+/** Translates Terraform and provider messages into castle's error codes. No other code parses them. */
 export function translateTerraformError(
   outcome: Pick<TerraformOutcome, "diagnostics" | "text">,
   context: TerraformContext,
@@ -96,7 +96,7 @@ export function translateTerraformError(
   });
 }
 
-/** Whether `terraform init` is what is missing. */
+/** Whether the command failed because `terraform init` is needed. */
 export function needsInit(outcome: Pick<TerraformOutcome, "diagnostics" | "text">): boolean {
   const pattern =
     /Required plugins are not installed|Inconsistent dependency lock|Missing required provider/i;

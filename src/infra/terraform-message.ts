@@ -21,7 +21,7 @@ export type PlannedChange = z.infer<typeof PlannedChange>;
 
 export type Diagnostic = z.infer<typeof Diagnostic>;
 
-/** The lines of Terraform's machine-readable UI that castle acts on; its format 1.x only ever adds to them. */
+/** The messages that castle uses from Terraform's machine-readable UI. Format 1.x is backward compatible. */
 const Message = z.discriminatedUnion("type", [
   z.object({ type: z.literal("apply_start"), hook: Hook }),
   z.object({ type: z.literal("apply_progress"), hook: Hook }),
@@ -38,7 +38,7 @@ const Message = z.discriminatedUnion("type", [
 
 export type TerraformMessage = z.infer<typeof Message>;
 
-/** undefined: a line that castle has no use for, or no JSON at all (a crash's stack trace). */
+/** Returns undefined for irrelevant or non-JSON lines, such as a stack trace. */
 export function parseMessage(line: string): TerraformMessage | undefined {
   return Message.safeParse(parseJson(line)).data;
 }

@@ -12,7 +12,7 @@ export interface TerraformProgram {
 
 const Version = z.object({ terraform_version: z.string() });
 
-/** Import blocks, by which lost state is rebuilt, came with 1.5, the JSON messages of init with 1.9. */
+/** Import blocks, which rebuild lost state, require 1.5. JSON output for init requires 1.9. */
 const OLDEST = "1.6";
 
 /**

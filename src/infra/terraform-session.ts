@@ -41,7 +41,7 @@ export class TerraformSession {
     this.#options = options;
   }
 
-  /** Writes the configuration and fetches the provider; does nothing where that has been done. */
+  /** Writes the configuration and fetches the provider. Idempotent. */
   async prepare(signal?: AbortSignal): Promise<void> {
     const { directory, report } = this.#options;
     await this.configure([]);

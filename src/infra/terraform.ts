@@ -57,7 +57,7 @@ export class Terraform {
     this.#session = new TerraformSession(options);
   }
 
-  /** Writes the configuration and fetches the provider; does nothing where that has been done. */
+  /** Writes the configuration and fetches the provider. Idempotent. */
   async init(signal?: AbortSignal): Promise<void> {
     await this.#session.prepare(signal);
     await prepareState(this.#options.directory);
@@ -114,7 +114,7 @@ export class Terraform {
   }
 
   /**
-   * Carries out the last plan, except for updates that restart a machine; makes one if there is none.
+   * Applies the last plan (or a new one), except for updates that restart a machine.
    * @throws CastleError infra/plan-refused, infra/foreign-machine
    */
   async apply(signal?: AbortSignal): Promise<PlanSummary> {
@@ -159,7 +159,7 @@ export class Terraform {
     await Promise.all(starting);
   }
 
-  /** A machine that cannot start does not keep the others off. */
+  /** A machine that fails to start does not block the others. */
   async #updateMachines({ updates }: PlanSummary, signal: AbortSignal | undefined): Promise<void> {
     const updating = this.#listSpecs().map(async (spec) => {
       const change = updates.find(({ machine, restarts }) => !restarts && machine?.vmid === spec.node.vmid);
@@ -256,7 +256,7 @@ export class Terraform {
     return orphans;
   }
 
-  /** Takes over those of the machines that the state lost, and touches nothing else. */
+  /** Adopts only the given machines, if they are missing from the state. */
   async #adoptOnly(nodes: readonly string[], signal: AbortSignal | undefined): Promise<void> {
     const { directory } = this.#options;
     const orphans = await this.#findOrphans(signal);
@@ -267,7 +267,7 @@ export class Terraform {
     );
   }
 
-  /** Brings what is ours and unknown into the state and changes nothing about it. */
+  /** Adds the cluster's untracked resources to the state without changing them. */
   async #takeOver(signal: AbortSignal | undefined): Promise<void> {
     const { castle, connection, directory } = this.#options;
     await writeImports(directory, []);
@@ -338,10 +338,7 @@ export class Terraform {
   }
 }
 
-/**
- * A node has to be drained, and removed from etcd and Kubernetes, before its machine is deleted: another command's
- * work.
- */
+/** Points to a command that drains a node and removes it from etcd and Kubernetes before deleting its machine. */
 function refusalHint({ replaces, destroys }: PlanSummary): string {
   if (destroys.some(isMachine))
     return `put ${namesOf(destroys).join(", ")} back into castle.yaml, then remove it with castle scale`;

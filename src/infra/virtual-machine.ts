@@ -47,14 +47,13 @@ export function virtualMachine(
     on_boot: true,
     // castle attaches the data disk of `storage` itself, and then starts the machine.
     started: node.storage === undefined,
-    // A machine that is deleted needs no orderly shutdown; its etcd membership has been ended before.
+    // No graceful shutdown is needed, because the node has already left etcd.
     stop_on_destroy: true,
     operating_system: { type: "l26" },
-    // Terraform waits for no address: the extension starts only once castle has configured the machine, after
-    // Terraform.
+    // Do not wait for an address. The guest agent starts only after castle configures the machine.
     ...(hasGuestAgent(node) ? { agent: { enabled: true, wait_for_ip: { disabled: true } } } : {}),
     cpu: { cores: node.cores, sockets: 1, type: node.cpuType ?? CPU_TYPE },
-    // Without a balloon: kubelet's reckoning and etcd's latency do not survive memory that goes away.
+    // Disable ballooning, which breaks the kubelet's memory accounting and increases etcd latency.
     memory: { dedicated: node.memory, floating: 0 },
     scsi_hardware: SCSI_CONTROLLER,
     boot_order: [SYSTEM_DISK],
@@ -91,7 +90,7 @@ export function listDisks(node: CastleNode, connection: ProxmoxConnection): read
   return [{ datastore, size: node.disk }, ...data];
 }
 
-/** The card on the cluster's network, then the further ones. */
+/** The card on the cluster's network, then the additional ones. */
 export function listCards(
   { network }: Castle,
   node: CastleNode,

@@ -30,10 +30,7 @@ export async function writeWorkspace(
   return certificate;
 }
 
-/**
- * The provider also trusts the authorities that castle trusts by Node's own variable; those of Go's variable still
- * count.
- */
+/** The CAs from both the Node.js and Go environment variables, for the provider to trust. */
 async function extraAuthorities(): Promise<string | undefined> {
   const { NODE_EXTRA_CA_CERTS: extra = "", SSL_CERT_FILE: others = "" } = env;
   if (extra === "") return undefined;
@@ -44,8 +41,8 @@ async function extraAuthorities(): Promise<string | undefined> {
 }
 
 /**
- * Whether `terraform init` has already been done here with the pinned provider. The check costs a millisecond,
- * Terraform itself several hundred; and if the check is wrong, the next command says so and init is run after all.
+ * A fast check of whether `terraform init` has installed the pinned provider. If it is wrong, the next command fails
+ * and triggers init.
  */
 export async function isInitialized(directory: string): Promise<boolean> {
   const lock = await readFile(join(directory, ".terraform.lock.hcl"), "utf8").catch(() => "");

@@ -12,7 +12,7 @@ export interface ApiCall {
   readonly path: string;
   readonly body?: unknown;
   readonly contentType?: string;
-  /** application/json by default; a form of it without the objects' content, for example. */
+  /** Defaults to application/json. Can request metadata only, for example. */
   readonly accept?: string;
   readonly signal?: AbortSignal | undefined;
   /** Milliseconds; 10 000 by default. */
@@ -21,7 +21,7 @@ export interface ApiCall {
   readonly isCostly?: boolean;
 }
 
-/** A server behind the API, such as a pod's own, answered: the body need not be JSON. */
+/** A response from a proxied server, such as a pod. The body may not be JSON. */
 export interface RawResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
@@ -41,7 +41,7 @@ const CALL_TIMEOUT_MS = 10_000;
 /** Milliseconds without a byte after which the request is repeated on a new connection. */
 const HEDGE_DELAY_MS = 2_500;
 
-/** The API as plain requests: no library to load, and objects of any kind. The caller closes it. */
+/** A minimal Kubernetes client for objects of any kind. The caller must close it. */
 export class KubernetesApi {
   readonly #renew: (() => Promise<Secret>) | undefined;
   #credentials: ApiCredentials;
@@ -84,7 +84,7 @@ export class KubernetesApi {
     }
   }
 
-  /** As `call`, for what is not the API's own: headers and bytes as they came. */
+  /** Like `call`, but returns raw headers and bytes. */
   async fetch(call: ApiCall): Promise<RawResponse> {
     const answer = await this.#withFreshCredentials(
       () => this.#ask(call),
@@ -103,7 +103,7 @@ export class KubernetesApi {
     const answer = await ask();
     const renew = this.#renew;
     if (renew === undefined || !isRefused(answer)) return answer;
-    // Of several calls that were refused together, one renews the credentials for all.
+    // If several calls are rejected concurrently, only one renews the credentials.
     if (this.#credentials === used) {
       this.#renewing ??= this.#renewCredentials(renew).finally(() => {
         this.#renewing = undefined;
@@ -115,7 +115,7 @@ export class KubernetesApi {
 
   async #renewCredentials(renew: () => Promise<Secret>): Promise<void> {
     this.#credentials = readCredentials(await renew());
-    // A client certificate is the connection's.
+    // Client certificates are bound to the connection.
     this.#dropConnections();
   }
 
@@ -164,7 +164,7 @@ export class KubernetesApi {
     });
   }
 
-  /** @returns the status where the API opens nothing */
+  /** @returns the HTTP status if the upgrade is rejected */
   async #open({ path, protocol, signal }: Upgrade): Promise<WebSocket | number> {
     const { server, token } = this.#credentials;
     const { WebSocket: Client } = await import("ws");
@@ -206,7 +206,7 @@ export class KubernetesApi {
     let onKeptOrByte: (() => void) | undefined;
     const silent = new Promise<void>((resolve) => {
       if (isCostly) return;
-      // A long response takes its time on a slow line; requested twice, it would take twice as long.
+      // Do not repeat a request whose response is arriving, which would only slow it down.
       onKeptOrByte = () => {
         silence = silence?.refresh() ?? setTimeout(resolve, HEDGE_DELAY_MS);
       };
@@ -301,7 +301,7 @@ interface Upgrade {
   readonly signal: AbortSignal;
 }
 
-/** It was open since an earlier call, and its other end is gone. */
+/** A reused connection was closed by the server. */
 class LostConnection extends Error {
   constructor(cause: Error) {
     super(cause.message, { cause });

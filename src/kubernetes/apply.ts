@@ -12,17 +12,11 @@ const FIELD_MANAGER = "castle";
 export interface ApplyOptions {
   /** A server-side dry run, which does not wait for CRDs. */
   readonly dryRun?: boolean;
-  /**
-   * Takes the fields of these objects over from their other managers. Without it such a field is an error: only for
-   * objects that are castle's own from the beginning.
-   */
+  /** Takes over conflicting fields from other managers instead of failing. Use only for objects that castle owns. */
   readonly force?: boolean;
-  /**
-   * Whose objects these are; castle's by default. Those of others may have fields that this API server does not know yet:
-   * it drops them.
-   */
+  /** Defaults to castle. For other managers, unknown fields are dropped instead of rejected. */
   readonly fieldManager?: string;
-  /** Milliseconds that a new definition may take until its objects are understood; 20 000 by default. */
+  /** How long to wait for a new CRD to be established, in milliseconds. Default: 20,000. */
   readonly timeout?: number;
   readonly signal?: AbortSignal;
 }
@@ -35,14 +29,14 @@ export interface Applied {
 const DEFINITION_TIMEOUT_MS = 20_000;
 /** Each parallel call needs its own connection, and the handshake costs more than most calls. */
 export const PARALLEL_CALLS = 4;
-/** Each keeps a processor of the API server busy with its schemas and rules. */
+/** Compiling a CRD's schemas and rules occupies one API server CPU. */
 const PARALLEL_DEFINITIONS = 2;
 
 const statusShape = z.object({ message: z.string(), reason: z.string().optional() });
 
 /**
- * Applies the objects, definitions and namespaces before what needs them. Fields that castle applied earlier and does
- * not name any more go away; fields of others stay.
+ * Applies objects in dependency order. Removes fields that castle no longer sets, and preserves those of other
+ * managers.
  * @throws CastleError kubernetes/conflict, kubernetes/rejected, kubernetes/unknown-kind, kubernetes/unreachable
  */
 export async function applyObjects(
@@ -60,7 +54,7 @@ export async function applyObjects(
       ...(await mapLimit(wave, limit, (object) => applyObject(api, resources, { object, options }))),
     );
     if (options.dryRun === true) continue;
-    // An API server establishes one after the other.
+    // The API server establishes CRDs sequentially.
     for (const definition of definitions)
       await waitForCondition(api, definition, { condition: "Established", timeout, signal }, resources);
   }
@@ -124,7 +118,7 @@ export async function applyObject(
     });
   }
   if (answer.status === 404 && typeof answer.body === "string") {
-    // The body is no Status: this server has no such path, although the discovery call before listed it.
+    // The body is not a Status, so this server does not serve the path, although discovery listed it.
     throw new CastleError("kubernetes/unknown-kind", {
       message: `${objectName(object)}: the API server does not serve ${object.kind} in ${object.apiVersion}`,
       hint: "install its CustomResourceDefinition first",

@@ -14,7 +14,7 @@ export interface ClusterSecret {
 const itemShape = z.object({
   metadata: z.object({ namespace: z.string(), name: z.string(), creationTimestamp: z.string() }),
 });
-/** A list of nothing is null. */
+/** An empty list is returned as null. */
 const listShape = z.object({ items: z.array(itemShape).nullable() });
 
 /** Set on every Secret that castle applies directly because it must not be stored in Git. */
@@ -23,7 +23,10 @@ export const OWN_LABELS = {
   "app.kubernetes.io/part-of": "castle",
 } as const;
 
-/** Such a Secret, to be applied. @param data as text */
+/**
+ * Builds a Secret that is labeled as managed by castle.
+ * @param data plain text values
+ */
 export function ownSecret(
   place: { readonly namespace: string; readonly name: string },
   data: Readonly<Record<string, string>>,

@@ -13,7 +13,7 @@ export interface CertificateProgress {
   readonly notAfter?: string;
   /** What the order is waiting for or, for a valid certificate, why its renewal failed. */
   readonly message?: string;
-  /** Of the last order. */
+  /** The error of the last order. */
   readonly error?: string;
   /** ISO 8601 */
   readonly nextTry?: string;
@@ -70,7 +70,7 @@ const issuerShape = z.object({
 });
 type Certificate = z.infer<typeof certificateShape>;
 
-/** Minutes after a first failure until cert-manager orders again: a setting of castle's own, and the time doubles. */
+/** The initial retry delay that castle configures for cert-manager. It doubles after each failure. */
 export const FIRST_RETRY_MINUTES = 15;
 const LAST_RETRY_MINUTES = 32 * 60;
 

@@ -34,7 +34,7 @@ const CALL_TIMEOUT_MS = 5_000;
 
 /** The leading controller manager approves and signs a new kubelet's certificate. */
 const SIGNER = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-controller-manager";
-/** The first that a new controller manager writes once its controllers run, some seconds after it has begun to lead. */
+/** The first object that a new controller manager writes, a few seconds after it becomes the leader. */
 const AUTHORITY = "/api/v1/namespaces/kube-system/configmaps/kube-root-ca.crt";
 /** Talos applies it after the nodes' bootstrap token. */
 const APPROVAL =

@@ -61,7 +61,7 @@ const IN_PROGRESS_REASONS = new Set([
   "HealthCheckCanceled",
   "NewReplicaSetAvailable",
   "MinimumReplicasUnavailable",
-  // Of a definition, until the API server serves it.
+  // Reported by a CRD until it is served.
   "Installing",
 ]);
 
@@ -122,7 +122,7 @@ export async function waitForCondition(
   );
 }
 
-/** Errors of one API server that another, or the same a moment later, does not have. */
+/** Errors that a retry or another API server may resolve. */
 export const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([
   "kubernetes/unreachable",
   "kubernetes/unknown-kind",

@@ -8,7 +8,7 @@ import { connectFirst } from "../support/connect-first.ts";
 
 /** If a control plane has not accepted the connection after this time, the next one is tried in parallel. */
 const NEXT_SERVER_DELAY_MS = 250;
-/** Milliseconds that all of them have together to accept. */
+/** The total timeout for all servers. */
 const DIAL_TIMEOUT_MS = 8_000;
 /**
  * If a control plane has accepted but not finished the TLS handshake after this time, the others are tried in parallel.
@@ -16,13 +16,13 @@ const DIAL_TIMEOUT_MS = 8_000;
 const HANDSHAKE_DELAY_MS = 1_500;
 
 export interface ControlPlaneRequest extends RequestOptions {
-  /** The request's `signal` once more, which Node does not pass on to an agent. */
+  /** A copy of the request's `signal`, which Node.js does not pass to agents. */
   readonly connectSignal?: AbortSignal;
 }
 
 /**
- * Connects to the first of several servers that accepts and finishes the handshake, in their order: a kernel also accepts
- * for an API server that hangs. They are one API, and each proves itself by the certificate that its own address is in.
+ * Connects to the first API server that completes a TLS handshake, because a hung server still accepts TCP connections.
+ * Each certificate is verified against that server's address.
  */
 export class ControlPlanesAgent extends Agent {
   readonly #servers: readonly URL[];

@@ -34,7 +34,7 @@ export interface ApiCredentials {
 }
 
 /**
- * Of a kubeconfig that holds all it needs, as castle's own do.
+ * Reads credentials from a self-contained kubeconfig.
  * @throws CastleError kubernetes/kubeconfig
  */
 export function readCredentials(kubeconfig: Secret): ApiCredentials {

@@ -30,7 +30,7 @@ const answerShape = z.object({
 
 /** Milliseconds: a plugin may open a browser for a login. */
 const PLUGIN_TIMEOUT_MS = 120_000;
-/** Of a cluster's extensions, the one that is for the plugin. */
+/** The cluster extension that is passed to the plugin. */
 const PLUGIN_EXTENSION = "client.authentication.k8s.io/exec";
 
 /**

@@ -11,7 +11,7 @@ export interface KubeconfigLocation {
   readonly signal: AbortSignal;
 }
 
-/** Fields that name a file, and the field that has its content in base64 and counts before it. */
+/** Maps each file field to its base64 counterpart, which takes precedence. */
 const FILE_FIELDS = {
   "certificate-authority": "certificate-authority-data",
   "client-certificate": "client-certificate-data",

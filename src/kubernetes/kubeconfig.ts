@@ -15,13 +15,13 @@ const kubeconfigShape = z.object({
   users: z.array(z.object({ name: z.string(), user: entry })),
 });
 
-/** The cluster and the user that a context means, as they stand in the file. */
+/** The raw cluster and user entries of a context. */
 export interface KubeconfigEntries {
   readonly cluster: Readonly<Record<string, unknown>>;
   readonly user: Readonly<Record<string, unknown>>;
 }
 
-/** Those of the current context; undefined: it has none. */
+/** The entries of the current context, if there is one. */
 export function currentEntries(kubeconfig: Secret): KubeconfigEntries | undefined {
   const found = kubeconfigShape.safeParse(parse(kubeconfig.reveal())).data;
   const context = found?.contexts.find(({ name }) => name === found["current-context"])?.context;

@@ -24,7 +24,10 @@ export const podsShape = z.object({
 });
 type Pod = z.infer<typeof podsShape>["items"][number];
 
-/** Marks a node so that nothing new is put there. @returns false: there is no such Node */
+/**
+ * Marks a node as unschedulable.
+ * @returns false if the Node does not exist
+ */
 export async function cordon(api: KubernetesApi, node: string, signal?: AbortSignal): Promise<boolean> {
   const { status } = await api.call({
     method: "PATCH",

@@ -5,7 +5,7 @@ export interface KubernetesObject {
   readonly metadata: { readonly name: string; readonly namespace?: string | undefined };
 }
 
-/** For people: Deployment traefik/traefik. */
+/** A display name, such as Deployment traefik/traefik. */
 export function objectName({ kind, metadata }: KubernetesObject): string {
   return `${kind} ${metadata.namespace === undefined ? "" : `${metadata.namespace}/`}${metadata.name}`;
 }

@@ -18,10 +18,10 @@ type Node = z.infer<typeof nodeShape>;
 const deploymentShape = z.object({ status: z.object({ readyReplicas: z.number().default(0) }) });
 
 const POLL_INTERVAL_MS = 250;
-/** Milliseconds from Ready nodes until a network counts that is not flannel's, or names that CoreDNS does not resolve. */
+/** How long after the nodes are Ready a custom CNI or DNS server is assumed to work. */
 const OTHER_NETWORK_MS = 15_000;
 
-/** The nodes that Kubernetes may give pods to now; those with taints take few. */
+/** The nodes that can currently run ordinary pods. */
 export async function listReadyNodes(
   api: Pick<KubernetesApi, "call">,
   signal: AbortSignal,

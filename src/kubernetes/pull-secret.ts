@@ -25,7 +25,7 @@ export function pullSecretName(site: string): string {
   return `castle-pull-${site}`;
 }
 
-/** How often another client may write the account between a read and a change. */
+/** The maximum number of attempts if updates to the service account conflict. */
 const MAX_ATTEMPTS = 5;
 
 const accountShape = z.object({
@@ -77,7 +77,7 @@ async function addToAccount(
   const accounts = `/api/v1/namespaces/${namespace}/serviceaccounts`;
   const found = await api.call({ path: `${accounts}/${account}`, signal });
   if (found.status === 404) {
-    // In a namespace of a moment ago, the cluster's own controller comes second and leaves it.
+    // A new namespace may not have its service account yet. The controller keeps one that already exists.
     const body = {
       apiVersion: "v1",
       kind: "ServiceAccount",

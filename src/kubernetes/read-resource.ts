@@ -30,7 +30,7 @@ export async function readResource<T>(
   throw unexpectedResponseError(path, answer);
 }
 
-/** The same; undefined: there is no such thing. */
+/** Reads a resource, or returns undefined if it does not exist. */
 export async function readIfExists<T>(
   api: Pick<KubernetesApi, "call">,
   { path, shape, ...options }: ReadOptions<T>,

@@ -88,8 +88,8 @@ function findOwner({ ownerReferences, labels }: z.infer<typeof podShape>["metada
 }
 
 /**
- * Has failed image pulls tried again now, by deleting the pods that wait for them. The kubelet itself pauses for up to
- * five minutes. A pod stays if it has started a container or nothing would replace it.
+ * Retries failed pulls by deleting their pods, because the kubelet backs off for up to five minutes. Skips pods that
+ * have started a container or have no controller.
  * @returns the deleted pods
  */
 export async function retryFailedPulls(

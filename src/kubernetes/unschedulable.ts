@@ -30,7 +30,7 @@ const FIXES: readonly (readonly [RegExp, string])[] = [
   [/taint/, "give the pod a toleration for the nodes' taint"],
 ];
 
-/** @param conditions a pod's @returns undefined if a node has it, or nobody has looked for one yet */
+/** @returns undefined if the pod is scheduled, or the scheduler has not tried yet */
 export function findRefusal<C extends PodCondition>(conditions: readonly C[]): Refusal<C> | undefined {
   const condition = conditions.find(
     ({ type, reason }) => type === "PodScheduled" && reason === "Unschedulable",

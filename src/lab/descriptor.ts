@@ -38,18 +38,18 @@ export interface LabDescriptor {
 export interface LabGit {
   /** http://GATEWAY:3080, for what runs in the cluster. */
   readonly inside: string;
-  /** http://127.0.0.1:PORT, for castle and people. */
+  /** http://127.0.0.1:PORT, for access from the host. */
   readonly outside: string;
   readonly username: string;
   readonly token: string;
-  /** For repositories under sources/, which sites are written in: the login above does not open them. */
+  /** A separate login for the site repositories under sources/. */
   readonly author: { readonly username: string; readonly token: string };
 }
 
 export interface LabAcme {
   /** https://GATEWAY:14000/dir */
   readonly directory: string;
-  /** PEM of the certificate that the directory itself shows; not the one that issues. */
+  /** The directory's TLS certificate in PEM, not the issuing CA. */
   readonly certificate: string;
   /**
    * The issuing roots in PEM, newest first. The server creates one on each start; certificates from earlier ones stay

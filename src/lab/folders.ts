@@ -14,9 +14,9 @@ export interface LabFolders {
   readonly log: string;
   /** What castle lab load stored. */
   readonly loadedImages: string;
-  /** Exists once a rack's backup was restored into the lab. */
+  /** Exists once a Proxmox cluster's backup was restored into the lab. */
   readonly restoredRack: string;
-  /** Lost with a restart of the host. */
+  /** Cleared when the host reboots. */
   readonly run: string;
   readonly lanRun: string;
   /** Shared by all labs of the host. */
@@ -24,7 +24,7 @@ export interface LabFolders {
   readonly control: string;
   /** Held by the daemon as long as it lives. */
   readonly daemonLock: string;
-  /** Names the folder of states that the lab of this name on this host belongs to. */
+  /** Records which state folder owns this lab name on the host. */
   readonly owner: string;
   /** Why the last daemon did not come up, for the command that started it. */
   readonly failure: string;

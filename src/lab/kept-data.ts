@@ -9,7 +9,7 @@ import { dataDisksFolder } from "./machine/names.ts";
 /* What stays in a lab's folder when its machines are gone. All of it works without the daemon. */
 
 const INVENTORY = "hypervisor.json";
-/** Data that came from a rack's backup keeps limiting the lab's internet access. */
+/** The marker of a restored Proxmox backup stays with the data, so that internet access remains limited. */
 const DISK_FILES = [INVENTORY, "data-disks", "restored-rack"];
 /** The user's clones have the port of a forward in their remote. */
 const CONTENT_FILES = ["registry", "loaded-images", "git", "forwards.json"];

@@ -10,7 +10,7 @@ import type { PartsPlan } from "./plan.ts";
 import type { PartsStore } from "./store.ts";
 
 const GIB = 1024 ** 3;
-/** Measured: caches and products of a whole build, and what is left to others on the disk. */
+/** Measured from the caches and output of a full build, plus a reserve for other programs. */
 const BYTES_PER_SECOND_OF_BUILD = (15 * GIB) / 1460;
 const RESERVED_BYTES = 2 * GIB;
 /** For sources that are downloaded before their turn. */
@@ -19,7 +19,7 @@ const SOURCES_BYTES = 2 * GIB;
 const BYTES_PER_DOWNLOAD = GIB / 8;
 
 export interface CacheOptions {
-  /** Keeps the Go caches for the next build (12 GiB), even where space is short. */
+  /** Keeps the Go caches for the next build (12 GiB), even if space is short. */
   readonly keepCaches?: boolean;
   /** Folder of the Go caches; by default inside the store. */
   readonly caches?: string;

@@ -22,7 +22,7 @@ function describeProgram(name: string, path: string, purpose: string): PartRecip
   return goProgram({ name, version, purpose, set, source });
 }
 
-/** The parts for `network.cni: cilium`, each after its needs. A rack needs only Helm and the chart. */
+/** The parts for `network.cni: cilium`, each after its needs. A Proxmox cluster needs only Helm and the chart. */
 export const ciliumCatalogue: readonly PartRecipe[] = [
   {
     ...toFilesPart({

@@ -50,7 +50,7 @@ export async function unpackDebian(base: DebianBase, options: DebianTreeOptions)
   }
 }
 
-/** Makes folders that every user of an image can read, whatever the umask. */
+/** Creates folders that every user of an image can read, whatever the umask. */
 export async function makeFolders(root: string, paths: readonly string[]): Promise<void> {
   for (const path of paths) {
     await mkdir(join(root, path), { recursive: true });

@@ -30,7 +30,7 @@ export class GoCaches {
     await rm(this.temporary, { recursive: true, force: true });
   }
 
-  /** Drops every module (`path@version`) that is not needed any more, one after the other. */
+  /** Deletes unneeded modules (`path@version`) one at a time. */
   async dropModules(needed: ReadonlySet<string>): Promise<void> {
     const escaped = new Set([...needed].map(escape));
     for (const module of await this.#unpacked()) if (!escaped.has(module)) await this.#dropModule(module);
@@ -85,7 +85,7 @@ export async function neededModules(modules: string, files: Iterable<string>): P
   return needed;
 }
 
-/** Upper case as the module cache spells it for file systems that ignore case. */
+/** Escapes uppercase letters as the module cache does. */
 function escape(module: string): string {
   return module.replace(/[A-Z]/g, (letter) => `!${letter.toLowerCase()}`);
 }

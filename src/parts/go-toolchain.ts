@@ -138,7 +138,7 @@ export class GoToolchain {
         GOCACHE: caches.build,
         // A -modfile among the arguments wins.
         GOFLAGS: `-mod=readonly -buildvcs=false -modfile=${join(modules, pinsFile(pinned))}`,
-        // Most packages are compiled before the limit is reached, and so without any collection of garbage.
+        // Most packages compile within the memory limit, and so need no garbage collection.
         GOGC: "off",
         GOMEMLIMIT: String(chooseHeapLimit()),
         GOMODCACHE: caches.modules,

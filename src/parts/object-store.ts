@@ -64,10 +64,7 @@ export class ObjectStore {
     return record;
   }
 
-  /**
-   * Looks a recipe up. Files that are untouched by size and time since their hash was last right are taken
-   * as whole; otherwise, or when `full`, every byte is hashed.
-   */
+  /** Looks up a recipe. Hashes the content only if `full` is set, or a file's size or time has changed. */
   async lookUp(key: string, { full = false } = {}): Promise<ObjectState> {
     const record = await this.#record(key);
     if (record === undefined) return { state: "missing" };
@@ -81,7 +78,7 @@ export class ObjectStore {
     return { state: "whole", folder, record };
   }
 
-  /** The hash of what a recipe gave, whether or not it is still there. */
+  /** The digest of a recipe's output, even if the output was deleted. */
   async digest(key: string): Promise<string | undefined> {
     return (await this.#record(key))?.digest;
   }

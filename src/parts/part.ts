@@ -76,7 +76,7 @@ export interface Part {
   readonly needs: readonly string[];
   /** Processor seconds of a build with empty caches, in the order of the catalogue: shared packages count once. */
   readonly seconds: number;
-  /** Wanted for itself, not only as a piece of another part. */
+  /** Needed directly, not only as a dependency. */
   readonly wanted: boolean;
 }
 
@@ -93,7 +93,7 @@ export function pinsFiles(parts: readonly Part[]): ReadonlySet<string> {
   return new Set(parts.flatMap(({ source }) => ("group" in source ? [pinsFile(source)] : [])));
 }
 
-/** The file of a part with one program; undefined where the part is a folder. */
+/** The file of a part with one program; undefined if the part is a folder. */
 export function singleProgram({ name, source }: Part): string | undefined {
   if (source.kind === "release") return name;
   if (source.kind === "c") return source.file.replace(/^.*\//, "").replace(/\.c$/, "");

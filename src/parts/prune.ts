@@ -8,7 +8,7 @@ export interface Leftovers {
   readonly objects: readonly string[];
   /** Keys of recipes. */
   readonly recipes: readonly string[];
-  /** Not counted: files that objects which stay have as well. */
+  /** Excludes files that are shared with remaining objects. */
   readonly bytes: number;
 }
 
@@ -36,7 +36,10 @@ export async function findLeftovers(store: PartsStore, inUse: ReadonlySet<string
   return { objects, recipes, bytes: await bytesOf(objects.map((digest) => join(root, "objects", digest))) };
 }
 
-/** Only with the store's lock held. Recipes go first: killed in between, an object is without one, and found again. */
+/**
+ * Requires the store's lock. Recipes are removed first, so that an interruption leaves only orphaned objects for the
+ * next run.
+ */
 export async function removeLeftovers(store: PartsStore, { objects, recipes }: Leftovers): Promise<void> {
   const { root } = store.objects;
   for (const key of recipes) await rm(join(root, "recipes", `${key}.json`), { force: true });
@@ -60,7 +63,7 @@ export async function findObjectsInUse(labs: string): Promise<ReadonlySet<string
   return digests;
 }
 
-/** Files with several names count only if all of them go. */
+/** A hard-linked file counts only if all its links are removed. */
 async function bytesOf(folders: readonly string[]): Promise<number> {
   const linked = new Map<string, { names: number; size: number }>();
   let bytes = 0;

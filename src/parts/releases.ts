@@ -23,8 +23,8 @@ export function listReleases(): readonly LabReleases[] {
 }
 
 /**
- * The releases whose parts fit these versions. A rack may run any: it gets the programs of the same minor version, or of
- * the next one that there is.
+ * The releases that match these versions. Proxmox clusters can run any version, and get the same or next available
+ * minor.
  */
 export function findReleases({ talos, kubernetes }: Versions): LabReleases {
   return {

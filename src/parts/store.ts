@@ -84,7 +84,7 @@ export class PartsStore {
   /** The names of all parts of all releases, by key. */
   async knownParts(): Promise<ReadonlyMap<string, string>> {
     const { modules, host } = this;
-    // The nodes of a rack are amd64 on every host.
+    // The nodes of a Proxmox cluster are amd64 on every host.
     const architectures = [...new Set([this.architecture, "amd64"] as const)];
     const others = this.#listOtherCatalogues().flatMap((catalogue) =>
       architectures.map((architecture) => recipeKeys({ catalogue, modules, architecture, host })),

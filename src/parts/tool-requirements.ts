@@ -11,7 +11,7 @@ import { type Part, pinsFiles } from "./part.ts";
 /** A program, or a file of a development package, that has to be on this machine. */
 export interface ToolRequirement {
   readonly name: string;
-  /** Debian's package, which is translated for other systems; undefined where packages are too old. */
+  /** Debian's package, which is translated for other systems; undefined if packages are too old. */
   readonly package: string | undefined;
   /**
    * Returns whether the tool exists, or what was found instead, such as another version. By default, `name` is looked

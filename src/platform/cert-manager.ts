@@ -111,9 +111,9 @@ function controllerConfig(castle: Castle, images: References<typeof IMAGES>): ob
       defaultIssuerKind: ISSUER_KIND,
     },
     acmeHTTP01Config: { solverImage: images.certManagerAcmesolver },
-    // Between two looks whether a challenge can be answered, by HTTP as well.
+    // The self-check interval, which also applies to HTTP challenges.
     acmeDNS01Config: { checkRetryPeriod: "2s", ...selectNameServers(castle) },
-    // Let's Encrypt allows five failed challenges of a name an hour; it doubles after each.
+    // Let's Encrypt allows five failed challenges per name per hour. The delay doubles after each failure.
     certificateRequestMinimumBackoffDuration: "15m",
   };
 }

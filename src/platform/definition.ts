@@ -2,9 +2,8 @@ import { isFields, type Manifest } from "./manifest.ts";
 import { keepOnRemoval, relabel } from "./upstream.ts";
 
 /**
- * An upstream CustomResourceDefinition under castle's labels, kept when it leaves Git, and without the descriptions in
- * its schemas: they are seven tenths of its bytes, and whenever Flux looks for changes by hand, an API server merges
- * and validates all of them. `kubectl explain` still names fields and types.
+ * Relabels an upstream CRD, disables pruning, and removes its descriptions. They make up 70% of what the API server
+ * processes on every drift check. `kubectl explain` still shows fields and types.
  */
 export function slimDefinition(upstream: Manifest, component: string, name: string): Manifest {
   const ours = keepOnRemoval(relabel(upstream, component, name));

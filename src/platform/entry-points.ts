@@ -1,6 +1,6 @@
-/** One entry point of the ingress. Everything that names a port of Traefik is made from these and from nothing else. */
+/** An ingress entry point: the single source for every reference to a Traefik port. */
 export interface EntryPoint {
-  /** Of the entry point, of the container's port and of the Service's port. */
+  /** The name of the entry point, the container port and the Service port. */
   readonly name: string;
   /**
    * The port of both Traefik and the load balancer: a Gateway specifies the public port, and Traefik looks for an entry
@@ -28,7 +28,7 @@ export function containerPort({ name, port }: EntryPoint) {
   return { name, containerPort: port, protocol: "TCP" };
 }
 
-/** The Service finds the container's port by name: there is no second number that could be wrong. */
+/** Targets the container port by name, so that the numbers cannot diverge. */
 export function servicePort({ name, port }: EntryPoint) {
   return { name, port, protocol: "TCP", targetPort: name };
 }

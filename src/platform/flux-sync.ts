@@ -19,12 +19,12 @@ export function generatedFolder({ path }: Gitops): string {
   return `${path}/castle`;
 }
 
-/** The folder of the user's changes to what castle generates, a folder in it for each component; no slash at its ends. */
+/** The folder of the user's overrides, with one subfolder per component and no leading or trailing slash. */
 export function overridesFolder({ path }: Gitops): string {
   return `${path}/overrides`;
 }
 
-/** Polled this often, a plain push is applied within a minute, the objects' health included. */
+/** At this interval, a push is applied and health-checked within a minute. */
 const GIT_INTERVAL = "20s";
 /** A change by hand in the cluster is reverted within this time. */
 const DRIFT_INTERVAL = "1m";
@@ -37,8 +37,8 @@ const RETRY_INTERVAL = "5s";
 export const APPLY_TIMEOUT_MINUTES = 3;
 
 /**
- * A component waits for another until that one has stood once. From then on a push reaches all of them at the same time:
- * without this each would wait until the other runs the very same revision.
+ * A component waits only until its dependency has been applied once. Otherwise, every push would wait for the
+ * dependency to reach the same revision.
  */
 const HAS_BEEN_APPLIED = "has(dep.status) && has(dep.status.lastAppliedRevision)";
 

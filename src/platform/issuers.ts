@@ -27,7 +27,7 @@ export function siteIssuer({ ingress }: Pick<Castle, "ingress">, authority: Auth
   return tls === undefined ? undefined : issuer(authorityName(tls.acme), tls, authority);
 }
 
-/** That of the sites first, then those that the spec names besides. */
+/** The sites' issuer, followed by any additional ones. */
 export function listIssuers(castle: Pick<Castle, "ingress">, authority: Authority): readonly Issuer[] {
   const own = siteIssuer(castle, authority);
   const others = Object.entries(castle.ingress?.tls?.issuers ?? {});

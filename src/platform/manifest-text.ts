@@ -12,7 +12,7 @@ export function manifestText(header: string, manifests: readonly Manifest[]): st
 
 function documentText(value: unknown): string {
   return stringify(sortKeys(value, FIRST), {
-    // Go's YAML reader follows YAML 1.1, where `on`, `no` and 1:30 are no strings.
+    // Go's YAML reader follows YAML 1.1, where `on`, `no` and 1:30 are not strings.
     compat: "yaml-1.1",
     lineWidth: 0,
     aliasDuplicateObjects: false,

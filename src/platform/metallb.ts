@@ -112,9 +112,8 @@ function poolObjects(pool: string): readonly Manifest[] {
 }
 
 /**
- * The webhook validates when it answers, and blocks nothing when it does not: its certificate reaches the controller up
- * to a minute after its start, and a node that died with the controller would otherwise shut out every change of the
- * pool.
+ * Makes the webhook non-blocking. Its certificate can take a minute to reach the controller, and losing the
+ * controller's node would otherwise block pool changes.
  */
 function ignoreWebhookFailure(configuration: Manifest): Manifest {
   const { webhooks } = configuration;

@@ -5,7 +5,7 @@ import { componentNames } from "./components.ts";
 import { overridesFolder } from "./flux-sync.ts";
 
 /**
- * The files that are the user's from the moment they exist: written where absent, never again.
+ * The initial override files. They belong to the user, so they are written only if missing.
  * @returns path in the repository → text; nothing without gitops
  */
 export function renderOverrides(castle: Castle): ReadonlyMap<string, string> {

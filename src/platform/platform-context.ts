@@ -10,13 +10,13 @@ export interface PlatformContext {
   readonly keptControllers?: Readonly<Record<string, string | undefined>>;
   /** Site's name → image with tag or digest; a site that is not in it shows the placeholder. */
   readonly siteImages?: Readonly<Record<string, string>>;
-  /** Stands instead of the directory that the spec names. */
+  /** Replaces the ACME directory in castle.yaml. */
   readonly acme?: {
     /** Address of the ACME directory. */
     readonly directory: string;
     /** PEM: the authority that signed the directory's own certificate, if it is not a public one. */
     readonly caBundle?: string;
-    /** ADDRESS:PORT of a name server that takes updates, which stands instead of the provider of DNS that the spec names. */
+    /** ADDRESS:PORT of a DNS server that accepts updates, which replaces the configured DNS provider. */
     readonly nameServer?: string;
   };
 }

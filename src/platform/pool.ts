@@ -2,8 +2,8 @@ import { formatAddress, parseRange } from "../spec/address.ts";
 import type { Castle } from "../spec/castle.ts";
 
 /**
- * The address of the ingress, by default the pool's first. It is requested explicitly, so that DNS can answer before the
- * Service exists and a rebuilt castle is found where the old one was.
+ * The ingress address, by default the first in the pool. It is requested explicitly, so that DNS works before the
+ * Service exists and the address survives a rebuild.
  */
 export function ingressAddress({ ingress, loadBalancer }: Castle): string | undefined {
   return ingress?.address ?? loadBalancer?.pool?.split("-")[0];

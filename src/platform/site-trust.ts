@@ -4,7 +4,7 @@ import type { Castle } from "../spec/castle.ts";
 export interface SiteTrust {
   /** PEM of the roots; undefined: those that this machine trusts. */
   readonly ca: string | undefined;
-  /** False: the staging authority, which is in no machine's trust. */
+  /** False for the staging CA, which no system trusts. */
   readonly verified: boolean;
 }
 

@@ -98,14 +98,14 @@ function deployment(castle: Castle, { image, metadata, matchLabels }: Named): Ma
             {
               name: SITE,
               image,
-              // Requests that were on their way while the pod was taken out of the Service are still answered.
+              // Finish in-flight requests after the pod is removed from the Service.
               lifecycle: { preStop: { sleep: { seconds: 5 } } },
               ports: [HTTP],
               readinessProbe: {
                 failureThreshold: 3,
                 httpGet: { path: "/healthz", port: HTTP.name },
                 periodSeconds: 1,
-                // A busy node answers late, which does not mean that it is gone.
+                // Allow for slow responses on a busy node.
                 timeoutSeconds: 5,
               },
               resources: { limits: { memory: "128Mi" }, requests: { cpu: "10m", memory: "16Mi" } },
@@ -192,7 +192,7 @@ function route(metadata: Manifest["metadata"], { host }: Site, tls: boolean): Ma
       apiVersion: "traefik.io/v1alpha1",
       kind: "ServersTransport",
       metadata,
-      // Requests dial unless they come in a rush: docs/decisions/worker-loss.md.
+      // Reuse connections only under load: docs/decisions/worker-loss.md.
       spec: {
         forwardingTimeouts: { dialTimeout: "150ms", idleConnTimeout: "100ms" },
         maxIdleConnsPerHost: 200,

@@ -25,10 +25,10 @@ interface Placement {
   readonly image: string;
 }
 
-/** Seconds between the end of a pod's readiness and the end of its listeners: the address moves first. */
+/** How long a pod keeps listening after it stops being ready, so that the address can move first. */
 const DRAIN_SECONDS = 10;
 
-/** Seconds for a probe. On a node without CPU to spare Traefik answers late, which does not mean that it is gone. */
+/** Allows for slow responses on a node with no spare CPU. */
 const PROBE_TIMEOUT_SECONDS = 5;
 const READY_PATH = "/ready";
 
@@ -144,7 +144,7 @@ function flags({ ingress }: Castle, namespace: string): string[] {
     `--providers.kubernetesGateway.statusAddress.service.namespace=${namespace}`,
     `--providers.kubernetesGateway.statusAddress.service.name=${NAME}`,
     "--providers.providersThrottleDuration=500ms",
-    // A pod on a node that died is given up before the visitor's own timeout.
+    // Give up on a pod on a failed node before the client times out.
     "--serversTransport.forwardingTimeouts.dialTimeout=200ms",
     "--ping=true",
     `--ping.entryPoint=${ping.name}`,

@@ -1,7 +1,7 @@
 import { labels } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
 
-/** An upstream object under castle's labels; its own labels stay, its empty creation time goes. */
+/** Adds castle's labels to an upstream object, and removes its empty creation timestamp. */
 export function relabel(upstream: Manifest, component: string, name: string): Manifest {
   const { creationTimestamp: _, ...metadata } = upstream.metadata;
   return {
@@ -10,7 +10,7 @@ export function relabel(upstream: Manifest, component: string, name: string): Ma
   };
 }
 
-/** A definition that is lost from Git by mistake must not take every object of its kind with it. */
+/** Disables pruning, because accidentally removing a CRD from Git would delete all objects of its kind. */
 export function keepOnRemoval(manifest: Manifest): Manifest {
   const annotations = { ...manifest.metadata.annotations, "kustomize.toolkit.fluxcd.io/prune": "disabled" };
   return { ...manifest, metadata: { ...manifest.metadata, annotations } };

@@ -8,7 +8,7 @@ const projectShape = z.object({
   workspace: z.object({ environments: z.array(z.object({ slug: z.string() })) }),
 });
 
-/** Folders are listed for every member of a project, and an environment that is not there is named as such. */
+/** Any project member can list folders, and that call distinguishes a missing environment. */
 export async function assertEnvironment(place: InfisicalPlace, client: InfisicalSDK): Promise<void> {
   const { project: projectId, environment } = place;
   try {

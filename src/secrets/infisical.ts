@@ -19,7 +19,10 @@ export interface InfisicalSettings {
   readonly project: string;
   readonly environment: string;
   readonly castle: string;
-  /** Of a machine identity with universal auth. @throws CastleError secrets/credentials */
+  /**
+   * Returns the Universal Auth credentials of a machine identity.
+   * @throws CastleError secrets/credentials
+   */
   readonly login: () => { readonly clientId: string; readonly clientSecret: Secret };
 }
 
@@ -68,7 +71,7 @@ export function infisicalStore(settings: InfisicalSettings): SecretStore {
     const renewed = await session();
     return withDeadline(place, task, () => call(renewed.client));
   };
-  /** @param isRetry what others changed meanwhile was looked at once, and is not looked at again */
+  /** @param isRetry a concurrent change was already handled once, so do not retry again */
   const write = async (name: string, secret: Secret, isRetry = false): Promise<void> => {
     const known = (await session()).entries.get(name)?.value;
     if (known === secret.reveal()) return;
@@ -165,7 +168,7 @@ async function readEntries(place: InfisicalPlace, client: InfisicalSDK): Promise
       projectId,
       environment,
       secretPath,
-      // A ${…} in a value is a character like any other.
+      // Treat ${…} in values as literal text.
       expandSecretReferences: false,
       includeImports: false,
       recursive: false,

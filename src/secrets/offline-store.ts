@@ -9,7 +9,7 @@ import {
 } from "./store.ts";
 
 export interface OfflineStoreOptions {
-  /** The store that may be away for a while. */
+  /** The store that may be temporarily unavailable. */
   readonly remote: SecretStore;
   /** An encrypted local copy of the remote store's last known contents. */
   readonly copy: SecretStore;
@@ -19,7 +19,7 @@ export interface OfflineStoreOptions {
   readonly offlineError?: CastleError | undefined;
   /** The store that was used before castle.yaml specified the remote one; read-only. */
   readonly earlier?: SecretStore | undefined;
-  /** Empties `waiting`, once all of it is kept. */
+  /** Empties `waiting` once everything has been written. */
   readonly clearWaiting: () => Promise<void>;
   /**
    * Called once when castle falls back to the local copy because the remote store does not respond, rejects writes, or
@@ -183,7 +183,7 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
             reportOnce(now);
             return value;
           }
-          // A lockout comes from wrong credentials: no castle is begun on them.
+          // A lockout suggests wrong credentials, so do not create a cluster.
           const isUnknown = now.why.code === "secrets/refused" && (await readLocal(IDENTITY)) === undefined;
           if (onOffline === undefined || isUnknown) throw now.why;
           reportOnce(now);

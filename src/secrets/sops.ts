@@ -1,11 +1,11 @@
 import type { SecretStore } from "./store.ts";
 
-/** The secret that opens, in the cluster, what people encrypt for it in Git. */
+/** The key that Flux uses to decrypt the user's Secrets. */
 export const SOPS_KEY = "sops-age-key";
 
 /**
  * The recipient for users' own encrypted Secrets: `sops encrypt --age RECIPIENT`. Public.
- * @returns an age recipient; undefined before the castle has a platform
+ * @returns an age recipient; undefined before the cluster has a platform
  */
 export async function sopsRecipient(store: Pick<SecretStore, "get">): Promise<string | undefined> {
   const identity = await store.get(SOPS_KEY);

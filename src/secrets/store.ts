@@ -9,7 +9,7 @@ import { sha256 } from "../support/sha256.ts";
 export type SecretName =
   | (typeof SINGLE_NAMES)[number]
   | `certificate-${string}`
-  /** An issuer's password for a provider of DNS, or the key of its account. */
+  /** An issuer's DNS provider credential or external account key. */
   | `issuer-${string}`
   /** The credentials for pulling a site's image. */
   | `pull-${string}`
@@ -52,18 +52,21 @@ export interface KeptSecret {
 }
 
 export interface SecretStore {
-  /** For people: which store this is, for example the file's path. */
+  /** A display name for the store, such as the file's path. */
   readonly description: string;
   /** @throws CastleError secrets/… */
   get(name: SecretName): Promise<Secret | undefined>;
   /**
-   * Keeps the values; writes nothing when all of them are already there.
-   * @throws CastleError secrets/conflict where the store holds another castle's Talos secrets
+   * Stores the values, unless they are unchanged.
+   * @throws CastleError secrets/conflict if the store holds another cluster's Talos secrets
    */
   put(values: SecretValues): Promise<void>;
   /** Sorted by name; never a value. */
   list(): Promise<readonly KeptSecret[]>;
-  /** Writes what the store could not take when it was put. @returns the names of it */
+  /**
+   * Writes pending secrets.
+   * @returns their names
+   */
   sync(): Promise<readonly string[]>;
 }
 
@@ -74,7 +77,7 @@ export async function readAllSecrets(store: SecretStore): Promise<SecretValues> 
   return Object.fromEntries(values);
 }
 
-/** The name under which these Talos secrets are kept once others stand in their place. */
+/** The name under which replaced Talos secrets are archived. */
 export function formerName(bundle: Secret): SecretName {
   const hash = sha256(bundle.reveal());
   return `${FORMER_PREFIX}${hash.slice(0, 12)}`;

@@ -50,7 +50,7 @@ export function parseRange(text: string): AddressRange | undefined {
   return first === undefined || last === undefined ? undefined : { first, last };
 }
 
-/** Whether a machine may carry this address: inside the network, neither its own address nor the broadcast. */
+/** Whether this is a host address in the network, excluding the network and broadcast addresses. */
 export function isUsable(network: Cidr, address: number): boolean {
   return address > network.base && address < network.last;
 }

@@ -27,7 +27,7 @@ export interface Castle {
     /** Hosts of HTTPRoutes, which castle's Gateway has a certificate for; the first label may be a `*`. */
     readonly hosts?: readonly string[];
   };
-  /** Without it nothing above the nodes is installed. */
+  /** Without it, the platform is not installed. */
   readonly gitops?: GitopsSettings;
   /** HOST/FOLDER for castle's own images. Absent in a lab, whose registry serves them. */
   readonly registry?: string;
@@ -52,9 +52,9 @@ interface IngressService {
 }
 
 interface CertificateSettings extends IssuerSettings {
-  /** Further issuers for the user's own workloads, by name. */
+  /** Additional issuers for the user's own workloads, by name. */
   readonly issuers?: Readonly<Record<string, IssuerSettings>>;
-  /** The user's own cert-manager orders; absent: castle installs one. */
+  /** Use the user's cert-manager. By default, castle installs one. */
   readonly certManager?: "external";
   /** Where cert-manager checks DNS challenges: ADDRESS:PORT or an https URL. Empty: at the cluster's DNS. */
   readonly recursiveNameservers?: readonly string[];
@@ -64,16 +64,16 @@ interface CertificateSettings extends IssuerSettings {
 export interface IssuerSettings {
   /** letsencrypt, letsencrypt-staging (in a lab its own ACME server answers for both) or the address of a directory. */
   readonly acme: string;
-  /** The address for the authority's mail; Let's Encrypt sends none and does not get it. */
+  /** The contact address. It is not sent to Let's Encrypt, which sends no mail. */
   readonly email?: string;
   /** PEM of a private authority's root; absent: public authorities. */
   readonly ca?: string;
-  /** Key id of the account that the authority gave out; the secret store has its key. */
+  /** The external account's key ID. The key is in the secret store. */
   readonly eab?: string;
   readonly dns?: DnsSettings;
 }
 
-/** How names are proved by an entry in DNS. */
+/** Settings for DNS challenges. */
 export interface DnsSettings {
   readonly provider:
     | "acmeDNS"
@@ -83,9 +83,9 @@ export interface DnsSettings {
     | "digitalocean"
     | "rfc2136"
     | "route53";
-  /** cert-manager's own, without the reference to the password. */
+  /** The provider's settings in cert-manager format, without the Secret reference. */
   readonly settings: Readonly<Record<string, unknown>>;
-  /** Absent: every name is proved like this. */
+  /** By default, all names use DNS challenges. */
   readonly zones?: readonly string[] | undefined;
 }
 
@@ -129,7 +129,7 @@ interface BackupSettings {
   readonly schedule?: string;
   readonly keep?: number;
   readonly keepDays?: number;
-  /** After that many hours a backup is missed. */
+  /** The age at which a backup is overdue. */
   readonly maxAgeHours: number;
 }
 
@@ -167,10 +167,7 @@ export interface Network {
   readonly gateway: string;
   /** Absent: there is one control plane, and the API is at its address. See `apiAddress`. */
   readonly vip?: string;
-  /**
-   * The image of the warden that lets the VIP leave a dead control plane within seconds; undefined: none runs, and Talos
-   * takes up to a minute.
-   */
+  /** The vip-warden image. Without it, VIP failover takes up to a minute instead of seconds. */
   readonly vipWarden?: string;
   /** Name servers; the gateway by default. */
   readonly dns: readonly string[];

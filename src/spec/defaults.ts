@@ -35,7 +35,7 @@ export function labControlPlanes(network: Cidr): number {
   return network.base + LAB_CONTROL_PLANES;
 }
 
-/** Behind the control planes where these reach into the workers' usual place; otherwise it never moves. */
+/** Workers start at a fixed offset, or after the control planes if those extend past it. */
 export function labWorkers(network: Cidr, controlPlanes: readonly number[]): number {
   const usual = network.base + LAB_WORKERS;
   const taken = controlPlanes.filter((address) => address >= usual && address < usual + LAB_COUNT.worker);
@@ -73,7 +73,7 @@ export const DEFAULT_SIZE: Readonly<Record<HypervisorKind, Readonly<Record<Role,
 /** For a lab's control plane that also runs pods. */
 export const LAB_WORKLOADS_MEMORY = "4GiB";
 
-/** MiB. Below this a node does not come up; for a rack they are the minimum of the Talos system requirements. */
+/** The least memory that a node needs, in MiB. The Proxmox values are the Talos system requirements. */
 export const MIN_MEMORY_MIB: Readonly<Record<HypervisorKind, Readonly<Record<Role, number>>>> = {
   lab: { controlplane: 1024, worker: 512 },
   proxmox: { controlplane: 2048, worker: 1024 },

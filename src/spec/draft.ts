@@ -84,7 +84,7 @@ export class Draft {
     return this.#read(path, undefined);
   }
 
-  /** Nothing at, above or below this path is read any more. */
+  /** Nothing at, above or below this path is read anymore. */
   markBroken(path: Path): void {
     this.#broken.push(path);
   }
@@ -93,7 +93,7 @@ export class Draft {
     return !this.#broken.some((broken) => startsWith(broken, path) || startsWith(path, broken));
   }
 
-  /** Whether something is written at this path, right or wrong. */
+  /** Whether this path has a value, valid or not. */
   has(path: Path): boolean {
     return this.#at(path) !== undefined;
   }

@@ -10,9 +10,9 @@ export function nodeName(castle: string, role: Role, index: number): string {
   return `${castle}-${role === "controlplane" ? "cp" : "worker"}-${index + 1}`;
 }
 
-/** The first worker's VM id is this much above the first control plane's: neither group moves the other. */
+/** The offset of worker VM IDs, so that either group can grow independently. */
 const WORKERS_OFFSET = 100;
-/** Derived ids are blocks of 1000 from 100000 to 999000: six digits, far from the ids that people give. */
+/** Derived IDs are blocks of 1000 from 100000 to 999000, far from manually assigned IDs. */
 const BLOCKS = 900;
 
 /**

@@ -11,7 +11,7 @@ function getRootShape(): Shape {
   return rootShape;
 }
 
-/** The keys that a section of castle.yaml may have; none where the path leads to no section. */
+/** The keys that a section of castle.yaml may have; none if the path leads to no section. */
 export function knownKeys(path: Path): readonly string[] {
   const shape = path.reduce<Shape>(
     (at, step) => (typeof step === "number" ? itemsOf(at) : (valuesOf(at) ?? propertiesOf(at)[step])),

@@ -73,7 +73,7 @@ export function outline(draft: Draft): Outline {
   };
 }
 
-/** A lab's castle that has a platform gets a pool unasked. */
+/** A lab with a platform gets a default pool. */
 function pool(draft: Draft, labNetwork: Cidr | undefined): AddressRange | undefined {
   const path = ["loadBalancer", "pool"];
   const text = draft.text(path);

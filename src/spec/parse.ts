@@ -24,7 +24,7 @@ export type ParsedSpec =
   | { readonly castle: Castle; readonly spec: Spec }
   | {
       readonly faults: readonly [Fault, ...Fault[]];
-      /** The files that the spec names and that were not given. With them, the faults may be gone. */
+      /** Referenced files that were not provided. Loading them may resolve the errors. */
       readonly unread: readonly string[];
     };
 

@@ -9,12 +9,12 @@ type Platform = Pick<
   "backup" | "disks" | "loadBalancer" | "ingress" | "gitops" | "secrets" | "monitoring" | "sites"
 >;
 
-/** A day, and two hours for a backup that is taken once a day and was late. */
+/** One day, plus two hours of slack for a daily backup. */
 const MAX_AGE_HOURS = 26;
 
 /**
- * Everything above the nodes. In a lab `gitops` brings its usual companions: addresses, an ingress with certificates,
- * and an example site.
+ * Resolves the platform settings. In a lab, `gitops` also adds a pool, an ingress with certificates, and an example
+ * site.
  */
 export function resolvePlatform(spec: Spec, { kind, pool }: Outline): Platform {
   const { backup, castle, disks, gitops, monitoring } = spec;

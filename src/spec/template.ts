@@ -14,13 +14,13 @@ export function renderTemplate(name: string, kind: HypervisorKind): string {
   );
 }
 
-/** The sections of castle.yaml that depend on a rack. */
+/** The sections of castle.yaml that depend on a Proxmox cluster. */
 export interface RackSections extends Pick<Spec, "hypervisor" | "network" | "nodes"> {
   /** Unused addresses to suggest for the load balancer. */
   readonly pool: string | undefined;
 }
 
-/** The castle.yaml for a rack that castle has read. */
+/** The castle.yaml for a Proxmox cluster that castle has read. */
 export function renderRackSpec(name: string, { hypervisor, network, nodes, pool }: RackSections): string {
   return `# A cluster on Proxmox VE. The API token comes from PROXMOX_VE_API_TOKEN.
 castle: ${name}

@@ -15,7 +15,7 @@ export interface SpecWarning {
   readonly hint?: string;
 }
 
-/** The warnings of a valid castle, in a fixed order. */
+/** The warnings of a valid cluster, in a fixed order. */
 export function warnings(castle: Castle): readonly SpecWarning[] {
   return [
     findQuorumOnOneHost,

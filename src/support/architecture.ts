@@ -1,6 +1,6 @@
 import { arch, platform } from "node:os";
 
-/** This machine's, as Go and images call it; those of a lab's nodes are the same. */
+/** This machine's architecture in Go and OCI notation. Lab nodes have the same. */
 export function machineArchitecture(): "amd64" | "arm64" {
   return arch() === "arm64" ? "arm64" : "amd64";
 }

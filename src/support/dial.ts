@@ -1,7 +1,7 @@
 import { type Socket, connect } from "node:net";
 
 /**
- * Opens a TCP connection; once it is open, the signal has no more power over it.
+ * Opens a TCP connection. The signal has no effect once it is open.
  * @throws Error of the operating system, or the signal's reason
  */
 export function dial(host: string, port: number, signal: AbortSignal): Promise<Socket> {
@@ -17,7 +17,7 @@ export function dial(host: string, port: number, signal: AbortSignal): Promise<S
     };
     const abort = () => {
       settle();
-      // Nothing listens for its last error any more.
+      // Nothing listens for its last error anymore.
       socket.on("error", () => undefined);
       socket.destroy();
       reject(signal.reason instanceof Error ? signal.reason : new Error("aborted"));

@@ -6,7 +6,7 @@ import { exists } from "./exists.ts";
 /** The hint for a full disk. */
 export const FREE_DISK = "free up disk space, then run the same command again";
 
-/** Whether an error, or what caused it, is that a disk or a user's share of it had no room left. */
+/** Whether an error or its cause indicates a full disk or an exceeded quota. */
 export function isDiskFull(error: unknown): boolean {
   for (let cause = error; cause instanceof Error; cause = cause.cause) {
     if (cause instanceof CastleError ? DISK_FULL.has(cause.code) : "code" in cause && isErrno(cause.code)) {

@@ -4,10 +4,7 @@ import { CastleError } from "../errors/castle-error.ts";
 export interface PollOptions {
   /** Milliseconds between the end of one check and the start of the next. */
   readonly interval: number;
-  /**
-   * With it a slow check is followed by a longer pause, of at most these milliseconds: a server that answers slowly is
-   * busy with what the poll waits for.
-   */
+  /** If set, slow checks lengthen the interval up to this many milliseconds, to avoid loading a busy server. */
   readonly maxInterval?: number;
   /** Milliseconds after which the poll ends. */
   readonly timeout: number;
@@ -28,7 +25,7 @@ export async function poll<T>(check: () => Promise<T | undefined>, options: Poll
 }
 
 /**
- * The same if the timeout is no error: it then returns undefined.
+ * Like `poll`, but returns undefined on timeout.
  * @throws CastleError command/interrupted
  */
 export async function tryPoll<T>(
@@ -53,7 +50,7 @@ export async function tryPoll<T>(
   }
 }
 
-/** A pause is so many times as long as the check before it. */
+/** The ratio of a pause to the duration of the preceding check. */
 const PAUSE_FACTOR = 10;
 
 /** The pause after a check that took `duration`; all in milliseconds. */

@@ -50,7 +50,7 @@ export async function isAlive(identity: ProcessIdentity): Promise<boolean> {
   return now !== undefined && now.started === identity.started && now.boot === identity.boot;
 }
 
-/** Sends a signal to exactly that process, or to the process group that it leads; gone is as good as done. */
+/** Signals that exact process or its group. A process that has already exited is ignored. */
 export async function sendSignal(
   identity: ProcessIdentity,
   name: "SIGTERM" | "SIGKILL",
@@ -86,7 +86,7 @@ export async function endProcess(identity: ProcessIdentity, grace = 2_000): Prom
 let boot: Promise<string> | undefined;
 
 function bootId(): Promise<string> {
-  // Read once: no process sees two boots.
+  // Cached, because the boot ID cannot change.
   boot ??= readFile("/proc/sys/kernel/random/boot_id", "latin1").then(
     (text) => text.trim(),
     () => "",

@@ -26,13 +26,13 @@ export interface ProcessLock {
   /** The lock file; its folder exists. */
   readonly path: string;
   readonly work: string;
-  /** The error for a second holder; undefined: the lock changed hands again and again. */
+  /** Creates the error for a lock that is taken. The holder is undefined if it kept changing. */
   readonly lockedError: (holder: LockHolder | undefined) => Error;
 }
 
 /**
- * Runs the action as the only holder of the lock. A holder that has died is recognized (no such process, or another one
- * under its number, or another boot) and its lock is taken over; one on another machine counts as alive.
+ * Runs the action under the lock. Takes over the lock of a dead holder, detected by PID, start time and boot ID. A
+ * holder on another machine counts as alive.
  */
 export async function withProcessLock<T>(lock: ProcessLock, action: () => Promise<T>): Promise<T> {
   const process = await identify(pid);
@@ -119,7 +119,7 @@ async function acquire({ path, lockedError }: ProcessLock, draft: string): Promi
   throw lockedError(undefined);
 }
 
-/** Moves the dead holder's lock away; if another taker was faster and the lock is a live one, puts it back. */
+/** Removes a stale lock, but puts it back if another process has just acquired it. */
 async function removeStale(path: string, held: string): Promise<void> {
   const aside = `${path}.${createMark()}`;
   try {
@@ -137,7 +137,7 @@ async function isHolderAlive({ host, process }: LockHolder): Promise<boolean> {
   return host !== hostname() || (await isAlive(process));
 }
 
-/** Undefined: torn or not ours, so not a process that could still be running. */
+/** Returns undefined for a truncated or foreign file, which counts as stale. */
 function parseHolder(text: string): LockHolder | undefined {
   return holderShape.safeParse(parseJson(text)).data;
 }
@@ -146,7 +146,7 @@ async function readText(path: string): Promise<string | undefined> {
   return readFile(path, "utf8").catch(() => undefined);
 }
 
-/** Of the user that runs this program; a number if the system has no name for it. */
+/** The current user's name, or the UID if it has none. */
 export function userName(): string {
   try {
     return userInfo().username;

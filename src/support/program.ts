@@ -3,7 +3,7 @@ import { kill } from "node:process";
 import type { Readable } from "node:stream";
 
 export interface ProgramCall {
-  /** The whole of it; undefined: castle's own. */
+  /** The complete environment; castle's own by default. */
   readonly env?: Readonly<Record<string, string>> | undefined;
   readonly cwd?: string | undefined;
   readonly input?: string | Uint8Array | undefined;

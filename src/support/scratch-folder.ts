@@ -12,8 +12,8 @@ export interface ScratchFolder {
 }
 
 /**
- * Makes a folder in `root`, and removes those of the same purpose whose process was killed. The name contains the
- * owner, so that there is no moment without one.
+ * Creates a folder in `root`, and removes those left by killed processes. The owner is part of the name, so it is
+ * recorded atomically.
  * @param purpose part of the name, castle-PURPOSE-…
  */
 export async function openScratch(purpose: string, root = tmpdir()): Promise<ScratchFolder> {
@@ -36,7 +36,7 @@ async function sweep(root: string, prefix: string): Promise<void> {
     if (!name.startsWith(prefix)) continue;
     const [owner = "", mark] = name.slice(prefix.length).split("-");
     if (!/^\d+$/.test(owner) || (await processMark(Number(owner))) === mark) continue;
-    // In a folder that all share it may be another user's.
+    // In a shared folder, it may belong to another user.
     await rm(join(root, name), { recursive: true, force: true }).catch(() => undefined);
   }
 }
@@ -48,7 +48,7 @@ async function processMark(owner: number): Promise<string | undefined> {
   return createHash("sha256").update(`${identity.boot} ${identity.started}`).digest("hex").slice(0, 12);
 }
 
-/** Whose pids these are: a process of another container looks as if it were not there. "0" where there is no /proc. */
+/** Identifies the PID namespace, because processes in other containers are invisible. "0" without /proc. */
 async function pidNamespace(): Promise<string> {
   const link = await readlink("/proc/self/ns/pid").catch(() => "");
   return /\d+/.exec(link)?.[0] ?? "0";

@@ -177,7 +177,7 @@ interface ContainersRequest {
 
 export interface ContainersResponse extends NodeResponse {
   readonly containers: readonly {
-    /** NAMESPACE/NAME of the pod; of a container in it, more. */
+    /** NAMESPACE/NAME for a pod, with a suffix for a container. */
     readonly id: string;
     readonly podId: string;
     /** The last part of its path; only the pod's own entry has it. */

@@ -132,7 +132,7 @@ export class TalosClient {
       throw this.#failure(error, attempt, channel);
     } finally {
       settings.signal?.removeEventListener("abort", abort);
-      // Cancelling makes the stream emit one last error, which has no listener any more.
+      // Canceling makes the stream emit one last error, which has no listener anymore.
       call.on("error", () => undefined);
       call.cancel();
     }

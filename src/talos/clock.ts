@@ -4,7 +4,7 @@ import type { CallSettings, TalosClient } from "./client.ts";
 import { readNodeFile } from "./files.ts";
 
 /**
- * A node's clock, to the second: when it was booted by its own clock, and how long ago that was.
+ * Computes a node's time, to the second, from its boot time and uptime.
  * @throws CastleError talos/…
  */
 export async function getNodeTime(
@@ -20,7 +20,8 @@ export async function getNodeTime(
 }
 
 /**
- * Milliseconds that a node's clock is ahead of this machine's, to two seconds; compared with the middle of the call.
+ * How far a node's clock is ahead of this machine's, in milliseconds. Measured at the midpoint of the call, and
+ * accurate to two seconds.
  * @throws CastleError talos/…
  */
 export async function measureSkew(

@@ -17,7 +17,10 @@ const bundleShape = z.object({
   certs: z.object({ os: z.object({ crt: z.string() }) }),
 });
 
-/** Of a secrets bundle as `talosctl gen secrets` wrote it. @throws CastleError talos/malformed */
+/**
+ * Reads the identity from the output of `talosctl gen secrets`.
+ * @throws CastleError talos/malformed
+ */
 export function clusterIdentity(bundle: Secret): ClusterIdentity {
   try {
     const { cluster, certs } = bundleShape.parse(parse(bundle.reveal()));

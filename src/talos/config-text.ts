@@ -12,14 +12,14 @@ export function splitDocuments(config: string): readonly MachinePatch[] {
     .filter(isMapping);
 }
 
-/** JSON is YAML, and leaves no text that could be taken for a number. */
+/** JSON is valid YAML, and its strings cannot be mistaken for numbers. */
 export function joinDocuments(documents: readonly MachinePatch[]): Secret {
   return new Secret(documents.map((document) => JSON.stringify(document)).join("\n---\n"));
 }
 
 const INTERFACES = "machine.network.interfaces";
 
-/** The same machine configuration of a node that does not stand for the VIP. */
+/** Removes the VIP from a machine configuration. */
 export function withoutVip(config: string): Secret {
   return joinDocuments(
     splitDocuments(config)

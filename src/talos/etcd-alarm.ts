@@ -14,7 +14,7 @@ export function alarmsRaisedBy(
 }
 
 /**
- * Whether a member's vote counts: it follows a leader, and its data is the others'. Without space it votes all the same.
+ * Whether a member's vote counts: it has a leader and no corrupt data. A NOSPACE alarm does not prevent voting.
  * @param own the alarms that it has raised itself
  */
 export function canVote(

@@ -19,7 +19,7 @@ interface Grant {
 
 /**
  * A client certificate for etcd itself, signed by its authority, as Talos makes them for its own use.
- * @param bundle the castle's secrets, as `talosctl gen secrets` wrote them
+ * @param bundle the cluster's secrets, as `talosctl gen secrets` wrote them
  * @throws CastleError talos/malformed, talos/render-failed, command/…
  */
 export function createEtcdCredentials(tool: Talosctl, bundle: Secret): Promise<Credentials> {

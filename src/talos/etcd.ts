@@ -100,7 +100,7 @@ export async function etcdLeave(client: TalosClient, settings: CallSettings = {}
   singleResponse(client, "EtcdLeaveCluster", await client.call(calls.etcdLeaveCluster, {}, settings));
 }
 
-/** Takes any member out of the cluster, by the id that `etcdMembers` names; needs quorum. */
+/** Removes a member by the ID from `etcdMembers`. Requires quorum. */
 export async function etcdRemoveMember(
   client: TalosClient,
   id: string,
@@ -115,9 +115,9 @@ export async function etcdRemoveMember(
 }
 
 /**
- * Gives a learner its vote, where etcd calls it in sync with the leader.
+ * Promotes a learner if it is in sync with the leader.
  * @param etcd a connection to a voter's own etcd, not to the machine API
- * @throws CastleError talos/not-ready where etcd refuses
+ * @throws CastleError talos/not-ready if etcd refuses
  */
 export async function etcdPromoteMember(
   etcd: TalosClient,

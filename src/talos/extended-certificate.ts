@@ -17,11 +17,9 @@ const [SEQUENCE, BIT_STRING, VERSION] = [0x30, 0x03, 0xa0];
 const SHORT_TIME_BYTES = 13;
 
 /**
- * The same certificate, of the same key for the same name, until a later time, signed by its authority again.
- * @param pem the certificate
- * @param authorityKey PEM, also as Talos labels it
- * @returns PEM; undefined: it is not from this authority, or signed in a way that castle does not know
- * @see https://www.rfc-editor.org/rfc/rfc5280#section-4.1
+ * Re-signs a certificate with a later expiry date, keeping its key and subject. See RFC 5280, section 4.1.
+ * @param authorityKey PEM, with the standard or the Talos label
+ * @returns PEM; undefined if the issuer differs or the signature algorithm is unsupported
  */
 export function extendCertificate(pem: string, authorityKey: Secret, until: Date): string | undefined {
   const key = createPrivateKey(authorityKey.reveal().replaceAll("ED25519 PRIVATE KEY", "PRIVATE KEY"));

@@ -8,7 +8,10 @@ export interface DiskSpace {
   readonly free: number;
 }
 
-/** Of the file system that is mounted there; undefined: none is. @throws CastleError talos/… */
+/**
+ * The space of the file system mounted at a path, if there is one.
+ * @throws CastleError talos/…
+ */
 export async function readDiskSpace(
   client: TalosClient,
   folder: string,

@@ -2,9 +2,9 @@ import { type ServiceError, status } from "@grpc/grpc-js";
 import { CastleError } from "../errors/castle-error.ts";
 import type { ErrorCode } from "../errors/catalogue.ts";
 
-/** The call and its node, for the sentence that people read. */
+/** The details of a call, for error messages. */
 export interface CallAttempt {
-  /** The node as people know it: its name or address. */
+  /** The node's name or address. */
   readonly node: string;
   readonly call: string;
   /** Milliseconds that the call was given. */
@@ -96,14 +96,14 @@ function asksForCertificate(reason: string): boolean {
   return /certificate required|alert number 116/i.test(reason);
 }
 
-/** TLS alert 45, which means too early as well as too late, or the messages of Node and Go. */
+/** Matches TLS alert 45 (expired or not yet valid), and the equivalent Node.js and Go messages. */
 function isExpired(reason: string): boolean {
   return /alert certificate expired|alert number 45|certificate (?:has expired|is not yet valid)/i.test(
     reason,
   );
 }
 
-/** Their certificate is not from our authority, or ours not from theirs. */
+/** Whether either side does not trust the other's CA. */
 function isDistrust(reason: string): boolean {
   return /self-signed certificate|unable to verify|unable to get (local )?issuer|certificate signature|altnames|bad certificate|unknown (ca|authority)|certificate required|alert number (42|46|48|116)/i.test(
     reason,

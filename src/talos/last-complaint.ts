@@ -1,14 +1,14 @@
 import { z } from "zod";
 import { parseJson } from "../support/json.ts";
 
-/** A line of a kubelet on Talos: klog's JSON, where a complaint has `err` and no verbosity `v`. */
+/** A klog JSON line. Errors have `err` and no verbosity `v`. */
 const lineShape = z.object({ msg: z.string(), err: z.string().optional(), v: z.number().optional() });
-/** Characters that a person reads; the stack of a panic is cut off. */
+/** Truncates long messages, such as stack traces. */
 const MAX_LENGTH = 300;
 
 /**
- * Of the log of a Kubernetes component on Talos, oldest line first, what it complained of last; its last line where it
- * complained of nothing, undefined where it wrote nothing. At most 300 characters.
+ * The last error in a Kubernetes component's log (oldest line first), or else the last line, truncated to 300
+ * characters.
  */
 export function findLastComplaint(lines: readonly string[]): string | undefined {
   const words = lines.flatMap((line) => (line.trim() === "" ? [] : [parseLogLine(line.trim())]));

@@ -62,7 +62,7 @@ export interface BootstrapSettings extends CallSettings {
 }
 
 /**
- * Makes this control plane the first member of a new etcd. A node whose etcd has data already is no error.
+ * Makes this control plane the first member of a new etcd cluster. Succeeds if it already has etcd data.
  * @throws CastleError talos/not-ready while the node cannot do it yet: retry; talos/…
  */
 export async function bootstrap(

@@ -28,13 +28,13 @@ export interface LabEnvironment extends CommonEnvironment {
   /** Whether the LAN has a time server; if not, booting must not wait for one. */
   readonly timeServer: boolean;
   /**
-   * The kubelet's thresholds in absolute sizes. Its own are shares of the disk, and all nodes of a lab share the disk
-   * of one machine, where 15 % may be more than is free.
+   * Absolute eviction thresholds. The defaults are percentages, and 15% of the disk that all lab nodes share may exceed
+   * its free space.
    */
   readonly evictionHard: Readonly<Record<string, string>>;
 }
 
-/** Whatever registry an image names, castle's own and the sites' among them. */
+/** Matches every registry, including those for castle's images and sites. */
 const EVERY_REGISTRY = "*";
 
 /** A lab, where one registry stands in for all, and one discovery service of the lab's own. Both are http:// URLs. */
@@ -64,7 +64,7 @@ export function labInstaller(talos: string): string {
   return `installer:${talos}`;
 }
 
-/** A rack of Proxmox hosts: scsi0 is /dev/sda, and the Image Factory's installer carries the schematic's extensions. */
+/** On Proxmox, scsi0 is /dev/sda, and the Image Factory installer includes the schematic's extensions. */
 export function rackEnvironment({
   schematic,
   version,

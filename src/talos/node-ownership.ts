@@ -45,8 +45,8 @@ export async function queryOwnership({
 }
 
 /**
- * As `queryOwnership`, but with retries for a silent machine: it may only be busy.
- * @param timeout milliseconds; the last attempt starts behind them
+ * Like `queryOwnership`, but retries an unresponsive machine, which may only be busy.
+ * @param timeout milliseconds, after which one last attempt is made
  */
 export async function queryOwnershipWithRetry(
   query: OwnershipQuery,

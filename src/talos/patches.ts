@@ -67,7 +67,7 @@ const REPLACED_LISTS = [
 ] as const;
 
 const LOOPBACK = "127.0.0.1";
-/** A control plane's own, as seen from its static pods. */
+/** The local API server, as static pods reach it. */
 export const OWN_API_SERVER = `https://${LOOPBACK}:${API_PORT}`;
 
 function machine(castle: Castle, node: CastleNode, environment: NodeEnvironment): MachinePatch {
@@ -104,7 +104,7 @@ function network({ network: { prefix, gateway, vip, dns, mtu } }: Castle, node: 
     nameservers: dns,
     interfaces: [
       {
-        // Talos compares text, and writes addresses of cards in lower case.
+        // Talos compares MAC addresses as lowercase strings.
         deviceSelector: { hardwareAddr: node.mac.toLowerCase() },
         dhcp: false,
         addresses: [`${node.address}/${prefix}`],
@@ -177,7 +177,8 @@ function mirrors(environment: NodeEnvironment): MachinePatch {
 
 function kubelet({ taints }: CastleNode, environment: NodeEnvironment): MachinePatch {
   return {
-    // The kubelet looks for static pods every 20 s by default: a first look before etcd is up costs all of them.
+    // By default, the kubelet polls for static pods every 20 s, so a poll just before etcd is up wastes the whole
+    // interval.
     httpCheckFrequency: "1s",
     // Not machine.nodeTaints: Kubernetes lets a worker set its taints only when it registers.
     ...(taints.length === 0 ? {} : { registerWithTaints: taints }),
@@ -220,14 +221,13 @@ function cluster(castle: Castle, node: CastleNode, environment: NodeEnvironment)
 const startArgs = { "authentication-skip-lookup": "true", master: OWN_API_SERVER };
 
 /**
- * A controller manager makes an account and a token for each of its controllers before any of them works: some two
- * hundred calls, of which it allows itself twenty a second by default.
+ * At startup, the controller manager creates an account and a token per controller. That is about 200 requests, at a
+ * default limit of 20 per second.
  */
 const paceArgs = { "kube-api-burst": "200", "kube-api-qps": "100" };
 
 /**
- * An API server that stops waits for its clients to end their watches, which they never do, until the kubelet kills it
- * after 30 s. With this it ends them itself.
+ * Makes a stopping API server close its watches. Otherwise, it waits for clients until the kubelet kills it after 30 s.
  */
 const stopArgs = { "shutdown-watch-termination-grace-period": "10s" };
 

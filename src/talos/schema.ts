@@ -21,10 +21,7 @@ const definitions = loadSync(
   },
 );
 
-/**
- * How one call is put on the wire. The type arguments are a promise that `calls.ts` makes for this folder: they mirror
- * the .proto files, which the loader checks every response against.
- */
+/** A gRPC method. The type arguments in `calls.ts` must mirror the .proto files, which are used to decode responses. */
 export type Method<Request extends object, Response extends object> = MethodDefinition<Request, Response>;
 
 export function method<Request extends object, Response extends object>(

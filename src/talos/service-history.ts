@@ -5,7 +5,7 @@ import type { CallSettings, TalosClient } from "./client.ts";
 /** A service's history; times are the node's own. A node keeps its last 64 events. */
 export interface ServiceHistory {
   readonly state: string;
-  /** When it came into that state; undefined: before what the node remembers. */
+  /** When it entered that state; undefined if this predates the retained events. */
   readonly since: Date | undefined;
   /** When Talos last started it; a program that ends and is run again does not count as a new start. */
   readonly started: Date | undefined;

@@ -4,7 +4,7 @@ import type { TalosClient } from "./client.ts";
 
 /**
  * The response of a call's one node.
- * @throws CastleError talos/malformed, talos/call-failed when the node behind the dialled one failed
+ * @throws CastleError talos/malformed, talos/call-failed when the node behind the dialed one failed
  */
 export function singleResponse<Answer extends NodeResponse>(
   client: TalosClient,

@@ -38,7 +38,7 @@ export async function listeningSockets(
     ({ state, netns, localip, localport }): ListeningSocket[] => {
       if (state !== "LISTEN") return [];
       const pod = pods.get(netns);
-      // A network that is neither the node's own nor a pod's: one that is being made or taken away.
+      // Skip network namespaces that are being created or deleted.
       if (pod === undefined && netns !== "") return [];
       return [{ pod, address: localip, port: localport }];
     },

@@ -22,7 +22,7 @@ export async function machineState(client: TalosClient, settings: CallSettings =
 /** What a machine waits for while its static pods are not ready. */
 const STATIC_PODS = "staticPods";
 
-/** The machine as if its static pods were ready: Talos learns it up to 15 s late, so ask others whether they are. */
+/** Treats static pods as ready. Talos lags by up to 15 s, so callers must check them another way. */
 export function ignoreStaticPods(state: MachineState): MachineState {
   const unmet = state.unmet.filter(({ name }) => name !== STATIC_PODS);
   const waitedForThem = unmet.length < state.unmet.length;

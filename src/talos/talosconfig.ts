@@ -4,7 +4,7 @@ import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { Secret } from "../support/secret.ts";
 
-/** The certificates with which castle and a node prove themselves to each other; all PEM. */
+/** The mutual TLS credentials, in PEM. */
 export interface Credentials {
   readonly authority: string;
   readonly certificate: string;
@@ -41,7 +41,7 @@ export interface TalosconfigTargets {
 }
 
 /**
- * The same talosconfig with other targets: forwards on 127.0.0.1 for a lab, the nodes' own addresses for a rack.
+ * The same talosconfig with other targets: forwards on 127.0.0.1 for a lab, the nodes' own addresses on Proxmox.
  * @throws CastleError talos/malformed
  */
 export function withTargets(talosconfig: Secret, targets: TalosconfigTargets): Secret {

@@ -99,10 +99,10 @@ export async function readBootId(client: TalosClient, settings: CallSettings = {
     readNodeFile(client, "/proc/sys/kernel/random/boot_id", settings),
     readNodeFile(client, "/proc/1/stat", settings),
   ]);
-  // The nodes of a lab share one kernel: there, only the start of their init tells one boot from another.
+  // Lab nodes share a kernel, so only the start time of init distinguishes their boots.
   const startTime = init.slice(init.lastIndexOf(")") + 2).split(" ")[START_TIME_FIELD];
   return `${kernel.trim()} ${startTime}`;
 }
 
-/** Of /proc/PID/stat, counted behind the name of the program (proc_pid_stat(5)). */
+/** The field in /proc/PID/stat, counted after the program name (proc_pid_stat(5)). */
 const START_TIME_FIELD = 19;

@@ -100,7 +100,7 @@ async function validateNode(
   if (conflicts.length > 0) return conflicts;
   const file = join(await mkdtemp(join(folder, "config-")), "config.yaml");
   await writeFile(file, patched.stdout, { mode: 0o600 });
-  // A rack's nodes boot the nocloud image, which runs in cloud mode.
+  // A Proxmox cluster's nodes boot the nocloud image, which runs in cloud mode.
   const mode = environment.mode === "container" ? "container" : "cloud";
   return (await tryTalosctl(tool, ["validate", `--mode=${mode}`, `--config=${file}`])).rejections;
 }

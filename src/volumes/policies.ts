@@ -53,7 +53,7 @@ const NEW_VOLUMES: Policy = {
   ],
 };
 
-/** The binder knows of data by its PersistentVolume, so that stays, and stays reserved for its claim. */
+/** The binder finds data through its PersistentVolume, which must therefore remain and stay reserved for its claim. */
 const KEPT_VOLUMES: Policy = {
   resource: "persistentvolumes",
   operations: ["UPDATE", "DELETE"],

@@ -98,7 +98,7 @@ async function readAuthorities({ storage: { location } }: VolumeRepository): Pro
   return file === undefined ? Buffer.of() : readFile(file).catch(() => Buffer.of());
 }
 
-/** Sorts restic's lines into progress, results and errors. Aborts `failure` if its retries lead nowhere. */
+/** Classifies restic's output as progress, results or errors. Aborts `failure` if retries keep failing. */
 export function watchOutput(
   { repository, onProgress }: Pick<ResticCommand, "repository" | "onProgress">,
   failure: AbortController,

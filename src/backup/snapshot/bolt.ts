@@ -18,8 +18,8 @@ export interface BoltEntry {
 }
 
 /**
- * The entries of a top-level bucket, in the order of their keys.
- * @throws RangeError for what is no bbolt database or has no such bucket
+ * The entries of a top-level bucket, in key order.
+ * @throws RangeError if this is not a bbolt database or the bucket is missing
  */
 export function* boltBucket(database: Buffer, name: string): Generator<BoltEntry> {
   const { pageSize, root } = newestMeta(database);
@@ -40,7 +40,7 @@ interface Tree {
   readonly pageSize: number;
 }
 
-/** Two pages take turns at being the newest; the one with the higher transaction is. */
+/** bbolt alternates between two meta pages. The one with the higher transaction ID is current. */
 function newestMeta(database: Buffer): { readonly pageSize: number; readonly root: number } {
   const first = metaAt(database, 0);
   const pageSize = first?.pageSize ?? 4096;

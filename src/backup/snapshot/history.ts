@@ -3,10 +3,10 @@ import { boltBucket } from "./bolt.ts";
 /** Where Kubernetes keeps its objects in etcd. */
 export const REGISTRY = "/registry/";
 
-/** A key as it stood at some revision. */
+/** The state of a key at one revision. */
 export interface KeyState {
   readonly value: Buffer;
-  /** When the key came into being and when it was last written, in etcd's count. */
+  /** The revisions at which the key was created and last modified. */
   readonly created: bigint;
   readonly modified: bigint;
 }
@@ -15,13 +15,13 @@ export type Keys = ReadonlyMap<string, KeyState>;
 
 /** All writes that an etcd database still holds, in their order. */
 export class EtcdHistory {
-  /** Of the newest write. */
+  /** The latest revision. */
   readonly revision: bigint;
   readonly #writes: readonly Write[];
 
   /**
-   * @param database without the hash behind it
-   * @throws RangeError for what is no database of etcd's
+   * @param database without the trailing hash
+   * @throws RangeError if this is not an etcd database
    */
   constructor(database: Buffer) {
     this.#writes = [...boltBucket(database, "key")].map(({ key, value }) => parseWrite(key, value));
@@ -33,7 +33,7 @@ export class EtcdHistory {
     return [...this.keysAt().keys()].filter((key) => key.startsWith(REGISTRY)).length;
   }
 
-  /** The value at that revision; by default the newest. Nothing exact is known of revisions before a compaction. */
+  /** The keys at a revision (default: the latest). Compacted revisions are not accurate. */
   keysAt(revision: bigint = this.revision): Keys {
     const keys = new Map<string, KeyState>();
     for (const { revision: written, key, state } of this.#writes) {
@@ -72,7 +72,7 @@ function parseWrite(id: Buffer, record: Buffer): Write {
   };
 }
 
-/** Of the message mvccpb.KeyValue. */
+/** The field numbers of mvccpb.KeyValue. */
 const FIELD = { key: 1, created: 2, modified: 3, value: 5 } as const;
 const VARINT = 0;
 const BYTES = 2;

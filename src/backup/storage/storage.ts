@@ -8,9 +8,15 @@ export interface BackupStorage {
   readonly location: { readonly folder: string } | { readonly s3: S3Location };
   /** Lists the files at the top level or in a subfolder. @throws CastleError backup/place */
   list(subfolder?: string): Promise<readonly StoredFile[]>;
-  /** Undefined: there is none of that name. @throws CastleError backup/place */
+  /**
+   * Returns undefined if the file does not exist.
+   * @throws CastleError backup/place
+   */
   read(name: string): Promise<Buffer | undefined>;
-  /** Whole or not at all. @throws CastleError backup/place */
+  /**
+   * Writes atomically.
+   * @throws CastleError backup/place
+   */
   write(name: string, content: Uint8Array): Promise<void>;
   /** A file that does not exist counts as removed. @throws CastleError backup/place */
   remove(name: string): Promise<void>;

@@ -14,7 +14,7 @@ import { isPlatform, nameApplication } from "./application-name.ts";
 /** Milliseconds that an order may take. */
 const ORDER_TIMEOUT_MS = 10 * 60_000;
 
-/** Their workloads and load balancers have checks of their own. */
+/** Application workloads and load balancers are covered by other checks. */
 export const applications: Check = {
   id: "applications",
   title: "No application has a failed Flux object, certificate, webhook or API service",

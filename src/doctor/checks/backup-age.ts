@@ -6,7 +6,7 @@ export const backupAge: Check = {
   id: "backup-age",
   title: "The latest backup is recent, and a backup has been verified",
   judge: ({ castle, at, backups }) => {
-    // A castle whose spec says nothing of backups is thrown away without one.
+    // Backups are expected only if castle.yaml has a backup section.
     if (castle.backup === undefined) return [];
     if (backups === undefined) return { unknown: "the backups were not checked" };
     if ("silent" in backups) return { unknown: backups.silent };

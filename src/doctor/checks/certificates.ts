@@ -13,7 +13,7 @@ export const certificates: Check = {
           severity: life.until <= at ? ("critical" as const) : ("warning" as const),
           object,
           message: ends,
-          // A site's is cert-manager's, and renewed by then.
+          // cert-manager should already have renewed a site's certificate.
           fix: object.startsWith("TLS of ")
             ? "castle certs shows why it has not been renewed"
             : "castle up issues new certificates",

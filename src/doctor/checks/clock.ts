@@ -3,7 +3,7 @@ import { reachableNodes } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { describeSkew } from "../clock-skew.ts";
 
-/** Milliseconds: a kubelet renews its lease every ten seconds; a clock ahead of ours shows in the lease. */
+/** Kubelets renew their leases every ten seconds, so a clock that is ahead shows up in the lease. */
 const MAX_SKEW_MS = 5_000;
 const FIX = "check the time servers in network.ntp in castle.yaml";
 
@@ -32,7 +32,7 @@ export const clock: Check = {
   ],
 };
 
-/** Of nodes that did not report their clock themselves. */
+/** Uses leases to check the nodes that did not report their clock. */
 function findClocksAhead(examination: Parameters<Check["judge"]>[0]): Finding[] {
   const { cluster, at } = examination;
   if (cluster.silent !== undefined) return [];

@@ -1,10 +1,10 @@
 import type { Check } from "../check.ts";
 import { reachableNodes } from "../examination.ts";
 
-/** MiB, by Talos v1.11's system requirements, less what its other volumes take. */
+/** The Talos v1.11 requirement, minus the size of the other system volumes. */
 const MIN_DISK_MIB = 6 * 1024 - 1400;
 
-/** A lab's nodes have folders for disks: those are as large as this machine's, and have no size of their own. */
+/** Lab nodes use folders as disks, so they report no size. */
 export const disk: Check = {
   id: "disk",
   title: "Every node meets the Talos disk requirement",

@@ -3,7 +3,7 @@ import type { Check } from "../check.ts";
 import { type Examination, reachableControlPlanes } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 
-/** Also where the strange member has the address of a control plane: the ghost that `talosctl health` lets pass. */
+/** Unlike `talosctl health`, this also detects an unknown member that has a control plane's address. */
 export const etcdMembers: Check = {
   id: "etcd-members",
   title: "etcd members match the control planes in castle.yaml, can vote, and agree on the member list",

@@ -37,7 +37,7 @@ export const flux: Check = {
   },
 };
 
-/** All of them follow one repository: what keeps it from being fetched is one finding. */
+/** All sources track one repository, so a fetch error is reported once. */
 function oncePerMessage(findings: readonly Finding[]): readonly Finding[] {
   const messages = [...new Set(findings.map(({ message }) => message))];
   return messages.flatMap((message) => {
@@ -48,9 +48,9 @@ function oncePerMessage(findings: readonly Finding[]): readonly Finding[] {
 }
 
 interface GitState {
-  /** The branch's tip, as a revision of Flux; undefined: unknown. */
+  /** The branch tip as a Flux revision, if known. */
   readonly wanted: string | undefined;
-  /** What the sources have. */
+  /** The revisions that the sources have fetched. */
   readonly fetched: readonly string[];
 }
 
@@ -62,8 +62,7 @@ function checkSource(
   if (source === undefined) return [missingFinding(object)];
   const { verdict, revision, suspended } = source;
   if (verdict.kind === "false") return [notReadyFinding(object, verdict.words)];
-  // Another one has it already: a release makes Flux fetch one of them at once, and the others follow at their next
-  // interval.
+  // A release refreshes only one source. The others catch up at their next interval.
   const isDue = !suspended && wanted !== undefined && fetched.includes(wanted);
   return wanted === undefined || revision === wanted || isDue
     ? []

@@ -9,7 +9,7 @@ import { markApplication } from "./application-name.ts";
 export const NO_ADDRESS = "it has no address";
 const INGRESS = `Service ${TRAEFIK_NAMESPACE}/${TRAEFIK_SERVICE}`;
 
-/** The way of a visitor, hop by hop: after a hop that fails, the next ones are not checked. */
+/** Follows a request hop by hop, and stops at the first failure. */
 export const loadBalancers: Check = {
   id: "load-balancers",
   title: "Every load balancer address responds to ARP, TCP, TLS and HTTP",

@@ -1,7 +1,7 @@
 import type { Check } from "../check.ts";
 import { reachableNodes } from "../examination.ts";
 
-/** MiB, by Talos v1.11's system requirements, less what a kernel keeps for itself. */
+/** The Talos v1.11 requirement, minus the memory that the kernel reserves. */
 const MIN_MEMORY_MIB = { controlplane: 2048 - 256, worker: 1024 - 128 } as const;
 
 export const memory: Check = {

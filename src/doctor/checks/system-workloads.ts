@@ -15,7 +15,7 @@ import {
 
 const CILIUM_OPERATOR = "cilium-operator";
 
-/** What every pod of the cluster needs. */
+/** The workloads that all other pods depend on. */
 export function listSystemWorkloads(
   network: Network,
   cluster: ClusterExamination,
@@ -46,7 +46,7 @@ export const systemWorkloads: Check = {
     }
     return listSystemWorkloads(network, cluster).flatMap((workload): Finding[] => {
       const { kind, namespace, name, ready, wanted } = workload;
-      // Cilium's chart asks for two operators, and a node takes only one.
+      // The Cilium chart requests two operators, but each node can run only one.
       const possible = name === CILIUM_OPERATOR ? Math.min(wanted, cluster.nodes.length) : wanted;
       if (ready > 0 && ready >= possible) return [];
       return [

@@ -11,7 +11,7 @@ export const unknownNodes: Check = {
         severity: "warning",
         object: name,
         message: `it is a Kubernetes node (${ready ? "Ready" : "NotReady"}) but is not in castle.yaml`,
-        // Its kubelet lives: a deleted Node would come back, and the cure of ghosts leaves it alone.
+        // A running kubelet would register the Node again, so `castle ghosts --cure` skips it.
         fix: ready
           ? `castle kubectl -- get node ${name} -o wide shows its address; add the machine to castle.yaml, or power it off and run castle ghosts --cure`
           : "castle ghosts --cure",

@@ -2,11 +2,11 @@ import type { DoctorInput, Disease, DiagnosisBody } from "../disease.ts";
 import { type Examination, reachableNodes } from "../examination.ts";
 import { explainMissingArp, describeMac, collectHolders, describeOwner } from "../address-holders.ts";
 
-/** Two machines on one address: connections reach now the one, now the other. */
+/** Connections alternate between two machines that use the same address. */
 export const addressConflict: Disease = {
   id: "address-conflict",
   title: "Two machines use the same address",
-  // Without ARP of our own, the nodes' neighbor tables still show what they have seen.
+  // If this machine cannot use ARP, the nodes' neighbor tables are used instead.
   unknown: (examination) =>
     reachableNodes(examination).length === 0 ? explainMissingArp(examination) : undefined,
   diagnose: (input) => {

@@ -4,7 +4,7 @@ import { describeExpiry } from "../certificate-lifetime.ts";
 import { kubectlCommand } from "../remedy.ts";
 import { objectName } from "../manifests/manifest.ts";
 
-/** Certificates that sites show; those of nodes and of castle itself are health's. */
+/** Covers site certificates. `castle health` checks node and client certificates. */
 export const certificateExpiry: Disease = {
   id: "certificate-expiry",
   title: "A certificate in the cluster has expired or expires soon",

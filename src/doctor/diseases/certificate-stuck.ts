@@ -4,7 +4,7 @@ import { findHolders } from "../address-holders.ts";
 import { kubectlCommand } from "../remedy.ts";
 import { describeWrongTarget } from "./site-name.ts";
 
-/** Certificates that are not issued: the authority refuses, or the challenge never reaches the ingress. */
+/** The CA rejects the order, or the challenge never reaches the ingress. */
 export const certificateStuck: Disease = {
   id: "certificate-stuck",
   title: "A certificate is not issued",
@@ -12,7 +12,7 @@ export const certificateStuck: Disease = {
   diagnose: (input) => {
     const bodies = (...kinds: readonly string[]) =>
       input.manifests.filter(({ kind }) => kinds.includes(kind)).map(({ body }) => body);
-    // A repository has no state of theirs.
+    // Files contain no certificate status.
     if (input.examination === undefined) return [];
     const certificates = describeCertificates({
       certificates: bodies("Certificate"),
@@ -51,7 +51,7 @@ export const certificateStuck: Disease = {
   },
 };
 
-/** What the authority meets on its way to the challenge: the name, the address, the port for plain HTTP. */
+/** Checks what an HTTP challenge depends on: DNS, ARP and port 80. */
 function explainChallenge(input: DoctorInput, host: string): readonly string[] {
   const { examination } = input;
   if (examination === undefined || examination.lan.silent !== undefined) return [];

@@ -4,7 +4,6 @@ import { endpointsOf } from "../manifests/endpoints.ts";
 import type { ServiceObject } from "../manifests/services.ts";
 import { kubectlCommand } from "../remedy.ts";
 
-/** No pod finds any other by its name. */
 export const clusterDns: Disease = {
   id: "cluster-dns",
   title: "Cluster DNS has no ready pod or returns wrong results",
@@ -40,7 +39,7 @@ function notReadyDiagnosis(input: DoctorInput, service: ServiceObject): Diagnosi
   };
 }
 
-/** Ready by its own probe, and wrong by its response. */
+/** Diagnoses pods that are ready but return incorrect results. */
 function wrongAnswerDiagnoses(input: DoctorInput, service: ServiceObject): readonly DiagnosisBody[] {
   const answers = findWrongAnswers(input.manifests, input.examination?.nameServers ?? []);
   if (answers.length === 0) return [];

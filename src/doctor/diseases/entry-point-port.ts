@@ -9,8 +9,7 @@ const FIRST_UNPRIVILEGED_PORT = 1024;
 const WEB_PORTS: ReadonlySet<number> = new Set([80, 443]);
 
 /**
- * Helm values of Traefik's chart: `port` is inside the pod, `exposedPort` is what the LoadBalancer offers. Its pod is not
- * root unless they say so.
+ * Traefik chart values: `port` is inside the pod, and `exposedPort` is on the Service. The pod is non-root by default.
  */
 const Values = z.object({
   hostNetwork: z.boolean().default(false),
@@ -22,7 +21,6 @@ const Values = z.object({
   ),
 });
 
-/** `exposedPort` and `port` of Traefik's chart mistaken for each other. */
 export const entryPointPort: Disease = {
   id: "entry-point-port",
   title: "A Traefik entry point cannot bind a port below 1024, or port and exposedPort are swapped",

@@ -4,7 +4,7 @@ import { ETCD_QUOTA_BYTES, isNearlyFull } from "../etcd-quota.ts";
 
 const MIB = 1024 ** 2;
 
-/** With NOSPACE every write is refused: the cluster goes on serving, and nothing can be changed any more. */
+/** With NOSPACE, workloads keep running, but etcd rejects all writes. */
 export const etcdAlarm: Disease = {
   id: "etcd-alarm",
   title: "etcd has raised an alarm, or its database is nearly full",

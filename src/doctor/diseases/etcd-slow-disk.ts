@@ -1,7 +1,7 @@
 import type { Disease } from "../disease.ts";
 import { reachableControlPlanes } from "../examination.ts";
 
-/** A single line is a busy moment; a disk that is too slow logs many. */
+/** A brief load spike can cause a single warning. A slow disk causes many. */
 const MIN_LOG_LINES = 5;
 
 export const etcdSlowDisk: Disease = {

@@ -2,7 +2,7 @@ import { staticPodNames } from "../control-plane-pods.ts";
 import type { Disease, DiagnosisBody } from "../disease.ts";
 import { reachableControlPlanes } from "../examination.ts";
 
-/** `talosctl service etcd` says Preparing, for good: the member waits for a cluster that does not admit it. */
+/** etcd stays in Preparing because the cluster does not admit the member. */
 export const etcdStuck: Disease = {
   id: "etcd-stuck",
   title: "etcd does not start on a control plane",

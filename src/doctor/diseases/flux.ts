@@ -47,7 +47,7 @@ function recallFailures(
   });
 }
 
-/** A fault of a Secret that the store knows better is diagnosed there. */
+/** A Secret that differs from the secret store is reported by `secrets-out-of-step` instead. */
 function isExplainedByStore({ examination }: DoctorInput, kustomization: FluxObject): boolean {
   if (kustomization.suspended || kustomization.verdict.kind !== "false") return false;
   const { words } = kustomization.verdict;
@@ -78,7 +78,7 @@ function diagnoseBranch(input: DoctorInput, source: FluxObject): DiagnosisBody |
   return undefined;
 }
 
-/** Others may follow other repositories. */
+/** The user's own sources may track other repositories. */
 function isCastleSource({ examination }: DoctorInput, { manifest }: FluxObject): boolean {
   if (examination === undefined || manifest.namespace !== FLUX_NAMESPACE) return false;
   return componentNames(examination.castle).some((name) => name === manifest.name);

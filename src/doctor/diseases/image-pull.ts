@@ -37,7 +37,7 @@ const EXPLANATIONS: Readonly<Record<PullError, Explanation>> = {
   },
   never: { why: "imagePullPolicy is Never", fix: "set imagePullPolicy to IfNotPresent" },
   login: {
-    // Docker Hub and others do not tell a private repository from one that does not exist.
+    // Docker Hub and others respond the same way for private and missing repositories.
     why: "the registry requires a valid login, or the repository does not exist",
     fix: "check the name; for a private image, list a Secret of type kubernetes.io/dockerconfigjson in imagePullSecrets",
   },
@@ -66,7 +66,7 @@ const EXPLANATIONS: Readonly<Record<PullError, Explanation>> = {
   },
 };
 
-/** The kubelet's reasons for not even trying. */
+/** Reasons for which the kubelet does not attempt a pull. */
 const REFUSALS: Readonly<Record<string, PullError>> = {
   InvalidImageName: "invalid",
   ErrImageNeverPull: "never",

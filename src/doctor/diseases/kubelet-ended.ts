@@ -3,7 +3,6 @@ import { staticPodNames } from "../control-plane-pods.ts";
 import type { Disease, DiagnosisBody } from "../disease.ts";
 import { type Examination, reachableNodes } from "../examination.ts";
 
-/** A node that runs, but whose kubelet has ended, so that no pod starts on it. */
 export const kubeletEnded: Disease = {
   id: "kubelet-ended",
   title: "The kubelet has stopped and does not restart",
@@ -27,7 +26,7 @@ export const kubeletEnded: Disease = {
   },
 };
 
-/** Workloads that lack no other pods than those on this node. */
+/** The workloads whose missing pods are all on this node. */
 function listAffectedWorkloads({ cluster }: Examination, node: string): readonly string[] {
   if (cluster.silent !== undefined) return [];
   return cluster.workloads.flatMap(({ kind, namespace, name, wanted, ready }) => {

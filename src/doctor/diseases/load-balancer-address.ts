@@ -4,7 +4,7 @@ import { indexWarnings } from "../manifests/events.ts";
 import { services } from "../manifests/services.ts";
 import { editCommand } from "../remedy.ts";
 
-/** Pending for ever: MetalLB says why in an event that is easily missed. */
+/** MetalLB reports the cause only in an event, which is easy to miss. */
 export const loadBalancerAddress: Disease = {
   id: "load-balancer-address",
   title: "A Service gets no address",

@@ -20,7 +20,6 @@ const Pod = z.object({
   status: z.object({ conditions: z.array(z.object({ type: z.string(), status: z.string() })).default([]) }),
 });
 
-/** The Service has its address, and no machine on the network answers for it. */
 export const loadBalancerSilent: Disease = {
   id: "load-balancer-silent",
   title: "No node responds to ARP for a load balancer address",
@@ -40,17 +39,14 @@ export const loadBalancerSilent: Disease = {
 };
 
 interface Silence {
-  /**
-   * Without an ARP response the address is unused. Otherwise a machine may hold it: no connection comes through, which
-   * has other causes as well.
-   */
+  /** True if ARP confirmed that the address is unused. A failed connection alone can have other causes. */
   readonly proved: boolean;
   readonly evidence: readonly string[];
 }
 
 function findSilence(input: DoctorInput, address: string): Silence | undefined {
   const holders = findHolders(input, address);
-  // An external load balancer may route its addresses, so that only a connection tells.
+  // An external load balancer may route its addresses, so only a connection attempt is conclusive.
   const mayBeRouted = holders?.length === 0 && readProvider(input) === "external";
   if (holders !== undefined && !mayBeRouted) {
     return holders.length === 0
@@ -66,7 +62,7 @@ function findSilence(input: DoctorInput, address: string): Silence | undefined {
   return { proved: false, evidence: exposed.map(({ port, refused }) => `${address}:${port}: ${refused}`) };
 }
 
-/** Undefined: MetalLB. */
+/** Returns undefined for MetalLB. */
 function readProvider({ examination }: DoctorInput) {
   return examination?.castle.loadBalancer?.provider;
 }
@@ -86,7 +82,7 @@ type Cause = Pick<DiagnosisBody, "object" | "message" | "fix" | "command" | "exp
   evidence: readonly string[];
 };
 
-/** The first reason on the way from the pool to the node that would have to answer. */
+/** Finds the first problem between the pool and the node that should announce the address. */
 function findCause(
   input: DoctorInput,
   service: ServiceObject,
@@ -165,7 +161,7 @@ function findCause(
   };
 }
 
-/** MetalLB ignores the label where control planes run the pods. */
+/** MetalLB is configured to ignore the label if control planes run workloads. */
 function ignoresExclusion({ manifests }: DoctorInput): boolean {
   return manifests.some(({ kind, namespace, body }) => {
     if (kind !== "Pod" || namespace !== METALLB_NAMESPACE) return false;

@@ -15,7 +15,7 @@ import {
 } from "../pod-network.ts";
 import { kubectlCommand } from "../remedy.ts";
 
-/** A cluster without a spec is judged by what runs. */
+/** Without a castle.yaml, the CNI is inferred from the running workloads. */
 const ANY_NETWORK: NetworkChoice = { cni: "none", kubeProxy: true };
 
 export const podNetwork: Disease = {
@@ -42,7 +42,7 @@ export function putNetworkFirst(diagnoses: readonly Diagnosis[]): readonly Diagn
   return diagnoses.toSorted((one, other) => Number(stopsNetwork(other)) - Number(stopsNetwork(one)));
 }
 
-/** By its symptom, because the agent's crash or missing image is reported in the network's place. */
+/** Matches on symptoms, because an agent's crash or missing image replaces the network's diagnosis. */
 function stopsNetwork({ symptoms = [] }: Diagnosis): boolean {
   return symptoms.includes(CLUSTER_DNS_SERVICE);
 }

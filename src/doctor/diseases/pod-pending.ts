@@ -16,14 +16,14 @@ const Node = z.object({
   status: z.object({ conditions: z.array(conditionShape).default([]) }),
 });
 
-/** Pending for ever: the scheduler says why, in a condition of the pod alone. */
+/** The scheduler reports the cause only in a pod condition. */
 export const podPending: Disease = {
   id: "pod-pending",
   title: "A pod cannot be scheduled",
   requiredKinds: ["Pod", "Node", "Deployment", "DaemonSet", "StatefulSet"],
   diagnose: (input) => {
     const { at, manifests } = input;
-    // Replicas that belong on different nodes wait for one that is away.
+    // Spread replicas are expected to be pending while a node is down.
     if (at === undefined || manifests.some(isNodeAway)) return [];
     return listLivePods(manifests).flatMap(({ manifest, workload, conditions }): DiagnosisBody[] => {
       const refusal = findRefusal(conditions);

@@ -6,7 +6,6 @@ import { services } from "../manifests/services.ts";
 import { describeMac, findHolders } from "../address-holders.ts";
 import { editCommand } from "../remedy.ts";
 
-/** Sooner or later a Service gets an address that another machine has. */
 export const poolClash: Disease = {
   id: "pool-clash",
   title: "A load balancer pool contains an address that is already in use",
@@ -30,7 +29,7 @@ function findOverlaps(input: DoctorInput, pools: readonly AddressPool[]): readon
   return pools.flatMap((pool, index) =>
     pools
       .slice(index + 1)
-      // One pool in two files is that of two clusters.
+      // A pool that is defined in two files belongs to two clusters.
       .filter(({ object }) => object !== pool.object)
       .filter((other) =>
         pool.ranges.some((one) => other.ranges.some((two) => one.first <= two.last && two.first <= one.last)),
@@ -46,7 +45,7 @@ function findOverlaps(input: DoctorInput, pools: readonly AddressPool[]): readon
   );
 }
 
-/** Addresses that the spec gave to nodes, VIP or gateway. */
+/** Finds pools that contain a node, VIP or gateway address. */
 function findSpecClashes(
   input: DoctorInput,
   pool: AddressPool,
@@ -70,7 +69,7 @@ function findSpecClashes(
     }));
 }
 
-/** Addresses that no Service has, and that a machine answers for. */
+/** Finds unassigned pool addresses that reply to ARP. */
 function findForeignHolders(
   input: DoctorInput,
   pool: AddressPool,
@@ -86,7 +85,7 @@ function findForeignHolders(
   ]);
   return [...(lan.holders?.keys() ?? [])].flatMap((address): DiagnosisBody[] => {
     const [mac, ...others] = findHolders(input, address) ?? [];
-    // Two holders at once are a conflict, which has a diagnosis of its own.
+    // Multiple holders are reported by `address-conflict`.
     if (mac === undefined || others.length > 0 || assigned.has(address) || known.has(address)) return [];
     if (!poolContains(pool, address)) return [];
     return [

@@ -4,7 +4,6 @@ import { podTemplates, runningContainers } from "../manifests/pods.ts";
 import { editCommand } from "../remedy.ts";
 import { objectName } from "../manifests/manifest.ts";
 
-/** A container that may not be root and is to listen below 1024, where its pod's network allows that only to root. */
 export const privilegedPort: Disease = {
   id: "privileged-port",
   title: "A non-root container cannot bind a port below 1024",

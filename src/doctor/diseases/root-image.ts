@@ -3,12 +3,10 @@ import { listLiveContainers } from "../manifests/live-pods.ts";
 import { objectName } from "../manifests/manifest.ts";
 import { editCommand } from "../remedy.ts";
 
-/**
- * The kubelet's message, which alone knows the image's own user: "image will run as root", "non-numeric user (nginx)".
- */
+/** Only the kubelet knows the image's user, so this matches its message. */
 const REFUSED = /container has runAsNonRoot and image (?:will run as root|has non-numeric user)/;
 
-/** The pod may not be root, and neither its securityContext nor its image names another user by number. */
+/** The pod sets runAsNonRoot, but neither its securityContext nor its image specifies a numeric non-root user. */
 export const rootImage: Disease = {
   id: "root-image",
   title: "A container sets runAsNonRoot, but its image runs as root",

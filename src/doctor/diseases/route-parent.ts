@@ -14,7 +14,7 @@ import { isVariable } from "../manifests/variables.ts";
 import { editCommand } from "../remedy.ts";
 import { findUnseenObjects } from "../unseen.ts";
 
-/** The route is there, and its Gateway, or the namespace that it sends to, does not take it: visitors get a 404 or a 500. */
+/** Requests to such a route return 404 or 500. */
 export const routeParent: Disease = {
   id: "route-parent",
   title: "A Gateway API route is not accepted by its Gateway or is not allowed to use its backend",
@@ -42,7 +42,7 @@ function diagnoseParent(
   );
   const faults = named.map((gateway) => explainRefusal(route, parent, gateway));
   const fault = named.length === 0 ? missingGatewayDiagnosis(input, route, parent, known) : faults[0];
-  // Several of one name belong to several clusters: one that takes the route is enough.
+  // Gateways with the same name belong to different clusters, so one match is enough.
   if (fault === undefined || faults.includes(undefined)) return [];
   return [{ ...fault, object: objectName(route.manifest), command: editCommand(input, route.manifest) }];
 }
@@ -65,12 +65,12 @@ function missingGatewayDiagnosis(
   const message = `it refers to Gateway ${namespace}/${name}, which`;
   if (input.at !== undefined)
     return { severity: "critical", message: `${message} does not exist`, evidence, fix };
-  // Charts make Gateways as well, and most folders do not show theirs.
+  // A chart may create the Gateway.
   if (namesake === undefined || findUnseenObjects(input, namespace).length > 0) return undefined;
   return { severity: "warning", message: `${message} is not in these files`, evidence, fix };
 }
 
-/** Why none of a Gateway's listeners takes a route; undefined: one does, or may. */
+/** Why no listener accepts the route; undefined if one might. */
 function explainRefusal(
   { manifest, hostnames }: GatewayRoute,
   { sectionName, port }: ParentReference,
@@ -83,7 +83,7 @@ function explainRefusal(
   const candidates = listeners.filter(
     (one) => (sectionName ?? one.name) === one.name && (port ?? one.port) === one.port,
   );
-  // Listeners may lie in ListenerSets of their own.
+  // Listeners may be defined in separate ListenerSets.
   if (listeners.length === 0 || isVariable(listeners.map(({ name }) => name).join())) return undefined;
   if (candidates.length === 0) {
     const wanted = sectionName === undefined ? `on port ${port}` : sectionName;
@@ -119,7 +119,7 @@ function explainRefusal(
   };
 }
 
-/** A Service of another namespace has to be lent by a ReferenceGrant there. */
+/** A backend in another namespace requires a ReferenceGrant there. */
 function diagnoseMissingGrants(input: DoctorInput, { manifest }: GatewayRoute): DiagnosisBody[] {
   const { namespace } = manifest;
   const known = [...input.manifests, ...(input.elsewhere ?? [])];

@@ -1,7 +1,7 @@
 import type { DoctorInput, Disease } from "../disease.ts";
 import { fluxObjects } from "../manifests/flux-objects.ts";
 
-/** A rebuild brings back what the store holds: if that differs from what runs, the castle comes back changed. */
+/** A rebuild restores the stored secrets, so any difference would change the cluster. */
 export const secretsOutOfStep: Disease = {
   id: "secrets-out-of-step",
   title: "The secret store and the cluster are out of sync",
@@ -38,7 +38,7 @@ export const secretsOutOfStep: Disease = {
   },
 };
 
-/** What Flux cannot build without it. */
+/** The Flux objects that depend on the Secret. */
 function listAffected({ manifests }: DoctorInput, object: string): readonly string[] {
   const name = object.replace("Secret ", "");
   return fluxObjects(manifests, "Kustomization")

@@ -7,7 +7,6 @@ import { editCommand } from "../remedy.ts";
 import { objectName } from "../manifests/manifest.ts";
 import { findUnseenObjects } from "../unseen.ts";
 
-/** A selector that matches no pod: connections are refused although pods of that name run. */
 export const servicePods: Disease = {
   id: "service-pods",
   title: "A Service selector matches no workload",
@@ -21,8 +20,7 @@ export const servicePods: Disease = {
       if (endpointsOf(service, input.manifests).length > 0) return [];
       if (podsOf(service, templates).length > 0 || podsOf(service, elsewhere).length > 0) return [];
       const nearMatch = findNearMatch(service, templates);
-      // In a folder pods may come from objects that no file shows; a workload that nearly matches is evidence that they
-      // do not.
+      // Objects outside the files may create the pods, so report only if a workload nearly matches.
       if (input.at === undefined && (nearMatch === undefined || !isProved(input, service, nearMatch)))
         return [];
       return [
@@ -47,7 +45,7 @@ export const servicePods: Disease = {
   },
 };
 
-/** The workload that most of a selector fits: of several, the one that has the Service's name. */
+/** The workload that best matches a selector, preferring the one with the Service's name. */
 function findNearMatch({ manifest, selector }: ServiceObject, templates: readonly PodTemplate[]) {
   const fitting = ({ labels, manifest: { name } }: PodTemplate) =>
     Object.entries(selector).filter(([key, value]) => labels[key] === value).length +
@@ -57,7 +55,7 @@ function findNearMatch({ manifest, selector }: ServiceObject, templates: readonl
     .toSorted((one, other) => fitting(other) - fitting(one))[0];
 }
 
-/** No other object may make the pods, and the workload is the Service's own. */
+/** Whether the workload belongs to the Service, and nothing else could create matching pods. */
 function isProved(
   input: DoctorInput,
   { manifest, selector }: ServiceObject,

@@ -63,7 +63,7 @@ function findAnnouncingNode(
 interface LostConnection {
   readonly service: ServiceObject;
   readonly unreachable: readonly ExposedPort[];
-  /** The first of them that is known to lead to pods. */
+  /** The first port that is known to have listening pods. */
   readonly workingPath: { readonly door: ExposedPort; readonly hops: readonly Hop[] };
   readonly announcingNode: CastleNode;
 }

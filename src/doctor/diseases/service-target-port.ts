@@ -8,7 +8,6 @@ import { objectName } from "../manifests/manifest.ts";
 
 type ServicePort = ServiceObject["ports"][number];
 
-/** `Connection refused`: pods run, and the Service sends to a port that has no listener. */
 export const serviceTargetPort: Disease = {
   id: "service-target-port",
   title: "A Service targets a port that its pods do not listen on",
@@ -17,7 +16,7 @@ export const serviceTargetPort: Disease = {
     const templates = podTemplates(input.manifests);
     return services(input.manifests).flatMap((service) =>
       service.ports
-        // Only TCP has sockets that listen.
+        // Only TCP has listening sockets.
         .flatMap(
           (port) =>
             (port.protocol === "TCP" ? traceConnection(input, service, port) : undefined) ??
@@ -28,8 +27,8 @@ export const serviceTargetPort: Disease = {
 };
 
 /**
- * The way that a connection takes, hop by hop, down to the socket in the pod.
- * @returns undefined if it cannot be followed: there is no castle, no pod is ready, or no node answered
+ * Traces a connection to the socket in the pod.
+ * @returns undefined if there is no cluster, no pod is ready, or no node responded
  */
 function traceConnection(
   input: DoctorInput,
@@ -114,8 +113,8 @@ function listAddresses({ addresses }: ServiceObject, { port }: ServicePort): rea
 }
 
 /**
- * If the pods' sockets are unknown, their containers' declared ports count. A target port with a name is looked up in
- * them; on a number a container may listen without declaring it.
+ * Falls back to declared ports if the sockets are unknown. A named port must be declared, but a container can listen on
+ * an undeclared number.
  */
 function checkDeclaredPorts(
   input: DoctorInput,

@@ -5,7 +5,6 @@ import type { Castle } from "../../spec/castle.ts";
 import type { Disease, DiagnosisBody } from "../disease.ts";
 import type { NameAnswer } from "../examination.ts";
 
-/** Visitors, and the authority that issues certificates, look somewhere else. */
 export const siteName: Disease = {
   id: "site-name",
   title: "A site's host does not resolve to the ingress",
@@ -47,7 +46,7 @@ export const siteName: Disease = {
   },
 };
 
-/** An address outside of the castle's network may be its router's, which leads in. */
+/** An address outside the cluster's network may be a router that forwards to the ingress. */
 export function describeWrongTarget(castle: Castle, { host, addresses }: NameAnswer): string | undefined {
   const ingress = ingressAddress(castle);
   if (ingress === undefined || addresses.includes(ingress)) return undefined;

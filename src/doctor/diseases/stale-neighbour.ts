@@ -2,7 +2,7 @@ import type { Disease, DiagnosisBody } from "../disease.ts";
 import { reachableNodes } from "../examination.ts";
 import { describeMac, findHolders, describeOwner } from "../address-holders.ts";
 
-/** A neighbor that still sends to the machine that had the address before. */
+/** The node still sends packets to the previous holder of an address. */
 export const staleNeighbour: Disease = {
   id: "stale-neighbour",
   title: "A node has a stale ARP entry",
@@ -12,7 +12,7 @@ export const staleNeighbour: Disease = {
     if (examination === undefined) return [];
     return reachableNodes(examination).flatMap(({ node, neighbours }) =>
       (neighbours ?? []).flatMap(({ address, mac, permanent }): DiagnosisBody[] => {
-        // If several machines answer, a neighbor can know only one of them: the diagnosis is then the conflict.
+        // Multiple holders are reported by `address-conflict`.
         const [holder, ...others] = findHolders(input, address) ?? [];
         if (holder === undefined || others.length > 0 || holder === mac) return [];
         // A node that takes over an address keeps its entry for the previous holder, but delivers these packets locally.

@@ -2,7 +2,7 @@ import type { Disease, DiagnosisBody } from "../disease.ts";
 import { reachableNodes } from "../examination.ts";
 import { describeSkew } from "../clock-skew.ts";
 
-/** Certificates that are not valid yet, leases that end at once, logs whose order is lost. */
+/** Skew invalidates new certificates, expires leases early, and reorders logs. */
 export const timeSkew: Disease = {
   id: "time-skew",
   title: "A node's clock is wrong",

@@ -8,7 +8,7 @@ import { type Manifest, objectName } from "../manifests/manifest.ts";
 import { listClaims } from "../manifests/pod-references.ts";
 import { kubectlCommand } from "../remedy.ts";
 
-/** How long a provisioner may work without a word. */
+/** How long a provisioner may take without reporting an event. */
 const PROVISION_MS = 60_000;
 
 const PendingClaim = z.object({
@@ -75,7 +75,7 @@ export const unboundClaim: Disease = {
   },
 };
 
-/** @returns undefined if the claim is rightly waiting */
+/** @returns undefined if the claim is expected to be pending */
 function explainClaim(
   input: DoctorInput,
   claim: Claim,
@@ -89,7 +89,7 @@ function explainClaim(
     };
   }
   if (name === "") return NO_VOLUME;
-  // Kubernetes writes the default class into every claim without one, also afterwards.
+  // Kubernetes assigns the default class retroactively.
   if (name === undefined) {
     return {
       why: "it specifies no StorageClass, and the cluster has no default",

@@ -6,7 +6,7 @@ import { editCommand } from "../remedy.ts";
 import { objectName } from "../manifests/manifest.ts";
 import { parseVersion } from "../../support/version.ts";
 
-/** How many minors behind the API server Kubernetes supports: its version skew policy. */
+/** From the Kubernetes version skew policy. */
 const MAX_MINORS_BEHIND = 3;
 const NodeInfo = z.object({
   status: z.object({
@@ -14,7 +14,6 @@ const NodeInfo = z.object({
   }),
 });
 
-/** Parts of Kubernetes that do not go together. */
 export const versionSkew: Disease = {
   id: "version-skew",
   title: "A kubelet or kube-proxy is newer than the API server, or too old for it",
@@ -45,7 +44,7 @@ export const versionSkew: Disease = {
   },
 };
 
-/** The version that the API server reports; in a folder there is none. */
+/** The API server's version; undefined when checking files. */
 function findServerVersion({ examination }: DoctorInput): string | undefined {
   const cluster = examination?.cluster;
   return cluster === undefined || cluster.silent !== undefined ? undefined : cluster.version;

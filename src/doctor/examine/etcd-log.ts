@@ -3,11 +3,11 @@ import type { CallSettings, TalosClient } from "../../talos/client.ts";
 import { serviceLog } from "../../talos/logs.ts";
 import { parseJson } from "../../support/json.ts";
 
-/** Lines of the log that are read, and milliseconds that their messages count for. */
+/** How many log lines are read, and how long their messages stay relevant. */
 const MAX_LOG_LINES = 200;
 const RECENT_MS = 5 * 60_000;
 
-/** etcd's messages for a disk that keeps it waiting: server/storage/wal and etcdserver/raft.go of v3.6. */
+/** Slow-disk warnings, from server/storage/wal and etcdserver/raft.go in etcd v3.6. */
 const SLOW_DISK_MESSAGE = /^slow fdatasync|^leader failed to send out heartbeat on time; took too long/;
 
 const lineShape = z.object({
@@ -18,7 +18,10 @@ const lineShape = z.object({
   "exceeded-duration": z.string().optional(),
 });
 
-/** A member's log messages about a slow disk within the last minutes. @throws CastleError talos/… */
+/**
+ * Reads a member's recent slow-disk warnings.
+ * @throws CastleError talos/…
+ */
 export async function readSlowDiskLines(
   client: TalosClient,
   settings: CallSettings,

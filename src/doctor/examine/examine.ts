@@ -18,10 +18,10 @@ import { readPodDetails } from "./pod-details.ts";
 import { refreshStaticPods } from "./static-pods.ts";
 import { isFailure } from "../../errors/failure.ts";
 
-/** Milliseconds that one query may take: a dead node must not make health slow, and a diagnosis may take longer. */
+/** The timeout per query. It is shorter for health, so that a dead node does not slow it down. */
 const QUESTION_TIMEOUT_MS = { health: 4_000, diagnosis: 15_000 } as const;
 
-/** Queries every node, the API, the network, Git and the secret store at once; the result marks silent ones. */
+/** Queries the nodes, the API, the network, Git and the secret store in parallel, and marks unresponsive sources. */
 export async function examine(probes: Probes): Promise<Examination> {
   const { castle, at, talos, kubeconfig, git, store, thorough, signal } = probes;
   const timeout = questionTimeout(probes);
@@ -68,7 +68,7 @@ export async function examine(probes: Probes): Promise<Examination> {
   };
 }
 
-/** The user that the API sees behind the kubeconfig's credentials; a token has no end that could be read. */
+/** The kubeconfig's client certificate. Tokens are skipped, because their expiry is unknown. */
 function clientCertificate(kubeconfig: Secret | undefined): readonly CertificateLifetime[] {
   const pem = kubeconfig === undefined ? undefined : readCredentials(kubeconfig).tls.cert;
   return pem === undefined ? [] : [certificateLifetime("kubeconfig", new X509Certificate(pem))];
@@ -97,7 +97,7 @@ async function examineSchedule(probes: Probes): Promise<Examination["schedule"]>
   return answerInTime(limit, (until) => readScheduleStatus(api, until)).finally(() => api.close());
 }
 
-/** The cluster of any kubeconfig. */
+/** Examines any cluster, using only its kubeconfig. */
 export async function examineCluster(
   kubeconfig: Secret,
   { at, thorough, signal }: Pick<Probes, "at" | "thorough" | "signal">,
@@ -113,7 +113,7 @@ export async function examineCluster(
   }
 }
 
-/** A query that is late or refused counts as silent; castle's own faults and an interruption are thrown. */
+/** Marks a query that fails or times out as `silent`. Rethrows internal errors and interruptions. */
 async function answerInTime<T extends object | undefined>(
   { signal, timeout }: { readonly signal: AbortSignal; readonly timeout: number },
   ask: (signal: AbortSignal) => Promise<T>,

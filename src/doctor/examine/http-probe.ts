@@ -5,12 +5,12 @@ import { abortAfter } from "../../support/abort-after.ts";
 import type { CertificateLifetime, PageResponse } from "../examination.ts";
 import type { LanAccess } from "./probes.ts";
 
-/** For one probe: a visit from the first packet to the page's first line, for example. */
+/** Limits one whole probe, for example from connecting to reading the status line. */
 export function withTimeout({ timeout }: Pick<LanAccess, "timeout">, signal: AbortSignal): AbortSignal {
   return abortAfter(signal, timeout);
 }
 
-/** Why no connection was opened; undefined: one was, and was closed again. */
+/** Opens and closes a connection, and returns the reason if that fails. */
 export async function tryConnect(
   lan: LanAccess,
   { address, port }: { readonly address: string; readonly port: number },
@@ -29,11 +29,11 @@ export interface PageRequest {
   readonly address: string;
   readonly port: number;
   readonly host: string;
-  /** By HTTPS. */
+  /** Whether to use HTTPS. */
   readonly secure: boolean;
 }
 
-/** Requests a host's first page as a browser does that finds it at this address. */
+/** Requests a host's home page from the given address. */
 export async function requestPage(
   lan: LanAccess,
   { address, port, host, secure }: PageRequest,
@@ -48,7 +48,7 @@ export async function requestPage(
       const tls = await handshake(connection, host, deadline, lan.roots);
       connection = tls;
       certificate = readPeerCertificate(tls, `TLS of ${host}`);
-      // Node's types say Error; it is a code, or an error.
+      // Typed as Error, but can also be a code.
       const fault: unknown = tls.authorizationError;
       if (fault !== undefined && fault !== null && lan.verified) {
         return { host, status: undefined, failed: `its certificate: ${errorText(fault)}`, certificate };
@@ -64,15 +64,15 @@ export async function requestPage(
   }
 }
 
-/** Neither of the two: no server answers there. */
+/** Both fields are absent if no server is listening. */
 export interface TlsAnswer {
-  /** Whatever name it has. */
+  /** Not verified against the hostname. */
   readonly certificate?: CertificateLifetime | undefined;
-  /** Its kernel accepted the connection, and it left the handshake unanswered. */
+  /** The connection was accepted, but the handshake timed out. */
   readonly hangs?: boolean;
 }
 
-/** @param timeout milliseconds until the handshake has to be through */
+/** @param timeout the handshake timeout, in milliseconds */
 export async function probeTlsServer(
   lan: LanAccess,
   { address, port, object }: { readonly address: string; readonly port: number; readonly object: string },
@@ -93,7 +93,7 @@ export async function probeTlsServer(
   }
 }
 
-/** The certificate is checked afterwards: a wrong one is what is looked for. */
+/** Accepts any certificate, so that the caller can report what is wrong with it. */
 function handshake(
   connection: Socket,
   host: string,

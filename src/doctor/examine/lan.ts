@@ -14,12 +14,12 @@ const DNS_PORT = 53;
 /** How often an address without a response is probed again. */
 const PROBE_RETRIES = 2;
 
-/** The nodes' serving certificates: each has its own, with its own end. */
+/** Each of these servers has its own certificate and expiry date. */
 const TLS_PORTS = { "kube-apiserver": API_PORT, etcd: 2379, kubelet: 10_250 } as const;
 
 /**
- * What a visitor on the castle's network meets, probed all at once.
- * @param until fires when no response is waited for any more: probes that follow others have the time that is left
+ * Probes the cluster's network in parallel.
+ * @param until the deadline for all probes, including those that depend on earlier ones
  */
 export async function examineLan(
   { castle, lan, onlyIngress, signal }: Pick<Probes, "castle" | "lan" | "onlyIngress" | "signal">,
@@ -36,7 +36,7 @@ export async function examineLan(
       doors: await Promise.all(
         doors.map((port) => probePort(castle, lan, port, until).catch(ignoreLate({ signal, until }))),
       ),
-      // A pool that castle did not make: its addresses are not in the spec.
+      // Addresses from the user's own pools are not in castle.yaml.
       arp: await probeArp(lan, listForeignAddresses(castle, doors), { signal, until }),
     })),
     Promise.all((castle.sites ?? []).map(({ host }) => resolveHost(castle, lan, host, signal))),
@@ -59,7 +59,7 @@ interface Limits {
   readonly until: AbortSignal;
 }
 
-/** For `.catch`: a probe that began too late to get a response is unknown, neither silent nor well. */
+/** A `.catch` handler that treats a probe cut short by the deadline as unknown. */
 function ignoreLate({ signal, until }: Limits): (error: unknown) => undefined {
   return (error) => {
     if (signal.aborted || !until.aborted) throw error;
@@ -100,8 +100,8 @@ export async function examineServers(
 }
 
 /**
- * A probe that fails is reported as unknown. An address that should be in use is probed again if there was no response:
- * a load balancer's is answered by a program, which on a busy node is late.
+ * Reports a failed probe as unknown. Retries addresses that should be in use, because load balancers reply from user
+ * space and can be slow on a busy node.
  */
 async function probeArp(
   lan: LanAccess,
@@ -127,11 +127,11 @@ async function probeArp(
 }
 
 interface KnownPort extends Pick<ExposedPort, "service" | "address" | "port"> {
-  /** Sites are behind it. */
+  /** Set if the port serves sites. */
   readonly pages?: "plain" | "secure";
 }
 
-/** The ingress is known from the spec: it is tried also where the API is silent. */
+/** The ingress address comes from castle.yaml, so it is probed even if the API is down. */
 function listIngressPorts(castle: Castle): readonly KnownPort[] {
   const address =
     castle.gitops === undefined || castle.ingress === undefined ? undefined : ingressAddress(castle);

@@ -8,16 +8,13 @@ import type { NameServerAnswer } from "../examination.ts";
 import type { ClusterObjects } from "../manifests/cluster-objects.ts";
 import { queryName } from "./name-query.ts";
 
-/** The one name that every cluster has, below its domain. */
+/** A name that exists in every cluster, relative to the cluster domain. */
 const API_NAME = "kubernetes.default.svc";
 const DNS_PORT = 53;
-/**
- * Milliseconds that a response may take; a server that had less, because others were slow before, does not count as
- * silent.
- */
+/** A server counts as unresponsive only if it had at least this long to respond. */
 const MIN_ANSWER_MS = 2_000;
 
-/** Queries every pod of the cluster's own name server for the API's name, from inside its own network. */
+/** Queries each cluster DNS pod for the API server's name, from inside the pod's network. */
 export async function queryNameServers(
   kubeconfig: Secret,
   cluster: Promise<ClusterObjects | { readonly silent: string }>,
@@ -73,7 +70,7 @@ async function queryNameServer(
   }
 }
 
-/** The error's own message; an interruption is thrown. */
+/** Returns the error message, but rethrows interruptions. */
 function failureText(error: unknown, signal: AbortSignal): string {
   if (signal.aborted) throw error;
   return error instanceof Error ? error.message : String(error);

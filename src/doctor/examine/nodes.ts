@@ -25,11 +25,11 @@ import { isFailure, ignoreFailure } from "../../errors/failure.ts";
 import { reportsReady } from "../../kubernetes/conditions.ts";
 
 export interface ExamineSettings extends CallSettings {
-  /** Also what only a diagnosis needs: sockets, neighbor tables, logs. */
+  /** Also reads sockets, neighbor tables and logs, which only the doctor needs. */
   readonly thorough: boolean;
 }
 
-/** All data of one node's machine API, queried at once. */
+/** Queries one node's Talos API in parallel. */
 export async function examineNode(
   node: CastleNode,
   client: TalosClient,
@@ -101,7 +101,7 @@ function toClockState(time: { synced: boolean; syncDisabled: boolean } | undefin
   return time.synced ? "synchronized" : "not synchronized";
 }
 
-/** Undefined: this node's etcd does not answer; its service's state says why. */
+/** Returns undefined if etcd does not respond. The service state shows why. */
 async function examineEtcd(
   client: TalosClient,
   { thorough, ...settings }: ExamineSettings,

@@ -14,7 +14,7 @@ interface ResourceQuery {
   /** The plural, with a query. */
   readonly resource: string;
   readonly namespace?: string;
-  /** What of an object is kept; all of it by default. */
+  /** Selects the fields to keep; all by default. */
   readonly keep?: (item: Item) => Item;
 }
 
@@ -37,7 +37,7 @@ const APPLICATION_QUERIES: readonly ResourceQuery[] = [
   query("HelmRelease", "helm.toolkit.fluxcd.io/v2"),
 ];
 
-/** What tells why an application fails. Health does not need it. */
+/** Resources that explain application failures. Only the doctor needs them. */
 const CAUSE_QUERIES: readonly ResourceQuery[] = [
   query("Event", "v1", "events?fieldSelector=type%3DWarning"),
   query("PersistentVolumeClaim", "v1"),
@@ -74,7 +74,7 @@ const HEALTH_QUERIES: readonly ResourceQuery[] = [
   query("L2Advertisement", "metallb.io/v1beta1"),
 ];
 
-/** Each open call is a connection of its own, which a control plane that has just started pays for most. */
+/** Each concurrent call opens a connection, which is expensive for a control plane that has just started. */
 const PARALLEL_CALLS = 4;
 
 const listShape = z.object({ items: z.array(z.record(z.string(), z.unknown())) });
@@ -82,7 +82,7 @@ const versionShape = z.object({ gitVersion: z.string() });
 const refusalShape = z.object({ message: z.string() });
 
 /**
- * All objects that diseases are found in. A kind that the API refuses is marked as unread.
+ * Reads the objects that the rules inspect. Kinds that the API denies are marked as unread.
  * @param thorough also reads what only a diagnosis needs
  * @throws CastleError kubernetes/unreachable, kubernetes/refused, command/interrupted
  */
@@ -102,7 +102,7 @@ export interface NamespaceScope {
   readonly kustomization?: string | undefined;
 }
 
-/** The same for the applications of one namespace. */
+/** Like `readObjects`, but for one namespace. */
 export function readNamespace(
   api: Pick<KubernetesApi, "call">,
   { namespace, kustomization }: NamespaceScope,
@@ -153,7 +153,7 @@ async function readVersion(api: KubernetesApi, signal: AbortSignal): Promise<str
   });
 }
 
-/** Jobs are read as the owners of pods. The template of a finished one is no reason for a finding. */
+/** Jobs are read only as pod owners. A finished Job's template must not cause findings. */
 function dropSpec({ metadata, status }: Item): Item {
   return { metadata, status };
 }

@@ -11,7 +11,7 @@ import { objectName } from "../manifests/manifest.ts";
 import { type Reference, listReferences, listVariables } from "../manifests/pod-references.ts";
 import { SECRET_NAME, quoteLog } from "../../support/quote.ts";
 
-/** For all details together: a kubelet that does not answer must not delay the diagnosis. */
+/** The total timeout, so that an unresponsive kubelet does not delay the diagnosis. */
 const TIMEOUT_MS = 5_000;
 const PARALLEL_CALLS = 6;
 const LOG_LINES = 10;
@@ -25,7 +25,7 @@ interface Content {
   readonly data: Readonly<Record<string, string>>;
 }
 
-/** Reads what explains failing pods, and leaves out what is late or refused. Healthy pods cost no request. */
+/** Reads details of failing pods, skipping requests that fail or time out. */
 export async function readPodDetails(
   api: Pick<KubernetesApi, "call">,
   input: Pick<DoctorInput, "at" | "manifests">,
@@ -85,7 +85,7 @@ function collectSecrets(crash: Crash, contents: ReadonlyMap<string, Content>): r
 function buildLogPath({ pod: { manifest }, container }: Crash): string {
   const query = new URLSearchParams({
     container: container.name,
-    // For a container that waits, the kubelet returns the last attempt by itself.
+    // For a waiting container, the kubelet returns the previous log by default.
     previous: String(container.state.running !== undefined),
     tailLines: String(LOG_LINES),
     limitBytes: String(LOG_BYTES),

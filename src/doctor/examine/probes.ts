@@ -5,22 +5,22 @@ import type { TalosClient } from "../../talos/client.ts";
 import type { Credentials } from "../../talos/talosconfig.ts";
 import type { GitExamination, StoreExamination } from "../examination.ts";
 
-/** The castle's network, as it is reached from here. */
+/** Access to the cluster's network from this machine. */
 export interface LanAccess {
   /** @throws Error whose message says why the connection failed */
   dial(address: string, port: number, signal: AbortSignal): Promise<Socket>;
-  /** All MAC addresses that answer ARP; undefined: this machine is not on that network. */
+  /** The MAC addresses that reply to ARP; undefined if this machine is not on that network. */
   holders(
     addresses: readonly string[],
     signal: AbortSignal,
   ): Promise<ReadonlyMap<string, readonly string[]> | undefined>;
   /** `holders` returns only one of several machines that answer for an address. */
   readonly oneHolder?: true;
-  /** Milliseconds that one question on it may take. */
+  /** The timeout per probe, in milliseconds. */
   readonly timeout: number;
-  /** PEM of the authorities that a visitor trusts besides the public ones. */
+  /** Additional trusted CAs, in PEM. */
   readonly roots?: string;
-  /** False: the sites' authority is one that no browser trusts, such as Let's Encrypt's staging. */
+  /** False if browsers do not trust the sites' CA, as with Let's Encrypt staging. */
   readonly verified: boolean;
 }
 
@@ -28,20 +28,23 @@ export interface LanAccess {
 export interface Probes {
   readonly castle: Castle;
   readonly at: Date;
-  /** Undefined: there are no credentials for the machine API. */
+  /** Undefined without Talos credentials. */
   readonly talos:
     | { readonly credentials: Credentials; client(node: CastleNode): Promise<TalosClient> }
     | undefined;
   /** A kubeconfig that works from here. */
   readonly kubeconfig: Secret | undefined;
   readonly lan: LanAccess;
-  /** Undefined: the castle has no gitops. @throws CastleError */
+  /**
+   * Undefined without `gitops`.
+   * @throws CastleError
+   */
   readonly git: ((signal: AbortSignal) => Promise<GitExamination>) | undefined;
   /** @throws CastleError */
   readonly store: (signal: AbortSignal) => Promise<StoreExamination>;
-  /** Also what only a diagnosis needs: sockets, neighbor tables, logs, the secret store; and longer timeouts. */
+  /** For the doctor: also reads sockets, neighbor tables, logs and the secret store, with longer timeouts. */
   readonly thorough: boolean;
-  /** Leaves out the applications' load balancers: one that does not answer takes seconds. */
+  /** Skips application load balancers, which take seconds to time out. */
   readonly onlyIngress?: boolean | undefined;
   readonly signal: AbortSignal;
 }

@@ -2,10 +2,7 @@ import { ignoreStaticPods } from "../../talos/stage.ts";
 import { CONTROL_PLANE_COMPONENTS } from "../control-plane-pods.ts";
 import type { NodeExamination, PodState } from "../examination.ts";
 
-/**
- * Corrects a node's view of its static pods. Talos asks the kubelet for them every 15 s, while the kubelet tells
- * Kubernetes at once, as the state of a pod of the same name.
- */
+/** Updates static pod status from the mirror pods, because Talos polls the kubelet only every 15 s. */
 export function refreshStaticPods(node: NodeExamination, pods: readonly PodState[]): NodeExamination {
   if (node.silent !== undefined) return node;
   const ready = new Set(pods.flatMap((pod) => (pod.ready ? [`${pod.namespace}/${pod.name}`] : [])));

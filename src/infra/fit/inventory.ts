@@ -38,7 +38,7 @@ export interface Inventory {
   readonly addresses: readonly string[];
 }
 
-/** Reads what a rack has, and changes nothing. @throws CastleError infra/… */
+/** Reads what a Proxmox cluster has, and changes nothing. @throws CastleError infra/… */
 export async function readInventory(client: ProxmoxClient, signal: AbortSignal): Promise<Inventory> {
   const listed = await client.get("nodes", NodesResponse, signal);
   const hosts: RackHost[] = [];

@@ -12,12 +12,12 @@ import { assertOwnOrAbandonedLab } from "./owner.ts";
 
 export interface CloseOptions {
   readonly folders: LabFolders;
-  /** Disks, consoles and settings stay, and the next `lab up` starts again the machines that were on. */
+  /** Keeps disks, consoles and settings, so that the next `lab up` restarts the machines that were running. */
   readonly keepDisks: boolean;
 }
 
 /**
- * Takes a lab away, running or crashed, and checks that nothing of it is left. A second call does nothing.
+ * Removes a running or crashed lab, and verifies that nothing remains. Idempotent.
  * @throws CastleError lab/elsewhere, lab/leftovers, machine/will-not-die
  */
 export async function closeLab({ folders, keepDisks }: CloseOptions): Promise<void> {

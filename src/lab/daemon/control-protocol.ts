@@ -84,7 +84,7 @@ const operations = {
     request: z.object({ vmid: z.int(), action: z.enum(["on", "off", "cut"]) }),
     answer: z.object({}),
   },
-  /** Takes the network cable of a machine out, or puts it back. */
+  /** Disconnects or reconnects a machine's network. */
   link: {
     request: z.object({ vmid: z.int(), up: z.boolean() }),
     answer: z.object({}),
@@ -113,15 +113,12 @@ const operations = {
     }),
     answer: z.object({ git: gitShape.optional(), acme: acmeShape.optional() }),
   },
-  /** Puts images into the LAN's registry, besides those that every lab has; the same images again change nothing. */
+  /** Adds images to the lab's registry. Idempotent. */
   images: {
     request: z.object({ images: z.array(imageShape) }),
     answer: z.object({}),
   },
-  /**
-   * Adds a Talos that machines can boot, and puts its images into the LAN's registry. New machines get it; the others keep
-   * theirs.
-   */
+  /** Adds a Talos version and its images, and makes it the default for new machines. */
   system: {
     request: z.object({ system: systemShape, images: z.array(imageShape) }),
     answer: z.object({}),
@@ -131,12 +128,12 @@ const operations = {
     request: z.object({ vmid: z.int(), version: z.string(), guestAgent: z.boolean().optional() }),
     answer: z.object({}),
   },
-  /** Has a machine shut itself down, pulls the plug after 60 s, and starts it again. */
+  /** Restarts a machine, forcing it off if it does not shut down within 60 s. */
   restart: {
     request: z.object({ vmid: z.int() }),
     answer: z.object({}),
   },
-  /** Restarts a machine with the other Talos on its disk, which ran before the last installation. */
+  /** Restarts a machine with its previous Talos version. */
   rollback: {
     request: z.object({ vmid: z.int() }),
     answer: z.object({ version: z.string() }),
@@ -153,7 +150,7 @@ export type Operation = keyof Operations;
 export type OperationRequest<O extends Operation> = z.infer<Operations[O]["request"]>;
 export type OperationResponse<O extends Operation> = z.infer<Operations[O]["answer"]>;
 
-/** The shapes again, typed so that one found by its name fits the operation of that name. */
+/** The same schemas, typed for lookup by operation name. */
 export const operationShapes: {
   readonly [O in Operation]: {
     readonly request: z.ZodType<OperationRequest<O>>;

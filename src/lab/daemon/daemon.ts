@@ -32,15 +32,15 @@ export interface DaemonOptions {
   readonly settings: LabSettings;
   /** As `identifyProgram` returns it. */
   readonly program: string;
-  /** Aborted: the daemon ends and leaves LAN and machines as they are, for the next daemon to find. */
+  /** Stops the daemon, leaving the LAN and machines running for the next one. */
   readonly signal: AbortSignal;
   /** A line for the daemon's log. No secrets. */
   readonly log: (line: string) => void;
 }
 
 /**
- * The lab: its LAN, its machines, the Proxmox API in front of them, and the control socket. Picks up what an earlier
- * daemon, or a restart of the host, left. Returns once it has been stopped.
+ * Runs the lab's LAN, machines, Proxmox API and control socket until stopped. Recovers any state left by an earlier
+ * daemon or a host reboot.
  */
 export async function runDaemon(options: DaemonOptions): Promise<void> {
   const { folders } = options;
@@ -80,7 +80,7 @@ async function serve(
   onClose: (closer: Closer) => void,
 ): Promise<void> {
   let control: Server | undefined;
-  // Last of all: the client that called stop is still waiting for the response.
+  // Close this last, because the client that requested the stop is waiting for a response.
   onClose(() => {
     control?.close();
     control?.closeAllConnections();
@@ -174,7 +174,7 @@ async function openHypervisor(
     log,
   });
   const port = Number(new URL(hypervisor.endpoint).port);
-  // The port stays: Terraform's state and people's settings name it.
+  // Save the port, because Terraform state and user settings refer to it.
   if (port !== settings.port) await file.update((current) => ({ ...current, port }));
   return hypervisor;
 }
@@ -237,7 +237,7 @@ function createHandlers(options: HandlerOptions): ControlHandlers {
       return {};
     },
     stop: async () => {
-      // Machines that the sweep kills would look like crashed ones, which stay off; services would be started again.
+      // Stop these first. Otherwise, killed machines would count as crashed and stay off, and services would restart.
       await controls.cutAllPower();
       await lan.close();
       stop();
@@ -276,7 +276,7 @@ function lanLocation({ lab, state, lanRun, sharedRun }: LabFolders) {
   return { lab, state, run: lanRun, shared: sharedRun };
 }
 
-/** One registry stands in for all: a mirror is queried by path, without the host that the image names. */
+/** One registry mirrors all others, and mirror requests omit the original host. */
 function stripRegistryHost(image: SeedImage): SeedImage {
   return { ...image, repository: image.repository.slice(image.repository.indexOf("/") + 1) };
 }

@@ -3,7 +3,7 @@ import { readFreeBytes } from "../../support/disk-full.ts";
 import type { LabFolders } from "../folders.ts";
 
 const MIB = 1024 ** 2;
-/** A new lab copies its images where it cannot link them; one that was there before only writes its logs. */
+/** A new lab may have to copy its images. An existing lab only writes logs. */
 const REQUIRED_BYTES = { fresh: 2048 * MIB, kept: 128 * MIB };
 
 /**

@@ -56,10 +56,9 @@ export async function findLab(
 }
 
 /**
- * Brings the lab up: finds it running, or starts its daemon, which picks up what it finds and starts again the machines
- * that were on.
+ * Starts the lab's daemon unless it is already running. The daemon restarts the machines that were on.
  * @throws CastleError lab/start-failed with the end of the daemon's log, lab/other-network, lab/elsewhere,
- *   lab/disk-full
+ * lab/disk-full
  */
 export async function ensureLab(options: LaunchOptions): Promise<RunningLab> {
   const { folders, settings, command, program, signal } = options;
@@ -87,7 +86,7 @@ export async function ensureLab(options: LaunchOptions): Promise<RunningLab> {
     async () => {
       const lab = await findLab(folders);
       if (lab !== undefined || exited.code === undefined) return lab;
-      // Another run's daemon was faster, and serves as well.
+      // Another command started a daemon first, so use that one.
       if ((await findLockHolder(folders.daemonLock)) !== undefined) return undefined;
       throw (
         (await readFailure(folders)) ?? (await startFailedError(folders, `it exited with ${exited.code}`))
@@ -134,7 +133,7 @@ async function waitForRunningDaemon(
       async () => {
         const lab = await findLab(folders);
         if (lab !== undefined) return { lab };
-        // The lab is up, and its descriptor was damaged since: only a new daemon writes it again.
+        // Only a new daemon rewrites a damaged descriptor.
         if (await isDescriptorDamaged(folders)) throw unresponsive;
         return (await findLockHolder(folders.daemonLock)) === undefined ? { lab: undefined } : undefined;
       },

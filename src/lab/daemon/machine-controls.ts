@@ -14,17 +14,20 @@ export interface MachineControls {
   /** Simulates a power outage. Machines that were running start again when the lab comes back. */
   cutAllPower(): Promise<void>;
   powerOn(vmid: number): Promise<void>;
-  /** Presses the power button and, if the machine is still on after a minute, pulls the plug. */
+  /** Shuts a machine down, and forces it off after a minute. */
   shutDown(vmid: number): Promise<void>;
-  /** Pulls the plug. */
+  /** Forces a machine off. */
   powerOff(vmid: number): Promise<void>;
   /** Shuts a machine down like `shutDown`, and starts it again. */
   restart(vmid: number): Promise<void>;
   /** Installs a Talos next to the one that the machine runs; its next start boots it. */
   install(vmid: number, talos: string, guestAgent: boolean): Promise<void>;
-  /** Restarts the machine with the other Talos on its disk. @returns its version */
+  /**
+   * Restarts a machine with its previous Talos version.
+   * @returns that version
+   */
   rollBack(vmid: number): Promise<string>;
-  /** Takes all cables of a running machine out, or puts them back; a restart of the machine puts them back too. */
+  /** Disconnects or reconnects all interfaces of a running machine. A restart also reconnects them. */
   setLink(vmid: number, up: boolean): Promise<void>;
 }
 

@@ -3,20 +3,17 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { type LabFolders, labFolders } from "../folders.ts";
 
-/**
- * Records, for as long as the host runs, which folder a lab belongs to: two of one name would share namespaces and
- * cgroups.
- */
+/** Records the lab's state folder until reboot, because labs with the same name would share namespaces and cgroups. */
 export async function recordOwner({ owner, states }: LabFolders): Promise<void> {
   await writeFileAtomic(owner, states);
 }
 
-/** The folder of states whose lab of this name is on the host, up or interrupted; undefined where none is. */
+/** The state folder of the running or crashed lab with this name, if any. */
 export async function readOwner({ owner }: LabFolders): Promise<string | undefined> {
   return readFile(owner, "utf8").catch(() => undefined);
 }
 
-/** @throws CastleError lab/elsewhere where the name is taken by a lab with its state in another folder */
+/** @throws CastleError lab/elsewhere if the name is taken by a lab with its state in another folder */
 export async function assertOwnLab(folders: LabFolders): Promise<void> {
   const states = await readOwner(folders);
   if (states !== undefined && states !== folders.states) throw ownedElsewhereError(folders.lab, states);

@@ -15,7 +15,7 @@ export function serializeError(error: unknown, fallbackCode: ErrorCode): Seriali
   return { code: fallbackCode, message: error instanceof Error ? error.message : String(error) };
 }
 
-/** @param fallbackCode the code where the daemon's, of another version, is not known here */
+/** @param fallbackCode used if a daemon of another version sends an unknown code */
 export function deserializeError(serialized: unknown, fallbackCode: ErrorCode): CastleError {
   const { code, message, hint } = serializedErrorShape.parse(serialized);
   return new CastleError(isErrorCode(code) ? code : fallbackCode, {

@@ -12,7 +12,7 @@ export const systemShape = z.strictObject({
   version: z.string(),
   /** Root file system of a node. */
   path: z.string(),
-  /** The images that nodes run, unpacked; undefined: its nodes pull all. */
+  /** The unpacked node images. Without them, nodes pull every image. */
   nodeImages: z.string().optional(),
 });
 export type LabSystem = z.infer<typeof systemShape>;
@@ -37,17 +37,17 @@ const settingsShape = z.strictObject({
     runc: z.string(),
     registry: z.string(),
     coredns: z.string(),
-    /** The images that nodes run, unpacked; a lab of an older castle has none, and its nodes pull all. */
+    /** The unpacked node images. Absent in older labs, whose nodes pull every image. */
     nodeImages: z.string().optional(),
     images: z.array(z.strictObject({ repository: z.string(), tag: z.string(), layout: z.string() })),
   }),
-  /** A lab of an older castle has none until the next castle up. */
+  /** Absent in older labs until the next `castle up`. */
   uplink: uplinkShape.optional(),
   /** Command that runs castle's lab agent; the daemon adds the agent's options. */
   agent: z.tuple([z.string()], z.string()),
 });
 
-/** A lab's own settings: names, network, token and parts. Nothing of it is hard-wired. */
+/** A lab's names, network, token and parts. */
 export type LabSettings = z.infer<typeof settingsShape>;
 
 /** The versions that a lab's machines were made with. */

@@ -12,7 +12,7 @@ export interface SystemHandlerOptions {
   readonly seed: (images: readonly SeedImage[]) => Promise<void>;
 }
 
-/** The operations by which a machine gets another Talos. */
+/** The operations that change a machine's Talos version. */
 export function createSystemHandlers({
   file,
   controls,

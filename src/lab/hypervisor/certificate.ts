@@ -66,7 +66,7 @@ async function make(folder: string, names: string): Promise<string> {
   }
 }
 
-/** Takes the two apart; undefined where they are damaged, do not belong together or have run out. */
+/** Splits the key and certificate; undefined if they are invalid, mismatched or expired. */
 function split(pem: string): ServerCertificate | undefined {
   const key = /-----BEGIN PRIVATE KEY-----[^]+?-----END PRIVATE KEY-----\n?/.exec(pem)?.[0];
   const certificate = /-----BEGIN CERTIFICATE-----[^]+?-----END CERTIFICATE-----\n?/.exec(pem)?.[0];

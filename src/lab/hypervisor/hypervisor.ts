@@ -42,7 +42,7 @@ export interface Hypervisor {
    * @returns those that could not be started: VM id and reason.
    */
   readonly resume: () => Promise<ReadonlyMap<number, string>>;
-  /** Ends the server after the tasks that run; machines stay as they are. */
+  /** Stops the server once running tasks finish. Machines keep running. */
   readonly close: () => Promise<void>;
 }
 

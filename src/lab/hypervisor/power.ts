@@ -29,8 +29,8 @@ interface Measurement {
 }
 
 /**
- * Power of all machines: the requested state is saved before the driver is called, so that `resume` completes it after
- * a kill. Works on one machine never overlap.
+ * Controls machine power. The requested state is saved first, so that `resume` can complete it after a crash.
+ * Operations on one machine never overlap.
  */
 export class Power {
   readonly queue = new KeyedQueue();
@@ -59,7 +59,7 @@ export class Power {
     return this.#restarting.has(vmid) || (await this.#driver.state(vmid)) === "running";
   }
 
-  /** Seconds since the start; 0 where it was started by an earlier daemon. */
+  /** Seconds since the start; 0 if it was started by an earlier daemon. */
   uptime(vmid: number): number {
     const started = this.#startedAt.get(vmid);
     return started === undefined ? 0 : Math.floor((performance.now() - started) / 1000);
@@ -88,7 +88,7 @@ export class Power {
       delete vm.pending;
     }
     assertVolumesExist({ options: vm.options, volumes: this.#file.state.volumes }, vm.host);
-    // An exit that has not been handled yet is reported now, as one of the boot before.
+    // Report any unhandled exit now, so that it is attributed to the previous boot.
     await this.#driver.state(vm.vmid);
     await this.slots.prepareStart(vm);
     const config = machineConfig(vm, this.#file.state.volumes);
@@ -120,7 +120,7 @@ export class Power {
     await this.#driver.powerOff(vm.vmid);
   }
 
-  /** `timeout` in milliseconds. Fails where the machine is still on afterwards. */
+  /** `timeout` in milliseconds. Fails if the machine is still on afterwards. */
   async shutdown(vm: VmRecord, timeout: number, force: boolean): Promise<void> {
     vm.onWanted = false;
     await this.#file.save();
@@ -131,7 +131,7 @@ export class Power {
     throw new Error("VM quit/powerdown failed - got timeout", { cause });
   }
 
-  /** `timeout` in milliseconds. Without `force`, it fails where the guest does not shut down, and leaves it on. */
+  /** `timeout` in milliseconds. Without `force`, it fails if the guest does not shut down, and leaves it on. */
   async reboot(vm: VmRecord, timeout: number, force = false): Promise<void> {
     this.#restarting.add(vm.vmid);
     try {
@@ -153,13 +153,13 @@ export class Power {
     }
   }
 
-  /** Takes a running machine's cables out, or puts them back. */
+  /** Disconnects or reconnects a running machine's network. */
   async setLink(vm: VmRecord, up: boolean): Promise<void> {
     if ((await this.#driver.state(vm.vmid)) === "running") await this.#driver.setLink(vm.vmid, up);
   }
 
   /**
-   * Starts what was on and is not: after a restart of the host or a kill of the daemon.
+   * Restarts the machines that should be running, after a host reboot or daemon crash.
    * @returns the machines that could not be started, with the reason.
    */
   async resume(): Promise<ReadonlyMap<number, string>> {

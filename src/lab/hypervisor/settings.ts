@@ -1,7 +1,6 @@
 import type { Secret } from "../../support/secret.ts";
 import type { Grants } from "./api/access.ts";
 
-/** The hypervisor's own settings. Nothing of it is hard-wired: another lab has other names. */
 export interface HypervisorSettings {
   /** Names of the Proxmox nodes that this one server shows, for example pve1, pve2, pve3. */
   readonly hosts: readonly string[];
@@ -13,13 +12,13 @@ export interface HypervisorSettings {
   /** Overrides by bridge name, with Proxmox keys. The default is one port and an MTU of 1500. */
   readonly bridgeOptions?: Readonly<Record<string, Readonly<Record<string, string | number>>>>;
   readonly mappings?: readonly Mapping[];
-  /** Any other storage, mapping, or bridge of a further card exists too once a machine names it, and takes any MTU. */
+  /** Treats any storage, mapping or additional bridge that a machine references as existing, with no MTU limit. */
   readonly hasAnyHardware?: boolean;
   /** Talos versions, with the leading v, that the lab can boot; read at every call. */
   readonly talosVersions: readonly string[];
   /** What the token may do, by path as `pveum acl modify` grants it; by default everything. */
   readonly grants?: Grants;
-  /** Guests that are no virtual machines and hold their ids. */
+  /** Containers, which only occupy IDs. */
   readonly containers?: readonly Container[];
   /** Simulated outages; read at every call. */
   readonly outages?: Outages;

@@ -17,7 +17,7 @@ const settingsShape = z.strictObject({
   lockoutThreshold: z.int().positive().default(3),
   lockoutDurationSeconds: z.int().positive().default(300),
   lockoutCounterResetSeconds: z.int().positive().default(30),
-  /** By the identity, with its token. */
+  /** The rate limit for authenticated requests. */
   requestsPerMinute: z.int().nonnegative().default(600),
   /** What the role of the identity allows. */
   permissions: z.array(ruleShape).default([
@@ -28,7 +28,7 @@ const settingsShape = z.strictObject({
     },
     { subject: "secret-folders", action: ["create"], secretPath: "/**" },
   ]),
-  /** `fail`: as with a database that only reads. `approval`: a policy wants every change approved. */
+  /** `fail` simulates a read-only database, and `approval` a policy that requires approval for every change. */
   writes: z.enum(["work", "fail", "approval"]).default("work"),
 });
 

@@ -52,7 +52,7 @@ export async function prepareAcmeProgram(
     tlsPort: 443,
     keyAlgorithm: "ecdsa",
     retryAfter: { authz: 1, order: 1 },
-    // Of several profiles pebble would take one at random.
+    // With multiple profiles, Pebble would pick one at random.
     profiles: { default: { description: "as Let's Encrypt's", validityPeriod: CERTIFICATE_VALIDITY_S } },
   };
   await writeFileAtomic(config, `${JSON.stringify({ pebble }, undefined, 2)}\n`);
@@ -82,7 +82,10 @@ export async function fetchAcmeRoots(
   return addRoots(folder, now, kept);
 }
 
-/** Writes both down, each root once, the first ones first. @returns PEM */
+/**
+ * Saves both sets of roots in order, without duplicates.
+ * @returns PEM
+ */
 export async function addRoots(folder: string, first: string, more: string): Promise<string> {
   const found = `${first}\n${more}`.match(/-----BEGIN CERTIFICATE-----[^]+?-----END CERTIFICATE-----/g) ?? [];
   const all = [...new Set(found.map((pem) => new X509Certificate(pem).toString()))].join("");

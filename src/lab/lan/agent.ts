@@ -13,7 +13,7 @@ import { splice } from "./splice.ts";
 import { serveTunnels } from "./tunnels.ts";
 
 const optionsShape = z.strictObject({
-  /** Path of the unix socket to listen on; undefined: there is no way in through this process. */
+  /** The Unix socket for dialing into the LAN, if this process provides one. */
   socket: z.string().optional(),
   /** Where nodes reach the discovery service; undefined: there is none. */
   discovery: z.object({ host: z.string(), port: z.int() }).optional(),
@@ -29,7 +29,10 @@ const optionsShape = z.strictObject({
 });
 export type AgentOptions = Readonly<z.infer<typeof optionsShape>>;
 
-/** Reads what the daemon adds to the agent's command. @throws Error if it is something else */
+/**
+ * Parses the options that the daemon appends to the agent's command.
+ * @throws Error if they are invalid
+ */
 export function parseAgentOptions(argument: string): AgentOptions {
   return optionsShape.parse(JSON.parse(argument));
 }
@@ -43,8 +46,8 @@ interface Closable {
 }
 
 /**
- * A process inside the LAN, which serves what its options name. A client that may open its unix socket can dial TCP on
- * the LAN through it, since unix sockets cross network namespaces. When the socket exists, all the rest is served.
+ * Runs the configured services inside the LAN. Clients dial into the LAN through its Unix socket, which crosses network
+ * namespaces. The socket is created last, so it also signals readiness.
  */
 export async function runAgent(options: AgentOptions): Promise<Agent> {
   const services: Closable[] = [];
@@ -67,7 +70,7 @@ async function serveSocket(path: string, dialTimeout: number): Promise<Closable>
   const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (client) => {
     sockets.add(client);
     client.on("close", () => sockets.delete(client));
-    // Without a listener a client that goes away would end the agent.
+    // Without a listener, a client disconnect would crash the agent.
     client.on("error", () => client.destroy());
     void serveClient(client, dialTimeout);
   });

@@ -109,7 +109,7 @@ export class Forwards {
     });
   }
 
-  /** One change at a time: the file must not be older than what is open. */
+  /** Serializes changes, so that the file matches the open listeners. */
   #enqueue<T>(change: () => Promise<T>): Promise<T> {
     const turn = this.#queue.then(change);
     this.#queue = turn.catch(() => {});

@@ -26,7 +26,7 @@ export interface GitServer {
   close(): Promise<void>;
 }
 
-/** Git's smart protocol and nothing else: NAME.git, in folders if wished, no part of which starts with a dot. */
+/** Accepts only Git's smart protocol for NAME.git, optionally in folders. No segment may start with a dot. */
 const ADDRESS =
   /^\/(?<name>(?:[a-z0-9_][\w.-]{0,99}\/){0,4}[a-z0-9_][\w.-]{0,99}\.git)(?<call>\/info\/refs|\/git-upload-pack|\/git-receive-pack)$/i;
 

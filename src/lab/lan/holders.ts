@@ -12,7 +12,7 @@ const NEIGHBOR_SETTINGS = "/proc/sys/net/ipv4/neigh";
 const RESPONSE_TIMEOUT_MS = 250;
 /** How long to wait for the kernel's neighbor monitor to start. */
 const MONITOR_TIMEOUT_MS = 3_000;
-/** An address of no network, for documentation: RFC 5737. */
+/** An address reserved for documentation (RFC 5737). */
 const PROBE_ADDRESS = "192.0.2.1";
 
 /**
@@ -84,7 +84,10 @@ async function probeAll(addresses: readonly string[]): Promise<void> {
   }
 }
 
-/** Below zero: also two responses of the same instant. @returns a function that restores the old setting */
+/**
+ * A negative lock time also records simultaneous replies.
+ * @returns a function that restores the old setting
+ */
 async function recordEveryResponse(): Promise<() => Promise<void>> {
   const files = (await readdir(NEIGHBOR_SETTINGS)).map((card) => join(NEIGHBOR_SETTINGS, card, "locktime"));
   const before = await Promise.all(files.map(async (file) => [file, await readFile(file, "utf8")] as const));

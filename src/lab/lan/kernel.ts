@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { CastleError } from "../../errors/castle-error.ts";
 import { run } from "../../support/run.ts";
 
-/** Something of the kernel that machines need; as a rule also the name of the module that holds it. */
+/** A kernel feature that machines need, usually named after its module. */
 export interface KernelFeature {
   readonly module: string;
   /** Why a machine needs it, for the error's reader. */
@@ -56,7 +56,7 @@ export const kernelFeatures: readonly (KernelFeature & { readonly option: string
 ];
 
 /**
- * Checks by doing, not by a list of modules, which lacks built-in ones. Missing modules are loaded.
+ * Tests each feature directly, because module lists omit built-in ones. Loads missing modules.
  * @throws CastleError lan/kernel-feature-missing, naming all that are missing
  */
 export async function ensureKernelFeatures(

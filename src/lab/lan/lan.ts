@@ -119,7 +119,7 @@ export class Lan {
       report: options.report,
     });
     try {
-      // A missing kernel feature is the cause of what else fails, so its error goes first.
+      // Report missing kernel features first, because they cause the other failures.
       const [features, services] = await Promise.allSettled([
         ensureKernelFeatures(),
         startServices(options, processes),
@@ -163,7 +163,10 @@ export class Lan {
     return findHoldersOnLan(this.endpoints.socket, addresses, options);
   }
 
-  /** Replaces all names that the LAN's name server knows, but its own. @throws CastleError lan/name-invalid */
+  /**
+   * Replaces all DNS names except those of the LAN's own services.
+   * @throws CastleError lan/name-invalid
+   */
   async setHosts(hosts: Hosts): Promise<void> {
     await writeHosts(hostsFile(this.#options), { ...hosts, ...ownHosts(this.#options) });
   }
@@ -178,7 +181,7 @@ export class Lan {
     await seedRegistry(registryStorage(this.#options), images);
   }
 
-  /** How the programs of the LAN are, by name. */
+  /** The status of each LAN service, by name. */
   services(): Readonly<Record<string, ProcessState>> {
     return Object.fromEntries(this.#processes.list().map(({ name, state }) => [name, state]));
   }
@@ -192,8 +195,8 @@ export class Lan {
 }
 
 /**
- * Takes a LAN away, closed or left behind by a daemon that was killed: processes, namespace, run folder, changed kernel
- * settings. The state folder belongs to the lab. Nothing happens if there is nothing.
+ * Removes a closed or abandoned LAN's processes, namespace and run folder, and restores kernel settings. Keeps the
+ * state folder. Idempotent.
  */
 export async function removeLan(location: LanLocation): Promise<void> {
   await endRecordedProcesses(location.run);

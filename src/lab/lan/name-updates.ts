@@ -59,7 +59,7 @@ export async function serveNameUpdates({
 const UPDATE_FLAGS = 5 << 11;
 const REFUSED = 5;
 
-/** @throws Error if the message is not one of DNS */
+/** @throws Error if this is not a DNS message */
 async function update(zone: string, message: Buffer): Promise<Buffer> {
   const request: Packet = decode(message);
   const change = changeShape.safeParse(request).data;

@@ -33,9 +33,8 @@ const ROOT = "docker/registry/v2";
 const REFERENCE = "org.opencontainers.image.ref.name";
 
 /**
- * Puts images into the registry's storage without going through it: blobs are hard links (copies across file systems),
- * the rest are links of a few bytes in Distribution's on-disk layout. The registry may run meanwhile; the tag comes
- * last, so that it never names something that is not whole. Seeding the same image again changes nothing.
+ * Writes images directly into Distribution's storage layout, hard-linking blobs if possible. The registry can keep
+ * running, because the tag is written last. Idempotent.
  * @throws CastleError lan/image-broken
  */
 export async function seedRegistry(storage: string, images: readonly SeedImage[]): Promise<void> {
@@ -134,7 +133,7 @@ async function addBlob(descriptor: Descriptor, { root, image }: SeedTarget): Pro
   const existing = await stat(target).catch(() => undefined);
   if (existing?.size === descriptor.size) return;
   await mkdir(dirname(target), { recursive: true });
-  // A blob of another size is the rest of an interrupted push.
+  // A blob with the wrong size is left over from an interrupted push.
   await rm(target, { force: true });
   try {
     await link(source, target);

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 
-/** Reads a file of the lab's state; a missing or broken one counts as empty, which costs ports, not the lab. */
+/** Reads a state file. A missing or invalid file counts as empty, so ports may change, but the lab still starts. */
 export async function readJsonOrEmpty(file: string): Promise<unknown> {
   try {
     return JSON.parse(await readFile(file, "utf8"));

@@ -52,7 +52,7 @@ export class SiteProxy {
     this.#options = options;
   }
 
-  /** Opens the port and the sites again that the lab's state has. */
+  /** Restores the port and the sites from the lab's state. */
   async resume(): Promise<void> {
     const note = await readJsonOrEmpty(this.#options.file);
     const { port, sites } = noteShape.catch({ port: 0, sites: [] }).parse(note);

@@ -19,7 +19,7 @@ function pipeOneWay(from: Socket, to: Socket): void {
 }
 
 /**
- * A reset signals the other side that bytes may be missing; a unix socket has none, its users must frame their data.
+ * A reset tells the peer that data may be missing. Unix sockets have no reset, so their users must frame their data.
  */
 function resetConnection(socket: Socket): void {
   if (socket.destroyed) return;

@@ -36,7 +36,7 @@ export function listPatchedSysctls(patches: readonly unknown[]): readonly Guarde
 export interface SysctlOptions {
   /** The lab's state folder. */
   readonly state: string;
-  /** Folder shared by all labs of the machine; it may live and die with the machine's boot. */
+  /** A folder shared by all labs on the host. It may be cleared on reboot. */
   readonly shared: string;
   /** Where the kernel's settings are; /proc/sys by default. */
   readonly root?: string;
@@ -49,10 +49,7 @@ type SysctlRecord = z.infer<typeof recordShape>;
 /** Milliseconds: reading a few files takes a moment. */
 const TURN = { interval: 20, timeout: 10_000 } as const;
 
-/**
- * One lab at a time: a lab that starts while the last one restores the values would lose them, or take raised ones for
- * the original.
- */
+/** Without the lock, a lab that starts during a restore could lose the original values or record modified ones. */
 function withSysctlLock<T>({ shared }: SysctlOptions, action: () => Promise<T>): Promise<T> {
   return withQueuedLock({ path: join(shared, "sysctls.lock"), work: "kernel settings" }, TURN, action);
 }

@@ -1,13 +1,13 @@
 import { readFile } from "node:fs/promises";
 import { writeFileAtomic } from "../../support/write-file.ts";
 
-/** The LAN's own domain, and with it the one that certificates can be proved for by DNS. */
+/** The LAN's domain, and the only one that supports DNS challenges. */
 const ORIGIN = "lan";
 
 /** UDP port of the LAN's gateway at which its zone can be changed. */
 export const NAME_UPDATES_PORT = 5353;
 
-/** Of the zone of a LAN's name server: a record's text, such as `*.fortress.lan. A 192.168.1.230`. */
+/** A zone record, such as `*.fortress.lan. A 192.168.1.230`. */
 type RecordText = string;
 
 /** Edits the zone file, creating it if needed. The server reloads it when its serial number increases. */

@@ -38,7 +38,7 @@ function processesBelow(folder: string): number[] {
   return [...readPids(folder), ...subfolders(folder).flatMap((name) => processesBelow(join(folder, name)))];
 }
 
-/** None where the group is gone. */
+/** None if the group is gone. */
 function readPids(folder: string): number[] {
   try {
     const lines = readFileSync(join(folder, "cgroup.procs"), "utf8").split("\n");
@@ -73,8 +73,8 @@ export async function prepareExecCgroup(cgroup: string): Promise<readonly string
 const DEFAULT_WEIGHTS = { "cpu.shares": 1024, "cpu.weight": 100 };
 
 /**
- * Gives the group that all labs share the weight of one cgroup for each machine, as virtual machines would have. Otherwise
- * a whole cluster would get no more of busy processors than one of its clients, and its servers would time out.
+ * Gives the shared cgroup one default CPU weight per machine, as VMs would have. Otherwise, a whole cluster would get
+ * no more CPU than one client, and its servers would time out.
  */
 export async function weighSharedCgroup(cgroup: string, root = CGROUP_ROOT): Promise<void> {
   for (const folder of await cgroupFolders(cgroup, root)) {

@@ -1,20 +1,19 @@
 import { statSync } from "node:fs";
 import { copyFile, open, readFile, truncate } from "node:fs/promises";
 
-/** Bytes at which a console is put aside; a machine keeps twice as much at most. */
+/** The size at which a console is rotated. A machine keeps at most twice this much. */
 const MAX_CONSOLE_BYTES = 8 * 1024 * 1024;
 
 /** Begins each boot. */
 export const BOOT_MARKER = "[castle] powered on";
 
-/** A previous part of the console, put aside when it grew too long. */
 export function rotatedConsolePath(path: string): string {
   return `${path}.1`;
 }
 
 /**
- * Opens the console for a machine that is being powered on, and marks the place. Append mode: a put-aside console is
- * cut to nothing under the machine's hands, and its next line has to land at the new end.
+ * Opens the console and writes the boot marker. Append mode is required because rotation truncates the file while the
+ * machine writes to it.
  */
 export async function openConsole(path: string) {
   const file = await open(path, "a", 0o600);
@@ -52,7 +51,7 @@ const READY = "machine is running and ready";
 /** Whether the machine got ready since it was last powered on. */
 export async function hasBeenReady(path: string): Promise<boolean> {
   const { output, isWhole } = await readBoot(path);
-  // A console whose beginning was cut off belongs to a machine that has run for long.
+  // A console that was rotated belongs to a long-running machine.
   return output.includes(READY) || (!isWhole && output !== "");
 }
 

@@ -93,8 +93,8 @@ export class ContainerMachines implements MachineDriver {
   }
 
   /**
-   * @throws CastleError machine/no-image, machine/no-lan, machine/start-failed, machine/start-timed-out; nothing half-made
-   *   stays
+   * Cleans up on failure.
+   * @throws CastleError machine/no-image, machine/no-lan, machine/start-failed, machine/start-timed-out
    */
   async start(config: MachineConfig): Promise<void> {
     await this.#enqueue(config.vmid, async (names) => {
@@ -274,7 +274,7 @@ export class ContainerMachines implements MachineDriver {
   async #checkMachine(vmid: number): Promise<void> {
     const names = machineNames(this.#location, vmid);
     if (!existsSync(names.poweredOn)) return;
-    // Also for a machine that a call is shutting down: the call waits for just this.
+    // This also applies during a requested shutdown, whose caller is waiting for it.
     await this.#shutdownTracker.assist(names, () => this.initPid(vmid));
     // An open call handles the exit itself.
     if (this.#queues.has(vmid)) return;
@@ -295,7 +295,7 @@ export class ContainerMachines implements MachineDriver {
     }
   }
 
-  /** Finds out why the machine ended, if that is still open, empties its disks after a reset, and reports it. */
+  /** Determines why the machine exited, wipes its disks after a reset, and reports the exit. */
   async #handleExit(vmid: number, names: MachineNames): Promise<void> {
     if (!(await exists(names.poweredOn)) || !(await this.#hasEnded(names))) return;
     const ours = await exists(names.pullingPlug);

@@ -127,7 +127,7 @@ export async function launch(lab: string, names: MachineNames, parts: BootParts)
 }
 
 function supervisorArguments(lab: string, names: MachineNames, parts: BootParts): readonly string[] {
-  // Slave, not private: a namespace or disk that the host unmounts has to go away in there too.
+  // Use slave propagation, so that unmounts on the host also apply inside.
   const place = ["--mount", "--propagation", "slave"];
   const shell = ["/bin/sh", "-c", SUPERVISOR, "castle-machine"];
   const root = [names.boot, parts.rootfs, parts.runc, runcRoot(lab)];

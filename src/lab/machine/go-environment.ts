@@ -5,12 +5,12 @@ import type { MachineConfig } from "./machine.ts";
 const MACHINES_PER_HOST = 5;
 /** MiB. A smaller machine has no memory to trade for processor time. */
 const ROOMY_MEMORY = 2048;
-/** Of its machine's memory, for the greatest program, which is the API server. */
+/** The fraction of machine memory for the largest program, the API server. */
 const HEAP_SHARE = 0.4;
 
 /**
- * Settings of Go's runtime for Talos and Kubernetes in a machine, as NAME=VALUE. Each of their programs would take all of
- * the host's processors for its own, and spin on them in search of work while the other machines wait.
+ * Go runtime settings for Talos and Kubernetes, as NAME=VALUE. By default, each program would spin on all host CPUs
+ * while other machines wait.
  */
 export function buildGoEnvironment(
   { cores, memory }: Pick<MachineConfig, "cores" | "memory">,

@@ -15,7 +15,7 @@ import { bind, type InitChange, type Mount, tmpfs } from "./oci-spec.ts";
  * - The kubelet gets all mounts below /sys, and no way back. Talos binds only the top one there, which on a host with
  *   cgroup v1 has no controllers in it; and where its mounts reach the node again, they double with every restart.
  * - Privileged pods get a new, writable /proc. Cilium's settings are read-only there.
- * - Cilium's pods run with the values for a rack: their /sys/fs/cgroup is the machine's cgroup v2 on every host, and they
+ * - Cilium's pods run with the Proxmox values: their /sys/fs/cgroup is the machine's cgroup v2 on every host, and they
  *   do without CAP_SYS_RESOURCE where the host lacks it.
  * - Without CAP_SYS_RESOURCE the kernel refuses to lower an oom_score_adj, and runc gives up over that: a negative score
  *   becomes 0.

@@ -55,12 +55,12 @@ export type Exit =
  * call finishes the work.
  */
 export interface MachineDriver {
-  /** Makes the machine's disks, empty. */
+  /** Creates the machine's disks, empty. */
   create(vmid: number): Promise<void>;
   start(config: MachineConfig): Promise<void>;
-  /** Pulls the plug: the network card goes first, then the processes; disks stay. */
+  /** Cuts the power: disconnects the network, then kills the processes. Disks are kept. */
   powerOff(vmid: number): Promise<void>;
-  /** Asks init to shut down, and pulls the plug after `timeout` milliseconds if `force`. */
+  /** Asks init to shut down. With `force`, cuts the power after `timeout` milliseconds. */
   shutdown(vmid: number, timeout: number, force: boolean): Promise<void>;
   /** Disconnects or reconnects the network. Processes keep running. */
   setLink(vmid: number, up: boolean): Promise<void>;
@@ -72,7 +72,7 @@ export interface MachineDriver {
   state(vmid: number): Promise<PowerState>;
   /** Whether Talos has been ready since the machine was last powered on, even if it is off now. */
   hasBeenReady(vmid: number): Promise<boolean>;
-  /** Nothing where it is off. */
+  /** A machine that is off uses no resources. */
   usage(vmid: number): Promise<MachineUsage>;
   /**
    * Called once for each machine that stops on its own, even if no daemon was running then. Not called for machines

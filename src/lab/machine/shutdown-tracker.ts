@@ -7,12 +7,12 @@ import { endWorkloads, releaseVolumes } from "./pods.ts";
 const RESET = /\breset sequence: \d+ phase\(s\)/;
 
 /**
- * The last phase of Reset, Shutdown and Reboot in container mode; after it nothing can fail any more: machined ends its
+ * The last phase of Reset, Shutdown and Reboot in container mode; after it nothing can fail anymore: machined ends its
  * processes and unmounts its disks.
  */
 export const LAST_PHASE = /\bphase (shutdown|reboot) \((\d+)\/\2\)/;
 
-/** Bytes that are read again, because a line may have been half written at the last look. */
+/** Bytes to reread, in case the last read ended in the middle of a line. */
 const OVERLAP_BYTES = 64;
 
 /** How far a machine's shutdown is. */
@@ -65,12 +65,12 @@ export class ShutdownTracker {
 
 async function readAppended(console: string, reader: Reader): Promise<string> {
   const size = readConsoleSize(console);
-  // Most looks find nothing new, and there are many.
+  // Most polls find no new output.
   if (size === undefined || size === reader.read) return "";
   const file = await open(console).catch(() => undefined);
   if (file === undefined) return "";
   try {
-    // A console that grew too long was put aside.
+    // The console was rotated.
     if (size < reader.read) reader.read = 0;
     const from = Math.max(0, reader.read - OVERLAP_BYTES);
     const { buffer, bytesRead } = await file.read(Buffer.alloc(size - from), 0, size - from, from);

@@ -11,7 +11,7 @@ const SNAPSHOTS = "io.containerd.snapshotter.v1.overlayfs/snapshots";
 const NOTE = "unpacked-images";
 
 /**
- * Puts images into a disk that is being made, as if containerd had pulled and unpacked them: its records are copied, the
+ * Puts images into a new disk, as if containerd had pulled and unpacked them: its records are copied, the
  * files themselves are bound into the machine when it starts.
  * @param images what `image-unpacker` made
  */

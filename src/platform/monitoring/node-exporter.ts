@@ -23,7 +23,7 @@ const COLLECTORS = [
 /** Host's folder → where the pod sees it. */
 const FOLDERS = { "/proc": "/host/proc", "/sys": "/host/sys", "/": "/host/root" } as const;
 
-/** On every node. It also shows which one holds the VIP: addresses of network cards are among what it measures. */
+/** Runs on every node. Its interface metrics also identify the VIP holder. */
 export function nodeExporter(castle: Castle, image: string): Manifest[] {
   const metadata = { name: NAME, namespace, labels: labels(COMPONENT, NAME) };
   return [

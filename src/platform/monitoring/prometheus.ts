@@ -27,7 +27,7 @@ export function prometheus(castle: Castle, image: string): Manifest[] {
       image,
       args: [
         "--config.file=/etc/prometheus/prometheus.yml",
-        // A new rule must not cost the measurements, which a new pod would begin without.
+        // Reload rules without a restart, which would lose the stored metrics.
         "--config.auto-reload",
         "--config.auto-reload-interval=10s",
         "--storage.tsdb.path=/prometheus",
@@ -51,7 +51,7 @@ function text(content: object): string {
   return stringify(content, { aliasDuplicateObjects: false, lineWidth: 0 });
 }
 
-/** Reads measurements and finds pods; of Secrets, logs and the rest it sees nothing. */
+/** Allows reading metrics and discovering pods, but not Secrets or logs. */
 function access(): Manifest[] {
   const name = `castle-${NAME}`;
   const metadata = { name, labels: labels(COMPONENT, NAME) };

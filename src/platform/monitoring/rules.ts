@@ -35,8 +35,8 @@ function recordingRules(castle: Castle): readonly RecordingRule[] {
   const planes = controlPlanes(castle).length;
   return [
     {
-      // etcd's own list distinguishes learners from voters, and needs a quorum to be read. Without one it cannot
-      // change: then the last value counts. If there was never any, the peers count, which take a learner for a voter.
+      // The member list distinguishes learners from voters, but needs quorum. Without quorum it cannot change, so use
+      // the last value. Fall back to the peer count, which includes learners.
       record: "castle:etcd_voters:count",
       expr: `count(castle_etcd_member{learner="false"}) or last_over_time(castle:etcd_voters:count[1h]) or max(count by (Local) (etcd_network_known_peers{job="etcd"})) or vector(${planes})`,
     },

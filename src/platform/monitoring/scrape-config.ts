@@ -68,9 +68,7 @@ export function scrapeConfig(castle: Castle): object {
   };
 }
 
-/**
- * Each signs its certificate itself: no authority vouches for it, and the token that it receives opens metrics only.
- */
+/** These certificates are self-signed, and the token grants access only to metrics. */
 const unnamed = { insecure_skip_verify: true };
 
 function job(name: string, targets: readonly TargetGroup[], kept: readonly string[] = []) {

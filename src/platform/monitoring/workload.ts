@@ -13,12 +13,12 @@ interface Workload {
   /** Path that answers 200 once it can do its work. */
   readonly ready: string;
   readonly memory: { readonly request: string; readonly limit: string };
-  /** Of the API server; none by default. */
+  /** The service account; none by default. */
   readonly account?: string;
   readonly user?: number;
   /** Path in the container → volume. */
   readonly volumes: Readonly<Record<string, VolumeSource>>;
-  /** A text whose change restarts it: for programs that do not read their files again. */
+  /** Changing this text restarts the pod, for programs that do not reload their configuration. */
   readonly restartsOn?: string;
 }
 

@@ -5,8 +5,8 @@ import { type Group, type Outline, outline } from "../outline.ts";
 import { checkCardAddresses } from "./devices.ts";
 
 /**
- * No address is given twice. A clash is a fault of the one that is easier to move: workers before control
- * planes, the gateway before nodes, the VIP before all of these, the pool before everything.
+ * Checks for duplicate addresses. The error is reported on whichever is easier to move, in this order: the pool, the
+ * VIP, the gateway, workers, control planes.
  */
 export function checkClashes(draft: Draft): void {
   const earlier: Group[] = [];

@@ -1,7 +1,7 @@
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
 
-/** Every item of the list that stands in it before. */
+/** Reports every repeated item in a list. */
 export function checkDuplicates(draft: Draft, path: Path): void {
   const texts = draft.texts(path) ?? [];
   for (const [index, text] of texts.entries()) {

@@ -3,7 +3,7 @@ import type { Path } from "../fault.ts";
 import { hypervisorKind } from "../outline.ts";
 import { checkDuplicates } from "./duplicates.ts";
 
-/** One hypervisor, its hosts given once, and on a rack everything that castle would otherwise have to guess. */
+/** Requires exactly one hypervisor, one list of hosts, and the settings that have no default on Proxmox. */
 export function checkHypervisor(draft: Draft): void {
   const hypervisor: Path = ["hypervisor"];
   const proxmox = [...hypervisor, "proxmox"];

@@ -10,7 +10,7 @@ const CIDR: Path = ["network", "cidr"];
 const MIN_PREFIX = 8;
 const MAX_PREFIX = 29;
 
-/** No machine has a home address in these. */
+/** Ranges that cannot contain node addresses. */
 const unusable: Readonly<Record<string, string>> = {
   "0.0.0.0/8": "has no hosts",
   "127.0.0.0/8": "is for loopback addresses",
@@ -130,7 +130,7 @@ function pool({ pool }: Outline): Named[] {
   return [{ name, addresses: [pool.first, pool.last], placeOf: () => ["loadBalancer", "pool"] }];
 }
 
-/** One fault a place: an address each where they are listed, the first that falls out of a count. */
+/** One error per location: each listed address, or the first out-of-range address of a count. */
 function describe({ addresses, placeOf }: Named, cidr: Cidr): Outsider[] {
   const found = new Map<string, Outsider>();
   for (const [index, address] of addresses.entries()) {

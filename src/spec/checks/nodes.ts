@@ -9,7 +9,7 @@ import { checkDevices } from "./devices.ts";
 import { listItems, listMembers, OVERRIDES } from "./members.ts";
 import { checkNames } from "./names.ts";
 
-/** etcd's own advice: more members make every write slower and no castle safer. */
+/** As etcd recommends, because more members only slow down writes. */
 const MAX_CONTROL_PLANES = 7;
 const MAX_POOLS = 50;
 const MAX_NODES = 1000;
@@ -117,7 +117,7 @@ function checkQuorum(draft: Draft, section: Path): void {
 }
 
 function checkSizes(draft: Draft, section: Path, role: Role): void {
-  // Of two kinds that are possible the one that allows more: the fault is in the hypervisor then.
+  // If the hypervisor is invalid, use the more lenient limits to avoid follow-on errors.
   const kind: HypervisorKind = hypervisorKind(draft) ?? "lab";
   const defaults = DEFAULT_SIZE[kind][role];
   const what = role === "controlplane" ? "a control plane" : "a worker";

@@ -40,7 +40,7 @@ function checkVip(draft: Draft): void {
   });
 }
 
-/** Keys of sections that need not be there, and of each site. */
+/** Checks the required keys of optional sections and of each site. */
 function checkPlatform(draft: Draft): void {
   const sections: readonly (readonly [Path, string, string])[] = [
     [["gitops"], "repository", "the address of a Git repository, such as https://git.lan/tazlab-k8s.git"],

@@ -6,7 +6,7 @@ import { checkDuplicates } from "./duplicates.ts";
 import { checkLoadBalancer } from "./load-balancer.ts";
 import { checkSchedule } from "./schedule.ts";
 
-/** The sections above the nodes, as far as one entry of them means something for another. */
+/** Checks constraints between the platform settings. */
 export function checkSections(draft: Draft): void {
   checkDuplicates(draft, ["talos", "extensions"]);
   for (const key of ["name", "host", "image"]) checkSites(draft, key);
@@ -51,7 +51,7 @@ function isInside(path: string, folder: string): boolean {
   return !posix.relative(`/${folder}`, `/${path}`).startsWith("..");
 }
 
-/** No authority certifies a wildcard because of an answer over HTTP. */
+/** Wildcard certificates cannot use HTTP challenges. */
 function checkWildcards(draft: Draft): void {
   const hosts = draft.texts(["ingress", "hosts"]) ?? [];
   const index = hosts.findIndex((host) => host.startsWith("*."));

@@ -11,7 +11,7 @@ export interface Layout {
   /** The load balancer's addresses: FIRST-LAST. */
   readonly pool: string | undefined;
   readonly ingress: string | undefined;
-  /** Further names for the nodes of a pool. */
+  /** Additional names for the nodes of a pool. */
   readonly names?: ReadonlyMap<string, readonly string[]> | undefined;
 }
 
@@ -33,9 +33,9 @@ export function countNodes({ nodes }: Pick<Castle, "nodes">, pool: string): numb
 export type Counts = Readonly<Record<string, number>>;
 
 /**
- * The layout with so many nodes: existing ones keep their address, the last ones go first, and new ones take the next
- * free addresses. Undefined: there are too few.
- * @param avoid addresses that are not free for another reason, such as quarantine or a strange machine
+ * Resizes a layout. Existing nodes keep their addresses, the last are removed first, and new ones take the next free
+ * addresses. Undefined if there are too few.
+ * @param avoid addresses that are quarantined or used by other machines
  */
 export function scaleLayout(
   { castle, spec }: { readonly castle: Castle; readonly spec: Spec },

@@ -40,9 +40,9 @@ export function editLayout(text: string, file: string, wanted: Layout, files?: S
 }
 
 /**
- * The smallest edit of the present file, or of its text before castle's own edits: a way back leads to the
- * bytes that a person wrote.
- * @param former texts that castle has edited into this one, the newest first
+ * The smallest edit of the current file or an earlier version, so that reversing a change restores the user's exact
+ * text.
+ * @param former the versions before castle's edits, newest first
  */
 export function smallestEdit(
   { text, former }: { readonly text: string; readonly former: readonly string[] },

@@ -21,8 +21,8 @@ interface Splice {
 }
 
 /**
- * The text with these values in it: no byte changes that is not theirs, comments and the author's way of writing stay.
- * @throws CastleError spec/not-editable where a value is shared by an anchor, or written in a way that castle does not splice
+ * Sets values in YAML text, preserving all other bytes, including comments and style.
+ * @throws CastleError spec/not-editable if a value is shared through an anchor or uses unsupported syntax
  */
 export function editYaml(text: string, changes: readonly YamlChange[]): string {
   const wanted = changes.reduce(
@@ -35,7 +35,7 @@ export function editYaml(text: string, changes: readonly YamlChange[]): string {
       edited = edited.slice(0, start) + put + edited.slice(end);
     }
   }
-  // The last guard, against an anchor that is used elsewhere and against a fault of castle's own.
+  // Verify the result, in case of a shared anchor or a bug.
   const after = parseOrThrow(edited);
   if (after.errors.length > 0 || !hasValue(after, wanted)) throw notEditableError(changes);
   return edited;
@@ -136,7 +136,7 @@ function listSplices(
   ];
 }
 
-/** A key that is not there yet: behind the map's last one, written as the others are. */
+/** Appends a new key to a map, in the style of the existing keys. */
 function insertKey(text: string, map: YAMLMap, key: string, value: string): Splice {
   const last = map.items.at(-1);
   if (map.flow === true) {
@@ -188,7 +188,7 @@ function keyStart({ key }: Pair): number {
   return isScalar(key) ? (key.range?.[0] ?? 0) : 0;
 }
 
-/** Behind the pair's last character, without the comments and line breaks that a block's range takes in. */
+/** The offset after a pair, excluding trailing comments and line breaks. */
 function pairEnd(pair: Pair): number {
   return contentEnd(pair.value) ?? (isScalar(pair.key) ? (pair.key.range?.[1] ?? 0) + 1 : 0);
 }
@@ -218,7 +218,7 @@ function lineStart(text: string, at: number): number {
   return text.lastIndexOf("\n", at - 1) + 1;
 }
 
-/** Before the line break, and behind a comment. */
+/** The offset of the line break, after any comment. */
 function lineEnd(text: string, at: number): number {
   const end = text.indexOf("\n", at);
   if (end === -1) return text.length;

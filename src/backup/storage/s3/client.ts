@@ -19,12 +19,12 @@ export interface S3Response {
   readonly bytes: Buffer;
 }
 
-/** Milliseconds that one call may take, which may carry a whole backup. */
+/** Long enough to transfer a whole backup. */
 const REQUEST_TIMEOUT_MS = 300_000;
-/** Milliseconds before the second and the third attempt of a call that got no response, or a busy one. */
+/** The delays before retrying a request if the server is busy or does not respond. */
 const RETRY_DELAYS_MS = [200, 1_000] as const;
 
-/** The few calls of S3 that backups need, each signed; the bucket stands in the path, as every server takes it. */
+/** A minimal S3 client. It uses path-style URLs, which all servers support. */
 export class S3Client {
   readonly #place: S3Connection;
 

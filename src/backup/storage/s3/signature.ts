@@ -5,7 +5,7 @@ import { sha256 } from "../../../support/sha256.ts";
 export interface S3Credentials {
   readonly accessKey: string;
   readonly secretKey: Secret;
-  /** Of credentials for a while. */
+  /** Only for temporary credentials. */
   readonly sessionToken?: Secret | undefined;
   readonly region: string;
 }
@@ -13,7 +13,7 @@ export interface S3Credentials {
 export interface S3Request {
   readonly method: "GET" | "PUT" | "DELETE";
   readonly url: URL;
-  /** Further headers that are signed as well, names in lower case. */
+  /** Additional headers to sign, with lowercase names. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array | undefined;
 }
@@ -59,7 +59,7 @@ export function signHeaders(
   };
 }
 
-/** Sorted by name; blanks as %20, which URLSearchParams would write as a plus. */
+/** Sorts by name, and encodes spaces as %20 instead of the + that URLSearchParams uses. */
 function canonicalQuery(url: URL): string {
   return [...url.searchParams]
     .map(([name, value]) => `${encodeStrict(name)}=${encodeStrict(value)}`)

@@ -2,7 +2,7 @@
 export class ApiError extends Error {
   readonly status: number;
   readonly errors: Readonly<Record<string, string>>;
-  /** False where the proxy in front of the API refuses: it sends a status line and nothing else. */
+  /** False if the proxy in front of the API refuses: it sends a status line and nothing else. */
   readonly hasBody: boolean;
 
   constructor(

@@ -1,13 +1,13 @@
 import { parameterError } from "./api-error.ts";
 
-/** Parameters of a call, all as texts: clients send forms, queries or JSON, and Proxmox reads them alike. */
+/** Request parameters as strings. Proxmox treats forms, queries and JSON the same way. */
 export type Input = ReadonlyMap<string, string>;
 
 export function parseForm(text: string): Input {
   return new Map(new URLSearchParams(text));
 }
 
-/** @throws ApiError 400 where the text is not one flat JSON object. */
+/** @throws ApiError 400 if the text is not one flat JSON object. */
 export function parseJsonBody(text: string): Input {
   let body: unknown;
   try {
@@ -35,7 +35,7 @@ function parameterText(value: unknown): string | undefined {
   throw parameterError({ body: "nested objects are not expected" });
 }
 
-/** @throws ApiError 400 where the parameter is missing. */
+/** @throws ApiError 400 if the parameter is missing. */
 export function requiredText(input: Input, key: string): string {
   const value = input.get(key);
   if (value === undefined || value === "") {
@@ -44,7 +44,7 @@ export function requiredText(input: Input, key: string): string {
   return value;
 }
 
-/** @throws ApiError 400 where the parameter is there and no whole number. */
+/** @throws ApiError 400 if the parameter is present but not an integer */
 export function optionalInteger(input: Input, key: string): number | undefined {
   const value = input.get(key);
   if (value === undefined || value === "") return undefined;
@@ -54,7 +54,7 @@ export function optionalInteger(input: Input, key: string): number | undefined {
   return Number(value);
 }
 
-/** @throws ApiError 400 where the parameter is missing or no whole number. */
+/** @throws ApiError 400 if the parameter is missing or not an integer */
 export function requiredInteger(input: Input, key: string): number {
   requiredText(input, key);
   return optionalInteger(input, key) ?? 0;

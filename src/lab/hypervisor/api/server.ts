@@ -101,7 +101,7 @@ async function handleRequest(options: ApiServerOptions, request: IncomingMessage
   return await route.handle({ path, input, user: settings.token.id, access });
 }
 
-/** A cluster's members hand calls about a host over to it. */
+/** Proxmox forwards host-specific requests to that host. */
 async function assertHostReachable(settings: HypervisorSettings, host: string): Promise<void> {
   if (!settings.hosts.includes(host)) {
     const reason = `failed to get address info for: ${host}: Temporary failure in name resolution`;

@@ -7,7 +7,7 @@ import { changeDisk, trackUnusedDisks } from "./disk-change.ts";
 import { formatCard, parseCard, parseCardAddress } from "./network-card.ts";
 import { isPlainOption, readOption } from "./options.ts";
 
-/** Parameters of the calls that are no part of the configuration. */
+/** Request parameters that are not part of the configuration. */
 const CONTROL = new Set([
   "background_delay",
   "delete",
@@ -26,9 +26,8 @@ const CARD = /^net([0-9]|[12][0-9]|3[01])$/;
 const CARD_ADDRESS = /^ipconfig([0-9]|[12][0-9]|3[01])$/;
 
 /**
- * The configuration after a create or config call. Nothing is changed in place: either everything in the call is right,
- * or nothing of it happens.
- * @throws ApiError 400 with every faulty parameter; Error if the call is right and the host cannot do it
+ * Computes the configuration after a create or config request, without side effects.
+ * @throws ApiError 400 with every invalid parameter; Error if the host cannot fulfill a valid request
  */
 export function changeConfiguration(
   before: Configuration,

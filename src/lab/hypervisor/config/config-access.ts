@@ -55,7 +55,7 @@ const BY_OPTION: ReadonlyMap<string, Privilege> = new Map(
 /**
  * Rejects settings that the token may not change. Each option needs a privilege on the machine, each disk on its
  * storage, and each card on its bridge.
- * @param before the machine's options; undefined while it is being made
+ * @param before the machine's options; undefined while it is being created
  * @throws ApiError 403
  */
 export function assertConfigAccess(

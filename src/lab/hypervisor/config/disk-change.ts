@@ -9,7 +9,7 @@ const EFI_DISK_BYTES = 528 * 1024;
 
 /**
  * Attaches a disk to a slot: a new volume, an imported image, an existing volume of any owner, or a CD.
- * @throws RangeError where the text is wrong; Error where the host cannot do what it says.
+ * @throws RangeError if the text is wrong; Error if the host cannot do what it says.
  */
 export function changeDisk(
   before: Configuration,
@@ -142,7 +142,7 @@ function isCd({ volumes }: Configuration, volid: string, { host, vmid }: ChangeT
   );
 }
 
-/** @throws Error with Proxmox' message */
+/** @throws Error with the Proxmox message */
 export function findStorage({ storages, hasAnyHardware }: HypervisorSettings, name: string): StorageSettings {
   const storage = storages.find((candidate) => candidate.name === name);
   if (storage === undefined && hasAnyHardware === true) return { name, type: "lvmthin", content: ["images"] };

@@ -5,7 +5,7 @@ import { parseProperties } from "./property-string.ts";
 
 /**
  * Proxmox compares a machine's cards and mapped devices with its host only when it starts.
- * @throws Error with Proxmox' message
+ * @throws Error with the Proxmox message
  */
 export function assertHardwareExists(settings: HypervisorSettings, vm: VmRecord): void {
   for (const [key, value] of Object.entries(nextOptions(vm))) {

@@ -10,7 +10,7 @@ const DEFAULT_MEMORY_MIB = 512;
 /**
  * The machine that a configuration describes. Address, gateway and MAC come from netN and ipconfigN and from
  * nowhere else.
- * @throws RangeError where no bootable disk holds a Talos image.
+ * @throws RangeError if no bootable disk holds a Talos image.
  */
 export function machineConfig(vm: VmRecord, volumes: readonly VolumeRecord[]): MachineConfig {
   const { options } = vm;
@@ -66,7 +66,7 @@ export function cards(options: Readonly<Record<string, string>>): readonly Netwo
     });
 }
 
-/** True while any card of the machine has its cable in; a machine without cards counts as connected. */
+/** Whether any interface is connected. Also true for a machine without interfaces. */
 export function linkUp({ options }: VmRecord): boolean {
   const all = Object.keys(options).filter((key) => /^net\d+$/.test(key));
   return all.length === 0 || all.some((key) => !parseCard(options[key] ?? "", () => "").linkDown);

@@ -1,7 +1,7 @@
 import { isIPv4, isIPv6 } from "node:net";
 import { formatProperties, parseProperties } from "./property-string.ts";
 
-/** A netN value, taken apart. */
+/** A parsed netN value. */
 export interface CardSettings {
   readonly model: string;
   /** Upper case, BC:24:11:00:00:01. */

@@ -111,7 +111,10 @@ function uniqueTags(value: string): string {
     .join(";");
 }
 
-/** The type that clients expect: 1 and 0 and counts as numbers, everything else as text, memory too. */
+/**
+ * Converts to the type that clients expect: numbers for booleans and counts, and strings for the rest, including
+ * memory.
+ */
 export function showOption(key: string, value: string): string | number {
   const numeric = KINDS.get(key) === "boolean" || KINDS.get(key) === "number" || key === "balloon";
   return numeric ? Number(value) : value;

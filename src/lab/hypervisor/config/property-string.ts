@@ -4,7 +4,7 @@
  */
 export type Properties = ReadonlyMap<string, string>;
 
-/** @throws RangeError where a part has no key, or a key comes twice. */
+/** @throws RangeError if a part has no key, or a key comes twice. */
 export function parseProperties(text: string, defaultKey?: string): Properties {
   const properties = new Map<string, string>();
   for (const [index, part] of text.split(",").entries()) {

@@ -13,7 +13,7 @@ export function formatSize(bytes: number): string {
   return unit === undefined ? String(bytes) : `${bytes / unit[1]}${unit[0]}`;
 }
 
-/** Bytes of a size such as 20G, 1280M or 21474836480; undefined where it is none. */
+/** Parses a size such as 20G, 1280M or 21474836480 into bytes; undefined if it is invalid. */
 export function parseSize(text: string): number | undefined {
   const match = /^(\d+(?:\.\d+)?)([KMGT]?)$/.exec(text);
   if (match === null) return undefined;

@@ -34,7 +34,7 @@ export class Fleet {
     return vm;
   }
 
-  /** @throws ApiError as `get`, and 500 while the machine is being made or removed. */
+  /** @throws ApiError as `get`, and 500 while the machine is being created or removed. */
   unlocked(host: string, vmid: number): VmRecord {
     const vm = this.get(host, vmid);
     if (vm.lock !== undefined) throw new ApiError(500, `VM is locked (${vm.lock})`);
@@ -53,7 +53,7 @@ export class Fleet {
     return vmid;
   }
 
-  /** @throws ApiError 500 with Proxmox' message, which some clients take after a retry for their own success */
+  /** @throws ApiError 500 with the Proxmox message, which some clients treat as success after a retry */
   assertFree(vmid: number): void {
     const host = this.#file.state.vms.get(vmid)?.host;
     const container = this.#containers.find((candidate) => candidate.vmid === vmid);
@@ -63,7 +63,7 @@ export class Fleet {
     throw new ApiError(500, `unable to create VM ${vmid} - ${reason}`);
   }
 
-  /** Puts a locked record and its volumes on the disk; `complete` takes the lock away. */
+  /** Saves a locked record and its volumes. `complete` unlocks it. */
   async reserve(vm: VmRecord, volumes: readonly VolumeRecord[]): Promise<void> {
     this.assertFree(vm.vmid);
     const { state } = this.#file;
@@ -72,7 +72,7 @@ export class Fleet {
     await this.#file.save();
   }
 
-  /** Makes the machine of a reserved record; where that fails, nothing of it is left. */
+  /** Creates the machine for a reserved record, and cleans up on failure. */
   async complete(vm: VmRecord): Promise<void> {
     try {
       await this.#driver.create(vm.vmid);

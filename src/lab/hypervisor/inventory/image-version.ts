@@ -1,6 +1,6 @@
 /**
  * Talos version in the name or URL of an image: `…/v1.11.5/nocloud-amd64.raw.gz` and `talos-1.11.5.raw` give
- * v1.11.5. Undefined where none is named.
+ * v1.11.5. Undefined if none is named.
  */
 export function imageVersion(...texts: readonly string[]): string | undefined {
   for (const text of texts) {

@@ -13,7 +13,7 @@ export class KeyedQueue {
     }
   }
 
-  /** Resolves when all work that was queued before the call has ended, well or badly. */
+  /** Resolves when all previously queued work has settled. */
   async drain(): Promise<void> {
     await Promise.all(this.#last.values());
   }

@@ -58,7 +58,7 @@ export async function machineStatus(
   };
 }
 
-/** A machine that is being made has a lock and nothing else: no name, no tags. */
+/** A machine that is being created has a lock and nothing else: no name, no tags. */
 export function visibleOptions({ lock, options }: VmRecord): VmRecord["options"] {
   return lock === "create" ? {} : options;
 }

@@ -6,20 +6,20 @@ export interface VmRecord {
   host: string;
   /** Configuration keys and values exactly as GET config echoes them. */
   options: Readonly<Record<string, string>>;
-  /** Changes that a running machine cannot take and its next start does; null takes a key away. */
+  /** Changes that take effect at the next start. A null value deletes the key. */
   pending?: Readonly<Record<string, string | null>>;
   template: boolean;
   /** The requested power state: true brings the machine back after a restart of the host. */
   onWanted: boolean;
-  /** A reset has ended and the disks are still to be emptied: done before the next start, whatever happens. */
+  /** The disks must be wiped before the next start, because of a reset. */
   wipeWanted: boolean;
   /** Its disks may hold data, so a clone would have to copy them, which the lab cannot. */
   everStarted: boolean;
-  /** Half-made or half-removed: finished or undone after a kill. */
+  /** An operation in progress, which is completed or rolled back after a crash. */
   lock?: "create" | "clone" | "destroy";
 }
 
-/** A machine that has nothing yet and was never on. */
+/** A record for a new, unconfigured machine. */
 export function newRecord(vmid: number, host: string): VmRecord {
   return {
     vmid,
@@ -32,7 +32,7 @@ export function newRecord(vmid: number, host: string): VmRecord {
   };
 }
 
-/** The Talos on a disk that does not run. */
+/** The Talos version in a disk's inactive boot slot. */
 export interface OtherSystem {
   readonly talos: string;
   readonly guestAgent?: boolean;

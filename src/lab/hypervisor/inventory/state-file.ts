@@ -56,7 +56,7 @@ const fileSchema = z.object({
   pools: z.record(z.string(), z.string()).default({}),
 });
 
-/** The hypervisor's memory: plain objects, changed in place, and one file that each `save` replaces whole. */
+/** The hypervisor's mutable state. Each `save` replaces the whole file. */
 export class StateFile {
   readonly state: HypervisorState;
   readonly #path: string;
@@ -71,8 +71,8 @@ export class StateFile {
   }
 
   /**
-   * Reads what an earlier daemon left, or begins empty.
-   * @throws CastleError hypervisor/state-damaged: the file is there and not one that castle wrote.
+   * Loads the state, or starts empty.
+   * @throws CastleError hypervisor/state-damaged if the file is invalid
    */
   static async open(path: string): Promise<StateFile> {
     const text = await readFile(path, "utf8").catch((error: unknown) => {

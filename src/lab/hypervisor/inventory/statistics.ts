@@ -35,7 +35,7 @@ export class Statistics {
     this.#timer.unref();
   }
 
-  /** The last measurement; undefined where there is none yet, or none any more. */
+  /** The last measurement, unless it is missing or expired. */
   of(vmid: number): MachineStatus | undefined {
     const sample = this.#samples.get(vmid);
     return sample === undefined || performance.now() - sample.taken > EXPIRY_MS ? undefined : sample.status;

@@ -66,7 +66,7 @@ async function clone(datacenter: Datacenter, { path, input, user, access }: Call
   );
 }
 
-/** Every host's storages are its own, so a clone stays where its source is. */
+/** Storage is local to each host, so a clone must be on the same host as its source. */
 function assertSameHost(host: string, target: string | undefined): void {
   if (target !== undefined && target !== host) {
     throw parameterError({

@@ -122,7 +122,7 @@ function isDownloadable(content: string): content is Exclude<StorageContent, "im
   return content === "iso" || content === "import";
 }
 
-/** @throws ApiError 400 where the lab cannot stand in for the image. */
+/** @throws ApiError 400 if the lab cannot stand in for the image. */
 function assertKnownTalos({ settings }: Datacenter, url: string, name: string): string {
   const version = imageVersion(url, name);
   const known = settings.talosVersions.join(", ");
@@ -137,7 +137,7 @@ function assertKnownTalos({ settings }: Datacenter, url: string, name: string): 
   return version;
 }
 
-/** A file under another format's name, or a compressed one, is stored all the same, and no machine starts from it. */
+/** A compressed file, or one with the wrong extension, is stored but cannot boot. */
 function isBootable({ filename, url, compression }: Download): boolean {
   const kept =
     compression === undefined ? fileName(url) : fileName(url).replace(/\.(gz|xz|zst|lzo|bz2)$/, "");

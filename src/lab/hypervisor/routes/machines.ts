@@ -105,7 +105,7 @@ function newConfiguration(
   }
 }
 
-/** Every host's storages are its own: the disks go along. */
+/** Storage is local to each host, so the disks move too. */
 async function migrate({ fleet, tasks, power, file, settings }: Datacenter, call: Call): Promise<string> {
   const { path, input, user } = call;
   const vm = fleet.unlocked(path("host"), parseVmId(path("vmid")));

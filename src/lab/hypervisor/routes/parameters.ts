@@ -1,6 +1,6 @@
 import { parameterError } from "../api/api-error.ts";
 
-/** @throws ApiError 400 outside of Proxmox' own range. */
+/** @throws ApiError 400 outside of the Proxmox range. */
 export function assertValidVmId(vmid: number): void {
   if (vmid < 100 || vmid > 999_999_999) {
     throw parameterError({ vmid: "invalid format - value does not look like a valid VM ID\n" });

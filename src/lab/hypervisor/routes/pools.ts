@@ -3,10 +3,10 @@ import { requiredText } from "../api/input.ts";
 import type { Call, Route } from "../api/route.ts";
 import type { Datacenter } from "../datacenter.ts";
 
-/** As Proxmox has it, without the levels that pools may have since 8.1. */
+/** The Proxmox pattern, without the nested pools added in 8.1. */
 const NAME = /^[A-Za-z0-9][-\w.]*$/;
 
-/** Pools group machines for people, and clients read them at every refresh; the lab's have no members. */
+/** Clients read pools on every refresh. In the lab, pools have no members. */
 export function poolRoutes({ file }: Datacenter): readonly Route[] {
   const { pools } = file.state;
   const existing = (call: Call, verb: string): string => {

@@ -10,7 +10,7 @@ import type { VmRecord, VolumeRecord } from "../inventory/record.ts";
 import { findVolume, storageOf, volumePath } from "../inventory/volumes.ts";
 import type { StorageSettings } from "../settings.ts";
 
-/** Either privilege allows to see a storage and its content. */
+/** Either privilege allows reading a storage and its content. */
 const READ = ["Datastore.Audit", "Datastore.AllocateSpace"] as const;
 
 export function storageRoutes(datacenter: Datacenter): readonly Route[] {

@@ -39,7 +39,7 @@ interface WatchResponse {
   readonly deleted: boolean;
 }
 
-/** Messages that a watcher may be behind; then it is cut off, and comes back for a new snapshot. */
+/** A watcher that falls further behind is disconnected, and reconnects for a new snapshot. */
 const MAX_BACKLOG = 512;
 
 /** The Talos discovery API without TLS, as Talos speaks it when its endpoint starts with http://. */
@@ -56,8 +56,8 @@ function isService(definition: AnyDefinition): definition is ServiceDefinition {
 }
 
 /**
- * Serves until closed. The nodes' data is kept in memory only: they send it again when they have to reconnect.
- * @throws Error of the operating system if the address cannot be had
+ * Serves until closed. Data is kept only in memory, because nodes resend it when they reconnect.
+ * @throws Error if the address cannot be bound
  */
 export async function serveDiscovery({ host, port }: DiscoveryOptions): Promise<DiscoveryService> {
   const store = new DiscoveryStore(() => performance.now());

@@ -13,7 +13,7 @@ export interface AffiliateUpdate {
   readonly data?: Uint8Array | undefined;
   /** Added to those that are known. */
   readonly endpoints: readonly Uint8Array[];
-  /** Milliseconds that this update counts. */
+  /** How long this update is valid, in milliseconds. */
   readonly ttl: number;
 }
 
@@ -68,7 +68,7 @@ export class DiscoveryStore {
   readonly #clusters = new Map<string, Cluster>();
   readonly #now: () => number;
 
-  /** @param now milliseconds of a clock that never goes back */
+  /** @param now a monotonic clock, in milliseconds */
   constructor(now: () => number) {
     this.#now = now;
   }
@@ -124,7 +124,7 @@ export class DiscoveryStore {
     return [...entries].map(([id, entry]) => view(id, entry));
   }
 
-  /** Returns the entries of now, and calls the listener for every later change until `stop`. */
+  /** Returns the current entries, and calls the listener for every change until `stop`. */
   watch(cluster: string, listener: Listener): { readonly snapshot: Affiliate[]; readonly stop: () => void } {
     const snapshot = this.list(cluster);
     const { listeners } = this.#cluster(cluster);
@@ -157,7 +157,7 @@ export class DiscoveryStore {
     }
   }
 
-  /** When the next sweep has something to do; undefined: never, as things are. */
+  /** When the next entry expires, if any. */
   nextExpiry(): number | undefined {
     let next: number | undefined;
     for (const { entries } of this.#clusters.values()) {
