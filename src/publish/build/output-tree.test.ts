@@ -94,6 +94,7 @@ describe("row: secret, .git, .env, key in layer bytes", () => {
     ["files/kubeconfig", "token: <your token>\nclient-key-data: REDACTED\npassword: LS0tLS1C..."],
     ["topics/.env/index.html", "<h1>.env</h1>"],
     ["topics/.gitignore/index.html", "<h1>.gitignore</h1>"],
+    ["topics/.aws/credentials/index.html", "<h1>.aws/credentials</h1>"],
     ["topics/.ssh.html", "<h1>.ssh</h1>"],
   ])("publishes %s, which only has the name of a secret", async (path, content) => {
     await put("index.html", `<a href=/${path.replace("index.html", "")}>link</a>`);
@@ -101,8 +102,16 @@ describe("row: secret, .git, .env, key in layer bytes", () => {
     expect(readOutput({ folder, machinePaths: [] }).files.map((file) => file.path)).toContain(path);
   });
 
+  it("rejects a Git repository even if a directory listing links to it", async () => {
+    await put("index.html", '<a href="./.git/">.git</a>');
+    await put(".git/index.html", '<a href="HEAD">HEAD</a>');
+    await put(".git/HEAD", "ref: refs/heads/main");
+    expect(refusal().message).toContain(".git (secret-file-name)");
+  });
+
   it("leaves out a hidden example and a hidden folder without links to it", async () => {
     await put(".env.example", "TOKEN=changeme\nPASSWORD=\nPORT=8080");
+    await put("index.html", '<a href="https://git.test/me/site/tree/main/.drafts/">Source</a>');
     await put(".drafts/index.html", "<h1>Later</h1>");
     expect(readOutput({ folder, machinePaths: [] })).toMatchObject({
       files: [{ path: "index.html" }],

@@ -116,18 +116,29 @@ function walkFolder(options: OutputOptions, below: string, found: FoundOutput): 
 function addLinkedHiddenPages(options: OutputOptions, found: FoundOutput): void {
   const inspect = (path: string) => lstatSync(join(options.folder, path));
   const isLinked = (path: string) => {
-    const url = encodeURI(stripPrefix(options, path)).replaceAll(/[^\w/]/g, String.raw`\$&`);
-    const link = new RegExp(String.raw`(?:href=["']?|<loc>)(?:[^\s"'<>]*/)?${url}[/"'<>\s]`);
+    const url = [path, stripPrefix(options, path)]
+      .map((name) => encodeURI(name).replaceAll(/[^\w/]/g, String.raw`\$&`))
+      .join("|");
+    const link = new RegExp(
+      String.raw`(?:href=["']?|<loc>)(?:(?:https?:)?//[^\s"'<>/]+/|(?:\.{0,2}/)*)(?:${url})[/"'<>\s]`,
+    );
     return found.files.some(
       (file) => /\.(?:html?|xml)$/.test(file) && link.test(readFileSync(join(options.folder, file), "utf8")),
     );
   };
+  const has = (path: string, name: string) => existsSync(join(options.folder, path, name));
+  // The page of a tag such as ".kube/config" is in a subfolder.
+  const hasLinkedPage = (path: string) =>
+    ["", ...readdirSync(join(options.folder, path))]
+      .map((name) => posix.join(path, name))
+      .some((page) => has(page, "index.html") && isLinked(page));
+  // A generated directory listing does not make a Git repository a page.
   const pages = found.hidden.filter((path) =>
     inspect(path).isDirectory()
-      ? existsSync(join(options.folder, path, "index.html"))
-      : inspect(path).isFile() && /\.html?$/i.test(path),
+      ? !has(path, "HEAD") && hasLinkedPage(path)
+      : inspect(path).isFile() && /\.html?$/i.test(path) && isLinked(path),
   );
-  for (const path of pages.filter(isLinked)) {
+  for (const path of pages) {
     found.hidden = found.hidden.filter((other) => other !== path);
     if (inspect(path).isDirectory()) walkFolder(options, path, found);
     else found.files.push(path);

@@ -27,7 +27,14 @@ it.each([
   [BEGIN, `${random(3, 64)}\n[...]`],
   [BEGIN, `${random(4, 64)}\n&lt;omitted&gt;\n${random(5, 20)}`],
   [BEGIN, `${"X".repeat(64)}\n`.repeat(9)],
+  ["glpat-", "use-the-runner-token-from-above"],
+  ["client-key-data: ", btoa(`${BEGIN}<the key of your user>\n`)],
+  ["secretboxEncryptionSecret: ", btoa("replace with 32 bytes of entropy")],
+  ["mysql://wiki:", "Bookstack1@db.example.com/wiki"],
+  ["redis://default:", "swordfish@localhost:6379"],
   ...[
+    "S3cretP%40ssw0rd",
+    "minioadmin",
     "mysecretpassword",
     "changeme123",
     "keycloak",
@@ -45,6 +52,28 @@ it("finds random tokens and passwords, even after a placeholder", () => {
     const text = `glpat-${"x".repeat(20)} glpat-${random(seed, 20)}... mysql://app:${random(seed, 12)}@db`;
     expect(scan(text)).toEqual(["gitlab-token", "password-in-address"]);
   }
+});
+
+it.each(["swordfish@db.lan", "swordfish@example.com.lan", `${random(6, 14)}@db.example.com`])(
+  "finds the password in %s",
+  (rest) => expect(scan(`mysql://wiki:${rest}`)).toEqual(["password-in-address"]),
+);
+
+it.each([
+  ["kubeconfig", `token: >-\r\n  ${random(7, 54)}\r\n`],
+  ["kubeconfig/prod/admin.json", `{ "token": "${random(8, 30)}" }`],
+  ["id_rsa", `---- BEGIN SSH2 ENCRYPTED PRIVATE KEY ----\n${random(9, 70)}`],
+  ["id_ecdsa", `Private-Lines: 1\n${random(10, 48)}\nPrivate-MAC: 0`],
+  ["client.pfx", `${random(11, 70)}==`],
+  ["wallet.keystore", `{ "ciphertext": "${random(12, 64)}" }`],
+  ["terraform.tfstate.backup", '{ "terraform_version": "1.9.0" }'],
+])("finds the credentials in %s", (path, text) => {
+  expect(findSecrets(path, Buffer.from(text))).toEqual(["secret-file-name"]);
+});
+
+it("does not take a long name for an encoded value", () => {
+  const text = "service.beta.kubernetes.io/aws-load-balancer-type: nlb";
+  expect(findSecrets("posts/kubeconfig/service.yaml", Buffer.from(text))).toEqual([]);
 });
 
 it("finds real keys, also if they are encrypted, encoded or highlighted", () => {

@@ -25,11 +25,11 @@ const RULES: readonly SecretRule[] = [
     isLong: true,
   },
   {
-    // An Ed25519, EC, RSA or PKCS #8 key in base64, as in a talosconfig or a TLS Secret.
+    // An Ed25519, EC, RSA, OpenSSH or PKCS #8 key in base64, as in a talosconfig or a TLS Secret.
     rule: "private-key",
     mark: "LS0tLS1CRUdJTi",
     pattern:
-      /(?<!client-key-data"?:\s{0,9}["']?)LS0tLS1CRUdJTiB(?:FRDI1NTE5IFBSSVZB|FQyBQUklW|SU0EgUFJJ|QUklWQVRF)([A-Za-z0-9+/=]{120,4096})/g,
+      /(?<!client-key-data"?:\s{0,9}["']?)LS0tLS1CRUdJTiB(?:FRDI1NTE5IFBSSVZB|FQyBQUklW|SU0EgUFJJ|PUEVOU1NIIFBS|QUklWQVRF)([A-Za-z0-9+/=]{120,4096})/g,
     isLong: true,
   },
   tokenRule("age-identity", "AGE-SECRET-KEY-(?:PQ-)?1", "[0-9A-Z]{50,58}"),
@@ -69,6 +69,9 @@ const RULES: readonly SecretRule[] = [
 ];
 
 const MARKS = new RegExp(RULES.map(({ mark }) => mark).join("|"));
+/** A password of plain words, in the URL of a host that is local or reserved for documentation. */
+const SAMPLE_LOGIN =
+  /:[A-Z]?[a-z_-]+\d{0,5}!?@(?:localhost|127\.0\.0\.1|host(?:name)?|(?:[\w.-]+\.)?example(?:\.(?:com|net|org))?)\.?$/;
 const ELLIPSIS =
   /^ ?(?:[[(<]|&lt;)? ?(?:\.{3}|…|&hellip;|\*{3}|snip|skip|omit|truncated|redacted|removed|rest of|more )/i;
 /** Up to three lines of a key, followed by an ellipsis, are an excerpt. */
@@ -77,11 +80,13 @@ const MAX_EXCERPT_LENGTH = 210;
 /** Names of files and folders that usually hold credentials. */
 const NAME = String.raw`(?:^|/)(?:\.env(?:\.[^/]*)?|\.netrc|\.npmrc|\.pypirc|id_(?:rsa|dsa|ecdsa|ed25519)|kubeconfig|talosconfig|\.docker|\.kube|\.ssh|\.aws|terraform\.tfstate(?:\.[^/]*)?|[^/]*\.(?:p12|pfx|jks|keystore|kdbx))`;
 const CREDENTIAL_FILE = new RegExp(
-  String.raw`${NAME}(?:/(?:[^./]+|[^/]+\.(?:ya?ml|conf)|config\.json))?$`,
+  String.raw`${NAME}(?:/(?:.*/)?(?:[^./]+|(?!index\.|feed\.)[^/]+\.(?:ya?ml|conf|config|json|txt|bak)))?$`,
   "i",
 );
 const ASSIGNMENT =
-  /(?:(?:pass(?:word|wd)?|pwd|secret|token|auth|key(?:-data|_base)?)["']?[ \t]*[=:]|^(?:(?:machine|default|login)\b.*)?[ \t]*password )[ \t]*["']?([^\s"',]{6,4096})/gim;
+  /(?:(?:pass(?:word|wd)?|pwd|secret|token|auth|ciphertext|key(?:-data|_base)?)["']?[ \t]*[=:]|^(?:(?:machine|default|login)\b.*)?[ \t]*password )[ \t]*["']?([^\s"',]{6,4096})/gim;
+/** A value on its own line, as in a YAML block or a key store in base64. */
+const ENCODED_LINE = /^[ \t]*([\w+/.-]{40,4096})(?![\w+/.-]{0,99}(?::|=[^=\s]))/gm;
 
 export const SECRET_FILE_RULE = "secret-file-name";
 
@@ -113,7 +118,7 @@ function stripMarkup(text: string): string {
 function breaksRule(text: string, { pattern, isLong }: Pick<SecretRule, "pattern" | "isLong">): boolean {
   return [...text.matchAll(pattern)].some(({ 0: match, 1: found = "", index }) => {
     const value = found.replaceAll(/\s/g, "");
-    if (isPlaceholder(value)) return false;
+    if (isPlaceholder(value) || SAMPLE_LOGIN.test(match)) return false;
     if (isLong !== true || value.length > MAX_EXCERPT_LENGTH) return true;
     const after = text.slice(index + match.length, index + match.length + 20);
     return !ELLIPSIS.test(after) && !/\.{3}|…|x{8}/i.test(value);
@@ -124,5 +129,8 @@ function breaksRule(text: string, { pattern, isLong }: Pick<SecretRule, "pattern
 function holdsCredentials(content: Buffer): boolean {
   if (!isText(content)) return true;
   const text = content.toString("utf8");
-  return /"lineage":|^Private-Lines:/m.test(text) || breaksRule(text, { pattern: ASSIGNMENT, isLong: true });
+  return (
+    /"(?:lineage|terraform_version)":/.test(text) ||
+    [ASSIGNMENT, ENCODED_LINE].some((pattern) => breaksRule(text, { pattern, isLong: true }))
+  );
 }
