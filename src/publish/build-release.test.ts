@@ -6,7 +6,7 @@ import { writeFakeBase } from "../../test/fixtures/site-base.ts";
 import { SiteSource } from "../../test/fixtures/site-source.ts";
 import { buildRelease, type ReleaseOptions } from "./build-release.ts";
 import { readSiteLock, renderSiteLock } from "./lock/site-lock.ts";
-import { LAYOUT, type SiteBuild, type SiteLock } from "./release.ts";
+import { LAYOUT, releaseAnnotations, type SiteBuild, type SiteLock } from "./release.ts";
 import { checkSource } from "./source/check-source.ts";
 
 let source: SiteSource;
@@ -141,6 +141,17 @@ it.each([
     );
     expect(warnings).toEqual([]);
   }
+});
+
+it("distinguishes the images of two folders of one commit", async () => {
+  await source.commit({ "www/index.html": "Public", "wiki/index.html": "Internal" });
+  const releases = [await build(none)];
+  for (const name of ["www", "wiki"]) {
+    const facts = await checkSource({ ...source.access, folder: join(source.access.folder, name) });
+    releases.push(await build(none, { source: facts }));
+  }
+  expect(new Set(releases.map(({ tag }) => tag)).size).toBe(1);
+  expect(new Set(releases.map(({ annotations }) => annotations[releaseAnnotations.selection])).size).toBe(3);
 });
 
 it("warns if a custom build is for another host", async () => {

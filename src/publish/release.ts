@@ -5,8 +5,10 @@ import type { Descriptor } from "../image/descriptor.ts";
  * rollout use it.
  */
 export interface SourceFacts {
-  /** The work tree's root. */
+  /** The site's folder. */
   readonly folder: string;
+  /** Its path in the repository, with a trailing slash; undefined for the root. */
+  readonly prefix?: string;
   /** Forty hex digits. */
   readonly commit: string;
   /** The committer's time, ISO 8601 in UTC to the second. */
@@ -80,8 +82,8 @@ export const releaseAnnotations = {
   /** Digest of the SPDX document: one blob, readable without the referrers' API, with every file's hash. */
   sbom: "castle.release.sbom",
   layout: "castle.release.layout",
-  /** Hash of `skipSubmodules`, the only build input outside of the commit. Older images lack it. */
-  skipped: "castle.release.skipped-submodules",
+  /** Hash of the source folder and `skipSubmodules`. Absent for a whole repository, and in older images. */
+  selection: "castle.release.source-selection",
 } as const;
 
 /** Digits of the commit in a tag. A fixed number, because Git's short form grows with the repository. */

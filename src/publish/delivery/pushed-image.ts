@@ -47,13 +47,13 @@ async function findConflict(
   digest: string,
 ): Promise<string | undefined> {
   const { registry, image } = delivery;
-  const { sbom, skipped } = releaseAnnotations;
+  const { sbom, selection } = releaseAnnotations;
   const found = annotationsOf((await registry.manifest(image.repository, digest)).bytes);
   const differs = (key: string) => found[key] !== built.annotations[key];
   if (found[sbom] === undefined || IDENTITY.some(differs))
     return "which castle did not build from this commit";
-  if (found[skipped] !== undefined && differs(skipped) && differs(sbom)) {
-    return "which was built with different skipSubmodules";
+  if (differs(selection) && differs(sbom)) {
+    return "which has other files and may come from a different source folder or skipSubmodules";
   }
   // Annotations can be copied, so a digest in Git takes precedence, unless the registry has lost that image.
   const { releases } = await readReleaseHistory(delivery);

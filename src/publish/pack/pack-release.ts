@@ -140,12 +140,13 @@ function buildAnnotations(
   { tag, pages, spdx }: Facts,
 ): Record<string, string> {
   const [repository = "", digest = ""] = lock.base.split("@");
-  const { pages: pageCount, sbom: document, layout, skipped } = releaseAnnotations;
+  const { pages: pageCount, sbom: document, layout, selection } = releaseAnnotations;
+  const selected = [source.prefix ?? "", ...(source.skipSubmodules ?? []).toSorted()].join("\n");
   return {
     [layout]: String(lock.layout),
     [pageCount]: String(pages),
     [document]: spdx.digest,
-    [skipped]: sha256(JSON.stringify((source.skipSubmodules ?? []).toSorted())),
+    ...(selected === "" ? {} : { [selection]: sha256(selected) }),
     "org.opencontainers.image.base.digest": digest,
     "org.opencontainers.image.base.name": repository,
     "org.opencontainers.image.created": source.committedAt,

@@ -39,6 +39,7 @@ export async function checkSource(access: SourceAccess): Promise<SourceFacts> {
   const { skipSubmodules } = access;
   return {
     folder,
+    ...(repository.prefix === "" ? {} : { prefix: repository.prefix }),
     ...head,
     branch: name,
     upstream,

@@ -74,12 +74,12 @@ describe.skipIf(!canRunLab)("a site that never builds to the same bytes", () => 
     expect([await readTag(), await world.remote.commits()]).toEqual([digest, 1]);
   });
 
-  it("rejects an image that may contain a submodule that is now skipped", async () => {
+  it("rejects an image of another part of the repository", async () => {
     const { digest } = await pushOnly();
     const built = await build();
-    const annotations = { ...built.annotations, [releaseAnnotations.skipped]: "other" };
+    const annotations = { ...built.annotations, [releaseAnnotations.selection]: "other" };
     await expect(adoptPushedImage(await world.delivery(), { ...built, annotations }, digest)).rejects.toThrow(
-      "different skipSubmodules",
+      "different source folder or skipSubmodules",
     );
   });
 
