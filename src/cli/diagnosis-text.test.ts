@@ -35,3 +35,8 @@ test("grouped findings in a running cluster keep their commands", () => {
   );
   for (const { command } of live) expect(format(...live)).toContain(`Run: ${command}`);
 });
+
+test("a grouped finding about a file shows its name once", () => {
+  const files = ["a", "b", "c"].map((name) => Object.assign(tag(name), { object: `${name}.yaml` }));
+  expect(format(...files)).toContain("    b.yaml:4: the tag is mutable");
+});

@@ -48,9 +48,10 @@ function formatMember(diagnosis: Diagnosis): readonly string[] {
   const { object, message, evidence, command } = diagnosis;
   const isInFile = command?.startsWith("${EDITOR") === true;
   const location = isInFile ? /^.+?:\d+(?=: )/.exec(evidence[0] ?? "")?.[0] : undefined;
+  const subject = location?.startsWith(`${object}:`) === true ? "" : `${object}: `;
   return location === undefined
     ? [`${object}: ${message}`, ...evidence.map(indent), ...formatCommand(diagnosis)]
-    : [`${location}: ${object}: ${message}`, ...evidence.slice(1).map(indent)];
+    : [`${location}: ${subject}${message}`, ...evidence.slice(1).map(indent)];
 }
 
 function formatCommand({ command, fix }: Diagnosis): readonly string[] {

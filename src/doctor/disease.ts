@@ -29,6 +29,8 @@ export interface DoctorInput {
   readonly repository?: {
     /** False if the given path is a subfolder or a single file. */
     readonly isWhole: boolean;
+    /** The text of all patches in the repository, including those outside the given path. */
+    readonly listPatches: () => readonly string[];
     /** All YAML documents that are not Kubernetes objects. */
     readonly documents: readonly LooseDocument[];
   };

@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 import type { DiagnosisBody, Disease } from "../disease.ts";
 import {
   isTrue,
@@ -41,7 +42,7 @@ function checkUses(inventory: Inventory, manifest: Manifest, app: Manifest): rea
       name === undefined ? [] : [{ path, name, next }],
     ),
   );
-  if (uses.length === 0) return [];
+  if (uses.length === 0 || inventory.objects.some(mayAddVariables)) return [];
   const report = (found: typeof uses, severity: DiagnosisBody["severity"], message: string, fix: string) => {
     if (found.length === 0) return [];
     // In a Secret, what looks like a variable may be part of a password.
@@ -77,6 +78,13 @@ function checkUses(inventory: Inventory, manifest: Manifest, app: Manifest): rea
   );
 }
 
+/** An admission webhook or policy can add postBuild to Kustomizations. For a chart, only its name shows that. */
+function mayAddVariables({ kind, name, body }: Manifest): boolean {
+  if (kind === "HelmRelease") return /(?:flux|kustomiz).*mutat/.test(name);
+  const mutates = kind.startsWith("Mutating") || selectValues(body, "spec.rules.mutate").length > 0;
+  return mutates && /"kustomizations"|postBuild/.test(JSON.stringify(body));
+}
+
 function checkNames(inventory: Inventory, app: Manifest): readonly DiagnosisBody[] {
   if (!isKustomization(app) || isTrue(app.body, "spec.suspend")) return [];
   const invalid = collectVariables(inventory, app).names.filter((name) => /^\d|[-.]/.test(name));
@@ -91,19 +99,25 @@ function checkNames(inventory: Inventory, app: Manifest): readonly DiagnosisBody
   ];
 }
 
-function collectVariables({ objects }: Inventory, app: Manifest) {
+function collectVariables({ objects, input, coverage }: Inventory, app: Manifest) {
   const entries = selectValues(app.body, "spec.postBuild.substituteFrom");
+  // Without the entry point, no build includes the files next to a root Kustomization.
+  const siblings =
+    coverage === "repository"
+      ? (input.elsewhere ?? []).filter(({ origin }) => dirname(origin) === dirname(app.origin))
+      : [];
   const sources = entries
     .flatMap((entry) => readTarget(app, entry, selectString(entry, "kind") ?? ""))
-    .map((target) => objects.find((one) => one.name === target.name && isTarget(one, target))?.body);
+    .map(
+      (target) =>
+        [...objects, ...siblings].find((one) => one.name === target.name && isTarget(one, target))?.body,
+    );
   const names = [
     ...Object.keys(selectMap(app.body, "spec.postBuild.substitute")),
     ...sources.flatMap(listKeys),
   ];
-  // An empty source is a placeholder that a controller fills in.
-  const isComplete = sources.every(
-    (body) => listKeys(body).length > 0 && selectValues(body, "sops").length === 0,
-  );
+  // An empty source is a placeholder that a controller fills in. SOPS does not encrypt keys.
+  const isComplete = sources.every((body) => listKeys(body).length > 0);
   // Flux skips substitution if there are no variables.
   const isActive =
     names.length > 0 ||

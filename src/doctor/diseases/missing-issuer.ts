@@ -4,6 +4,7 @@ import type { Manifest } from "../manifests/manifest.ts";
 import { findIngressAnnotations } from "../references/annotations.ts";
 import { checkFiles, readNamespace } from "../references/inventory.ts";
 import { checkReference } from "../references/resolve.ts";
+import { isTypo } from "../schema/suggest.ts";
 
 const GROUP = "cert-manager.io";
 const KINDS = ["ClusterIssuer", "Issuer"];
@@ -22,7 +23,7 @@ export const missingIssuer: Disease = {
     inventory.objects.flatMap((from) =>
       listIssuerUses(from).flatMap(({ field, name, kind = "Issuer", group = GROUP }) => {
         // External issuers have their own kinds and scopes.
-        if (name === undefined || group !== GROUP || !KINDS.includes(kind)) return [];
+        if (name === undefined || group !== GROUP || !KINDS.some((one) => isTypo(one, kind))) return [];
         const namespace = selectString(from.body, "spec.targetNamespace") ?? readNamespace(from);
         return checkReference(inventory, {
           from,

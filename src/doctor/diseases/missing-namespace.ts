@@ -20,6 +20,8 @@ const NAMESPACED = [
   /\.k8s\.io\/\w+ (?:Ingress|NetworkPolicy|Role|RoleBinding|Gateway|[A-Z]+Route|ReferenceGrant|VolumeSnapshot)$/,
   /^(?:\w+\.toolkit\.fluxcd\.io|traefik\.io|traefik\.containo\.us|metallb\.io|monitoring\.coreos\.com)\//,
   /^(?:cert-manager\.io|external-secrets\.io|bitnami\.com)\/\w+ (?!Cluster)/,
+  /^(?:postgresql\.cnpg\.io|argoproj\.io|keda\.sh|volsync\.backube|velero\.io)\/\w+ (?!Cluster\w)/,
+  /^cilium\.io\/\w+ CiliumNetworkPolicy$/,
 ];
 /** Created by Kubernetes, or when Flux or Argo CD is installed. */
 const PREEXISTING = ["default", "kube-system", "kube-public", "kube-node-lease", "flux-system", "argocd"];

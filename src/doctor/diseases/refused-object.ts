@@ -20,7 +20,7 @@ export const refusedObject: Disease = {
       if (isCrd(manifest) || isVariable(manifest.apiVersion)) return [];
       // If several definitions may apply, the most lenient one decides.
       const [problems = []] = findDefinitions(manifest)
-        .map((definition) => checkManifest(manifest, definition))
+        .map((definition) => checkManifest(input, manifest, definition))
         .filter((result) => result !== undefined)
         .toSorted((one, other) => countCritical(one) - countCritical(other) || one.length - other.length);
       return problems.map((one) => ({
@@ -54,7 +54,11 @@ function countCritical(problems: readonly Problem[]): number {
 }
 
 /** Undefined if the definition does not cover the object. */
-function checkManifest(manifest: Manifest, definition: Definition): readonly Problem[] | undefined {
+function checkManifest(
+  input: DoctorInput,
+  manifest: Manifest,
+  definition: Definition,
+): readonly Problem[] | undefined {
   const { schema, source, basis } = definition;
   const type = schema.kinds.get(`${manifest.apiVersion} ${manifest.kind}`);
   if (type === undefined) return checkVersion(manifest, definition);
@@ -64,9 +68,9 @@ function checkManifest(manifest: Manifest, definition: Definition): readonly Pro
       !(basis === "assumed" && reason === "constraint" && isUncertain === true && path.endsWith(".kind")),
   );
   const rules = found.some(isTypeError) ? [] : addReason("rule", checkObjectRules(manifest));
-  const mismatches = [...found, ...rules].filter(
-    ({ path }, index, all) => all.findIndex((one) => one.path === path) === index,
-  );
+  const mismatches = [...found, ...rules]
+    .filter(({ path }, index, all) => all.findIndex((one) => one.path === path) === index)
+    .filter((one) => !mayBePatched(input, manifest, one));
   const rejected = mismatches.filter((one) => isRejected(one, manifest, basis));
   const report = (selected: readonly Mismatch[], problem: Omit<Problem, "evidence">): Problem[] => {
     const lines = selected.map(({ path, message }) => (path === "" ? message : `${path}: ${message}`));
@@ -89,6 +93,18 @@ function checkManifest(manifest: Manifest, definition: Definition): readonly Pro
       },
     ),
   ];
+}
+
+/** Whether a parent that was not built with the object may add a missing field. */
+function mayBePatched(
+  { repository }: DoctorInput,
+  { kind, appliedBy }: Manifest,
+  { path, message }: Mismatch,
+): boolean {
+  if (repository === undefined || !message.startsWith("is required")) return false;
+  if (repository.isWhole && (kind !== "Kustomization" || appliedBy !== undefined)) return false;
+  const field = path.split(".").at(-1) ?? "";
+  return repository.listPatches().some((text) => text.includes(kind) && text.includes(field));
 }
 
 function isRejected(

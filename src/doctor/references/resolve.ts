@@ -2,6 +2,7 @@ import type { DiagnosisBody } from "../disease.ts";
 import { listStrings, selectString } from "../manifests/fields.ts";
 import type { Manifest } from "../manifests/manifest.ts";
 import { isVariable } from "../manifests/variables.ts";
+import { isTypo } from "../schema/suggest.ts";
 import { unseenObjects } from "../unseen.ts";
 import { type Inventory, isSuspended, locate, readNamespace } from "./inventory.ts";
 
@@ -31,6 +32,7 @@ const GENERATORS =
   /^(?:HelmRelease|HelmChart|Application|ResourceSet|GitOpsSet|(?:Cluster|Generating)?Policy)$/;
 /** Remote sources that install a controller or its CRDs, and hold none of the user's configuration. */
 const INSTALLERS = /\bcrds?\b|\/releases\/|flux-manifests|gateway-api|metallb\/metallb/;
+const SERIAL = /\d|\b[a-z]\b/g;
 
 /** Reports a missing target, if the files are complete enough or contain the object that was probably meant. */
 export function checkReference(inventory: Inventory, reference: Reference): readonly DiagnosisBody[] {
@@ -46,11 +48,17 @@ export function checkReference(inventory: Inventory, reference: Reference): read
   const isExpected = hasCharts
     ? target.kind === "ClusterIssuer" && peers.length > 0
     : coverage !== "partial" || (CHART_KINDS.test(target.kind) && peers.length > 0);
-  if (match === undefined && !isExpected) return [];
+  const similar = findSimilar(peers, target);
+  if ((match ?? similar) === undefined && !isExpected) return [];
   // Without a match, the target may have been created by hand.
   const isCertain =
-    match !== undefined && coverage === "cluster" && !hasCharts && !field.startsWith("spec.values");
-  const shown = match === undefined ? peers.filter(() => peers.length <= 3) : [match];
+    match !== undefined &&
+    coverage === "cluster" &&
+    !hasCharts &&
+    !mayBeGenerated(inventory, target) &&
+    !field.startsWith("spec.values");
+  const fix = similar ? `did you mean ${similar.name}?` : `correct ${field}, or add the ${target.kind}`;
+  const shown = match === undefined ? peers.filter((one) => one === similar || peers.length <= 3) : [match];
   return [
     {
       severity: isCertain ? "critical" : "warning",
@@ -60,7 +68,7 @@ export function checkReference(inventory: Inventory, reference: Reference): read
         `${field} refers to ${target.name}`,
         shown.map((one) => `${one.origin}: defines ${formatTarget(one)}`),
       ),
-      fix: match === undefined ? `correct ${field}, or add the ${target.kind}` : suggest(match),
+      fix: match === undefined ? fix : suggest(match),
     },
   ];
 }
@@ -70,7 +78,13 @@ export function mayExist(inventory: Inventory, target: Target): boolean {
   const { input, objects } = inventory;
   if (isVariable(`${target.namespace}/${target.name}`)) return true;
   if ([objects, input.elsewhere ?? []].some((list) => list.some((one) => isTarget(one, target)))) return true;
-  if (mayBeGenerated(inventory, target)) return true;
+  // An unread source is unlikely to define a near duplicate of an object in the files.
+  if (findSimilar(objects, target) !== undefined) return false;
+  const isWrongKind =
+    target.kind === "Issuer" &&
+    objects.some(({ kind, name }) => kind === "ClusterIssuer" && name === target.name);
+  if (mayBeGenerated(isWrongKind ? { ...inventory, input: { ...input, unseen: [] } } : inventory, target))
+    return true;
   // Charts name their objects after the release.
   return (
     CHART_KINDS.test(target.kind) &&
@@ -78,6 +92,16 @@ export function mayExist(inventory: Inventory, target: Target): boolean {
       (chart) =>
         target.name.includes(chart) || (target.kind.endsWith("Issuer") && /issuer|webhook/.test(chart)),
     )
+  );
+}
+
+/** The object whose name the target misspells. Names in a series, such as db1 and db2 or zone-a and zone-b, do not count. */
+function findSimilar(objects: readonly Manifest[], target: Target): Manifest | undefined {
+  return objects.find(
+    (one) =>
+      isTarget(one, { ...target, name: one.name }) &&
+      isTypo(one.name, target.name) &&
+      one.name.replaceAll(SERIAL, "") !== target.name.replaceAll(SERIAL, ""),
   );
 }
 

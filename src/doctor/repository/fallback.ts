@@ -14,7 +14,6 @@ import {
   copyFields,
   fieldsAt,
   fieldsOf,
-  isClusterWide,
   keyOf,
   listOf,
   metadataOf,
@@ -27,6 +26,10 @@ import type { SourceFiles } from "./source-files.ts";
 
 /** Fields that the fallback does not implement, and that can change the result of a check. */
 const UNSUPPORTED = /^(?:namePrefix|nameSuffix|transformers|replacements|openapi|imageTags)$/;
+const CLUSTER_SCOPED = `APIService CSIDriver CSINode ClusterRole ClusterRoleBinding ComponentStatus
+  CustomResourceDefinition FlowSchema IngressClass MutatingWebhookConfiguration Node PersistentVolume PriorityClass
+  PriorityLevelConfiguration RuntimeClass StorageClass ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding
+  ValidatingWebhookConfiguration VolumeAttachment`.split(/\s+/);
 const WORKLOAD = /^(?:Deployment|DaemonSet|StatefulSet|ReplicaSet)$/;
 
 /**
@@ -151,7 +154,7 @@ function transform(object: BuiltObject, { field, value }: Entry): void {
 function setNamespace(object: BuiltObject, namespace: string): void {
   object.formerly.push({ name: nameOf(object), namespace: namespaceOf(object) });
   if (object.body["kind"] === "Namespace") metadataOf(object)["name"] = namespace;
-  else if (!isClusterWide(object)) metadataOf(object)["namespace"] = namespace;
+  else if (!CLUSTER_SCOPED.includes(textOf(object.body["kind"]))) metadataOf(object)["namespace"] = namespace;
   for (const subject of listOf(object.body["subjects"]).map(fieldsOf)) {
     if (subject["kind"] === "ServiceAccount") subject["namespace"] ??= namespace;
   }

@@ -1,3 +1,4 @@
+import { join, relative } from "node:path";
 import { parse } from "yaml";
 import { z } from "zod";
 import type { App } from "./app.ts";
@@ -30,7 +31,12 @@ const Spec = z.object({
     .nullish(),
 });
 const Instance = z.object({
-  sync: z.object({ kind: z.string().default("GitRepository"), url: z.string(), path: z.string() }),
+  sync: z.object({
+    kind: z.string().default("GitRepository"),
+    url: z.string(),
+    path: z.string(),
+    name: z.string().optional(),
+  }),
 });
 
 /** Finds an object in the repository. If several clusters have one, the one closest to the file `near` is used. */
@@ -57,7 +63,7 @@ export function fluxApp(object: BuiltObject, files: SourceFiles, findObject: Fin
       place,
       origin: object,
       source: "flux-system",
-      path: sync.path,
+      path: resolvePath(files, object.file, sync),
       overlay: { fields: {}, at, isIgnored: (file) => isSourceIgnored(files, file) },
       pathField: ["spec", "sync", "path"],
     };
@@ -72,7 +78,7 @@ export function fluxApp(object: BuiltObject, files: SourceFiles, findObject: Fin
     place,
     origin: object,
     source: kind === "GitRepository" ? source : `${kind} ${source}`,
-    path: spec.path ?? "",
+    path: resolvePath(files, object.file, { kind, path: spec.path ?? "" }),
     pathField: ["spec", "path"],
     suspended: spec.suspend === true,
     cluster: spec.kubeConfig === undefined ? undefined : JSON.stringify(spec.kubeConfig),
@@ -90,6 +96,31 @@ export function fluxApp(object: BuiltObject, files: SourceFiles, findObject: Fin
       if (spec.postBuild) substitute(objects, collectVariables(spec.postBuild, findObject, object.file));
     },
   };
+}
+
+/** An OCI artifact or a bucket is often built from a subfolder, and its paths are relative to that folder. */
+function resolvePath(
+  files: SourceFiles,
+  file: string,
+  { kind, path }: { kind: string; path: string },
+): string {
+  const parts = kind === "GitRepository" ? [] : relative(files.root, file).split("/");
+  const candidates = parts.map((_, depth) => join(...parts.slice(0, depth), path));
+  return candidates.find((one) => files.isFolder(join(files.root, one))) ?? path;
+}
+
+/** The FluxInstance that the flux-instance chart creates from a HelmRelease or a values file. */
+export function readChartInstance(object: BuiltObject, files: SourceFiles): readonly BuiltObject[] {
+  const values = fieldsOf(fieldsOf(object.body["spec"])["values"] ?? object.body);
+  const sync = Instance.safeParse(values["instance"]).data?.sync;
+  if (!sync?.path || !files.isFolder(join(files.root, resolvePath(files, object.file, sync)))) return [];
+  const body = {
+    apiVersion: "fluxcd.controlplane.io/v1",
+    kind: "FluxInstance",
+    metadata: { name: "flux", namespace: "flux-system" },
+    spec: { distribution: { version: "2.x", registry: "ghcr.io/fluxcd" }, sync: { ref: "main", ...sync } },
+  };
+  return [{ ...object, body, isFromChart: true }];
 }
 
 /** Converts a Flux Kustomization's spec to the fields of a kustomization. */

@@ -11,6 +11,8 @@ export interface BuiltObject {
   appliedBy?: BuiltObject;
   /** A step that was skipped, such as a plugin, may change it. */
   isUncertain?: boolean;
+  /** Derived from Helm values, so no build contains it. */
+  readonly isFromChart?: true;
   listChanges?: () => readonly FieldChange[];
   /** The absolute path of its source file. */
   readonly file: string;
@@ -91,33 +93,4 @@ export function copy(value: unknown): unknown {
 
 export function copyFields(fields: Fields): Fields {
   return Object.fromEntries(Object.entries(fields).map(([key, value]) => [key, copy(value)]));
-}
-
-/** Kinds that are not namespaced. */
-const CLUSTER_WIDE: ReadonlySet<string> = new Set([
-  "APIService",
-  "CSIDriver",
-  "CSINode",
-  "ClusterRole",
-  "ClusterRoleBinding",
-  "ComponentStatus",
-  "CustomResourceDefinition",
-  "FlowSchema",
-  "IngressClass",
-  "MutatingWebhookConfiguration",
-  "Namespace",
-  "Node",
-  "PersistentVolume",
-  "PriorityClass",
-  "PriorityLevelConfiguration",
-  "RuntimeClass",
-  "StorageClass",
-  "ValidatingAdmissionPolicy",
-  "ValidatingAdmissionPolicyBinding",
-  "ValidatingWebhookConfiguration",
-  "VolumeAttachment",
-]);
-
-export function isClusterWide({ body }: Pick<BuiltObject, "body">): boolean {
-  return CLUSTER_WIDE.has(textOf(body["kind"]));
 }

@@ -15,14 +15,14 @@ afterEach(() => {
 });
 
 /** Reads a folder of these files as `castle doctor repo` from its parent. */
-async function read(files: Readonly<Record<string, string | Buffer>>) {
+async function read(files: Readonly<Record<string, string | Buffer>>, path = "repo") {
   const above = mkdtempSync(join(tmpdir(), "castle-repository-"));
   folders.push(above);
   for (const [name, content] of Object.entries(files)) {
     mkdirSync(dirname(join(above, "repo", name)), { recursive: true });
     writeFileSync(join(above, "repo", name), content);
   }
-  const found = await readPath("repo", above);
+  const found = await readPath(path, above);
   const diagnoses = [...found.diagnoses, ...found.charts.flatMap(diagnose)];
   return { ...found, found: diagnoses.map(({ disease, object }) => `${disease}: ${object}`), diagnoses };
 }
@@ -276,4 +276,23 @@ test("files that are generated later are not critical", async () => {
 
 test("a path that does not exist is not reported as healthy", async () => {
   expect((await read({})).unread).toEqual(["repo does not exist"]);
+});
+
+test("in a subfolder, a field that a parent's patch may add is not reported as missing", async () => {
+  const child = flux("wiki", "./wiki").replace("prune: true", "");
+  const files = { ".git/HEAD": "", "apps/wiki.yaml": child, "wiki/app.yaml": app("wiki") };
+  const patch =
+    'patches: [{target: {kind: Kustomization}, patch: "- {op: add, path: /spec/prune, value: true}"}]';
+  expect((await read(files, "repo/apps")).found).toEqual(["refused-object: Kustomization flux-system/wiki"]);
+  expect((await read({ ...files, "root.yaml": flux("apps", "./apps", patch) }, "repo/apps")).found).toEqual(
+    [],
+  );
+});
+
+test("a multiline value in a Secret's env file is not shown as an invalid key", async () => {
+  const { diagnoses } = await read({
+    "kustomization.yaml": "secretGenerator: [{name: login, envs: [login.env]}]",
+    "login.env": "KEY=first\nhunter2+/==\n",
+  });
+  expect(JSON.stringify(diagnoses)).toMatch(/^(?!.*hunter2).*every key must be/);
 });

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { basename, extname, resolve } from "node:path";
+import { basename, dirname, extname, resolve } from "node:path";
 import type { DoctorInput, Diagnosis } from "../disease.ts";
 import { parseHeredocs } from "../manifests/heredoc.ts";
 import {
@@ -60,11 +60,13 @@ export async function readPath(path: string, cwd: string, program?: KustomizePro
   const parts = [...clusters, beside].filter(
     ({ manifests, unseen: named }) => manifests.length + named.length > 0,
   );
+  let patches: readonly string[] | undefined;
+  const listPatches = () => (patches ??= collectPatches(files));
   const charts = parts.map(
     (part): DoctorInput => ({
       ...part,
       others: [],
-      repository: { isWhole: files.given === files.root, documents: plain.others },
+      repository: { isWhole: files.given === files.root, documents: plain.others, listPatches },
       elsewhere: parts.flatMap((other) =>
         other === part ? other.uncertain : other.manifests.concat(other.uncertain),
       ),
@@ -78,6 +80,23 @@ export async function readPath(path: string, cwd: string, program?: KustomizePro
     unread,
     unseen: [...new Set(unseen)],
   };
+}
+
+/** For each file with patches: its text from that field on, and the files that it refers to. */
+function collectPatches(files: SourceFiles): readonly string[] {
+  try {
+    return files.paths(files.root).flatMap((file) => {
+      const text = readerOf(file) === "yaml" ? files.textOrEmpty(file) : "";
+      return (text.match(/^ *patches\w*:.*(?:\r?\n(?!---).*)*/gm) ?? []).map((patches) =>
+        patches.replaceAll(/[\w./-]{1,255}\.(?:ya?ml|json)\b/g, (path) =>
+          files.textOrEmpty(resolve(dirname(file), path)),
+        ),
+      );
+    });
+  } catch {
+    // An unreadable folder outside the given path must not fail the check.
+    return [];
+  }
 }
 
 function describeUnchecked(clusters: readonly Cluster[], inputs: readonly DoctorInput[]): readonly string[] {

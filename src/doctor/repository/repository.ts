@@ -8,7 +8,7 @@ import { isFoldersRelease, listFolderApps } from "./app-folders.ts";
 import type { App } from "./app.ts";
 import { argoApps, isArgoApp } from "./argo.ts";
 import { type Build, listUnreadable } from "./build.ts";
-import { type FindObject, fluxApp, isFluxApp } from "./flux.ts";
+import { type FindObject, fluxApp, isFluxApp, readChartInstance } from "./flux.ts";
 import type { KustomizationTree } from "./kustomization.ts";
 import type { Kustomize } from "./kustomize.ts";
 import { loadTree } from "./load-tree.ts";
@@ -20,7 +20,7 @@ import { findOwnSources } from "./sources.ts";
 const PARALLEL_BUILDS = Math.min(availableParallelism(), 8);
 /** Apps, and the kinds that they refer to. */
 const APP_KINDS =
-  /\bkind"?:\s*["']?(?:Kustomization|FluxInstance|HelmRelease|Application|ApplicationSet|ConfigMap|Secret|GitRepository)\b/;
+  /\bkind"?:\s*["']?(?:Kustomization|FluxInstance|HelmRelease|Application|ApplicationSet|ConfigMap|Secret|GitRepository)\b|^instance:/m;
 
 /** What one cluster receives from a repository, or from one app whose cluster is unknown. */
 export interface Cluster {
@@ -70,6 +70,7 @@ class Renderer {
     this.#kustomize = kustomize;
     this.#objects = yaml
       .flatMap((file) => (APP_KINDS.test(files.textOrEmpty(file)) ? files.objects(file) : []))
+      .flatMap((object) => [object, ...readChartInstance(object, files)])
       .filter(({ body }) => "metadata" in body);
     const all = this.#objects.filter(isApp).map((object) => ({ object, ...this.#appsOf(object) }));
     this.#here = findOwnSources(

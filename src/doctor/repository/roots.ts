@@ -22,7 +22,7 @@ export function findRoots(
   const inner = new Map(
     [...folders].map(([app, own]) => [
       app,
-      all.filter(({ file }) => own.some((folder) => isBelow(file, folder))),
+      all.filter(({ file, isFromChart }) => !isFromChart && own.some((folder) => isBelow(file, folder))),
     ]),
   );
   const apps = all.map((object) => {

@@ -39,8 +39,9 @@ export class SourceFiles {
   readonly root: string;
   /** The absolute path of the given folder, or of the given file's folder. */
   readonly given: string;
+  /** Formats a path for messages. */
+  readonly show: (file: string) => string;
   readonly #path: string;
-  readonly #shown: (file: string) => string;
   readonly #yaml = new Map<string, YamlFile>();
   readonly #stats = new Map<string, Stats | undefined>();
   readonly #text = new Map<string, string | undefined>();
@@ -51,23 +52,18 @@ export class SourceFiles {
     this.#path = path;
     this.given = this.isFolder(path) ? path : dirname(path);
     this.root = findRepositoryRoot(path) ?? this.given;
-    this.#shown = isAbsolute(given) ? (file) => file : (file) => relative(cwd, file) || ".";
+    this.show = isAbsolute(given) ? (file) => file : (file) => relative(cwd, file) || ".";
   }
 
   /** All files in the given path, except Helm templates and those in hidden folders. */
-  paths(): readonly string[] {
-    if (!this.isFolder(this.#path)) return [this.#path];
+  paths(path = this.#path): readonly string[] {
+    if (!this.isFolder(path)) return [path];
     return this.filesBelow(
-      this.#path,
+      path,
       (folder) =>
         !basename(folder).startsWith(".") &&
         (basename(folder) !== "templates" || !this.isFile(join(dirname(folder), "Chart.yaml"))),
     );
-  }
-
-  /** A path for messages. */
-  show(file: string): string {
-    return this.#shown(file);
   }
 
   /** FILE:LINE */

@@ -56,7 +56,14 @@ export const typeRules: RuleTable = {
   "core.v1.Namespace": [match("metadata.name", format.DNS_LABEL)],
   "core.v1.ConfigMap": [matchKeys("data binaryData", format.DATA_KEY), limitSize("data", 1024)],
   "core.v1.Secret": [
-    matchKeys("data stringData", format.DATA_KEY),
+    // An invalid key is not shown, because it may be a line of a multiline value in an env file.
+    (secret) =>
+      ["data", "stringData"].flatMap((path) =>
+        matchKeys(
+          path,
+          format.DATA_KEY,
+        )(secret).map(() => ({ path, message: `every key must be ${format.DATA_KEY.expected}` })),
+      ),
     when("type", ["kubernetes.io/tls"], needSecretKey("tls.crt"), needSecretKey("tls.key")),
     when("type", ["kubernetes.io/dockerconfigjson"], needSecretKey(".dockerconfigjson")),
     when("type", ["kubernetes.io/ssh-auth"], needSecretKey("ssh-privatekey")),
