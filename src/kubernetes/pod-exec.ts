@@ -141,18 +141,17 @@ function attach(socket: WebSocket, command: PodCommand): Exec {
 }
 
 function createInput(socket: WebSocket): Writable {
-  const send = (channel: number, content: Buffer) =>
-    new Promise((resolve) => socket.send(Buffer.concat([Buffer.of(channel), content]), resolve));
+  const send = (channel: number, content: Buffer, onSent?: () => void) =>
+    socket.send(Buffer.concat([Buffer.of(channel), content]), () => onSent?.());
   return new Writable({
     highWaterMark: BUFFER_BYTES,
     writev(chunks: { chunk: Buffer }[], done) {
-      const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk));
-      const messages = Array.from({ length: Math.ceil(bytes.length / MESSAGE_BYTES) }, (_, index) =>
-        send(CHANNEL.stdin, bytes.subarray(index * MESSAGE_BYTES, (index + 1) * MESSAGE_BYTES)),
-      );
-      void Promise.all(messages).then(() => done());
+      let bytes = Buffer.concat(chunks.map(({ chunk }) => chunk));
+      for (; bytes.length > MESSAGE_BYTES; bytes = bytes.subarray(MESSAGE_BYTES))
+        send(CHANNEL.stdin, bytes.subarray(0, MESSAGE_BYTES));
+      send(CHANNEL.stdin, bytes, done);
     },
-    final: (done) => void send(CHANNEL.close, Buffer.of(CHANNEL.stdin)).then(() => done()),
+    final: (done) => send(CHANNEL.close, Buffer.of(CHANNEL.stdin), done),
   });
 }
 

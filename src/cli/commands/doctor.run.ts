@@ -87,15 +87,19 @@ function diagnoseInput(input: DoctorInput): Findings {
   };
 }
 
-function readPaths(context: Context, paths: readonly string[]): Promise<readonly ReadPath[]> {
+async function readPaths(context: Context, paths: readonly string[]): Promise<readonly ReadPath[]> {
   const { cwd, env, signal } = context;
   const program = new KustomizeProgram({ commands: () => listKustomizeCommands(context), env, signal });
-  return mapLimit(paths, 1, (path) =>
-    readPath(path, cwd, program).catch((cause: unknown) => {
-      if (cause instanceof CastleError) throw cause;
-      throw new CastleError("command/usage", { message: `${path} cannot be read`, cause });
-    }),
-  ).finally(() => program.close());
+  try {
+    return await mapLimit(paths, 1, (path) =>
+      readPath(path, cwd, program).catch((cause: unknown) => {
+        if (cause instanceof CastleError) throw cause;
+        throw new CastleError("command/usage", { message: `${path} cannot be read`, cause });
+      }),
+    );
+  } finally {
+    await program.close();
+  }
 }
 
 /** Each path is checked separately, because two folders may contain copies of the same manifests. */

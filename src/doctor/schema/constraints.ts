@@ -12,7 +12,7 @@ export function checkConstraints(
   const { enum: allowed, pattern } = constraints;
   if (allowed !== undefined && typeof value !== "object" && !allowed.includes(value)) {
     const words = allowed.map(String);
-    const text = String(value).toLowerCase();
+    const text = (typeof value === "string" ? value : JSON.stringify(value)).toLowerCase();
     const isMisspelled = words.some((word) => isTypo(text, word) || word.toLowerCase().startsWith(text));
     const isExtensible = words.length > 4 || /\.(?:type|provider|name)$/.test(path);
     return [{ path, message: describeEnum(words, value), isUncertain: isExtensible && !isMisspelled }];
