@@ -19,7 +19,10 @@ const modules = [...(await listPinnedModules()), ...optional].map(({ id, folder 
   id,
   specs: readDefinitions(join(downloadModule(id), folder)),
 }));
-const sources = modules.flatMap(({ id, specs }) => specs.map(({ group }) => [group, id] as const));
+const groups = new Map(modules.flatMap(({ id, specs }) => specs.map(({ group }) => [group, id] as const)));
+const sources = modules.flatMap(({ id, specs }) =>
+  specs.map(({ group, names }) => [groups.get(group) === id ? group : `${group} ${names.kind}`, id] as const),
+);
 const document = {
   sources: { flux: FLUX_RELEASE, ...Object.fromEntries(sources) },
   ...compileDefinitions(modules.flatMap(({ specs }) => specs)),

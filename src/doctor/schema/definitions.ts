@@ -39,7 +39,7 @@ export function indexDefinitions(input: DoctorInput): (manifest: Manifest) => re
       });
     const deployed = select(own, "deployed");
     if (deployed.length > 0) return deployed;
-    const assumed = [...select(others, "assumed"), ...findBundled(group)];
+    const assumed = [...select(others, "assumed"), ...findBundled(group, kind)];
     return assumed.length === 0 && BUILT_IN.test(apiVersion) ? [builtIn] : assumed;
   };
 }
@@ -48,9 +48,10 @@ export function isCrd({ kind }: Manifest): boolean {
   return kind === "CustomResourceDefinition";
 }
 
-function findBundled(group: string): readonly Definition[] {
+function findBundled(group: string, kind: string): readonly Definition[] {
   const schema = platformSchema();
-  const [, name, version] = /([^/]+)(?:\/v\d+)?@(.+)/.exec(schema.sources[group] ?? "") ?? [];
+  const [, name, version] =
+    /([^/]+)(?:\/v\d+)?@(.+)/.exec(schema.sources[`${group} ${kind}`] ?? schema.sources[group] ?? "") ?? [];
   return name === undefined ? [] : [{ schema, source: `${name} ${version}`, basis: "assumed" }];
 }
 

@@ -22,7 +22,7 @@ export type Constraints = z.infer<typeof Constraints>;
 const Document = z.object({
   /** The Kubernetes version, with the leading v. */
   version: z.string().optional(),
-  /** The Go module of each API group, as MODULE@VERSION. */
+  /** The Go module of each API group, or of "GROUP KIND" if modules share a group, as MODULE@VERSION. */
   sources: z.record(z.string(), z.string()).default({}),
   /** The type of "APIVERSION KIND". */
   kinds: z.record(z.string(), z.string()),
