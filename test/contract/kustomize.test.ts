@@ -275,3 +275,14 @@ it.each([
   });
   expect(manifests).toMatchObject([{ body: { spec: { ports } } }]);
 });
+
+it.each([
+  ["v1beta1", "warning"],
+  ["v1", "critical"],
+])("reports a duplicate key under a %s Flux Kustomization as %s", async (version, severity) => {
+  const { diagnoses } = await check({
+    "sync.yaml": `apiVersion: kustomize.toolkit.fluxcd.io/${version}\nkind: Kustomization\nmetadata: {name: a}\nspec: {path: mail}`,
+    "mail/a.yaml": `${head("ConfigMap", "a")}data:\n  b: c\n  b: d`,
+  });
+  expect(diagnoses[0]).toMatchObject({ disease: "kustomize-build", severity });
+});

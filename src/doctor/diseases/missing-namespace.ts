@@ -1,5 +1,6 @@
 import type { DiagnosisBody, Disease } from "../disease.ts";
 import { isTrue, selectString, selectStrings } from "../manifests/fields.ts";
+import { isLegacyKustomization } from "../manifests/flux-objects.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
 import {
   type Inventory,
@@ -55,13 +56,14 @@ function checkSpecified(inventory: Inventory, manifest: Manifest): readonly Diag
   const app = findFluxApp(inventory, manifest);
   if (app === undefined || readNamespace(manifest) !== undefined) return [];
   if (selectString(app.body, "spec.targetNamespace") !== undefined) return [];
+  const isLegacy = isLegacyKustomization(app.apiVersion);
   const alternative = isKustomization(app)
     ? `targetNamespace in ${objectName(app)} (${app.origin})`
     : "namespace in a kustomization.yaml";
   return [
     {
-      severity: "critical",
-      message: 'it has no namespace, so Flux fails with "namespace not specified"',
+      severity: isLegacy ? "warning" : "critical",
+      message: `it has no namespace, so Flux ${isLegacy ? "0.18 or later " : ""}fails with "namespace not specified"`,
       ...locate(manifest, "metadata.namespace is not set"),
       object: `${manifest.kind} ${manifest.name}`,
       fix: `set metadata.namespace, or set ${alternative}`,

@@ -2,6 +2,7 @@ import type { Disease, DiagnosisBody, DoctorInput } from "../disease.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
 import { isVariable } from "../manifests/variables.ts";
 import { editCommand } from "../remedy.ts";
+import { listLeaves, textOf } from "../repository/objects.ts";
 import { type Mismatch, addReason, checkType, isTypeError } from "../schema/check.ts";
 import { type Definition, indexDefinitions, isCrd } from "../schema/definitions.ts";
 import { checkObjectRules } from "../schema/rules.ts";
@@ -71,7 +72,9 @@ function checkManifest(
   const mismatches = [...found, ...rules]
     .filter(({ path }, index, all) => all.findIndex((one) => one.path === path) === index)
     .filter((one) => !mayBePatched(input, manifest, one));
-  const rejected = mismatches.filter((one) => isRejected(one, manifest, basis));
+  const rejected = mismatches.filter(
+    (one) => isRejected(one, manifest, basis) && !isPlaceholder(manifest, one),
+  );
   const report = (selected: readonly Mismatch[], problem: Omit<Problem, "evidence">): Problem[] => {
     const lines = selected.map(({ path, message }) => (path === "" ? message : `${path}: ${message}`));
     const evidence = lines.map((line) => `${manifest.origin}: ${line}`);
@@ -105,6 +108,15 @@ function mayBePatched(
   if (repository.isWhole && (kind !== "Kustomization" || appliedBy !== undefined)) return false;
   const field = path.split(".").at(-1) ?? "";
   return repository.listPatches().some((text) => text.includes(kind) && text.includes(field));
+}
+
+/** Whether a manifest that no app deploys has a value for the reader to fill in: `<your key>`, or `apiKey: API_KEY`. */
+function isPlaceholder({ body, appliedBy }: Manifest, { path }: Mismatch): boolean {
+  const wanted = path.replaceAll(/\[(\d+)\]/g, ".$1");
+  const leaf = listLeaves(body).find((one) => one.path.join(".") === wanted);
+  if (appliedBy !== undefined || leaf === undefined) return false;
+  const name = textOf(leaf.path.at(-1)).replaceAll(/[A-Z]/g, "_$&").toUpperCase();
+  return leaf.value === name || /^[\w./:-]*<[\w -]+>[\w./:-]*$/.test(textOf(leaf.value));
 }
 
 function isRejected(

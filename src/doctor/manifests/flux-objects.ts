@@ -116,3 +116,8 @@ export function findFluxOwner({
   if (name === undefined) return undefined;
   return { kind, name, namespace: labels[`${group}.toolkit.fluxcd.io/namespace`] ?? namespace };
 }
+
+/** Whether a Kustomization may run on Flux before 0.18, which had no other API version and accepted more manifests. */
+export function isLegacyKustomization(apiVersion: unknown): boolean {
+  return apiVersion === "kustomize.toolkit.fluxcd.io/v1beta1";
+}

@@ -1,7 +1,9 @@
 import { join, relative } from "node:path";
 import { parse } from "yaml";
 import { z } from "zod";
+import { isLegacyKustomization } from "../manifests/flux-objects.ts";
 import type { App } from "./app.ts";
+import type { Build } from "./build.ts";
 import {
   type BuiltObject,
   type Fields,
@@ -96,6 +98,17 @@ export function fluxApp(object: BuiltObject, files: SourceFiles, findObject: Fin
       if (spec.postBuild) substitute(objects, collectVariables(spec.postBuild, findObject, object.file));
     },
   };
+}
+
+/** Early Flux releases used kustomize 3, which accepts duplicate keys. */
+export function relaxForLegacyFlux({ origin }: App, build: Build): Build {
+  if (!isLegacyKustomization(origin.body["apiVersion"])) return build;
+  const faults = build.faults.map((fault) =>
+    /mapping key .* already defined/.test(fault.message)
+      ? { ...fault, isTolerated: true, fix: "remove one of the two keys; Flux 0.15 and later reject them" }
+      : fault,
+  );
+  return { ...build, faults };
 }
 
 /** An OCI artifact or a bucket is often built from a subfolder, and its paths are relative to that folder. */

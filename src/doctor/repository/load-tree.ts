@@ -4,6 +4,7 @@ import { itemsOf } from "../manifests/manifest.ts";
 import { readDocuments } from "../manifests/yaml-documents.ts";
 import { type BuildFault, listUnreadable } from "./build.ts";
 import { isInline, isRemote, mapPaths } from "./entry-paths.ts";
+import { listFleetCharts } from "./fleet.ts";
 import {
   type Entry,
   type Kustomization,
@@ -49,6 +50,7 @@ class TreeLoader implements KustomizationTree {
     this.#source = source;
     this.#overlay = overlay;
     const folder = source.resolveLinks(path);
+    if (overlay === undefined) this.unseen.push(...listFleetCharts(source, folder));
     this.root = this.#load({ folder, chain: [folder], omittedBefore: 0, namespace: "" }, overlay);
   }
 

@@ -3,19 +3,19 @@ import { dirname, join, relative } from "node:path";
 import { mapLimit } from "../../support/map-limit.ts";
 import type { Diagnosis, UnseenObjects } from "../disease.ts";
 import { type Manifest, manifestOf } from "../manifests/manifest.ts";
-import { openCommand } from "../remedy.ts";
 import { isFoldersRelease, listFolderApps } from "./app-folders.ts";
 import type { App } from "./app.ts";
 import { argoApps, isArgoApp } from "./argo.ts";
 import { type Build, listUnreadable } from "./build.ts";
-import { type FindObject, fluxApp, isFluxApp, readChartInstance } from "./flux.ts";
+import { BuildReport } from "./build-report.ts";
+import { type FindObject, fluxApp, isFluxApp, readChartInstance, relaxForLegacyFlux } from "./flux.ts";
 import type { KustomizationTree } from "./kustomization.ts";
 import type { Kustomize } from "./kustomize.ts";
 import { loadTree } from "./load-tree.ts";
 import { type BuiltObject, copyFields, keyOf, nameOf } from "./objects.ts";
 import { type Root, findRoots } from "./roots.ts";
 import { type SourceFiles, isBelow } from "./source-files.ts";
-import { findOwnSources } from "./sources.ts";
+import { type NestedSource, findNestedSources, findOwnSources, rebaseApp } from "./sources.ts";
 
 const PARALLEL_BUILDS = Math.min(availableParallelism(), 8);
 /** Apps, and the kinds that they refer to. */
@@ -60,9 +60,9 @@ class Renderer {
   readonly #here: ReadonlyMap<string, "certain" | "likely">;
   readonly #folders: ReadonlyMap<BuiltObject, readonly string[]>;
   readonly #governed: readonly string[];
-  readonly #diagnoses = new Map<string, Diagnosis>();
+  readonly #nested: readonly NestedSource[];
+  readonly #report: BuildReport;
   readonly #taken = new Set<string>();
-  readonly #unread = new Set<string>();
 
   constructor(files: SourceFiles, yaml: readonly string[], kustomize: Kustomize) {
     this.#files = files;
@@ -72,7 +72,13 @@ class Renderer {
       .flatMap((file) => (APP_KINDS.test(files.textOrEmpty(file)) ? files.objects(file) : []))
       .flatMap((object) => [object, ...readChartInstance(object, files)])
       .filter(({ body }) => "metadata" in body);
-    const all = this.#objects.filter(isApp).map((object) => ({ object, ...this.#appsOf(object) }));
+    this.#report = new BuildReport(files);
+    const written = this.#objects.filter(isApp).map((object) => ({ object, ...this.#appsOf(object) }));
+    this.#nested = findNestedSources(
+      files,
+      written.flatMap(({ apps }) => apps),
+    );
+    const all = written.map(({ object, apps }) => ({ object, apps: apps.map(this.#rebase) }));
     this.#here = findOwnSources(
       files,
       all.flatMap(({ apps }) => apps),
@@ -85,8 +91,9 @@ class Renderer {
 
   async render(): Promise<Rendered> {
     let groups: { roots: readonly Root[]; clusters: readonly Cluster[] }[] = [];
+    for (const { entry, folder } of this.#nested) this.#report.addMissingPath(entry, "warning", folder);
     // A root that another root deploys belongs to that cluster.
-    for (const candidates of findRoots(this.#folders)) {
+    for (const candidates of findRoots(this.#folders, this.#nested)) {
       const roots = candidates.filter(
         (root) => !groups.some(({ clusters }) => this.#deploys(clusters, root)),
       );
@@ -96,10 +103,7 @@ class Renderer {
     }
     return {
       clusters: [...groups.flatMap(({ clusters }) => clusters), ...(await this.#buildTopmost())],
-      diagnoses: [...this.#diagnoses]
-        .toSorted(([one], [other]) => one.localeCompare(other, "en", { numeric: true }))
-        .map(([, one]) => one),
-      unread: [...this.#unread].toSorted(),
+      ...this.#report.list(),
       hasApps: this.#governed.length > 0,
       isGoverned: (file) =>
         this.#taken.has(file) || this.#isBelowApp(file) || this.#isBelowKustomization(file),
@@ -122,6 +126,8 @@ class Renderer {
     const app = fluxApp(object, this.#files, this.#findObject);
     return { apps: app === undefined ? [] : [app], unseen: [] };
   }
+
+  readonly #rebase = (app: App): App => rebaseApp(this.#files, this.#nested, app);
 
   readonly #findObject: FindObject = (kind, name, near) =>
     this.#objects
@@ -147,7 +153,7 @@ class Renderer {
       const jobs = level.flatMap((job) => {
         const { apps, unseen } = this.#appsOf(job.object);
         clusterOf(job.cluster).unseen.push(...unseen);
-        return apps.flatMap((app) => {
+        return apps.map(this.#rebase).flatMap((app) => {
           const key = `${app.name} ${app.place} ${app.path}`;
           // An app may deploy itself, as after `flux bootstrap`.
           if (built.has(key)) return [];
@@ -178,7 +184,7 @@ class Renderer {
     const isReported = app.suspended !== true && app.origin.isUncertain !== true;
     if (folder === undefined) {
       if (isReported && certainty !== undefined && !app.path.includes("${")) {
-        this.#reportPath(app, certainty === "certain" && !isLeftOver ? "critical" : "warning");
+        this.#report.addMissingPath(app, certainty === "certain" && !isLeftOver ? "critical" : "warning");
       }
       return { objects: [], unseen: [{ source: `${app.source}, ${app.path || "."}`, origin: app.place }] };
     }
@@ -189,7 +195,11 @@ class Renderer {
     app.finish?.(build.objects);
     if (app.origin.isUncertain === true) for (const object of build.objects) object.isUncertain = true;
     if (isReported)
-      this.#reportFaults(build, app.name, isLeftOver || app.hasPlugin === true ? "warning" : "critical");
+      this.#report.addFaults(
+        relaxForLegacyFlux(app, build),
+        app.name,
+        isLeftOver || app.hasPlugin === true ? "warning" : "critical",
+      );
     const broken = build.faults.length > 0 ? [{ source: app.name, origin: app.place }] : [];
     return { objects: build.objects, unseen: [...build.unseen, ...broken] };
   }
@@ -207,50 +217,6 @@ class Renderer {
       .filter((object) => nameOf(object) !== "")
       .map((object) => ({ ...object, body: copyFields(object.body) }));
     return { objects, faults: files.flatMap((file) => listUnreadable(this.#files, file)), unseen: [] };
-  }
-
-  #reportPath({ name, path, origin, pathField }: App, severity: Diagnosis["severity"]): void {
-    const folder = join(this.#files.root, path);
-    if (this.#files.isInSubmodule(folder)) return;
-    const near = this.#files.findSimilar(folder);
-    const place = this.#files.placeOf({ ...origin, path: pathField });
-    this.#report(place, {
-      severity,
-      object: name,
-      message: `its path ${path} is not in the repository, so nothing is deployed`,
-      evidence: [`${place}: path ${path}`, `there is no folder ${this.#files.show(folder)}`],
-      fix:
-        near === undefined
-          ? "specify a folder of the repository"
-          : `did you mean ./${relative(this.#files.root, near)}?`,
-    });
-  }
-
-  #reportFaults({ faults }: Build, name: string, severity: Diagnosis["severity"]): void {
-    for (const { place, message, fix, unread, program, isTolerated = false } of faults) {
-      if (unread === true) {
-        this.#unread.add(`${place} ${message}`);
-        continue;
-      }
-      const effect = isTolerated
-        ? `kustomize rejects this; ${name} silently drops or converts the value`
-        : `${name} fails to build, so none of its objects are deployed`;
-      this.#report(place, {
-        severity: isTolerated ? "warning" : severity,
-        object: place.replace(/:\d+$/, ""),
-        message,
-        evidence: [`${place}: ${effect}`, ...(program === undefined ? [] : [`reported by ${program}`])],
-        ...(fix === undefined ? {} : { fix }),
-      });
-    }
-  }
-
-  /** Several builds can fail at the same place. Which one is reported must not depend on which finishes first. */
-  #report(place: string, found: Omit<Diagnosis, "disease">): void {
-    const key = `${place} ${found.message}`;
-    const known = this.#diagnoses.get(key);
-    if (known && `${known.severity} ${known.evidence[0]}` <= `${found.severity} ${found.evidence[0]}`) return;
-    this.#diagnoses.set(key, { disease: "kustomize-build", ...found, command: openCommand(place) });
   }
 
   /** Kustomizations that no app and no other kustomization uses. Each counts as a separate cluster. */
@@ -275,7 +241,7 @@ class Renderer {
       const source = `kustomization ${files.show(tree.root.folder)}`;
       // A kustomization in a chart is built after Helm has written its input.
       const isInChart = files.isFile(join(tree.root.folder, "Chart.yaml"));
-      this.#reportFaults(build, source, isLeftOver || isInChart ? "warning" : "critical");
+      this.#report.addFaults(build, source, isLeftOver || isInChart ? "warning" : "critical");
       const broken = build.faults.map(({ place }) => ({ source, origin: place }));
       return { ...this.#createCluster(build.objects, [...build.unseen, ...broken]), isLeftOver };
     });

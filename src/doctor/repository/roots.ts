@@ -2,6 +2,7 @@ import { dirname } from "node:path";
 import { isArgoApp } from "./argo.ts";
 import { type BuiltObject, nameOf, textOf } from "./objects.ts";
 import { isBelow } from "./source-files.ts";
+import type { NestedSource } from "./sources.ts";
 
 /** An app that a cluster may start from. */
 export interface Root {
@@ -17,6 +18,7 @@ export interface Root {
  */
 export function findRoots(
   folders: ReadonlyMap<BuiltObject, readonly string[]>,
+  sources: readonly NestedSource[],
 ): readonly (readonly Root[])[] {
   const all = [...folders.keys()];
   const inner = new Map(
@@ -35,7 +37,8 @@ export function findRoots(
     .toSorted((one, other) => other.reach.size - one.reach.size)
     .flatMap(({ object, reach }) => {
       const isTop = apps.every((other) => !other.reach.has(object) || reach.has(other.object));
-      if (isTop) return [{ object, isLeftOver: isNested && reach.size === 0 }];
+      const isCopy = sources.some(({ folder }) => isBelow(object.file, folder));
+      if (isTop) return [{ object, isLeftOver: isCopy || (isNested && reach.size === 0) }];
       // A root Application is applied by hand, so it can be anywhere.
       return isArgoApp(object) && reach.size > 1 ? [{ object, isLeftOver: true }] : [];
     });
