@@ -59,7 +59,7 @@ it("loads several images, one of them an index that lacks a platform", async () 
 it("needs a valid name that the lab does not use itself", async () => {
   const file = await writeImageArchive(layout, "oci", "latest");
   await expect(load(file)).rejects.toThrow("has no name");
-  await expect(load(file, { as: "../web:1" })).rejects.toThrow("not the name of an image");
+  await expect(load(file, { as: "../web:1" })).rejects.toThrow("not a valid image name");
   expect(await load(file, { as: "web" })).toMatchObject([{ name: "docker.io/library/web:latest" }]);
   await writeFakeBase(`${layout}2`);
   await seedRegistry(registryStorage(folders), [{ repository: "pause", tag: "1", layout: `${layout}2` }]);
