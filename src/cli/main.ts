@@ -29,6 +29,8 @@ export async function main(process: NodeJS.Process): Promise<void> {
   if (isTerminal(process.stderr)) process.once("exit", () => process.stderr.write(SHOW_CURSOR));
   process.on("SIGINT", interrupt);
   process.on("SIGTERM", interrupt);
+  const termination = new AbortController();
+  process.once("SIGTERM", () => termination.abort());
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     if (error.code === "EPIPE") process.exit(0);
     throw error;
@@ -42,6 +44,7 @@ export async function main(process: NodeJS.Process): Promise<void> {
     interactive: isTerminal(process.stderr) && process.env["CI"] === undefined,
     color: color === "auto" && isTerminal(process.stderr),
     signal: controller.signal,
+    terminated: termination.signal,
     now: () => new Date(),
     addFileFlag: createFileFlagAdder(app.root, words),
     executable: realpathSync(process.argv[1] ?? ""),

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
@@ -94,6 +95,13 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
     );
     const members = await castle.talosctl("get", "members");
     for (const { name } of nodes) expect(members).toContain(name);
+  });
+
+  it("stops kubectl when castle receives SIGTERM", async () => {
+    const watch = castle.start("kubectl", "--", "get", "nodes", "--watch");
+    await once(watch.stdout, "data");
+    watch.kill("SIGTERM");
+    expect(await watch).toMatchObject({ exitCode: 1, isForcefullyTerminated: false });
   });
 
   it("has three voters to the real etcdctl", async () => {

@@ -24,12 +24,17 @@ export const runTalosctl = createCommand(async (context, { file }: FileFlags, ..
 
 /** Runs a program attached to this terminal, and passes on its exit code. */
 export async function runTool(
-  { process }: Context,
+  { process, terminated }: Context,
   program: string,
   args: readonly string[],
   env: Readonly<Record<string, string>>,
 ): Promise<PrintedResult> {
-  const { exitCode, code } = await execa(program, args, { env, stdio: "inherit", reject: false });
+  const { exitCode, code } = await execa(program, args, {
+    env,
+    stdio: "inherit",
+    reject: false,
+    cancelSignal: terminated,
+  });
   if (code === "ENOENT") throw new CastleError("command/missing", { message: `${program} is not installed` });
   process.exitCode = exitCode ?? 1;
   return { kind: "Passed" };

@@ -117,7 +117,11 @@ export const execInMachine = createCommand(async (context, flags: ExecFlags, ...
         container,
         ...programWords,
       ];
-  const { exitCode, signal, code } = await execa(program, args, { stdio: "inherit", reject: false });
+  const { exitCode, signal, code } = await execa(program, args, {
+    stdio: "inherit",
+    reject: false,
+    cancelSignal: context.terminated,
+  });
   if (code === "ENOENT") throw new CastleError("command/missing", { message: `${program} is not installed` });
   context.process.exitCode = exitCode ?? 128 + (signal === undefined ? 0 : constants.signals[signal]);
   return { kind: "Passed" };
