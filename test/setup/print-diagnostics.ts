@@ -16,5 +16,7 @@ CastleCommand.onFailure = printDiagnostics;
 
 afterEach(async ({ task }) => {
   if (task.result?.state !== "fail") return;
+  // Vitest prints errors only after the last file, which can be hours later.
+  console.log(`FAILED ${task.name}\n${task.result.errors?.[0]?.stack}`);
   for (const castle of CastleCommand.prepared) await printDiagnostics(castle);
 });
