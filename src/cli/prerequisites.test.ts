@@ -35,7 +35,7 @@ test("everything that a lab lacks is listed at once, and nothing is installed wh
   vi.stubEnv("PATH", cwd);
   await expect(ensurePrerequisites(await load(), true)).rejects.toMatchObject({
     code: "lab/not-root",
-    message: expect.stringMatching(/requires root[^]*: ip, .*git, go 1\.26[^]*terraform/),
+    message: expect.stringMatching(/requires root[^]*not installed: ip, .*git, go 1\.26[^]*terraform/),
     hint: expect.stringMatching(/sudo[^]*install Go[^]*OpenTofu/),
   });
   expect(await readdir(cwd)).toEqual(["castle.yaml"]);

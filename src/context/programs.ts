@@ -7,7 +7,7 @@ import type { Castle } from "../spec/castle.ts";
 import { minorOf } from "../spec/versions.ts";
 import { run } from "../support/run.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
-import { isOlder } from "../support/version.ts";
+import { isOlder, parseVersion } from "../support/version.ts";
 import { kubernetesReleases, versions } from "../versions.ts";
 import type { CastleContext, HostContext } from "./context.ts";
 import { needsProviderPart, openCastleParts, openParts, provideProgram } from "./parts.ts";
@@ -52,7 +52,7 @@ export async function findRestic(context: HostContext): Promise<string> {
 export async function findKubectl(context: HostContext, castle: Castle): Promise<string> {
   const { signal } = context;
   const onPath = await run("kubectl", ["version", "--client"], { signal }).catch(ignoreFailure);
-  const minor = Number(/v1\.(\d+)\./.exec(onPath?.stdout ?? "")?.[1]);
+  const minor = parseVersion(onPath?.stdout ?? "")?.minor ?? 0;
   if (Math.abs(minor - minorOf(castle.kubernetes.version)) <= 1) return "kubectl";
   return provideProgram(context, "kubectl", openCastleParts(context, castle)).catch((error: unknown) => {
     if (onPath === undefined || !isFailure(error)) throw error;

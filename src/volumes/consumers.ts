@@ -2,6 +2,7 @@ import { z } from "zod";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import { changeIfExists, readResource } from "../kubernetes/read-resource.ts";
 import type { Claim } from "./layout.ts";
+import { claimPath } from "./persistent-volumes.ts";
 
 /** A pod that uses a claim, or will when it starts. */
 export interface Consumer {
@@ -84,7 +85,7 @@ export async function wakeControllers(
   { namespace, name }: Claim,
   signal: AbortSignal,
 ): Promise<void> {
-  const paths = [`/api/v1/namespaces/${namespace}/persistentvolumeclaims/${name}`];
+  const paths = [claimPath({ namespace, name })];
   for (const kind of ["statefulsets", "replicasets", "daemonsets"]) {
     const path = `/apis/apps/v1/namespaces/${namespace}/${kind}`;
     for (const { metadata, spec } of (await readResource(api, { path, shape: workloadsShape, signal }))

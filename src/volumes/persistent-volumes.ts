@@ -17,6 +17,7 @@ import {
   type VolumeLocation,
   volumePath,
 } from "./layout.ts";
+import { isSameClaim } from "./names.ts";
 
 type Api = Pick<KubernetesApi, "call">;
 
@@ -86,7 +87,7 @@ export async function listPersistentVolumes(
 }
 
 export function selectByClaim<T extends VolumeLocation>(all: readonly T[], claim: Claim): readonly T[] {
-  return all.filter((one) => formatClaim(one.claim) === formatClaim(claim));
+  return all.filter((one) => isSameClaim(one.claim, claim));
 }
 
 /**
@@ -186,7 +187,7 @@ function isOurs({ spec: { storageClassName, volumeMode, volumeName = "pvc-" } }:
   return storageClassName === STORAGE_CLASS && volumeMode !== "Block" && volumeName.startsWith("pvc-");
 }
 
-function claimPath({ namespace, name }: Claim): string {
+export function claimPath({ namespace, name }: Claim): string {
   return `/api/v1/namespaces/${namespace}/persistentvolumeclaims/${name}`;
 }
 
