@@ -163,7 +163,7 @@ export async function labExists(context: HostContext, lab: string): Promise<bool
   return (await findLabLeftovers({ labs: { name: lab }, states })).length > 0;
 }
 
-/** VM ids of the machines whose disks are on this host, whether the lab is up or not. */
+/** VM IDs of the machines whose disks are on this host, whether the lab is up or not. */
 export async function listMachinesOnDisk({ state }: LabFolders): Promise<readonly number[]> {
   const names = await readdir(machinesFolder(state)).catch(() => []);
   return names.filter((name) => /^\d+$/.test(name)).map(Number);

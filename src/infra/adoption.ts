@@ -24,7 +24,7 @@ export interface Orphan {
 
 /**
  * Finds resources orphaned by a lost state, or by a kill between creating and saving. Machines are matched by tag and
- * VM id, and images by their name, which contains the cluster name.
+ * VM ID, and images by their name, which contains the cluster name.
  */
 export async function findOrphans(
   castle: Castle,

@@ -74,7 +74,7 @@ function planNewId({ node }: MachineSpec, { vmid, host }: StateMachine): Resourc
     address,
     title: titleOf(address),
     attributes: ["vm_id"],
-    values: [{ name: "VM id", from: String(vmid), to: String(node.vmid) }],
+    values: [{ name: "VM ID", from: String(vmid), to: String(node.vmid) }],
     restarts: false,
     machine: { name: node.name, vmid, host },
   };

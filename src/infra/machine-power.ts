@@ -24,7 +24,7 @@ export async function machinePower(
   return found.host === host ? here : await powerAt(client, found, signal);
 }
 
-/** The power of several machines, by VM id. */
+/** The power of several machines, by VM ID. */
 export async function machinePowers(
   client: ProxmoxClient,
   places: readonly MachinePlace[],

@@ -302,7 +302,7 @@ function ownershipFaults(castle: Castle, machines: readonly Guest[]): readonly P
   return castle.nodes.flatMap((node) => {
     const rival = foreign.find(({ vmid, name }) => vmid === node.vmid || name === node.name);
     if (rival === undefined) return [];
-    const what = rival.vmid === node.vmid ? `VM id ${node.vmid}` : `the name ${node.name}`;
+    const what = rival.vmid === node.vmid ? `VM ID ${node.vmid}` : `the name ${node.name}`;
     const isContainer = rival.kind === "container";
     // A new guest's name appears after a few seconds.
     const named = rival.name === "" ? "" : ` (${rival.name})`;

@@ -49,7 +49,7 @@ const TRANSLATIONS: readonly {
     pattern: /VM \d+ already exists|config file already exists|(?:VM|CT) \d+ .*in use/i,
     error: (text) =>
       new CastleError("infra/vm-id-taken", {
-        message: `one of the cluster's VM ids is used by another machine: ${text}`,
+        message: `one of the cluster's VM IDs is used by another machine: ${text}`,
         hint: "choose other ids in castle.yaml, or remove that machine",
       }),
   },

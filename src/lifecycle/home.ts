@@ -18,7 +18,7 @@ export interface CastleHome {
   readonly kubeconfig: string;
   readonly talosconfig: string;
   readonly lock: string;
-  /** The current and former names, addresses, MACs and VM ids of the nodes. */
+  /** The current and former names, addresses, MACs and VM IDs of the nodes. */
   readonly ledger: string;
   /** Encrypted: the last known content of a remote secret store. */
   readonly secretsCopy: string;

@@ -2,7 +2,7 @@ import type { Path } from "./fault.ts";
 import type { ReferencedFile } from "./references.ts";
 
 /**
- * The cluster that a castle.yaml describes, with every default applied and every derived name, address, MAC and VM id
+ * The cluster that a castle.yaml describes, with every default applied and every derived name, address, MAC and VM ID
  * filled in. Made by `resolve`, read by every other part of castle; plain data, no methods.
  */
 export interface Castle {

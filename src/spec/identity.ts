@@ -16,7 +16,7 @@ const WORKERS_OFFSET = 100;
 const BLOCKS = 900;
 
 /**
- * A node's VM id. Each cluster has a block of ids that starts at `from` or is derived from its name; two names collide
+ * A node's VM ID. Each cluster has a block of ids that starts at `from` or is derived from its name; two names collide
  * with a chance of 1 in 900. A node keeps its ids as long as it keeps its name.
  */
 export function vmId(castle: string, node: { role: Role; index: number }, from?: number): number {
@@ -24,7 +24,7 @@ export function vmId(castle: string, node: { role: Role; index: number }, from?:
   return first + (node.role === "worker" ? WORKERS_OFFSET : 0) + node.index;
 }
 
-/** The first VM id of a named pool: one of 90000 blocks of 1000 with eight digits. */
+/** The first VM ID of a named pool: one of 90000 blocks of 1000 with eight digits. */
 export function derivePoolVmId(castle: string, pool: string): number {
   return (10_000 + (hash(`${castle}/${pool}`).readUInt32BE(0) % 90_000)) * 1000;
 }

@@ -81,7 +81,7 @@ describe("resolve", () => {
     expect(workers(idsOf(castleOf(spread)))).toEqual(workers(before));
   });
 
-  test("two castles share no MAC, and usually no VM id", () => {
+  test("two castles share no MAC, and usually no VM ID", () => {
     const castles = Array.from({ length: 20 }, (_, index) =>
       castleOf(`castle: castle-${index}\nhypervisor: lab\n`),
     );

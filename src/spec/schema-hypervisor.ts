@@ -38,8 +38,8 @@ const proxmoxSection = section({
     .optional(),
   insecure: yesOrNo.describe("Accept a certificate that cannot be verified. Default: false.").optional(),
   vmIds: section({
-    from: wholeNumber(100, 999_998_000, "the first control plane's VM id").describe(
-      "The first control plane's VM id; the first worker's is 100 higher. Default: derived from the cluster's name.",
+    from: wholeNumber(100, 999_998_000, "the first control plane's VM ID").describe(
+      "The first control plane's VM ID; the first worker's is 100 higher. Default: derived from the cluster's name.",
     ),
   })
     .describe("The machines' ids in Proxmox.")

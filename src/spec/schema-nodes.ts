@@ -80,8 +80,8 @@ function buildPoolKeys(role: Role, lab: { readonly count: number; readonly from:
 const pool = section({
   ...buildPoolKeys("worker", { count: 1, from: "derived from the pool's name" }),
   vmIds: section({
-    from: wholeNumber(100, 999_998_000, "the first node's VM id").describe(
-      "The first node's VM id. Default: derived from the names of the cluster and the pool.",
+    from: wholeNumber(100, 999_998_000, "the first node's VM ID").describe(
+      "The first node's VM ID. Default: derived from the names of the cluster and the pool.",
     ),
   }).describe("The machines' ids in Proxmox."),
 }).partial();

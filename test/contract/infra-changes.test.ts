@@ -28,7 +28,7 @@ const raised = fakeCastles();
 let rack: Rack;
 let castle: Castle;
 let datastore: string;
-/** The devices that were added by hand, by VM id. */
+/** The devices that were added by hand, by VM ID. */
 let foreign: Map<number, Record<string, unknown>>;
 
 beforeEach(async () => {

@@ -59,7 +59,7 @@ export async function readOptions({ lab }: Rack, { host, vmid }: CastleNode) {
   return record((await lab.call("GET", `nodes/${host}/qemu/${vmid}/config`)).data);
 }
 
-/** Creates a volume that belongs to a VM id and is attached to nothing. @returns its id */
+/** Creates a volume that belongs to a VM ID and is attached to nothing. @returns its id */
 export async function createVolume({ lab }: Rack, host: string, vmid: number, name: string): Promise<string> {
   const body = { vmid, filename: `vm-${vmid}-${name}`, size: "1G" };
   return String((await lab.call("POST", `nodes/${host}/storage/local-lvm/content`, body)).data);

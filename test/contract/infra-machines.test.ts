@@ -172,7 +172,7 @@ describe.skipIf(provider === undefined)("machines on hosts that live their own l
     const nodes = castle.nodes.map((node, index) => (index === 0 ? { ...node, vmid: 900 } : node));
     const faults = await preflight({ ...castle, nodes }, rack.connection, { client });
     expect(faults).toContainEqual({
-      message: "VM id 900 is used by the container 900 (mail) on pve1",
+      message: "VM ID 900 is used by the container 900 (mail) on pve1",
       hint: expect.stringContaining("pct destroy 900"),
     });
   });

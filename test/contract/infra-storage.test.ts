@@ -51,7 +51,7 @@ afterAll(async () => {
 describe("a data disk, step by step", () => {
   it("is not created under the id of someone else's VM", async () => {
     await rack.lab.task("POST", "nodes/pve1/qemu", { vmid: HOLDER });
-    await expect(create()).rejects.toThrow(`VM id ${HOLDER} is taken`);
+    await expect(create()).rejects.toThrow(`VM ID ${HOLDER} is taken`);
     await deleteDisks(query());
     expect(await client.guests()).toHaveLength(1);
     await rack.lab.task("DELETE", `nodes/pve1/qemu/${HOLDER}`);

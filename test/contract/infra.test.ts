@@ -189,7 +189,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
     expect(existing()).toEqual(ids);
   });
 
-  it("does not take a VM id from another machine", async () => {
+  it("does not take a VM ID from another machine", async () => {
     await rack.lab.call("POST", "nodes/pve1/qemu", { vmid: 8101, name: "mail" });
     await waitFor(() => rack.lab.driver.machines.has(8101));
     const client = new ProxmoxClient(rack.connection);

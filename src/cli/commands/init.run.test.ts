@@ -115,7 +115,7 @@ test("a storage that all hosts have is preferred, and a shared one holds all dis
   expect(nodes.map(({ disk }) => disk)).toEqual([20, 20, 20, 20, 20]);
 });
 
-test("addresses of hosts and guests, and VM ids in use, are avoided", async () => {
+test("addresses of hosts and guests, and VM IDs in use, are avoided", async () => {
   const vmid = vmId("fortress", { role: "controlplane", index: 0 });
   const { network, nodes, text } = await fit({
     hosts: { a: onBridge({ cidr: "192.0.2.212/24", gateway: "192.0.2.1" }), b: { status: "offline" } },

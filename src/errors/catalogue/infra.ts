@@ -20,7 +20,7 @@ export const infraErrors = {
   "infra/permission-denied": { exit: 1, meaning: "The API token lacks a privilege." },
   "infra/endpoint-unreachable": { exit: 4, meaning: "The Proxmox API does not respond." },
   "infra/certificate-untrusted": { exit: 1, meaning: "The certificate of the Proxmox API is not trusted." },
-  "infra/vm-id-taken": { exit: 1, meaning: "A VM id that the cluster needs belongs to another machine." },
+  "infra/vm-id-taken": { exit: 1, meaning: "A VM ID that the cluster needs belongs to another machine." },
   "infra/image-rejected": {
     exit: 1,
     meaning:

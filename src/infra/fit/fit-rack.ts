@@ -10,7 +10,7 @@ import type { Inventory } from "./inventory.ts";
 import { chooseAddresses, chooseNetwork, type NetworkChoice } from "./network.ts";
 import { choosePlacement, describeRoom, findShortage, type NodeGroup } from "./placement.ts";
 
-/** A cluster's VM ids are in a block of this size. */
+/** A cluster's VM IDs are in a block of this size. */
 const ID_BLOCK = 1000;
 
 interface FitOptions extends NetworkChoice, Omit<ApiAccess, "token"> {

@@ -67,7 +67,7 @@ export function checkHolder({
   const { vmid, name, tags } = specifyHolder(castle);
   if (holder === undefined) {
     if ([...guests, ...castle.nodes].every((other) => other.vmid !== vmid)) return [];
-    const message = `VM id ${vmid} is taken, but castle needs it for ${name}, which owns the data disks`;
+    const message = `VM ID ${vmid} is taken, but castle needs it for ${name}, which owns the data disks`;
     return [{ message, hint: `free the id; or, if that VM is ${name}: qm set ${vmid} --tags ${tags[0]}` }];
   }
   if (notes !== undefined) return [];
@@ -96,7 +96,7 @@ function checkNode(check: DiskCheck, node: CastleNode): readonly PreflightFault[
     const message = `${node.name} has ${disks.length} data disks: ${disks.map(({ volume, host }) => `${volume} on ${host}`).join(", ")}`;
     return [{ message, hint: "delete the outdated one, as root on its host: pvesm free VOLUME" }];
   }
-  // Its VM id may still be that of a node that is pruned first.
+  // Its VM ID may still be that of a node that is pruned first.
   const isReused = check.leaving.some(({ vmid, name }) => vmid === node.vmid && name !== node.name);
   const attached = check.attachments.find(
     ({ machine, isStorage }) => isStorage && machine.vmid === node.vmid,

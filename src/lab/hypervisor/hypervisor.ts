@@ -39,7 +39,7 @@ export interface Hypervisor {
   readonly datacenter: Datacenter;
   /**
    * Starts the machines that were on when the last daemon ended and are off now.
-   * @returns those that could not be started: VM id and reason.
+   * @returns those that could not be started: VM ID and reason.
    */
   readonly resume: () => Promise<ReadonlyMap<number, string>>;
   /** Stops the server once running tasks finish. Machines keep running. */

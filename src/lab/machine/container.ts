@@ -46,7 +46,7 @@ const TIMER_SLACK_NS = 2_000_000;
  * Supervises one boot of a machine. It has its own mount namespace, so the overlay disappears however the machine
  * stops. It outlives the daemon: when init exits, it always disconnects the network (a namespace that keeps its address
  * still responds to ARP) and saves the exit code. Arguments: boot folder, root file system, runc, runc's root,
- * container, LAN namespace, VM id, and optionally the data disk's image and mount point.
+ * container, LAN namespace, VM ID, and optionally the data disk's image and mount point.
  */
 const SUPERVISOR = `
 boot=$1 rootfs=$2 runc=$3 records=$4 container=$5 lan=$6 vmid=$7 image=$8 data=$9

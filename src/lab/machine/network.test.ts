@@ -36,7 +36,7 @@ describe("a machine's network", () => {
     ]);
   });
 
-  test("the longest VM id that Proxmox allows still fits an interface's name", () => {
+  test("the longest VM ID that Proxmox allows still fits an interface's name", () => {
     expect(cableName(999_999_999, 31).length).toBeLessThanOrEqual(15);
   });
 });

@@ -17,7 +17,7 @@ export function findExtraDisks(run: Sources, nodes?: readonly CastleNode[]): Pro
     const [hosts, machines] = await Promise.all([client.hosts(signal), client.machines(signal)]);
     const listings = machines
       .filter(({ host, tags }) => hosts.get(host) === "online" && tags.includes(ownershipTag(castle.name)))
-      // The spec may already have another VM id for a node.
+      // The spec may already have another VM ID for a node.
       .filter(({ name, vmid }) => nodes?.some((node) => node.vmid === vmid || node.name === name) ?? true)
       .sort((one, other) => one.vmid - other.vmid)
       .map((machine) => listExtraDisks(client, machine, run));

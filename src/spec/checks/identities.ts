@@ -8,7 +8,7 @@ import { listMembers, OVERRIDES } from "./members.ts";
 export function checkIdentities(draft: Draft, nodes: readonly CastleNode[]): void {
   const cardLists = new Map(listMembers(draft).map(({ name, locate }) => [name, locate("nics").path]));
   const claims = nodes.flatMap(({ name, pool, vmid, mac, nics }) => [
-    { name, what: `VM id ${vmid}`, path: [...POOLS, pool, "vmIds", "from"] },
+    { name, what: `VM ID ${vmid}`, path: [...POOLS, pool, "vmIds", "from"] },
     { name, what: `MAC address ${mac}`, path: [...OVERRIDES, name, "mac"] },
     ...nics.map((card, slot) => ({
       name,

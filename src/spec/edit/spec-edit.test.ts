@@ -115,7 +115,7 @@ describe("any numbers", () => {
     `${shortest}gitops: {}\nnodes:\n  controlPlanes: { addresses: [192.168.1.3, 192.168.1.9, 192.168.1.20] }\n  workers: { count: 3 }\n`,
   ];
 
-  it("keep everybody's address, name, MAC and VM id", () => {
+  it("keep everybody's address, name, MAC and VM ID", () => {
     const numbers = record({
       text: constantFrom(...specs),
       controlPlanes: constantFrom(1, 3, 5, 7),

@@ -199,7 +199,7 @@ export async function requireRunningLab(folders: LabFolders): Promise<RunningLab
   });
 }
 
-/** By its name or VM id. @throws CastleError lab/unknown-machine */
+/** By its name or VM ID. @throws CastleError lab/unknown-machine */
 export async function findMachine(
   lab: string,
   control: RunningLab["control"],

@@ -2,7 +2,7 @@ import { buildCommand, buildRouteMap } from "@stricli/core";
 import type { CommandLine } from "../../context.ts";
 import { aliases, fileFlag, outputFlag, switchFlag } from "../../flags.ts";
 
-const node = { parse: String, brief: "A machine's name or VM id", placeholder: "NODE" } as const;
+const node = { parse: String, brief: "A machine's name or VM ID", placeholder: "NODE" } as const;
 const nodeParameter = { kind: "tuple", parameters: [node] } as const;
 
 export const labLogsCommand = buildCommand({

@@ -8,7 +8,7 @@ export interface Upid {
   readonly startTime: number;
   /** qmcreate, qmstart … */
   readonly type: string;
-  /** The object that it works on, for example a VM id; may be empty. */
+  /** The object that it works on, for example a VM ID; may be empty. */
   readonly id: string;
   readonly user: string;
 }

@@ -51,7 +51,7 @@ test("an existing node keeps its address, also after a reset", async () => {
   await expect(claim(run)).rejects.toMatchObject(refusal);
 });
 
-test("a node that is gone may get another, and keeps it when its new machine has the VM id of before", async () => {
+test("a node that is gone may get another, and keeps it when its new machine has the VM ID of before", async () => {
   const others = all.filter((name) => name !== WORKER);
   const run = await edited(elsewhere, others);
   await expect(claim(run)).resolves.toBeUndefined();

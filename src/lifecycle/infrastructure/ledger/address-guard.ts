@@ -55,7 +55,7 @@ export async function assertAddressesAvailable(run: CastleRun, nodes: readonly C
 
 /**
  * An existing machine cannot change its address in the spec alone. If a machine is gone, its node may get any address.
- * The ledger records this before a new machine exists, because that has the VM id of the old one.
+ * The ledger records this before a new machine exists, because that has the VM ID of the old one.
  */
 async function assertAddressesUnchanged(run: CastleRun): Promise<void> {
   const { castle, home } = run;

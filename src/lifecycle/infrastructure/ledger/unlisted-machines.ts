@@ -16,7 +16,7 @@ type Sources = Pick<CastleRun, "castle" | "home" | "infrastructure" | "store" | 
 const nodesShape = z.object({ items: z.array(z.object({ metadata: z.object({ name: z.string() }) })) });
 
 /**
- * The machines of nodes that castle.yaml no longer lists with their name and VM id, under the names of these nodes. The
+ * The machines of nodes that castle.yaml no longer lists with their name and VM ID, under the names of these nodes. The
  * cluster's tag alone does not make a machine a node, because a clone has it too.
  */
 export async function findUnlistedMachines(run: Sources): Promise<readonly Machine[]> {
@@ -59,7 +59,7 @@ export function isSameMachine(
 
 /**
  * Stops an operation that would mistake one node's machine for another's, or overlook one.
- * @param allowsDeleted accepts machines whose name and VM id castle.yaml does not use
+ * @param allowsDeleted accepts machines whose name and VM ID castle.yaml does not use
  * @throws CastleError infra/plan-refused
  */
 export async function assertMachinesListed(run: Sources, { allowsDeleted = false } = {}): Promise<void> {
