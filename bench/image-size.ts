@@ -1,11 +1,10 @@
-import { allPartSets } from "../src/parts/part-sets.ts";
 import type { PartsStore } from "../src/parts/store.ts";
 import { readLayoutImage } from "../src/image/layout-image.ts";
 
-/** GiB of all images that a castle with everything pulls, each blob once, as the lab's registry keeps them. */
+/** GiB of the images of a cluster with the platform and monitoring. Each blob counts once, as in a registry. */
 export async function measureImageSize(store: PartsStore): Promise<number> {
   const sizes = new Map<string, number>();
-  for (const { layout } of await store.images(allPartSets)) {
+  for (const { layout } of await store.images(["machines", "platform", "monitoring"])) {
     const { layers, config } = await readLayoutImage(layout);
     for (const { digest, size } of [...layers, config]) sizes.set(digest, size);
   }

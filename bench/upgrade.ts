@@ -12,6 +12,7 @@ import type { Measurement, Section } from "./section.ts";
 
 /** Milliseconds for one step on five nodes. */
 const STEP_TIMEOUT_MS = 3_600_000;
+const BUILD_TIMEOUT_MS = 3_600_000;
 
 /** How long one minor version of Talos and of Kubernetes takes, and how much of that the processors have nothing to do. */
 export const upgradeSection: Section = {
@@ -62,6 +63,8 @@ async function upgradeOnce(place: CastlePlace): Promise<Steps> {
   const [talos, kubernetes] = [talosReleases.at(-2), kubernetesReleases.at(-2)];
   const spec = `${BENCH_SPEC}talos: { version: ${talos} }\nkubernetes: { version: ${kubernetes} }\n`;
   await writeFile(join(place.folder, "castle.yaml"), spec);
+  // Compiling the older releases takes longer than `up` is allowed to.
+  await castle(place, ["parts", "build"], BUILD_TIMEOUT_MS);
   await castle(place, ["up"]);
   const upgrade = (...args: readonly string[]) =>
     measure(() => castle(place, ["upgrade", "--no-prove", ...args], STEP_TIMEOUT_MS));

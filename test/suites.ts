@@ -306,7 +306,7 @@ export const longSuites: readonly Suite[] = [
     covers: ["src/{spec,secrets,backup,platform,infra}/**", "src/versions.ts"],
     sets: PLATFORM,
   },
-  { name: "long-bench", tests: ["test/long/bench"], covers: ["bench/**"], sets: STORAGE },
+  { name: "long-bench", tests: ["test/long/bench"], covers: ["bench/**"], sets: [...STORAGE, "monitoring"] },
 ];
 
 /** Every test file belongs to exactly one of them. */

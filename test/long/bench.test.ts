@@ -6,6 +6,8 @@ import { sections } from "../../bench/sections.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+/** The release and upgrade sections first compile the parts of older releases. */
+const TIMEOUT_MS = 7_200_000;
 const values = z.array(z.number().nonnegative()).min(1);
 const report = z.object({
   sections: z.array(
@@ -19,7 +21,7 @@ const report = z.object({
 });
 
 /** Checks that every figure is still measured, and prints it. No figure is compared with a limit. */
-describe.skipIf(!canRunLab)("npm run bench", () => {
+describe.skipIf(!canRunLab)("npm run bench", { timeout: TIMEOUT_MS }, () => {
   it.each(sections.map(({ name }) => name))("measures %s", async (name) => {
     const { stdout } = await execa("npx", ["tsx", "bench/main.ts", name, "--runs", "1", "-o", "json"], {
       cwd: ROOT,

@@ -11,6 +11,8 @@ const BEFORE = "configmap/before";
 const VOTERS = 3;
 /** Starts and ends of steps that every verb has at least. */
 const MIN_STEP_EVENTS = 10;
+/** The first `up` compiles the parts of older releases. */
+const SETUP_TIMEOUT_MS = 3_600_000;
 
 interface Command {
   readonly args: readonly string[];
@@ -37,7 +39,7 @@ function useCastle(versions = ""): void {
     castle = await CastleCommand.prepare(NAME);
     await castle.spec(`${versions}nodes: { controlPlanes: { count: ${VOTERS} }, workers: { count: 1 } }\n`);
     await castle.run("up");
-  });
+  }, SETUP_TIMEOUT_MS);
   // The census is taken there.
   afterAll(() => castle.remove());
 }

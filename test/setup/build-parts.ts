@@ -13,8 +13,11 @@ export default async function buildParts({ name, vitest }: TestProject): Promise
   if (!canRunLab) return;
   const files = new Set(vitest.state.getPaths().map((path) => relative(ROOT, path)));
   const running = suites.filter((suite) => listTests(suite).some((file) => files.has(file)));
-  if (running.some(({ sets }) => sets !== undefined)) await ensureTools(labTools, true);
+  const hasLab = running.some(({ sets }) => sets !== undefined);
+  if (hasLab) await ensureTools(labTools, true);
   const names = running.flatMap(({ sets = [], parts = [] }) => partsStore.defaultParts(sets).concat(parts));
+  // The shared cluster helpers query etcd directly, but no set includes its client.
+  if (hasLab) names.push("etcdctl");
   await ensureParts(partsStore, names, {
     report: (event) => {
       if (event.type === "started") console.log(event.title);
