@@ -1,11 +1,11 @@
 import { readFile } from "node:fs/promises";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { z } from "zod";
 import { cgroupProcesses } from "../../src/lab/machine/cgroup.ts";
 import { machineNames } from "../../src/lab/machine/names.ts";
 import { poll } from "../../src/support/poll.ts";
 import { run } from "../../src/support/run.ts";
-import { CastleCommand } from "../e2e/castle-command.ts";
+import { CastleCommand, EVENTUALLY } from "../e2e/castle-command.ts";
 import { askEtcd, nodesOf, status, suspendKustomization, waitForStatus } from "../e2e/cluster.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { raiseAlarm } from "./etcd-alarm.ts";
@@ -123,11 +123,13 @@ describe.skipIf(!canRunLab)("diseases that a castle has one at a time", () => {
         await (await control()).call("hosts", { records: { [HOST]: "192.168.1.99" } });
         await castle.kubectl("-n", "site-blog", "delete", "secret", "web-tls");
       },
-      // The first one restores the kept certificate, and the second keeps the one that was ordered meanwhile.
+      // The first one restores the kept certificate, and the second keeps any that was issued meanwhile.
       heal: async () => {
         await castle.run("up");
-        const reissued = ["certificate/web", "--for=jsonpath={.status.revision}=2", "--timeout=180s"];
-        await castle.kubectl("-n", "site-blog", "wait", ...reissued);
+        // The order fails if the CA validates before the name is corrected, and is not retried for 15 minutes.
+        const issuing = 'jsonpath={.status.conditions[?(@.type=="Issuing")].status}';
+        const read = () => castle.kubectl("-n", "site-blog", "get", "certificate/web", "-o", issuing);
+        await vi.waitUntil(async () => (await read()) !== "True", EVENTUALLY);
         await castle.run("up");
       },
     },
