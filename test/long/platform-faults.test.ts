@@ -5,6 +5,8 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { lanNamespace } from "../../src/lab/namespaces.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";
+import { ManifestsClone } from "../e2e/manifests-clone.ts";
+import { componentOverride } from "../e2e/person-git.ts";
 import { runFailing, smallCastle } from "../e2e/platform-faults.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { stopAfterFailure } from "../e2e/one-castle.ts";
@@ -76,6 +78,14 @@ describe.skipIf(!canRunLab)("a platform and its rarer faults", () => {
   });
 
   it("with a host that does not resolve: up names it and the record that it lacks", async () => {
+    // With its host aliases, cert-manager would not query DNS for a site.
+    const override = componentOverride(
+      { kind: "Deployment", name: "cert-manager" },
+      "{ op: remove, path: /spec/template/spec/hostAliases }",
+    );
+    const manifests = await ManifestsClone.open(castle);
+    await manifests.push(`clusters/${NAME}/overrides/cert-manager/kustomization.yaml`, override);
+    await castle.run("reconcile");
     const read = ["-n", "kube-system", "get", "configmap", "coredns", "-o", "json"];
     const { data } = corefile.parse(JSON.parse(await castle.kubectl(...read)));
     const unknown = `${OTHER}:53 {\n    template IN ANY . {\n        rcode NXDOMAIN\n    }\n}\n`;
