@@ -101,7 +101,7 @@ describe.skipIf(!canRunLab)("the rehearsal of a bare castle", () => {
     await castle.spec(SPEC);
     await castle.run("up", "--install-tools");
     await apply(namespace, deployment("cart", {}));
-  });
+  }, HOUR_MS);
   afterAll(() => castle.remove());
   stopAfterFailure();
 
