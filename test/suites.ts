@@ -30,7 +30,7 @@ export const coreSuite: Suite = {
   ],
   covers: ["**"],
   sets: STORAGE,
-  parts: [...API_SERVER, "etcdctl"],
+  parts: API_SERVER,
 };
 
 const regularSuites: readonly Suite[] = [
@@ -118,7 +118,7 @@ const regularSuites: readonly Suite[] = [
       "parts/{kubernetes,talos,vip-warden}/**",
     ],
     sets: BARE,
-    parts: ["etcd", "etcdctl", "vip-warden"],
+    parts: ["etcd", "vip-warden"],
   },
   {
     name: "changes",
@@ -179,7 +179,7 @@ const regularSuites: readonly Suite[] = [
       "src/context/backups.ts",
     ],
     sets: PLATFORM,
-    parts: ["etcd", "etcdctl"],
+    parts: ["etcd"],
   },
   {
     name: "volumes",
