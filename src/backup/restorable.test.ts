@@ -46,7 +46,7 @@ describe("a backup's fitness", () => {
       "another Talos",
       { talos: "v1.10.0" },
       {},
-      "backup/version: Talos v1.10.0, but castle.yaml specifies v1.11.5",
+      "backup/version: Talos v1.10.0, but the cluster is configured for v1.11.5",
     ],
     ["another Kubernetes", { kubernetes: "v1.33.0" }, {}, "backup/version: Kubernetes v1.33.0"],
     ["a newer beside it", {}, { newest: new Date("2026-06-01T12:00:00Z") }, "backup/old: 2026-06-01T12"],

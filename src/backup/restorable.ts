@@ -65,7 +65,7 @@ function assertSameVersions({ name, manifest }: RestoreCandidate, { castle }: Re
   ].filter(({ had, has }) => had !== has);
   if (differing.length === 0) return;
   throw new CastleError("backup/version", {
-    message: `${name} was taken with ${differing.map(({ what, had, has }) => `${what} ${had}, but castle.yaml specifies ${has}`).join("; ")}`,
+    message: `${name} was taken with ${differing.map(({ what, had, has }) => `${what} ${had}, but the cluster is configured for ${has}`).join("; ")}`,
     hint: `in castle.yaml: ${differing.map(({ key, had }) => `${key}: { version: ${had} }`).join(", ")}; upgrade after the restore`,
     details: { differing },
   });

@@ -1,5 +1,6 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import type { Manifest } from "../backup/contents.ts";
 import { describeRequiredKernel, hostKernel, selectLabVersions } from "../lab/host-kernel.ts";
 import { homeOf } from "../lifecycle/home.ts";
 import type { Castle } from "../spec/castle.ts";
@@ -7,19 +8,28 @@ import type { Spec } from "../spec/schema.ts";
 import { defaultKubernetes, runsKubernetes } from "../spec/versions.ts";
 import type { SpecFile } from "./context.ts";
 
+export type RestoredVersions = Pick<Manifest, "talos" | "kubernetes">;
+
+interface VersionSources {
+  readonly castle: Castle;
+  readonly spec: Spec;
+  /** From a backup that is being restored. A restore does not change the Talos version of existing machines. */
+  readonly restored?: RestoredVersions | undefined;
+}
+
 /**
  * Fills in the versions that castle.yaml does not specify. An existing cluster keeps those that it was created with, until
  * `castle upgrade` writes others into castle.yaml. A new lab gets the newest that the host's kernel can boot.
  */
 export async function resolveVersions(
-  { castle, spec }: { readonly castle: Castle; readonly spec: Spec },
+  { castle, spec, restored }: VersionSources,
   folder: string,
   kernel = hostKernel,
 ): Promise<Pick<SpecFile, "castle" | "versionNotice">> {
   const home = homeOf(folder, castle.name);
-  const [talos, kubernetes] = await Promise.all([
+  const [talos = restored?.talos, kubernetes] = await Promise.all([
     spec.talos?.version ?? readRaisedTalos(join(home.terraform, "terraform.tfstate")),
-    spec.kubernetes?.version ?? readRaisedKubernetes(home.talos),
+    spec.kubernetes?.version ?? restored?.kubernetes ?? readRaisedKubernetes(home.talos),
   ]);
   const newest = castle.talos.version;
   const bootable = castle.hypervisor.kind === "lab" ? selectLabVersions(kernel).talos : newest;

@@ -30,7 +30,8 @@ export async function openRestore(
   const contents = await openBackup(await readBackup(location), await loadUserIdentity(context, name), name);
   const text = hasSpec ? await readSpecText(context, file) : contents.spec;
   const keys = await readSopsKeys({ get: (secret) => Promise.resolve(contents.secrets.get(secret)) });
-  const read = await parseSpecFile(context, { file, text }, { read: (one) => contents.files.get(one), keys });
+  const saved = { read: (one: string) => contents.files.get(one), keys };
+  const read = await parseSpecFile(context, { file, text }, saved, hasSpec ? contents.manifest : undefined);
   assertUnlocked(read.castle);
   const spec = hasSpec ? read : pinVersions(read, contents);
   const missing = await findMissing(context, spec, contents);

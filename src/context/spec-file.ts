@@ -4,7 +4,7 @@ import { CastleError } from "../errors/castle-error.ts";
 import { formatFaults } from "../spec/fault-text.ts";
 import { isPublication, parsePublication, type Publication } from "../spec/publication.ts";
 import { decodeText } from "../support/decode-text.ts";
-import { resolveVersions } from "./raised-versions.ts";
+import { type RestoredVersions, resolveVersions } from "./raised-versions.ts";
 import type { HostContext, SpecFile } from "./context.ts";
 import { type FileFallback, parseWithFiles, warnAboutLockedFacts } from "./referenced-files.ts";
 
@@ -45,6 +45,7 @@ export async function parseSpecFile(
   context: HostContext,
   { file, text }: { readonly file: string; readonly text: string },
   fallback?: FileFallback | "skip",
+  restored?: RestoredVersions,
 ): Promise<SpecFile> {
   const path = resolve(context.cwd, file);
   const folder = dirname(path);
@@ -56,7 +57,7 @@ export async function parseSpecFile(
       details: { faults: parsed.faults },
     });
   }
-  return { ...(await resolveVersions(parsed, folder)), path, text, folder };
+  return { ...(await resolveVersions({ ...parsed, restored }, folder)), path, text, folder };
 }
 
 /**

@@ -25,6 +25,8 @@ const PATH = await installCondaPackage("go-sops");
 const [key, identity] = [await generateIdentity(), await generateIdentity()];
 const SPEC = `${RACK_SPEC}talos: { patches: ["@../p.yaml"] }\n`;
 const FILE = "site/castle.yaml";
+const STATE = "site/.castle/home/terraform/terraform.tfstate";
+const CONFIG = "site/.castle/home/talos/home-cp-1.yaml";
 const PATCH = "machine:\n  env:\n    TOKEN: hunter2\n";
 const content = { machine: { env: { TOKEN: "hunter2" } } };
 
@@ -162,6 +164,18 @@ describe("a restore", () => {
     await writeMissingFiles(missing);
     expect(await readFile(join(cwd, "p.yaml"))).toEqual(saved);
     expect(await readdir(join(cwd, "site"))).toEqual(["castle.yaml"]);
+  });
+
+  test.each([
+    ["a new checkout", {}, "v1.11.5 v1.34.4"],
+    ["a cluster that is down", { [STATE]: "{}", [CONFIG]: "/kubelet:v1.37.3" }, "v1.11.5 v1.34.4"],
+    ["existing machines", { [STATE]: "talos-v1.13.9-0123456789ab-home" }, "v1.13.9 v1.34.4"],
+    ["a pinned version", { [FILE]: `${RACK_SPEC}talos: { version: v1.13.9 }\n` }, "v1.13.9 v1.34.4"],
+  ])("takes the versions that are not fixed from the backup: %s", async (_, files, expected) => {
+    for (const [name, text] of Object.entries({ [FILE]: RACK_SPEC, ...files })) await write(name, text);
+    const { spec, missing } = await openRestore(createContext(), backup, { file: FILE });
+    expect(`${spec.castle.talos.version} ${spec.castle.kubernetes.version}`).toBe(expected);
+    expect(missing.size).toBe(0);
   });
 
   test("leaves its folder only for the user's own spec", async () => {

@@ -121,7 +121,7 @@ export function testMoveFrom(origin: Release): void {
     await castle.run("down", "--yes");
     await castle.run("lab", "down", "--yes");
     const { stdout, stderr } = await castle.try("restore", "newest", "--yes");
-    expect(stderr + stdout).toMatch(/✓ Flux: traefik.*is restored.*castle publish blog/s);
+    expect(stderr + stdout, stderr).toMatch(/✓ Flux: traefik.*is restored.*castle publish blog/s);
     await expect.poll(listOutdatedImages, EVENTUALLY).toEqual([]);
   });
 }
