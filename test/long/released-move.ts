@@ -47,10 +47,12 @@ export function testMoveFrom(origin: Release): void {
     );
   }
 
-  it.runIf(origin === "d1d6586")("is healthy before the move, and says how to get applications", async () => {
-    expect(await castle.run("status")).toContain("is healthy");
-    expect((await castle.try("app", "add", "web", "--image", "web:1")).stderr).toContain("castle up");
-  });
+  // Not runIf: a skipped test fails the suite.
+  if (origin === "d1d6586")
+    it("is healthy before the move, and says how to get applications", async () => {
+      expect(await castle.run("status")).toContain("is healthy");
+      expect((await castle.try("app", "add", "web", "--image", "web:1")).stderr).toContain("castle up");
+    });
 
   it("plans no restart", async () => {
     const { nodes } = JSON.parse((await castle.try("plan", "-o", "json")).stdout);
@@ -121,7 +123,7 @@ export function testMoveFrom(origin: Release): void {
     await castle.run("down", "--yes");
     await castle.run("lab", "down", "--yes");
     const { stdout, stderr } = await castle.try("restore", "newest", "--yes");
-    expect(stderr + stdout, stderr).toMatch(/✓ Flux: traefik.*is restored.*castle publish blog/s);
+    expect(stderr + stdout).toMatch(/✓ Flux: traefik.*is restored.*castle publish blog/s);
     await expect.poll(listOutdatedImages, EVENTUALLY).toEqual([]);
   });
 }
