@@ -15,7 +15,10 @@ const HOUR_MS = 3_600_000;
 const CURRENT_IMAGES = Object.values(platformImages({}));
 
 /** A release raises a castle and publishes the blog; this checkout takes over. */
-export function testMoveFrom(origin: Release): void {
+export function testMoveFrom(
+  origin: Release,
+  testBeforeMove?: (getCastle: () => CastleCommand) => void,
+): void {
   let castle: CastleCommand;
   let blog: BlogCastle;
   let release: Released;
@@ -47,12 +50,7 @@ export function testMoveFrom(origin: Release): void {
     );
   }
 
-  // Not runIf: a skipped test fails the suite.
-  if (origin === "d1d6586")
-    it("is healthy before the move, and says how to get applications", async () => {
-      expect(await castle.run("status")).toContain("is healthy");
-      expect((await castle.try("app", "add", "web", "--image", "web:1")).stderr).toContain("castle up");
-    });
+  testBeforeMove?.(() => castle);
 
   it("plans no restart", async () => {
     const { nodes } = JSON.parse((await castle.try("plan", "-o", "json")).stdout);
