@@ -7,14 +7,12 @@ import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { readIfExists } from "../../../kubernetes/read-resource.ts";
 import { generatedFolder, overridesFolder } from "../../../platform/flux-sync.ts";
 import { CERT_MANAGER, siteIssuer } from "../../../platform/issuers.ts";
+import { FORMER_COMPONENT } from "../../../platform/labels.ts";
 import { renderScaffold } from "../../../platform/overrides.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import type { PlatformEndpoints } from "../../infrastructure.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
 import { adoptClusterCertificates } from "./certificate.ts";
-
-/** The component of castle's former ACME controller, which cert-manager replaced. */
-const FORMER_COMPONENT = "certificates";
 
 /**
  * Prepares an existing cluster for cert-manager, which must neither replace the user's own installation nor reorder the

@@ -91,6 +91,7 @@ it.each(["GET", "PATCH"])(
 it.each([
   ["traefik", "main@sha1:old", "waited for"],
   ["traefik", REVISION, "platform/stalled"],
+  ["certificates", REVISION, "waited for"],
   ["flux-system", "main@sha1:old", "platform/stalled"],
 ])("a pod of %s that no node takes, while Flux applies %s: %s", async (name, attempted, outcome) => {
   condition = () => ({ status: "True", message: "" });

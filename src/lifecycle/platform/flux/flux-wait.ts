@@ -12,6 +12,7 @@ import { isPullingNameServer } from "../../../kubernetes/image-pulls.ts";
 import { runStep } from "../../../journal/step.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
 import { SYNC_NAME } from "../../../platform/flux-sync.ts";
+import { FORMER_COMPONENT } from "../../../platform/labels.ts";
 import { poll, stretchInterval, tryPoll } from "../../../support/poll.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
@@ -69,7 +70,10 @@ export class FluxWatcher {
     this.#signal = signal;
     // A newer revision may fix a component's pods. The Flux pods always count: without them it applies nothing.
     const isIgnored = (name: string) =>
-      tolerated.includes(name) || (name !== SYNC_NAME && this.#components.get(name)?.isOutdated === true);
+      // Flux is about to remove it.
+      name === FORMER_COMPONENT ||
+      tolerated.includes(name) ||
+      (name !== SYNC_NAME && this.#components.get(name)?.isOutdated === true);
     this.#stalls = new StalledWorkloads(api, signal, { nodes, isIgnored });
   }
 
