@@ -1,6 +1,11 @@
 import { describe, expect, it } from "vitest";
 import { testCastle } from "../../test/contract/infra-castle.ts";
-import { type RestoreCandidate, type RestoreTarget, assertRestorable } from "./restorable.ts";
+import {
+  type RestoreCandidate,
+  type RestoreTarget,
+  assertRestorable,
+  checkInstalledTalos,
+} from "./restorable.ts";
 
 const identity = { id: "cluster-1", authority: "ab12" };
 const backup: RestoreCandidate = {
@@ -58,5 +63,34 @@ describe("a backup's fitness", () => {
     expect(() => assertRestorable(judged, { ...target, ...change })).toThrow(refused);
     if (code !== "backup/old") return;
     expect(() => assertRestorable(judged, { ...target, ...change, allowOld: true })).not.toThrow();
+  });
+});
+
+const checkNodes = (versions: string[], kubernetes = backup.manifest.kubernetes) =>
+  checkInstalledTalos(
+    { ...backup, manifest: { ...backup.manifest, kubernetes } },
+    versions.map((talos, index) => ({ node: `cp-${index + 1}`, talos })),
+  );
+
+describe("the Talos version of existing machines", () => {
+  it("is accepted if it matches the backup, or if no node responds", () => {
+    expect(checkNodes(["v1.11.5", "v1.11.5"])).toBeUndefined();
+    expect(checkNodes([])).toBeUndefined();
+  });
+
+  it.each(["v1.11.2", "v1.12.0"])("causes a warning if it is %s", (talos) => {
+    expect(checkNodes(["v1.11.5", talos])?.message).toContain(`cp-2 runs Talos ${talos}`);
+  });
+
+  it.each([
+    ["is an older minor version", "v1.10.9"],
+    ["no longer supports the backup's Kubernetes", "v1.14.0"],
+  ])("is rejected if it %s", (_, talos) => {
+    expect(() => checkNodes(["v1.12.0", talos], "v1.31.0")).toThrow(
+      expect.objectContaining({
+        code: "backup/version",
+        message: expect.stringContaining(`cp-2 runs Talos ${talos}`),
+      }),
+    );
   });
 });

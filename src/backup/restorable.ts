@@ -1,5 +1,6 @@
 import { CastleError } from "../errors/castle-error.ts";
 import type { Castle } from "../spec/castle.ts";
+import { minorOf, runsKubernetes } from "../spec/versions.ts";
 import type { ClusterIdentity } from "../talos/cluster-identity.ts";
 import type { Manifest } from "./contents.ts";
 
@@ -69,6 +70,31 @@ function assertSameVersions({ name, manifest }: RestoreCandidate, { castle }: Re
     hint: `in castle.yaml: ${differing.map(({ key, had }) => `${key}: { version: ${had} }`).join(", ")}; upgrade after the restore`,
     details: { differing },
   });
+}
+
+/**
+ * A restore wipes machines without reinstalling Talos. A newer Talos accepts the backup's configuration and etcd data,
+ * which is how Kubernetes is rolled back after an upgrade. An older minor version may not.
+ * @param installed the Talos version of each node that responds
+ * @returns a warning if the restore can continue with different versions
+ * @throws CastleError backup/version
+ */
+export function checkInstalledTalos(
+  { name, manifest }: Pick<RestoreCandidate, "name" | "manifest">,
+  installed: readonly { readonly node: string; readonly talos: string }[],
+): { readonly message: string; readonly hint: string } | undefined {
+  const different = installed.filter(({ talos }) => talos !== manifest.talos);
+  const incompatible = different.find(
+    ({ talos }) => minorOf(talos) < minorOf(manifest.talos) || !runsKubernetes(talos, manifest.kubernetes),
+  );
+  const shown = incompatible ?? different[0];
+  if (shown === undefined) return undefined;
+  const problem = {
+    message: `${name} was taken with Talos ${manifest.talos} and Kubernetes ${manifest.kubernetes}, but ${shown.node} runs Talos ${shown.talos}, and a restore does not reinstall Talos`,
+    hint: `to restore to new machines with Talos ${manifest.talos}, first delete the current ones: castle down`,
+  };
+  if (incompatible !== undefined) throw new CastleError("backup/version", problem);
+  return problem;
 }
 
 function assertRecent({ name, manifest }: RestoreCandidate, { newest, now }: RestoreTarget): void {

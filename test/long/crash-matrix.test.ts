@@ -1,3 +1,5 @@
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { talosReleases } from "../../src/parts/releases.ts";
 import { kubernetesReleases } from "../../src/versions.ts";
@@ -9,6 +11,7 @@ import { canRunLab } from "../fixtures/parts.ts";
 const NAME = "t-crash";
 const BEFORE = "configmap/before";
 const VOTERS = 3;
+const NODES = `nodes: { controlPlanes: { count: ${VOTERS} }, workers: { count: 1 } }\n`;
 /** Starts and ends of steps that every verb has at least. */
 const MIN_STEP_EVENTS = 10;
 /** The first `up` compiles the parts of older releases. */
@@ -37,7 +40,7 @@ let castle: CastleCommand;
 function useCastle(versions = ""): void {
   beforeAll(async () => {
     castle = await CastleCommand.prepare(NAME);
-    await castle.spec(`${versions}nodes: { controlPlanes: { count: ${VOTERS} }, workers: { count: 1 } }\n`);
+    await castle.spec(versions + NODES);
     await castle.run("up");
   }, SETUP_TIMEOUT_MS);
   // The census is taken there.
@@ -56,6 +59,7 @@ describe.skipIf(!canRunLab)("kill -9 at every journal step, from the releases be
   );
 
   it("upgrade", async () => {
+    await castle.run("backup", "--to", join(castle.folder, "before"));
     const kills = await killAtEveryStep(castle, ["upgrade", "--no-prove"], async (description) => {
       // status exits with code 3 while a node restarts.
       const { nodes } = statusShape.parse(JSON.parse((await castle.try("status", "-o", "json")).stdout));
@@ -67,6 +71,25 @@ describe.skipIf(!canRunLab)("kill -9 at every journal step, from the releases be
     expect(await castle.try("upgrade", "--dry-run")).toMatchObject({ exitCode: 0 });
     expect(await castle.run("plan")).toContain("matches its configuration");
   }, 7_200_000);
+
+  it("warns in a new checkout that a restore of the earlier backup keeps the upgraded Talos", async () => {
+    const checkout = await castle.elsewhere();
+    await checkout.spec(NODES);
+    checkout.env["XDG_CONFIG_HOME"] = join(castle.folder, "config");
+    const from = join(castle.folder, "before");
+    const { exitCode, stdout, stderr } = await checkout.try(
+      "restore",
+      "newest",
+      "--from",
+      from,
+      "--dry-run",
+      "-o",
+      "json",
+    );
+    await rm(checkout.folder, { recursive: true });
+    expect(exitCode, `${stdout}\n${stderr}`).toBe(0);
+    expect(stdout).toContain(`runs Talos ${talosReleases.at(-1)}`);
+  });
 });
 
 describe.skipIf(!canRunLab)("kill -9 at every journal step", () => {

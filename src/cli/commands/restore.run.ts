@@ -1,5 +1,5 @@
 import type { BackupContents } from "../../backup/contents.ts";
-import { assertRestorable } from "../../backup/restorable.ts";
+import { assertRestorable, checkInstalledTalos } from "../../backup/restorable.ts";
 import type { EtcdHistory } from "../../backup/snapshot/history.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
 import type { BackupLocation } from "../../context/backups.ts";
@@ -11,7 +11,7 @@ import { isolateRestoredRack } from "../../context/lab-uplink.ts";
 import { openRestore, writeMissingFiles } from "../../context/restore-files.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
-import { type DataLoss, findDataLoss, restore } from "../../lifecycle/backup/restore.ts";
+import { type DataLoss, findDataLoss, readInstalledTalos, restore } from "../../lifecycle/backup/restore.ts";
 import { parseHistory } from "../../lifecycle/backup/read-etcd.ts";
 import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
 import { assertBackupCni } from "../../lifecycle/up/pod-network/guard.ts";
@@ -45,8 +45,8 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
   const { spec, location, contents, missing } = await openRestore(context, name, flags);
   const castleContext = { ...context, ...spec };
   const { castle } = castleContext;
-  const { loss } = await checkBackup(castleContext, location, contents, flags);
   const { report, warnings } = collectWarnings(castleContext.report);
+  const { loss } = await checkBackup({ ...castleContext, report }, location, contents, flags);
   const volumes = await checkVolumes({ ...castleContext, report }, location, contents, flags);
   const lost = (await findLostVolumes(castleContext)) ?? [];
   const files = [...missing.keys()];
@@ -180,16 +180,28 @@ async function checkBackup(
       },
     );
     assertBackupCni(castle, location.name, history.keysAt());
-    const loss = await computeLoss(context, history);
+    const loss = await compareWithCluster(context, location.name, contents, history);
     return { loss, detail: `${history.objects} objects from ${contents.manifest.taken}` };
   });
 }
 
-async function computeLoss(context: CastleContext, history: EtcdHistory): Promise<DataLoss> {
+async function compareWithCluster(
+  context: CastleContext,
+  name: string,
+  contents: BackupContents,
+  history: EtcdHistory,
+): Promise<DataLoss> {
   const { castle, signal } = context;
   const infrastructure = await findInfrastructure(context);
   if (infrastructure === undefined) return { kind: "unknown", reason: "its lab is not up" };
-  return findDataLoss({ castle, infrastructure, store: openSecretStore(context), signal }, history);
+  const run = { castle, infrastructure, store: openSecretStore(context), signal };
+  const [installed, loss] = await Promise.all([
+    readInstalledTalos(run, contents),
+    findDataLoss(run, history),
+  ]);
+  const warning = checkInstalledTalos({ name, manifest: contents.manifest }, installed);
+  if (warning !== undefined) context.report({ type: "warning", ...warning });
+  return loss;
 }
 
 /** The maximum number of names per line. */

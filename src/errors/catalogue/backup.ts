@@ -10,7 +10,8 @@ export const backupErrors = {
   "backup/old": { exit: 1, meaning: "The backup is too old to restore without --allow-old." },
   "backup/version": {
     exit: 1,
-    meaning: "The backup's Talos or Kubernetes version differs from castle.yaml.",
+    meaning:
+      "The backup's Talos or Kubernetes version differs from castle.yaml, or the nodes' Talos cannot run it.",
   },
   "backup/not-found": { exit: 1, meaning: "The backup does not exist." },
   "backup/place": { exit: 1, meaning: "The backup location cannot be used." },

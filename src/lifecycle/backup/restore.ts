@@ -2,10 +2,12 @@ import type { BackupContents } from "../../backup/contents.ts";
 import { type Difference, compareKeys } from "../../backup/snapshot/difference.ts";
 import { type EtcdHistory, REGISTRY } from "../../backup/snapshot/history.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { isSecretName, type SecretValues } from "../../secrets/store.ts";
+import { getVersion } from "../../talos/machine.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
 import type { VolumeRestore } from "../../volumes/restore-plan.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -81,6 +83,27 @@ async function findLostSecrets(
     }),
   );
   return Object.fromEntries(lost.flat());
+}
+
+/** Milliseconds for a node that may no longer exist to report its version. */
+const VERSION_TIMEOUT_MS = 2_000;
+
+/** The Talos versions of the nodes that respond. Uses the backup's credentials if the secret store was lost. */
+export async function readInstalledTalos(
+  run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
+  { secrets }: Pick<BackupContents, "secrets">,
+): Promise<readonly { readonly node: string; readonly talos: string }[]> {
+  const talosconfig = (await run.store.get("talosconfig")) ?? secrets.get("talosconfig");
+  if (talosconfig === undefined) return [];
+  const clients = new NodeClients(run, readCredentials(talosconfig));
+  const settings = { signal: run.signal, deadline: VERSION_TIMEOUT_MS };
+  const versions = await Promise.all(
+    run.castle.nodes.map(async (node) => {
+      const version = await getVersion(await clients.trusted(node), settings).catch(ignoreFailure);
+      return version === undefined ? [] : [{ node: node.name, talos: version.talos }];
+    }),
+  ).finally(() => clients.close());
+  return versions.flat();
 }
 
 /** What a restore loses, object by object if the cluster's etcd can still be read. */
