@@ -74,14 +74,14 @@ function findStage(file: string): string {
   return STAGES.find((project) => file.startsWith(`test/${project}/`)) ?? "unit";
 }
 
-/** Vitest's default reporter prints each file with its duration. */
+/** Prints each file with its duration. Long tests are printed one by one, so that an interrupted run keeps its results. */
 export async function runVitest(project: string, files: readonly string[]): Promise<StageResult> {
   const paths = files.map((file) => join(ROOT, file));
   const { state } = await startVitest("test", paths, {
     root: ROOT,
     project,
     run: true,
-    reporters: ["default"],
+    reporters: [project === "long" ? "verbose" : "default"],
   });
   const result = addResults(state.getTestModules().map(countTests));
   // A failed build of the parts or an unhandled error has no test to count; Vitest only sets the exit code.
