@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { isResetByMove } from "../fixtures/open-loop/address-moves.ts";
 import { longestOutage, summarize } from "../fixtures/open-loop/open-loop.ts";
 
 /** Good answers every 100 ms, but for these times in ms. */
@@ -28,4 +29,11 @@ it("an hour's answers are summed up as well", () => {
     outcome: at === 7 ? "reset" : "200",
   }));
   expect(summarize(answers)).toMatchObject({ lost: 1, gap: 2, failures: { reset: 1 } });
+});
+
+it("attributes to an address move only the resets of requests that were in flight", () => {
+  const reset = { at: 5_000, end: 5_040, outcome: "ECONNRESET" };
+  expect(isResetByMove(reset, [1_000, 5_020])).toBe(true);
+  expect(isResetByMove(reset, [4_990, 6_000])).toBe(false);
+  expect(isResetByMove({ ...reset, outcome: "502" }, [5_020])).toBe(false);
 });
