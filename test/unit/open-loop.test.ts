@@ -34,6 +34,7 @@ it("an hour's answers are summed up as well", () => {
 it("attributes to an address move only the resets of requests that were in flight", () => {
   const reset = { at: 5_000, end: 5_040, outcome: "ECONNRESET" };
   expect(isResetByMove(reset, [1_000, 5_020])).toBe(true);
+  expect(isResetByMove({ ...reset, outcome: "broken" }, [5_020])).toBe(true);
   expect(isResetByMove(reset, [4_990, 6_000])).toBe(false);
   expect(isResetByMove({ ...reset, outcome: "502" }, [5_020])).toBe(false);
 });
