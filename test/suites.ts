@@ -1,4 +1,5 @@
 import type { PartSet } from "../src/parts/part.ts";
+import type { ToolRequirement } from "../src/parts/tool-requirements.ts";
 
 export interface Suite {
   readonly name: string;
@@ -10,8 +11,11 @@ export interface Suite {
   readonly sets?: readonly PartSet[];
   /** The parts that its tests use directly. */
   readonly parts?: readonly string[];
+  /** The programs that its tests need besides those of a lab. */
+  readonly tools?: readonly ToolRequirement[];
 }
 
+const CHROMIUM = { name: "chromium", package: "chromium" };
 const BARE = ["machines"] as const;
 const PLATFORM = ["machines", "platform"] as const;
 const STORAGE = [...PLATFORM, "storage"] as const;
@@ -22,18 +26,29 @@ const API_SERVER = ["etcd", "kube-apiserver"];
 export const coreSuite: Suite = {
   name: "core",
   tests: [
-    "{src,bench,test/unit}/**/*",
-    "test/contract/{talosctl,validate,patches,kustomize,spec-files,platform,lab-*,backup-shelves,kubernetes-client,operators-lock}",
+    "{src,bench}/**/*",
+    "test/unit/!(package)",
+    "test/contract/{talosctl,validate,platform,backup-shelves,kubernetes-client,operators-lock}",
     "test/contract/hypervisor-{api,disks,kill,power,recording,strict}",
     "test/contract/publish/{source,vendor-registries}",
     "test/e2e/castle",
   ],
   covers: ["**"],
-  sets: STORAGE,
+  sets: PLATFORM,
   parts: API_SERVER,
 };
 
 const regularSuites: readonly Suite[] = [
+  {
+    name: "config",
+    tests: ["test/contract/{patches,spec-files}"],
+    covers: [
+      "src/spec/{patch-*,user-patches.ts,references.ts,locked-files.ts}",
+      "src/talos/{apply-patches,config*,conflicts,move-sections,patch*,validate}.ts",
+      "src/context/{referenced-files,restore-files,spec-file,validate-configs}.ts",
+    ],
+    parts: ["talosctl"],
+  },
   {
     name: "infra",
     tests: ["test/contract/{infra*,roll,hypervisor,hypervisor-clone}"],
@@ -61,14 +76,15 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "parts",
-    tests: ["test/contract/go-sources"],
-    covers: ["parts/**", "src/talos/proto/**", "scripts/check-protos.js"],
+    tests: ["test/unit/package", "test/contract/go-sources"],
+    covers: ["parts/**", "src/talos/proto/**", "scripts/{bundle,check-protos}.js", "package.json"],
   },
   {
     name: "publish",
     tests: [
       "test/contract/{publish-*,image-registry,own-images,site-image}",
       "test/contract/publish/{alone,cluster,flux,gitops,named-bases,official-base,pull-secret,registry*,rollback}",
+      "test/e2e/publish",
     ],
     covers: [
       "src/{publish,image,gitops}/**",
@@ -78,11 +94,16 @@ const regularSuites: readonly Suite[] = [
       "parts/{hugo,nginx,placeholder}/**",
       "examples/blog/**",
     ],
-    parts: [...API_SERVER, "registry", "hugo", "nginx-base", "flux-manifests", "image-vip-warden"],
+    sets: PLATFORM,
+    parts: API_SERVER,
+    tools: [CHROMIUM],
   },
   {
     name: "platform",
-    tests: ["test/contract/{certificates,examples,scheduler}", "test/e2e/{platform,certificates}"],
+    tests: [
+      "test/contract/{certificates,examples,kustomize,scheduler}",
+      "test/e2e/{platform,certificates,gitops}",
+    ],
     covers: [
       "src/platform/*",
       "examples/**/*.yaml",
@@ -190,11 +211,11 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "upgrade",
-    tests: ["test/e2e/upgrade*"],
+    tests: ["test/contract/lab-*", "test/e2e/upgrade*"],
     covers: [
       "src/lifecycle/{upgrade,drain,rehearsal}/**",
       "src/cli/commands/upgrade*",
-      "src/lab/{hypervisor/boot-slots,machine/guest-agent}.ts",
+      "src/lab/{daemon/system*,hypervisor/boot-slots,machine/guest-agent}.ts",
       "src/versions.ts",
     ],
     sets: [...BARE, "storage"],
@@ -208,6 +229,7 @@ const regularSuites: readonly Suite[] = [
       "src/context/{dashboard-*,examination.ts}",
     ],
     sets: PLATFORM,
+    tools: [CHROMIUM],
   },
   {
     name: "monitoring",
@@ -306,7 +328,13 @@ export const longSuites: readonly Suite[] = [
     covers: ["src/{spec,secrets,backup,platform,infra}/**", "src/versions.ts"],
     sets: PLATFORM,
   },
-  { name: "long-bench", tests: ["test/long/bench"], covers: ["bench/**"], sets: [...STORAGE, "monitoring"] },
+  {
+    name: "long-bench",
+    tests: ["test/long/bench"],
+    covers: ["bench/**"],
+    sets: [...STORAGE, "monitoring"],
+    tools: [CHROMIUM],
+  },
 ];
 
 /** Every test file belongs to exactly one of them. */

@@ -12,7 +12,7 @@ import { testMetrics } from "./apps/metrics.ts";
 import { testOwnController } from "./apps/own-controller.ts";
 import { expectOwnKeyDecrypts, testOwnKey } from "./apps/own-key.ts";
 import { expectFoldersApplied, testFolders, TREE } from "./apps/folders.ts";
-import { WEB_CHART } from "./apps/web-chart.ts";
+import { testChartFromGit, WEB_CHART } from "./apps/web-chart.ts";
 import { CastleCommand, EVENTUALLY } from "./castle-command.ts";
 import { ManifestsClone } from "./manifests-clone.ts";
 import { stopAfterFailure } from "./one-castle.ts";
@@ -121,6 +121,7 @@ describe.skipIf(!canRunLab)("applications in a lab", () => {
     await expect.poll(() => readPage("usage"), EVENTUALLY).toContain("system:anonymous");
   });
 
+  testChartFromGit(() => castle, INGRESS);
   testMetrics(() => castle);
   testFolders(() => castle);
   testOwnKey(() => castle);

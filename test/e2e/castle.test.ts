@@ -6,21 +6,16 @@ import { CONTROL_PLANE_COMPONENTS } from "../../src/doctor/control-plane-pods.ts
 import { cgroupProcesses } from "../../src/lab/machine/cgroup.ts";
 import { labCgroup } from "../../src/lab/machine/names.ts";
 import { run } from "../../src/support/run.ts";
-import { versions } from "../../src/versions.ts";
 import { canRunLab } from "../fixtures/parts.ts";
-import { testChartFromGit } from "./apps/web-chart.ts";
 import { testDoctorOnHealthy } from "./broken-cluster/broken-cluster.ts";
-import { CastleCommand, EVENTUALLY, raisedShape } from "./castle-command.ts";
+import { CastleCommand, raisedShape } from "./castle-command.ts";
 import { type Node, bootsOf, etcdctl, nodesOf, resolveInCluster, waitForStatus } from "./cluster.ts";
-import { testDashboard } from "./dashboard.ts";
 import { ManifestsClone, overrideReplicas, readReplicas, reconciledShape } from "./manifests-clone.ts";
 import { stopAfterFailure } from "./one-castle.ts";
 import { fetchPage } from "./page-visit.ts";
-import { componentOverride } from "./person-git.ts";
-import { testPublications } from "./publications.ts";
+import { testFirstPublication } from "./publications.ts";
 import { testFailover } from "./test-failover.ts";
 import { testTeardown } from "./test-teardown.ts";
-import { testSmallVolume } from "./volumes/small-volume.ts";
 
 const NAME = "t-e2e";
 const HOST = `blog.${NAME}.lan`;
@@ -41,13 +36,12 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
   let castle: CastleCommand;
   let nodes: readonly Node[];
   let raised: z.infer<typeof platformShape>;
-  let manifests: ManifestsClone;
   const addresses = (role: Node["role"]) =>
     nodes.flatMap((node) => (node.role === role ? [node.address] : [])).join(",");
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare(NAME);
-    await castle.spec("gitops: {}\nstorage: { size: 1GiB }\n");
+    await castle.spec("gitops: {}\n");
     nodes = await nodesOf(castle);
   });
   afterAll(() => castle.remove());
@@ -133,7 +127,8 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
   });
 
   it("runs pods, and their network carries", async () => {
-    const image = `registry.k8s.io/kube-proxy:${versions.kubernetes}`;
+    const ofProxy = ["-n", "kube-system", "daemonset/kube-proxy"];
+    const image = await castle.kubectl("get", ...ofProxy, "-o", "jsonpath={..containers[0].image}");
     await castle.kubectl(
       "run",
       "visitor",
@@ -187,46 +182,18 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
     expect(await bootsOf(castle, nodes)).toEqual(boots);
   });
 
-  it("follows a plain push to overrides, with nobody triggering", async () => {
-    manifests = await ManifestsClone.open(castle);
-    await manifests.push(`${FOLDER}/overrides/sites/kustomization.yaml`, overrideReplicas(3));
-    await expect.poll(() => readReplicas(castle), EVENTUALLY).toBe(3);
+  describe("with the example blog", () => {
+    testFirstPublication(() => castle, INGRESS);
   });
 
-  it("applies the next push at once by castle reconcile", async () => {
-    const head = await manifests.push(`${FOLDER}/overrides/sites/kustomization.yaml`, overrideReplicas(2));
+  it("applies a push at once by castle reconcile", async () => {
+    const manifests = await ManifestsClone.open(castle);
+    const head = await manifests.push(`${FOLDER}/overrides/sites/kustomization.yaml`, overrideReplicas(3));
     const { revision, components } = await castle.ask(reconciledShape, "reconcile");
     expect(revision).toBe(`main@sha1:${head}`);
     // A change of the sites wakes nothing else; Flux may have come to them by itself.
     expect(components.filter((name) => name !== "sites")).toEqual([]);
-    expect(await readReplicas(castle)).toBe(2);
-  });
-
-  it("stays healthy while Flux applies a new revision", async () => {
-    const override = componentOverride(
-      { kind: "Service", name: "web" },
-      "{ op: add, path: /metadata/labels/wing, value: north }",
-    );
-    const head = await manifests.push(`${FOLDER}/overrides/sites/kustomization.yaml`, override);
-    const unhealthy: unknown[] = [];
-    const readRevisions = async () => {
-      const { platform } = JSON.parse((await castle.try("status", "-o", "json")).stdout);
-      if (platform?.healthy === false) unhealthy.push(platform);
-      return new Set(platform?.components.map(({ revision }: { revision: string }) => revision));
-    };
-    await expect.poll(readRevisions, EVENTUALLY).toEqual(new Set([`main@sha1:${head}`]));
-    expect(unhealthy).toEqual([]);
-  });
-
-  describe("with the example blog", () => {
-    testPublications(() => castle, INGRESS);
-  });
-
-  testChartFromGit(() => castle, INGRESS);
-  testSmallVolume(() => castle);
-
-  describe("in the dashboard", () => {
-    testDashboard(() => castle, INGRESS);
+    expect(await readReplicas(castle)).toBe(3);
   });
 
   describe("the doctor", () => {

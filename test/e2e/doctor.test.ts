@@ -1,12 +1,14 @@
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe } from "vitest";
 import { canRunLab } from "../fixtures/parts.ts";
 import { BlogCastle } from "./blog-castle.ts";
 import { testDoctorOnFaults, testDoctorOnHealthy } from "./broken-cluster/broken-cluster.ts";
 import { CastleCommand } from "./castle-command.ts";
-import { testDashboardOnFaults } from "./dashboard.ts";
+import { testDashboard, testDashboardOnFaults } from "./dashboard.ts";
 import { stopAfterFailure } from "./one-castle.ts";
+import { testTeardown } from "./test-teardown.ts";
 
 const NAME = "t-ward";
+const INGRESS = "192.168.1.230";
 
 /** Five nodes, because the injected network faults need separate ones. */
 describe.skipIf(!canRunLab)("a castle with faults", () => {
@@ -22,6 +24,10 @@ describe.skipIf(!canRunLab)("a castle with faults", () => {
 
   stopAfterFailure();
 
+  describe("in the dashboard, while it is healthy", () => {
+    testDashboard(() => castle, INGRESS);
+  });
+
   describe("in the dashboard", () => {
     testDashboardOnFaults(() => castle);
   });
@@ -32,9 +38,5 @@ describe.skipIf(!canRunLab)("a castle with faults", () => {
     testDoctorOnFaults(() => castle, `clusters/${NAME}`);
   });
 
-  it("goes and leaves nothing", async () => {
-    await castle.run("down", "--yes");
-    await castle.run("lab", "down", "--yes");
-    expect(await castle.findLeftovers()).toEqual([]);
-  });
+  testTeardown(() => castle);
 });

@@ -14,7 +14,7 @@ export default async function buildParts({ name, vitest }: TestProject): Promise
   const files = new Set(vitest.state.getPaths().map((path) => relative(ROOT, path)));
   const running = suites.filter((suite) => listTests(suite).some((file) => files.has(file)));
   const hasLab = running.some(({ sets }) => sets !== undefined);
-  if (hasLab) await ensureTools(labTools, true);
+  await ensureTools([...(hasLab ? labTools : []), ...running.flatMap(({ tools = [] }) => tools)], true);
   const names = running.flatMap(({ sets = [], parts = [] }) => partsStore.defaultParts(sets).concat(parts));
   // The shared cluster helpers query etcd directly, but no set includes its client.
   if (hasLab) names.push("etcdctl");

@@ -56,12 +56,12 @@ it.each([
   expect(selected.map(({ name }) => name).join(" ")).toBe(names);
 });
 
-/** Runs the suites core and upgrade, with this result of the contract stage. */
+/** Runs the suites core and small, with this result of the contract stage. */
 async function runWith(contract: Partial<StageResult>, maySkip = false) {
   const stages: string[] = [];
   const lines: string[] = [];
   const hasPassed = await runSuites(
-    suites.filter(({ name }) => name === "core" || name === "upgrade"),
+    suites.filter(({ name }) => name === "core" || name === "small"),
     {
       runStage: async (project) => {
         stages.push(project);

@@ -21,11 +21,15 @@ it("is on the disk where there is no file system in memory", async () => {
   expect(await chooseBuildRoot(small, HUGO, { ...plenty, memory: import.meta.dirname })).toBe(tmpdir());
 });
 
-const memory = await statfs("/dev/shm").catch(() => undefined);
-
-it.runIf(memory !== undefined && memory.bavail * memory.bsize > 1024 * MIB)(
-  "is in memory for a small site that Hugo builds",
+it.runIf(process.platform === "linux")(
+  "is in memory for a small site that Hugo builds, if there is room",
   async () => {
-    expect(await chooseBuildRoot(small, HUGO, plenty)).toBe("/dev/shm");
+    const chooseWith = (mebibytes: number) =>
+      chooseBuildRoot(small, HUGO, {
+        ...plenty,
+        measure: async (path) => ({ type: (await statfs(path)).type, bavail: mebibytes, bsize: MIB }),
+      });
+    expect(await chooseWith(1024)).toBe("/dev/shm");
+    expect(await chooseWith(64)).toBe(tmpdir());
   },
 );

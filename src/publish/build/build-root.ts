@@ -1,3 +1,4 @@
+import type { StatsFs } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { availableMemory } from "node:process";
@@ -19,6 +20,8 @@ interface BuildHost {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Linux's file system in memory. */
   readonly memory?: string;
+  /** Reads the type and the free space of a file system. */
+  readonly measure?: (path: string) => Promise<Pick<StatsFs, "type" | "bavail" | "bsize">>;
   /** Bytes. */
   readonly available?: number;
 }
@@ -31,7 +34,12 @@ interface BuildHost {
 export async function chooseBuildRoot(
   { bytes }: Pick<SourceFacts, "bytes">,
   { build }: Pick<SiteLock, "build">,
-  { environment, memory = "/dev/shm", available = availableMemory() }: BuildHost,
+  {
+    environment,
+    memory = "/dev/shm",
+    measure = (path) => statfs(path),
+    available = availableMemory(),
+  }: BuildHost,
 ): Promise<string> {
   const required = bytes * BUILD_SIZE_FACTOR + MIN_BUILD_BYTES;
   const configured = environment["TMPDIR"] ?? "";
@@ -42,7 +50,7 @@ export async function chooseBuildRoot(
     required * MEMORY_SHARE > available
   )
     return tmpdir();
-  const system = await statfs(memory).catch(() => undefined);
+  const system = await measure(memory).catch(() => undefined);
   const isRoomy = system?.type === TMPFS && system.bavail * system.bsize >= required * MEMORY_SHARE;
   return isRoomy ? memory : tmpdir();
 }

@@ -1,5 +1,3 @@
-import { expect, it } from "vitest";
-import { documents } from "../../../src/cli/documents.ts";
 import { RESTIC_IMAGE } from "../../../src/volumes/images.ts";
 import type { CastleCommand } from "../castle-command.ts";
 
@@ -34,27 +32,4 @@ export async function runOnVolume(castle: CastleCommand, script: string): Promis
   const output = await kubectl("logs", "shell");
   await kubectl("delete", "pod/shell");
   return output;
-}
-
-export function testSmallVolume(getCastle: () => CastleCommand): void {
-  it("backs up and restores an application's volume, and keeps it when the application is removed", async () => {
-    const castle = getCastle();
-    await castle.run(
-      "app",
-      "add",
-      "notes",
-      "--image=castle.local/placeholder:v1",
-      "--port=8080",
-      "--volume=/data:1GiB",
-    );
-    await runOnVolume(castle, "echo first >Grüße");
-    await castle.run("backup");
-    await runOnVolume(castle, "echo second >Grüße");
-    await castle.run("volumes", "restore", "notes/data", "--yes");
-    expect(await runOnVolume(castle, "cat Grüße")).toBe("first");
-    await castle.run("app", "remove", "notes", "--yes");
-    const { volumes } = await castle.ask(documents.CastleVolumes, "volumes");
-    expect(volumes).toMatchObject([{ claim: "notes/data", state: "no-claim" }]);
-    await castle.run("volumes", "delete", "notes/data", "--yes");
-  });
 }

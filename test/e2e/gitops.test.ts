@@ -1,0 +1,46 @@
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { canRunLab } from "../fixtures/parts.ts";
+import { CastleCommand, EVENTUALLY } from "./castle-command.ts";
+import { ManifestsClone, overrideReplicas, readReplicas } from "./manifests-clone.ts";
+import { stopAfterFailure } from "./one-castle.ts";
+import { componentOverride } from "./person-git.ts";
+
+const NAME = "t-gitops";
+const FOLDER = `clusters/${NAME}`;
+
+describe.skipIf(!canRunLab)("a cluster whose repository gets a commit", () => {
+  let castle: CastleCommand;
+  let manifests: ManifestsClone;
+
+  beforeAll(async () => {
+    castle = await CastleCommand.prepare(NAME);
+    await castle.spec("gitops: {}\nnodes: { controlPlanes: { count: 1 }, workers: { count: 2 } }\n");
+    await castle.run("up", "--install-tools");
+    manifests = await ManifestsClone.open(castle);
+  });
+  afterAll(() => castle.remove());
+
+  stopAfterFailure();
+
+  it("follows a plain push to overrides, with nobody triggering", async () => {
+    await manifests.push(`${FOLDER}/overrides/sites/kustomization.yaml`, overrideReplicas(3));
+    await expect.poll(() => readReplicas(castle), EVENTUALLY).toBe(3);
+    await castle.run("reconcile");
+  });
+
+  it("stays healthy while Flux applies a new revision", async () => {
+    const override = componentOverride(
+      { kind: "Service", name: "web" },
+      "{ op: add, path: /metadata/labels/wing, value: north }",
+    );
+    const head = await manifests.push(`${FOLDER}/overrides/sites/kustomization.yaml`, override);
+    const unhealthy: unknown[] = [];
+    const readRevisions = async () => {
+      const { platform } = JSON.parse((await castle.try("status", "-o", "json")).stdout);
+      if (platform?.healthy === false) unhealthy.push(platform);
+      return new Set(platform?.components.map(({ revision }: { revision: string }) => revision));
+    };
+    await expect.poll(readRevisions, EVENTUALLY).toEqual(new Set([`main@sha1:${head}`]));
+    expect(unhealthy).toEqual([]);
+  });
+});

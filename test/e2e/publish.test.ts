@@ -1,0 +1,63 @@
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { canRunLab } from "../fixtures/parts.ts";
+import { BlogCastle, type Released } from "./blog-castle.ts";
+import { CastleCommand } from "./castle-command.ts";
+import { stopAfterFailure } from "./one-castle.ts";
+import { testTeardown } from "./test-teardown.ts";
+
+describe.skipIf(!canRunLab)("a published blog", () => {
+  let castle: CastleCommand;
+  let blog: BlogCastle;
+  let first: Released;
+  let second: Released;
+
+  beforeAll(async () => {
+    castle = await CastleCommand.prepare("t-publish");
+    blog = await BlogCastle.raise(castle, "nodes: { controlPlanes: { count: 1 }, workers: { count: 2 } }\n");
+    first = await blog.publish();
+  });
+  afterAll(() => castle.remove());
+
+  stopAfterFailure();
+
+  it("published again, nothing is built, pushed or committed", async () => {
+    const again = await blog.publish();
+    expect(again).toMatchObject({
+      digest: first.digest,
+      manifests: { pushed: false, commit: first.manifests.commit },
+    });
+    expect(again.registry).toBeUndefined();
+  });
+
+  it("one page changed: a new release, of which only the changed layers travel", async () => {
+    await blog.write("One line more");
+    expect((await castle.try("publish", "--plan")).exitCode).toBe(3);
+    const result = await castle.try("publish", "-o", "json");
+    second = await blog.publish();
+    expect(JSON.parse(result.stdout)).toMatchObject({
+      digest: second.digest,
+      manifests: { previous: `${first.tag}@${first.digest}` },
+      registry: { uploaded: { blobs: expect.any(Number) } },
+    });
+    expect(second.digest).not.toBe(first.digest);
+    const { registry } = JSON.parse(result.stdout);
+    expect(registry.uploaded.bytes).toBeLessThan((first.registry?.uploaded.bytes ?? 0) / 4);
+  });
+
+  it("taken back and published once more, nothing is uploaded", async () => {
+    const back = await blog.rollback(first.commit.slice(0, 7));
+    const forward = await blog.publish();
+    expect(back).toMatchObject({ digest: first.digest, manifests: { pushed: true } });
+    expect(back.registry).toBeUndefined();
+    expect(forward).toMatchObject({ digest: second.digest, registry: { uploaded: { blobs: 0, bytes: 0 } } });
+    expect(await castle.run("releases")).toMatch(new RegExp(`●  ${second.tag} .*\\n +${first.tag} `));
+  });
+
+  it("two publications at once: both end well, one commit", async () => {
+    await blog.rollback(first.commit);
+    const both = await Promise.all([blog.publish(), blog.publish()]);
+    expect(new Set(both.map(({ manifests }) => manifests.commit)).size).toBe(1);
+  });
+
+  testTeardown(() => castle);
+});
