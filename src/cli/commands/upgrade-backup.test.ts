@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { fakeTerminal } from "../../../test/fixtures/cli-context.ts";
 import { loadCastle } from "../../context/spec-file.ts";
-import { DEFAULT_KUBERNETES, DEFAULT_TALOS } from "../../spec/versions.ts";
+import { selectLabVersions } from "../../lab/host-kernel.ts";
 import { explainUnprovable } from "./upgrade-backup.ts";
 
 let cwd = "";
@@ -15,11 +15,12 @@ afterEach(() => rm(cwd, { recursive: true }));
 
 test("a machine that cannot prove the backup says what it lacks", async () => {
   await copyFile(new URL("../../../examples/rack/castle.yaml", import.meta.url), join(cwd, "castle.yaml"));
-  const explain = async (uid: number, talos: string = DEFAULT_TALOS) => {
+  const bootable = selectLabVersions();
+  const explain = async (uid: number, talos: string = bootable.talos) => {
     const { castle, ...context } = await loadCastle(fakeTerminal({ cwd, uid }).context, "castle.yaml");
     const versions = {
       talos: { ...castle.talos, version: talos },
-      kubernetes: { version: DEFAULT_KUBERNETES },
+      kubernetes: { version: bootable.kubernetes },
     };
     return explainUnprovable({ ...context, castle: { ...castle, ...versions } });
   };
