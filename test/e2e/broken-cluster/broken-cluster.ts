@@ -129,9 +129,11 @@ export function testDoctorOnFaults(getCastle: () => CastleCommand, folder: strin
   it("says what a kubeconfig without rights does not let it see, instead of calling it healthy", async () => {
     await castle.kubectl("create", "serviceaccount", "visitor");
     const token = (await castle.kubectl("create", "token", "visitor")).trim();
+    // Asks for credentials, so the output must bypass the secret scan.
+    const { stdout } = await castle.start("kubectl", "--", "config", "view", "--raw", "--minify");
     const admin = z
       .looseObject({ users: z.array(z.object({ name: z.string(), user: z.unknown() })) })
-      .parse(parse(await castle.kubectl("config", "view", "--raw", "--minify")));
+      .parse(parse(stdout));
     const file = join(castle.folder, "visitor.kubeconfig");
     const users = admin.users.map(({ name }) => ({ name, user: { token } }));
     await writeFile(file, stringify({ ...admin, users }), { mode: 0o600 });
