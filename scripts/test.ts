@@ -3,9 +3,11 @@ import { parseArgs } from "node:util";
 import { execa } from "execa";
 import { canRunLab } from "../test/fixtures/parts.ts";
 import { TEST_SEED } from "../test/fixtures/test-seed.ts";
+import { longSuites } from "../test/long-suites.ts";
 import { runSuites, runVitest } from "../test/run-suites.ts";
 import { listTests, ROOT, selectSuites } from "../test/select-suites.ts";
-import { longSuites, type Suite, suites } from "../test/suites.ts";
+import type { Suite } from "../test/suite.ts";
+import { suites } from "../test/suites.ts";
 
 const USAGE = `npm run test:suite -- NAME… [--dry-run]
 npm run test:changed -- [--since REF] [--long] [--dry-run]

@@ -1,7 +1,7 @@
 import { join, relative } from "node:path";
 import { startVitest, type TestModule } from "vitest/node";
 import { listTests, ROOT } from "./select-suites.ts";
-import type { Suite } from "./suites.ts";
+import type { Suite } from "./suite.ts";
 
 /** The projects of vitest.config.ts, the quickest first. */
 const STAGES = ["unit", "contract", "e2e", "long"] as const;

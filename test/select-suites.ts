@@ -2,7 +2,8 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import picomatch from "picomatch";
-import { coreSuite, type Suite, suites } from "./suites.ts";
+import type { Suite } from "./suite.ts";
+import { coreSuite, suites } from "./suites.ts";
 
 export const ROOT = fileURLToPath(new URL("..", import.meta.url));
 

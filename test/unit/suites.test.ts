@@ -4,9 +4,10 @@ import { execa } from "execa";
 import picomatch from "picomatch";
 import { describe, expect, it } from "vitest";
 import { partsCatalogue } from "../../src/parts/catalogue.ts";
+import { longSuites } from "../long-suites.ts";
 import { runSuites, type StageResult } from "../run-suites.ts";
 import { listTests, ROOT, selectSuites } from "../select-suites.ts";
-import { coreSuite, longSuites, suites } from "../suites.ts";
+import { coreSuite, suites } from "../suites.ts";
 
 const { stdout } = await execa("git", ["ls-files", "--cached", "--others", "--exclude-standard"], {
   cwd: ROOT,

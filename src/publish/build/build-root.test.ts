@@ -8,6 +8,11 @@ const HUGO = { build: { kind: "hugo" } } as const;
 const COMMAND = { build: { kind: "command", command: ["make"], output: "public" } } as const;
 const plenty = { environment: {}, available: 64 * 1024 * MIB };
 const small = { bytes: 3 * MIB };
+const chooseWith = (mebibytes: number) =>
+  chooseBuildRoot(small, HUGO, {
+    ...plenty,
+    measure: async (path) => ({ type: (await statfs(path)).type, bavail: mebibytes, bsize: MIB }),
+  });
 
 it("is on the disk for a large site, a site's own program, little memory, or where TMPDIR says so", async () => {
   expect(await chooseBuildRoot({ bytes: 80 * MIB }, HUGO, plenty)).toBe(tmpdir());
@@ -24,11 +29,6 @@ it("is on the disk where there is no file system in memory", async () => {
 it.runIf(process.platform === "linux")(
   "is in memory for a small site that Hugo builds, if there is room",
   async () => {
-    const chooseWith = (mebibytes: number) =>
-      chooseBuildRoot(small, HUGO, {
-        ...plenty,
-        measure: async (path) => ({ type: (await statfs(path)).type, bavail: mebibytes, bsize: MIB }),
-      });
     expect(await chooseWith(1024)).toBe("/dev/shm");
     expect(await chooseWith(64)).toBe(tmpdir());
   },

@@ -1,0 +1,99 @@
+import { BARE, CHROMIUM, PLATFORM, STORAGE, type Suite } from "./suite.ts";
+
+/** Other hosts, load, rare faults, older releases, and a kill at every step. castle builds the parts of older releases itself. */
+export const longSuites: readonly Suite[] = [
+  {
+    name: "hosts",
+    tests: ["test/long/hosts-*"],
+    covers: [
+      "src/lab/host-kernel.ts",
+      "src/{lab/machine,parts}/**",
+      "src/cli/{preflight,prerequisites,completion*}.ts",
+      "src/context/{parts,programs}.ts",
+      ".github/**",
+    ],
+    sets: [...PLATFORM, "castle-metrics"],
+    parts: ["terraform-provider-proxmox"],
+  },
+  {
+    name: "long-up",
+    tests: ["test/long/{faults,kills,machine-api,neighbours}"],
+    covers: ["src/{talos,lifecycle/up}/**"],
+    sets: BARE,
+  },
+  {
+    name: "long-platform",
+    tests: ["test/long/{platform-*,issuers}"],
+    covers: ["src/{platform,lifecycle/platform}/**"],
+    sets: PLATFORM,
+  },
+  {
+    name: "long-secrets",
+    tests: ["test/long/secret-store"],
+    covers: ["src/{secrets,lab/infisical}/**"],
+    sets: BARE,
+  },
+  {
+    name: "long-publish",
+    tests: ["test/long/{dockerfile,publish-alone,publish-faults,publish-source-away}"],
+    covers: ["src/publish/**"],
+    sets: PLATFORM,
+  },
+  {
+    name: "long-publish-kills",
+    tests: ["test/long/publish-kills"],
+    covers: ["src/publish/delivery/**"],
+    sets: PLATFORM,
+  },
+  {
+    name: "long-traffic",
+    tests: ["test/long/{publish-visitors,worker-loss}"],
+    covers: ["src/platform/{sites,traefik*,metallb*}.ts"],
+    sets: PLATFORM,
+  },
+  { name: "long-doctor", tests: ["test/long/doctor"], covers: ["src/doctor/**"], sets: PLATFORM },
+  {
+    name: "long-ghosts",
+    tests: ["test/long/ghost*"],
+    covers: ["src/{ghosts,lifecycle/ghosts}/**"],
+    sets: BARE,
+  },
+  { name: "long-chaos", tests: ["test/long/chaos"], covers: ["src/{quorum,lifecycle/nodes}/**"], sets: BARE },
+  {
+    name: "long-crashes",
+    tests: ["test/long/crash-matrix"],
+    covers: ["src/lifecycle/{nodes,reset,backup,upgrade}/**"],
+    sets: BARE,
+  },
+  {
+    name: "long-monitoring",
+    tests: ["test/long/monitoring"],
+    covers: ["{src/platform/monitoring,parts/monitoring,parts/exporter}/**"],
+    sets: [...PLATFORM, "monitoring"],
+  },
+  {
+    name: "long-upgrade",
+    tests: ["test/long/upgrade"],
+    covers: ["src/lifecycle/upgrade/**", "src/versions.ts"],
+    sets: PLATFORM,
+  },
+  {
+    name: "long-rehearsal",
+    tests: ["test/long/rehearsal"],
+    covers: ["src/lifecycle/rehearsal/**"],
+    sets: PLATFORM,
+  },
+  {
+    name: "long-released",
+    tests: ["test/long/released-*"],
+    covers: ["src/{spec,secrets,backup,platform,infra}/**", "src/versions.ts"],
+    sets: PLATFORM,
+  },
+  {
+    name: "long-bench",
+    tests: ["test/long/bench"],
+    covers: ["bench/**"],
+    sets: [...STORAGE, "monitoring"],
+    tools: [CHROMIUM],
+  },
+];
