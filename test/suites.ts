@@ -17,7 +17,7 @@ export const coreSuite: Suite = {
   ],
   covers: ["**"],
   sets: PLATFORM,
-  parts: API_SERVER,
+  parts: [...API_SERVER, "talosctl"],
 };
 
 const regularSuites: readonly Suite[] = [

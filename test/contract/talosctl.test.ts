@@ -15,11 +15,11 @@ import { labEnvironment, rackEnvironment } from "../../src/talos/node-environmen
 import { generateSecrets } from "../../src/talos/secrets.ts";
 import type { Talosctl } from "../../src/talos/talosctl.ts";
 import { withTargets, readCredentials } from "../../src/talos/talosconfig.ts";
-import { partOrSkip } from "../fixtures/parts.ts";
+import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";
 import { versions } from "../../src/versions.ts";
 import { fortress, fortressNode } from "../fixtures/talos/castle.ts";
 
-const found = await partOrSkip("talosctl");
+const found = await partOrSkip("talosctl", rackPartsStore);
 const path = found ?? "talosctl";
 
 const lab = labEnvironment({ registry: "http://192.168.1.1:5000", discovery: "http://192.168.1.1:3000" });

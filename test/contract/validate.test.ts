@@ -6,9 +6,10 @@ import { loadCastle } from "../../src/context/spec-file.ts";
 import { assertConfigsValid } from "../../src/context/validate-configs.ts";
 import { changeCastle } from "../../src/context/change-castle.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
-import { partOrSkip } from "../fixtures/parts.ts";
+import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";
 
-const talosctl = await partOrSkip("talosctl");
+const talosctl = await partOrSkip("talosctl", rackPartsStore);
+const labTalosctl = await partOrSkip("talosctl");
 const PASSWORD = "hunter2-Zq8";
 const RACK = `castle: home
 hypervisor: { proxmox: { endpoint: "https://127.0.0.1:1", node: pve, datastore: d, imageDatastore: i, bridge: vmbr0 } }
@@ -33,8 +34,7 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
   beforeEach(async () => {
     cwd = await mkdtemp(join(tmpdir(), "castle-validator-"));
     await Promise.all(["bin", "tmp"].map((name) => mkdir(join(cwd, name))));
-    const recorder = `#!/bin/sh\necho "$*" >> "${cwd}/bin/calls"\nexec "${talosctl}" "$@"\n`;
-    await writeFile(join(cwd, "bin", "talosctl"), recorder, { mode: 0o700 });
+    await installRecorder(talosctl);
     vi.stubEnv("PATH", `${cwd}/bin:${process.env["PATH"]}`);
     vi.stubEnv("TMPDIR", join(cwd, "tmp"));
   });
@@ -43,13 +43,22 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
     await rm(cwd, { recursive: true });
   });
 
+  async function installRecorder(program: string | undefined) {
+    const recorder = `#!/bin/sh\necho "$*" >> "${cwd}/bin/calls"\nexec "${program}" "$@"\n`;
+    await writeFile(join(cwd, "bin", "talosctl"), recorder, { mode: 0o700 });
+  }
+  async function writeSpec(spec: string) {
+    // A lab defaults to the newest Talos that this host's kernel can run.
+    if (spec.startsWith(LAB)) await installRecorder(labTalosctl);
+    await writeFile(join(cwd, "castle.yaml"), spec);
+  }
   const readCalls = () => readFile(join(cwd, "bin", "calls"), "utf8");
   async function run(spec: string, ...words: readonly string[]) {
-    await writeFile(join(cwd, "castle.yaml"), spec);
+    await writeSpec(spec);
     return castle({ cwd }, ...words);
   }
   async function load(spec: string) {
-    await writeFile(join(cwd, "castle.yaml"), spec);
+    await writeSpec(spec);
     return loadCastle(fakeTerminal({ cwd }).context, "castle.yaml");
   }
 

@@ -4,7 +4,7 @@ import { goCacheOptions } from "../../src/context/parts.ts";
 import { ensureParts } from "../../src/parts/builder.ts";
 import { ensureTools, labTools } from "../../src/parts/tool-requirements.ts";
 import { buildProbe } from "../fixtures/open-loop/open-loop.ts";
-import { canRunLab, partsStore } from "../fixtures/parts.ts";
+import { canRunLab, partsStore, rackPartsStore } from "../fixtures/parts.ts";
 import { listTests, ROOT } from "../select-suites.ts";
 import { suites } from "../suites.ts";
 
@@ -18,14 +18,16 @@ export default async function buildParts({ name, vitest }: TestProject): Promise
   const names = running.flatMap(({ sets = [], parts = [] }) => partsStore.defaultParts(sets).concat(parts));
   // The shared cluster helpers query etcd directly, but no set includes its client.
   if (hasLab) names.push("etcdctl");
-  await ensureParts(partsStore, names, {
+  const options: Parameters<typeof ensureParts>[2] = {
     report: (event) => {
       if (event.type === "started") console.log(event.title);
     },
     installTools: true,
     env: process.env,
     ...goCacheOptions(process),
-  });
+  };
+  await ensureParts(partsStore, names, options);
+  if (names.includes("talosctl")) await ensureParts(rackPartsStore, ["talosctl"], options);
   // Now, so that no compiler runs beside a cluster.
   if (name !== "contract") buildProbe();
 }
