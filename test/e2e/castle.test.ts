@@ -16,6 +16,7 @@ import { fetchPage } from "./page-visit.ts";
 import { testFirstPublication } from "./publications.ts";
 import { testFailover } from "./test-failover.ts";
 import { testTeardown } from "./test-teardown.ts";
+import { selectLabVersions } from "../../src/lab/host-kernel.ts";
 
 const NAME = "t-e2e";
 const HOST = `blog.${NAME}.lan`;
@@ -127,12 +128,10 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
   });
 
   it("runs pods, and their network carries", async () => {
-    const ofProxy = ["-n", "kube-system", "daemonset/kube-proxy"];
-    const image = await castle.kubectl("get", ...ofProxy, "-o", "jsonpath={..containers[0].image}");
     await castle.kubectl(
       "run",
       "visitor",
-      `--image=${image}`,
+      `--image=registry.k8s.io/kube-proxy:${selectLabVersions().kubernetes}`,
       "--restart=Never",
       "--command",
       "--",

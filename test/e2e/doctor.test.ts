@@ -38,5 +38,5 @@ describe.skipIf(!canRunLab)("a castle with faults", () => {
     testDoctorOnFaults(() => castle, `clusters/${NAME}`);
   });
 
-  testTeardown(() => castle);
+  testTeardown(() => castle, { hasVolumes: false });
 });

@@ -4,6 +4,7 @@ import { CastleCommand, EVENTUALLY } from "./castle-command.ts";
 import { ManifestsClone, overrideReplicas, readReplicas } from "./manifests-clone.ts";
 import { stopAfterFailure } from "./one-castle.ts";
 import { componentOverride } from "./person-git.ts";
+import { testTeardown } from "./test-teardown.ts";
 
 const NAME = "t-gitops";
 const FOLDER = `clusters/${NAME}`;
@@ -43,4 +44,6 @@ describe.skipIf(!canRunLab)("a cluster whose repository gets a commit", () => {
     await expect.poll(readRevisions, EVENTUALLY).toEqual(new Set([`main@sha1:${head}`]));
     expect(unhealthy).toEqual([]);
   });
+
+  testTeardown(() => castle, { hasVolumes: false });
 });

@@ -7,7 +7,7 @@ import { containsSecret, findExposedFiles, secretsOf } from "./secrets.ts";
 import { HostMonitor } from "./witness.ts";
 
 /** The last tests of a file: scans for leaked secrets, then deletes the castle. Watches the host during all its tests. */
-export function testTeardown(getCastle: () => CastleCommand): void {
+export function testTeardown(getCastle: () => CastleCommand, { hasVolumes = true } = {}): void {
   let monitor: HostMonitor;
   const own = new Set(Object.values(networkInterfaces()).flatMap((cards) => cards?.map((c) => c.address)));
 
@@ -35,7 +35,7 @@ export function testTeardown(getCastle: () => CastleCommand): void {
   it("goes and leaves nothing", async () => {
     await getCastle().run("down", "--yes");
     expect((await getCastle().findLeftovers()).filter(({ kind }) => kind !== "state")).toEqual([]);
-    await getCastle().run("down", "--yes", "--delete-volumes");
+    if (hasVolumes) await getCastle().run("down", "--yes", "--delete-volumes");
     await getCastle().run("lab", "down", "--yes");
     expect(await getCastle().findLeftovers()).toEqual([]);
   });

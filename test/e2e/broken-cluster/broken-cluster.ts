@@ -130,10 +130,11 @@ export function testDoctorOnFaults(getCastle: () => CastleCommand, folder: strin
     await castle.kubectl("create", "serviceaccount", "visitor");
     const token = (await castle.kubectl("create", "token", "visitor")).trim();
     // Asks for credentials, so the output must bypass the secret scan.
-    const { stdout } = await castle.start("kubectl", "--", "config", "view", "--raw", "--minify");
+    const view = await castle.start("kubectl", "--", "config", "view", "--raw", "--minify");
+    expect(view.exitCode, view.stderr).toBe(0);
     const admin = z
       .looseObject({ users: z.array(z.object({ name: z.string(), user: z.unknown() })) })
-      .parse(parse(stdout));
+      .parse(parse(view.stdout));
     const file = join(castle.folder, "visitor.kubeconfig");
     const users = admin.users.map(({ name }) => ({ name, user: { token } }));
     await writeFile(file, stringify({ ...admin, users }), { mode: 0o600 });
