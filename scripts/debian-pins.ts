@@ -2,7 +2,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { env } from "node:process";
-import { busyboxBase, ciliumBase, nginxBase, nodeBase, resticBase } from "../src/parts/debian-base.ts";
+import * as bases from "../src/parts/debian-base.ts";
 import { downloadFile, downloadText } from "../src/support/download.ts";
 import { run } from "../src/support/run.ts";
 import { openScratch } from "../src/support/scratch-folder.ts";
@@ -10,16 +10,14 @@ import { openScratch } from "../src/support/scratch-folder.ts";
 const RELEASE = "bookworm";
 const KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg";
 const MIRROR = env["CASTLE_DEBIAN_MIRROR"]?.replace(/\/+$/, "") ?? "http://deb.debian.org/debian";
-const names = [
-  ...new Set([busyboxBase, ciliumBase, nginxBase, nodeBase, resticBase].flatMap(({ packages }) => packages)),
-].sort();
+/** NAME is a package of RELEASE. NAME/SUITE is one for virtual machines, which are amd64. */
+const names = [...new Set(Object.values(bases).flatMap(({ packages }) => packages))].sort();
 
 const readField = (text: string, name: string) => new RegExp(`^${name}: (.*)`, "m").exec(text)?.[1] ?? "";
 
 /** The paragraphs of a verified package list. */
-async function readPackages(suffix: "" | "-security", architecture: string): Promise<string[]> {
-  const suite = `${RELEASE}${suffix}`;
-  const folder = `${MIRROR}${suffix}/dists/${suite}`;
+async function readPackages(suite: string, architecture: string): Promise<string[]> {
+  const folder = `${MIRROR}${suite.endsWith("-security") ? "-security" : ""}/dists/${suite}`;
   const input = await downloadText(`${folder}/InRelease`, { env });
   const { stdout: signed } = await run("gpgv", ["--keyring", KEYRING, "--output", "-"], { input });
   const list = `main/binary-${architecture}/Packages.xz`;
@@ -45,19 +43,25 @@ async function findNewest(name: string, paragraphs: readonly string[]): Promise<
     const { exitCode } = await run("dpkg", ["--compare-versions", ...comparison], { accept: [1] });
     if (exitCode === 0) newest = paragraph;
   }
-  if (newest === "") throw new Error(`${RELEASE} has no package ${name}`);
+  if (newest === "") throw new Error(`Debian has no package ${name}`);
   return newest;
 }
 
 /** For each package, checksums by path: the security update if there is one, then the point release's version. */
 async function pinPackages(architecture: string) {
-  const main = await readPackages("", architecture);
-  const security = await readPackages("-security", architecture);
+  const lists = new Map<string, string[]>();
+  const read = async (suite: string) => {
+    lists.set(suite, lists.get(suite) ?? (await readPackages(suite, architecture)));
+    return lists.get(suite) ?? [];
+  };
   const pins: Record<string, Record<string, string>> = {};
-  for (const name of names) {
-    const released = await findNewest(name, main);
+  for (const entry of names) {
+    const [name = "", suite = RELEASE] = entry.split("/");
+    if (suite !== RELEASE && architecture !== "amd64") continue;
+    const released = await findNewest(name, await read(suite));
+    const security = suite.endsWith("-backports") ? [] : await read(`${suite}-security`);
     const versions = [await findNewest(name, [released, ...security]), released];
-    pins[name] = Object.fromEntries(
+    pins[entry] = Object.fromEntries(
       versions.map((text) => [readField(text, "Filename"), readField(text, "SHA256")]),
     );
   }

@@ -24,5 +24,5 @@ export async function buildSystem(
     parts.resolveOptional("node-images"),
     parts.images(),
   ]);
-  return { system: { version: versions.talos, path, nodeImages }, images };
+  return { system: { version: parts.part("node-rootfs").version, path, nodeImages }, images };
 }

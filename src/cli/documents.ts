@@ -39,7 +39,7 @@ const change = z.object({
   restarts: z.boolean().meta({ description: "The change restarts the machine" }),
 });
 
-const partSet = z.enum(["machines", "cilium", "storage", "platform", ...ADD_ONS]);
+const partSet = z.enum(["machines", "vms", "cilium", "storage", "platform", ...ADD_ONS]);
 
 const part = z.object({
   name: z.string(),

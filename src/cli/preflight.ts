@@ -6,8 +6,10 @@ import { assertConfinedMachines, assertLabVersions, assertRoot } from "../contex
 import { CastleError } from "../errors/castle-error.ts";
 import { isFailure } from "../errors/failure.ts";
 import { assertDiskSpace } from "../lab/daemon/disk-space.ts";
-import { assertRunsCilium, findKernelProblems } from "../lab/host-kernel.ts";
+import { assertRunsCilium, findKernelProblems, selectLabVersions } from "../lab/host-kernel.ts";
 import type { Castle } from "../spec/castle.ts";
+import { listContainers, listLabVms } from "../spec/driver.ts";
+import { machineArchitecture } from "../support/architecture.ts";
 import { exists } from "../support/exists.ts";
 import { formatBytes } from "../support/format.ts";
 
@@ -19,6 +21,8 @@ const MEMORY = {
   worker: 256 * MIB,
   platform: 512 * MIB,
   cilium: 512 * MIB,
+  /** A virtual machine's own kernel and file cache, and QEMU. */
+  vm: 1536 * MIB,
 };
 
 /** Why this machine cannot create the cluster, apart from tools and parts. */
@@ -27,19 +31,30 @@ export async function findHostProblems(context: CastleContext): Promise<readonly
   if (castle.hypervisor.kind !== "lab") return collectProblems(() => readProxmoxToken(context));
   const folders = labFoldersFor(context, castle.hypervisor.lab);
   const isNew = context.uid === 0 && !(await exists(folders.settings));
+  const hasContainers = listContainers(castle).length > 0;
   return [
     ...(await collectProblems(
       () => assertRoot(context),
+      () => listLabVms(castle).length > 0 && assertRunsVms(),
       () => assertLabVersions(castle),
     )),
-    ...(await checkKernel(castle.talos.version)),
+    ...(await checkKernel(hasContainers ? castle.talos.version : selectLabVersions().talos)),
     ...(await collectProblems(
-      () => castle.network.cni === "cilium" && assertRunsCilium(),
+      () => hasContainers && castle.network.cni === "cilium" && assertRunsCilium(),
       () => castle.network.cni !== "flannel" && assertConfinedMachines(folders),
       () => isNew && assertMemory(castle),
       () => isNew && assertDiskSpace(folders, "fresh"),
     )),
   ];
+}
+
+/** The nodes pull their images from the lab, which has them for the host's architecture. */
+function assertRunsVms(): void {
+  if (machineArchitecture() === "amd64") return;
+  throw new CastleError("lab/refused", {
+    message: `The driver qemu needs an amd64 host, but this one is ${machineArchitecture()}`,
+    hint: "remove driver from castle.yaml to use containers",
+  });
 }
 
 export async function checkKernel(talos: string): Promise<readonly CastleError[]> {
@@ -53,7 +68,11 @@ export function assertMemory(
 ): void {
   const agent = network.cni === "cilium" ? MEMORY.cilium : 0;
   const wanted = nodes.reduce(
-    (sum, { role }) => sum + agent + (role === "worker" ? MEMORY.worker : MEMORY.controlPlane),
+    (sum, { role, driver }) =>
+      sum +
+      agent +
+      (driver === "qemu" ? MEMORY.vm : 0) +
+      (role === "worker" ? MEMORY.worker : MEMORY.controlPlane),
     MEMORY.host + (gitops === undefined ? 0 : MEMORY.platform),
   );
   if (total >= wanted) return;

@@ -13,7 +13,7 @@ import { CastleError } from "../errors/castle-error.ts";
 import { assertSpace } from "../parts/build-space.ts";
 import { startPlan } from "../parts/builder.ts";
 import { isNeededFirst } from "../parts/part-sets.ts";
-import { isOptional } from "../parts/part.ts";
+import { isBuildable, isOptional } from "../parts/part.ts";
 import type { PartsPlan } from "../parts/plan.ts";
 import { needsHelm } from "../parts/rack-parts.ts";
 import type { PartsStore } from "../parts/store.ts";
@@ -25,9 +25,11 @@ import {
   findMissingTools,
   gitTool,
   labTools,
+  listVmTools,
   type ToolRequirement,
   unpackTools,
 } from "../parts/tool-requirements.ts";
+import { isContainer, listLabVms } from "../spec/driver.ts";
 import { listStorageNodes } from "../spec/workload-nodes.ts";
 import { askYesNo } from "./confirm.ts";
 import type { Context } from "./context.ts";
@@ -46,12 +48,12 @@ export async function ensurePrerequisites(
   const isLab = castle.hypervisor.kind === "lab";
   const programs = isLab || (await hasTalosctl(context, castle)) ? [] : ["talosctl"];
   if (needsHelm(castle) && !(await hasHelm(context))) programs.push("helm");
-  const diskTools = listStorageNodes(castle).length === 0 ? [] : dataDiskTools;
+  const diskTools = listStorageNodes(castle).some((node) => isContainer(castle, node)) ? dataDiskTools : [];
   const rackTools = castle.gitops === undefined ? [] : [gitTool];
   return prepareMachine(context, {
     store: openCastleParts(context, castle),
     names: listRequiredParts(context, castle, programs),
-    tools: isLab ? [...labTools, ...diskTools] : rackTools,
+    tools: isLab ? [...labTools, ...diskTools, ...listVmTools(listLabVms(castle))] : rackTools,
     problems: await findHostProblems(context),
     needsTerraform: true,
     installTools,
@@ -112,7 +114,7 @@ async function prepareMachine(
   ]);
   const caches = goCacheOptions(context);
   const unobtainable = [...plan.unavailable].flatMap(([name, error]) =>
-    readPartsSource(context) === "download" || store.part(name).source.kind === "release" ? [error] : [],
+    readPartsSource(context) === "download" || !isBuildable(store.part(name)) ? [error] : [],
   );
   const mayBuild = unobtainable.length === 0;
   if (mayBuild) warnOfUnavailable(context, plan);

@@ -1,4 +1,5 @@
 import { prefetchProvider } from "../infra/provider-install.ts";
+import { hasKvm } from "../lab/machine/qemu/host.ts";
 import type { CastleRun } from "../lifecycle/castle-run.ts";
 import { type CastleHome, castleHome, withScratchHome } from "../lifecycle/home.ts";
 import type { Infrastructure } from "../lifecycle/infrastructure.ts";
@@ -10,12 +11,13 @@ import { withLocalLock } from "../lifecycle/lock/local-lock.ts";
 import { saveOwnKeys } from "../lifecycle/platform/sops-secret.ts";
 import { CILIUM_CHART_PART } from "../platform/cilium.ts";
 import { readGivenKeys } from "../secrets/own-keys.ts";
+import { listLabVms } from "../spec/driver.ts";
 import { addScheduleUpdate } from "./backup-schedule.ts";
 import type { CastleContext } from "./context.ts";
 import { findInfrastructure, readProxmoxToken } from "./infrastructure.ts";
 import { openLab } from "./lab.ts";
 import { warnOfLostDisks } from "./lost-disks.ts";
-import { openCastleParts, provideManifests, provideProgram } from "./parts.ts";
+import { openCastleParts, provideManifests, provideProgram, provideVmImages } from "./parts.ts";
 import {
   createImageSources,
   loadPlatformInputs,
@@ -37,6 +39,8 @@ interface ChangeOptions {
 
 /** Milliseconds: the firmware and the disks of a rack are slow. */
 const DEFAULT_TIMEOUT_MS = 300_000;
+/** For a lab whose virtual machines run without KVM. */
+const EMULATION_FACTOR = 4;
 
 /** These commands need each machine under its own name. Replace, scale and shift check that while they plan. */
 const NAME_DEPENDENT: ReadonlySet<string> = new Set(["up", "rebuild", "restore", "upgrade", "ghosts"]);
@@ -60,7 +64,9 @@ export async function changeCastle<T>(
       const operate = await addScheduleUpdate(recorded, verb, operation);
       const platform = await loadPlatform(recorded, overwrite);
       const opened = await openRun(recorded, home, { isRaising });
-      const run = { ...opened, platform, timeout };
+      const isEmulated = listLabVms(castle).length > 0 && !(await hasKvm());
+      const factor = isEmulated && timeout === DEFAULT_TIMEOUT_MS ? EMULATION_FACTOR : 1;
+      const run = { ...opened, platform, timeout: timeout * factor };
       return withCastleLock({ run, verb, environment: env }, async (locked) => {
         if (NAME_DEPENDENT.has(verb)) await assertMachinesListed(locked, { allowsDeleted: !isRaising });
         await saveOwnKeys(locked, keys);
@@ -198,6 +204,7 @@ async function openInfrastructure(
       const lab = await openLab(context, hypervisor, parts);
       return createLabInfrastructure(castle, hypervisor, lab, {
         terraformConfig: await writeTerraformConfig(context, home),
+        vmImages: (edited) => provideVmImages(context, edited),
         ...(isRaising ? { platform: () => resolveLabPlatformParts(castle, parts) } : {}),
       });
     }

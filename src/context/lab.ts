@@ -13,10 +13,12 @@ import { findInit } from "../lab/machine/container.ts";
 import { confinesCilium } from "../lab/machine/init-change.ts";
 import { findLabLeftovers } from "../lab/machine/lab-leftovers.ts";
 import { machineNames, machinesFolder } from "../lab/machine/names.ts";
+import { hasKvm } from "../lab/machine/qemu/host.ts";
 import { partSets } from "../parts/part-sets.ts";
 import { findReleases, talosReleases } from "../parts/releases.ts";
 import type { PartsStore } from "../parts/store.ts";
 import type { Castle, LabHypervisor } from "../spec/castle.ts";
+import { listContainers, listLabVms } from "../spec/driver.ts";
 import { exists } from "../support/exists.ts";
 import { findLockHolder } from "../support/process-lock.ts";
 import { kubernetesReleases } from "../versions.ts";
@@ -45,6 +47,7 @@ export async function openLab(
   const settings = await buildLabSettings(context, castle, hypervisor, parts);
   const folders = labFoldersFor(context, hypervisor.lab);
   const lab = await startLab(context, folders, settings);
+  if (listLabVms(castle).length > 0) await reportAccelerator(context);
   // Commands that create a cluster have provided these parts. The others work without them.
   for (const set of partSets(castle).filter((name) => name === "cilium" || name === "storage")) {
     const images = await parts.images([set]).catch(ignoreFailure);
@@ -55,6 +58,12 @@ export async function openLab(
   );
   if (sysctls.length > 0) await raiseSysctls({ state: folders.state, shared: folders.sharedRun, sysctls });
   return lab;
+}
+
+async function reportAccelerator({ report }: HostContext): Promise<void> {
+  const isEmulated = !(await hasKvm());
+  const detail = isEmulated ? "emulated, and therefore slow: this host has no KVM" : "with KVM";
+  await runStep(report, { id: "qemu", title: "Virtual machines in QEMU" }, () => Promise.resolve({ detail }));
 }
 
 /** Starts a lab, or finds it running, as a step of its own. */
@@ -78,10 +87,14 @@ export async function startLab(
 }
 
 /**
- * A lab runs the releases that its parts can be built from: another one is an error before anything is created.
+ * A lab runs the releases that its parts can be built from: another one is an error before anything is created. Virtual
+ * machines run any Talos that the Image Factory has.
  * @throws CastleError lab/version
  */
-export function assertLabVersions({ talos, kubernetes }: Pick<Castle, "talos" | "kubernetes">): void {
+export function assertLabVersions(
+  castle: Pick<Castle, "talos" | "kubernetes" | "hypervisor" | "nodes">,
+): void {
+  const { talos, kubernetes } = castle;
   const wanted = { talos: talos.version, kubernetes: kubernetes.version };
   const nearest = findReleases(wanted);
   const differing = [
@@ -92,7 +105,9 @@ export function assertLabVersions({ talos, kubernetes }: Pick<Castle, "talos" | 
       nearest: nearest.kubernetes,
       releases: kubernetesReleases,
     },
-  ].filter((version) => version.wanted !== version.nearest);
+  ]
+    .slice(listContainers(castle).length === 0 ? 1 : 0)
+    .filter((version) => version.wanted !== version.nearest);
   if (differing.length === 0) return;
   throw new CastleError("lab/version", {
     message: differing

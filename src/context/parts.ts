@@ -4,11 +4,12 @@ import { selectLabVersions } from "../lab/host-kernel.ts";
 import { buildCatalogue } from "../parts/catalogue.ts";
 import { listReleaseParts, listRenderParts } from "../parts/manifest-parts.ts";
 import { allPartSets, partSets } from "../parts/part-sets.ts";
-import type { PartSet } from "../parts/part.ts";
+import { isBuildable, type Part, type PartSet } from "../parts/part.ts";
 import { omitUnpackedImages, type PartsPlan, planParts } from "../parts/plan.ts";
 import { needsHelm, rackParts, rackPrograms } from "../parts/rack-parts.ts";
 import { findReleases, listReleases } from "../parts/releases.ts";
 import { PartsStore } from "../parts/store.ts";
+import { listVmImageParts, resolveVmImages } from "../parts/vm-images.ts";
 import type { Castle } from "../spec/castle.ts";
 import { detectHostPlatform, machineArchitecture } from "../support/architecture.ts";
 import { exists } from "../support/exists.ts";
@@ -30,17 +31,18 @@ export function openParts(
   { env, executable }: Pick<HostContext, "env" | "executable">,
   wanted: Versions = versions,
   architecture = machineArchitecture(),
+  vmImages: readonly Part[] = [],
 ): PartsStore {
   const { parts, installation } = resolvePaths({ env, executable });
   const releases = findReleases(wanted);
-  const key = `${releases.talos} ${releases.kubernetes} ${architecture}`;
+  const key = JSON.stringify([releases, architecture, vmImages]);
   const known = stores.get(env) ?? new Map<string, PartsStore>();
   stores.set(env, known);
   const store =
     known.get(key) ??
     new PartsStore({
       root: parts,
-      catalogue: buildCatalogue(releases),
+      catalogue: [...buildCatalogue(releases), ...vmImages],
       listOtherCatalogues: () => listReleases().map(buildCatalogue),
       modules: join(installation, "parts"),
       architecture,
@@ -53,12 +55,13 @@ export function openParts(
 /** The parts for a cluster's versions. */
 export function openCastleParts(
   context: Pick<HostContext, "env" | "executable">,
-  castle: Pick<Castle, "talos" | "kubernetes" | "hypervisor">,
+  castle: Castle,
 ): PartsStore {
   return openParts(
     context,
     { talos: castle.talos.version, kubernetes: castle.kubernetes.version },
     nodeArchitecture(castle),
+    listVmImageParts(castle),
   );
 }
 
@@ -184,11 +187,13 @@ async function downloadMissing(
     store,
     missing.map(({ name }) => name),
   );
-  const lacking = missing.find((part) => part.needs.length === 0 && !plan.downloads.includes(part));
+  const isPlanned = ({ name }: Part) =>
+    plan.builds.some((part) => part.name === name) || plan.unavailable.has(name);
+  const lacking = missing.find((part) => part.needs.length === 0 && isPlanned(part));
   if (lacking !== undefined) {
     const { name, version } = lacking;
     const cause = plan.unavailable.get(name);
-    const command = lacking.source.kind === "release" ? "import ARCHIVE" : `build ${names.join(" ")}`;
+    const command = isBuildable(lacking) ? `build ${names.join(" ")}` : "import ARCHIVE";
     const fix = name === "tofu" ? "install Terraform or OpenTofu" : `castle parts ${command}`;
     throw new CastleError("parts/missing", {
       message: `${name} ${version} is not in ${store.objects.root}${cause === undefined ? "" : `: ${cause.message}`}`,
@@ -216,4 +221,14 @@ export function provideProgram(
 /** Downloads the upstream manifests that a platform is rendered from. */
 export function provideManifests(context: CastleContext): Promise<void> {
   return provideParts(context, openParts(context), listRenderParts(context.castle));
+}
+
+/** The images of a lab's virtual machines. Missing ones are downloaded, or assembled from parts that are there. */
+export async function provideVmImages(
+  context: HostContext,
+  castle: Castle,
+): ReturnType<typeof resolveVmImages> {
+  const store = openCastleParts(context, castle);
+  await provideParts(context, store, store.defaultParts(["vms"]));
+  return resolveVmImages(store, castle);
 }

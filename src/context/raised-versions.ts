@@ -4,6 +4,7 @@ import type { Manifest } from "../backup/contents.ts";
 import { describeRequiredKernel, hostKernel, selectLabVersions } from "../lab/host-kernel.ts";
 import { homeOf } from "../lifecycle/home.ts";
 import type { Castle } from "../spec/castle.ts";
+import { listContainers } from "../spec/driver.ts";
 import type { Spec } from "../spec/schema.ts";
 import { defaultKubernetes, runsKubernetes } from "../spec/versions.ts";
 import type { SpecFile } from "./context.ts";
@@ -32,7 +33,7 @@ export async function resolveVersions(
     spec.kubernetes?.version ?? restored?.kubernetes ?? readRaisedKubernetes(home.talos),
   ]);
   const newest = castle.talos.version;
-  const bootable = castle.hypervisor.kind === "lab" ? selectLabVersions(kernel).talos : newest;
+  const bootable = listContainers(castle).length > 0 ? selectLabVersions(kernel).talos : newest;
   const pinned = spec.kubernetes?.version;
   // A pinned Kubernetes may need a Talos that does not boot here. The preflight reports that.
   if (

@@ -1,7 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { join, relative, resolve } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
-import { nodeSchematicId } from "../infra/schematic.ts";
 import { homeOf } from "../lifecycle/home.ts";
 import type { Castle } from "../spec/castle.ts";
 import { readDocument } from "../spec/document.ts";
@@ -12,7 +11,7 @@ import type { SpecWarning } from "../spec/warnings.ts";
 import { openScratch } from "../support/scratch-folder.ts";
 import { sha256 } from "../support/sha256.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
-import { labEnvironment, type NodeEnvironment, rackEnvironment } from "../talos/node-environment.ts";
+import { labEnvironment, type NodeEnvironment, RACK_ENVIRONMENT } from "../talos/node-environment.ts";
 import { findShapeFaults } from "../talos/patch-shapes.ts";
 import { type ConfigFault, findConfigFaults, listDistinctConfigs } from "../talos/validate.ts";
 import type { CastleContext } from "./context.ts";
@@ -87,11 +86,11 @@ function assertNoFaults(context: CastleContext, found: readonly ConfigFault[]): 
 }
 
 /** The check runs before a lab starts, and does not depend on the ports of its services. */
-function predictEnvironment({ hypervisor, network, talos }: Castle): NodeEnvironment {
+function predictEnvironment({ hypervisor, network }: Castle): NodeEnvironment {
   const gateway = `http://${network.gateway}`;
   return hypervisor.kind === "lab"
     ? labEnvironment({ registry: gateway, discovery: gateway })
-    : rackEnvironment({ schematic: (node) => nodeSchematicId({ talos }, node), version: talos.version });
+    : RACK_ENVIRONMENT;
 }
 
 function placeFault(context: CastleContext, fault: ConfigFault): Fault {

@@ -9,6 +9,7 @@ import {
   EFI_DISK,
   listDisks,
   SYSTEM_DISK,
+  TPM_DISK,
 } from "./virtual-machine.ts";
 import { findStorageSlot, specifyStorageDisk } from "./storage/disk.ts";
 import { STORAGE_WWN } from "../spec/identity.ts";
@@ -24,6 +25,7 @@ export function defineDisks({ node, connection }: MachineSpec, options: MachineO
     ...defineCloudInitDrive(system.datastore, options),
     ...(options[SYSTEM_DISK] === undefined ? [] : defineSystemDisk(system, options)),
     ...(node.firmware === "uefi" && EFI_DISK in options ? [defineStorage("EFI disk", EFI_DISK, system)] : []),
+    ...(node.secureBoot && TPM_DISK in options ? [defineStorage("TPM", TPM_DISK, system)] : []),
     ...data.flatMap((disk, index) => {
       const name = `data disk ${index + 1}`;
       const key = attached.get(index + 1);

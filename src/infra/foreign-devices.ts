@@ -5,7 +5,7 @@ import { listSettings } from "./machine-settings.ts";
 import { parseParts } from "./option-parts.ts";
 import type { Machine, MachineOptions, ProxmoxClient } from "./proxmox-client.ts";
 import type { MachineSpec } from "./setting.ts";
-import { EFI_DISK, SYSTEM_DISK } from "./virtual-machine.ts";
+import { EFI_DISK, SYSTEM_DISK, TPM_DISK } from "./virtual-machine.ts";
 import { findStorageSlot } from "./storage/disk.ts";
 
 const DISK = /^(ide|sata|scsi|virtio|efidisk|tpmstate|unused)\d+$/;
@@ -64,7 +64,7 @@ export async function listExtraDisks(
   const volumes = new Set([...stored, ...[...keys.keys()].filter((volume) => owned.test(volume))]);
   return [...volumes].sort().flatMap((volume) => {
     const key = keys.get(volume);
-    if (key === SYSTEM_DISK || key === EFI_DISK || isCloudInitDrive(volume)) return [];
+    if ([SYSTEM_DISK, EFI_DISK, TPM_DISK].includes(key ?? "") || isCloudInitDrive(volume)) return [];
     return [{ node: machine.name, volume, ...(key === undefined ? {} : { key }) }];
   });
 }

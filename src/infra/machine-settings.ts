@@ -4,7 +4,7 @@ import { defineDisks, defineStorageDisk, findDiskConflicts } from "./disk-settin
 import { machineTags, parseTags } from "./ownership.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import { defineOption, definePart, type MachineSpec, setOption, type Setting } from "./setting.ts";
-import { CPU_TYPE, MACHINE_TYPES, SCSI_CONTROLLER } from "./virtual-machine.ts";
+import { CPU_TYPE, MACHINE_TYPES, QEMU_TAG, SCSI_CONTROLLER, TPM_DISK } from "./virtual-machine.ts";
 
 /** Everything that castle keeps in line with the spec after `virtualMachine` has created the machine. */
 export function listSettings(spec: MachineSpec, options: MachineOptions): readonly Setting[] {
@@ -38,11 +38,20 @@ export function listSettings(spec: MachineSpec, options: MachineOptions): readon
 
 /** Differences from the spec that only a new machine removes. */
 export function findConflicts(node: CastleNode, options: MachineOptions): readonly string[] {
-  const current = options["bios"] === "ovmf" ? "uefi" : "bios";
-  const { name, firmware = current } = node;
-  // Talos may have only the boot loader for the firmware that it has run on.
-  const reason = `changing the firmware of ${name} from ${current} to ${firmware} requires castle replace ${name}`;
-  return [...findDiskConflicts(node, options), ...(firmware === current ? [] : [reason])];
+  const { name, secureBoot, driver = "container" } = node;
+  const firmware = options["bios"] === "ovmf" ? "uefi" : "bios";
+  const running = parseTags(options["tags"]).includes(QEMU_TAG) ? "qemu" : "container";
+  const changes = [
+    // Talos may have only the boot loader for the firmware that it has run on.
+    (node.firmware ?? firmware) !== firmware &&
+      `changing the firmware of ${name} from ${firmware} to ${node.firmware}`,
+    secureBoot === true && !(TPM_DISK in options) && `turning on secure boot for ${name}`,
+    driver !== running && `changing the driver of ${name} from ${running} to ${driver}`,
+  ].filter((change) => change !== false);
+  return [
+    ...findDiskConflicts(node, options),
+    ...changes.map((change) => `${change} requires castle replace ${name}`),
+  ];
 }
 
 /** A pinned version, such as pc-q35-9.0, stays. */

@@ -10,6 +10,9 @@ export const CPU_TYPE = "x86-64-v2-AES";
 export const SCSI_CONTROLLER = "virtio-scsi-pci";
 export const SYSTEM_DISK = "scsi0";
 export const EFI_DISK = "efidisk0";
+export const TPM_DISK = "tpmstate0";
+/** Makes a lab run the machine in QEMU. It is set only when the machine is created. */
+export const QEMU_TAG = "castle.qemu";
 export const CLOUD_INIT_SLOT = "ide2";
 /** A data disk's serial number is this, followed by its position in the spec. */
 export const DATA_SERIAL = "castle-data-";
@@ -42,7 +45,11 @@ export function virtualMachine(
     name: node.name,
     vm_id: node.vmid,
     node_name: node.host,
-    tags: [...machineTags(castle.name, node), ...listDeviceTags(node)].sort(),
+    tags: [
+      ...machineTags(castle.name, node),
+      ...listDeviceTags(node),
+      ...(node.driver === "qemu" ? [QEMU_TAG] : []),
+    ].sort(),
     description: `${node.role} of the castle ${castle.name}, managed by castle`,
     on_boot: true,
     // castle attaches the data disk of `storage` itself, and then starts the machine.
@@ -107,16 +114,17 @@ function renderDisk(slot: string, { datastore, ...rest }: Disk): Record<string, 
 }
 
 function renderHardware(
-  { machine, firmware, pci, usb }: CastleNode,
+  { machine, firmware, secureBoot, pci, usb }: CastleNode,
   { datastore }: Disk,
 ): Record<string, unknown> {
   // Without rombar the provider turns it off, unlike Proxmox.
   const hostpci = pci.map((device, index) => ({ device: `hostpci${index}`, rombar: true, ...device }));
-  // Enrolled keys would turn on secure boot, which refuses the Talos image.
+  // Microsoft's keys would refuse every Talos image. One for secure boot enrolls its own.
   const efiDisk = { datastore_id: datastore, type: "4m", pre_enrolled_keys: false };
   return {
     ...(machine === undefined ? {} : { machine: MACHINE_TYPES[machine] }),
     ...(firmware === "uefi" ? { bios: "ovmf", efi_disk: efiDisk } : {}),
+    ...(secureBoot && { tpm_state: { datastore_id: datastore, version: "v2.0" } }),
     ...(pci.length === 0 ? {} : { hostpci }),
     ...(usb.length === 0 ? {} : { usb }),
   };

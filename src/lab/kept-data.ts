@@ -39,7 +39,7 @@ export async function readKeptDisks({ state }: Pick<LabFolders, "state">, castle
   return volumes
     .filter(({ vmid = 0 }) => vms.get(vmid)?.options["name"] === `${castle}.storage`)
     .map(({ host, volid, size }) => ({
-      node: volid.replace(/^.*?vm-\d+-data-|\.raw$/g, ""),
+      node: volid.replace(/^.*?vm-\d+-(data|luks)-|\.raw$/g, ""),
       host,
       volume: volid,
       size: size / GIBIBYTE,

@@ -89,8 +89,8 @@ export interface Infrastructure {
   siteUrls(sites: readonly Site[], ingress: string | undefined): Promise<readonly string[]>;
   /** The same infrastructure for an edited spec, with other addresses or another number of nodes. */
   of(castle: Castle): Infrastructure;
-  /** The aspects of a rack that this infrastructure only simulates, and therefore does not test. */
-  readonly standIns: readonly string[];
+  /** Gives a lab the disk images and installers of its virtual machines. Proxmox hosts download them from the factory. */
+  readonly provideImages?: () => Promise<void>;
 }
 
 /**

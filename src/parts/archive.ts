@@ -13,6 +13,7 @@ import { run } from "../support/run.ts";
 import { parsePartRecord, type PartRecord } from "./object-store.ts";
 import type { PartsStore } from "./store.ts";
 import { withStoreLock } from "./store-lock.ts";
+import { VM_IMAGE_PREFIX } from "./vm-images.ts";
 
 /** Milliseconds for the programs that pack and unpack one to two gigabytes. */
 const PACK_TIMEOUT_MS = 600_000;
@@ -142,7 +143,8 @@ async function storeParts(store: PartsStore, file: string, folder: string): Prom
   const wanted = await store.knownParts();
   const taken: string[] = [];
   for (const record of records) {
-    const name = wanted.get(record.key);
+    // Disk images depend on a castle.yaml, so no catalog lists them.
+    const name = record.name.startsWith(VM_IMAGE_PREFIX) ? record.name : wanted.get(record.key);
     if (name === undefined) continue;
     if ((await store.objects.lookUp(record.key)).state !== "whole") {
       const { digest, ...part } = record;

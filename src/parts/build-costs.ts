@@ -25,6 +25,8 @@ export const buildCosts: Readonly<Record<string, number>> = {
   "node-rootfs": 10,
   "image-base": 5,
   "node-images": 16,
+  "vm-programs": 60,
+  "vm-imager": 30,
   "cilium-agent": 850,
   "cilium-operator": 95,
   "cilium-cni": 4,

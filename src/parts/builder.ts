@@ -20,7 +20,7 @@ import { Downloader } from "./downloader.ts";
 import { GoToolchain } from "./go-toolchain.ts";
 import { type BuildContext, makePart } from "./make-part.ts";
 import { isNeededFirst } from "./part-sets.ts";
-import type { Part } from "./part.ts";
+import { isBuildable, type Part } from "./part.ts";
 import { type PartsPlan, planParts } from "./plan.ts";
 import { withStoreLock } from "./store-lock.ts";
 import type { PartsStore } from "./store.ts";
@@ -137,10 +137,10 @@ async function download(store: PartsStore, parts: readonly Part[], work: Work): 
   });
 }
 
-function explainDownloadError({ name, version, source }: Part, cause: unknown): unknown {
+function explainDownloadError(part: Part, cause: unknown): unknown {
+  const { name, version } = part;
   if (!isFailure(cause)) return cause;
-  const alternative =
-    source.kind === "release" ? "" : "; castle parts build compiles the missing parts instead";
+  const alternative = isBuildable(part) ? "; castle parts build compiles the missing parts instead" : "";
   return new CastleError(cause.code, {
     message: `${name} ${version} could not be downloaded: ${cause.message}`,
     hint: `${cause.hint ?? "run the same command again to resume"}${alternative}`,

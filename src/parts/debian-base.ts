@@ -202,3 +202,36 @@ export const resticBase: DebianBase = {
   ],
   drop: imageBase.drop,
 };
+
+/** As apt names the packages of another release. Talos calls features of xfsprogs and systemd that Debian 12 lacks. */
+const fromTrixie = (names: string) => names.split(/\s+/).map((name) => `${name}/trixie`);
+
+const vmLibraries = `busybox-static dosfstools kmod libblkid1 libc6 libcap2 libdevmapper1.02.1 libgcc-s1 libinih1 liblzma5
+  libpcre2-8-0 libselinux1 libssl3t64 libudev1 liburcu8t64 libuuid1 libxxhash0 libzstd1 xfsprogs zlib1g`;
+const vmDrop = [...drop.filter((path) => !/gconv|systemd/.test(path)), "usr/share/grub"];
+
+/** What Talos calls in a virtual machine. */
+export const vmNodeBase: DebianBase = {
+  packages: [
+    "ca-certificates",
+    ...fromTrixie(`${vmLibraries} cryptsetup-bin dmsetup e2fsprogs iptables libacl1 libaio1t64 libaudit1 libbsd0
+      libcap-ng0 libcom-err2 libcrypt1 libcryptsetup12 libdevmapper-event1.02.1 libedit2 libext2fs2t64 libgmp10
+      libjansson4 libjson-c5 libkmod2 libmd0 libmnl0 libmount1 libnftables1 libnftnl11 libpam0g libpopt0 libseccomp2
+      libsystemd-shared libsystemd0 libtinfo6 libxtables12 lvm2 mdadm netbase nftables udev`),
+  ],
+  drop: [...vmDrop, "usr/lib/x86_64-linux-gnu/gconv", "usr/lib/systemd", "usr/lib/udev/hwdb.d"],
+};
+
+/** What the Talos installer and imager call. */
+export const vmInstallerBase: DebianBase = {
+  packages:
+    fromTrixie(`${vmLibraries} cpio grub-common grub-efi-amd64-bin grub-pc-bin grub2-common libefiboot1t64
+    libefivar1t64 liblz4-1 liblzo2-2 mtools squashfs-tools systemd-boot-efi xz-utils zstd`),
+  drop: vmDrop,
+};
+
+/** The same series as the kernel of Talos. */
+export const vmKernelBase: DebianBase = {
+  packages: ["linux-image-6.18.15+deb13-amd64/trixie-backports"],
+  drop: [],
+};

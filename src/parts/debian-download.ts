@@ -6,7 +6,7 @@ import { machineArchitecture } from "../support/architecture.ts";
 import { downloadFile } from "../support/download.ts";
 import type { Environment } from "../support/http.ts";
 import { mapLimit } from "../support/map-limit.ts";
-import { imageBase, nginxBase, nodeBase } from "./debian-base.ts";
+import { imageBase, nginxBase, nodeBase, vmInstallerBase, vmKernelBase, vmNodeBase } from "./debian-base.ts";
 import { type DebianMirrors, findDebianMirrors } from "./debian-mirrors.ts";
 import pinned from "./debian-pins.json" with { type: "json" };
 import type { Part } from "./part.ts";
@@ -39,6 +39,7 @@ const PACKAGES_BY_KIND: Partial<Record<Part["source"]["kind"], readonly string[]
   "image-base": imageBase.packages,
   "nginx-base": nginxBase.packages,
   "node-rootfs": nodeBase.packages,
+  "vm-imager": [vmInstallerBase, vmKernelBase, vmNodeBase].flatMap(({ packages }) => packages),
 };
 
 /** The Debian packages that these parts are made from. */
@@ -50,7 +51,7 @@ export function listDebianPackages(parts: readonly Part[]): readonly string[] {
 }
 
 /**
- * Downloads packages of Debian 12 and verifies them against the pinned checksums.
+ * Downloads Debian packages and verifies them against the pinned checksums.
  * @returns their files, in the same order
  * @throws CastleError download/*
  */
@@ -103,7 +104,7 @@ async function downloadPackage(name: string, pins: PackagePins, run: DownloadRun
   if (cause === undefined) throw new Error(`${name} is not pinned: run scripts/debian-pins.ts`);
   throw new CastleError(cause.code, {
     message: `no mirror provides the Debian package ${name}: ${cause.message}`,
-    hint: "check the network and HTTP_PROXY, or set CASTLE_DEBIAN_MIRROR to a mirror of Debian 12, then run the command again",
+    hint: "check the network and HTTP_PROXY, or set CASTLE_DEBIAN_MIRROR to a mirror of Debian, then run the command again",
     details: { attempts: failures.map(({ message }) => message) },
   });
 }

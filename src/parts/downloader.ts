@@ -6,16 +6,19 @@ import { isFailure } from "../errors/failure.ts";
 import { parseImageName } from "../image/image-name.ts";
 import { pullImage } from "../image/image-pull.ts";
 import { openUpstream } from "../image/open-registry.ts";
+import { registerSchematic, waitForImage } from "../infra/image-factory.ts";
+import { TALOS_FACTORY } from "../infra/schematic.ts";
 import { downloadFile, downloadText } from "../support/download.ts";
 import { formatBytes } from "../support/format.ts";
 import type { Environment } from "../support/http.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
 import { findModuleZip, readModuleZip } from "./module-zip.ts";
 import { completeOfficialRootfs } from "./node-rootfs.ts";
-import type { Part } from "./part.ts";
+import type { Part, VmImage } from "./part.ts";
 import type { PartsStore } from "./store.ts";
 import { readArchivedFile, readImageFile, unpackImage } from "./unpack.ts";
 import { findUpstream, type OfficialImage, type ReleaseFile, type Upstream } from "./upstream.ts";
+import { DISK_FILE } from "./vm-images.ts";
 
 type ModuleFiles = Extract<Upstream, { kind: "module-files" }>;
 
@@ -53,6 +56,8 @@ export class Downloader {
     try {
       if (upstream.kind === "image") await this.#probeImage(upstream);
       else if (upstream.kind === "file") await this.#readChecksum(upstream);
+      else if (upstream.kind === "vm-image")
+        await downloadText(this.#applyMirror(`${TALOS_FACTORY}/versions`), this.#options);
       else {
         const modules = await this.#listModules(upstream);
         await Promise.all(modules.map(({ url }) => downloadText(`${url}.mod`, this.#options)));
@@ -70,7 +75,17 @@ export class Downloader {
     if (upstream === undefined) throw new Error(`${download.part.name} is not published`);
     if (upstream.kind === "image") await this.#downloadImage(upstream, download);
     else if (upstream.kind === "file") await this.#downloadProgram(upstream, download);
+    else if (upstream.kind === "vm-image") await this.#downloadDiskImage(upstream, download);
     else await this.#downloadModuleFiles(upstream, download);
+  }
+
+  /** The public factory has no checksums, so the image is verified only by TLS, as on a Proxmox host. */
+  async #downloadDiskImage(image: VmImage, download: Download): Promise<void> {
+    const { signal } = this.#options;
+    const url = this.#applyMirror(image.url);
+    await registerSchematic(image, { factory: this.#applyMirror(TALOS_FACTORY), signal });
+    await waitForImage(url, { signal, onProgress: download.onProgress });
+    await this.#downloadFile(url, { file: join(download.folder, DISK_FILE) }, download);
   }
 
   async #probeImage(image: OfficialImage): Promise<void> {

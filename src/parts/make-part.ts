@@ -13,9 +13,10 @@ import { copyHostNode } from "./host-node.ts";
 import { assembleImage } from "./image-assembly.ts";
 import type { ImageRecipe } from "./image-recipe.ts";
 import { writeNginxBase } from "./nginx-base.ts";
-import { assembleNodeRootfs } from "./node-rootfs.ts";
+import { assembleNodeRootfs, type NodePieces } from "./node-rootfs.ts";
 import { type Part, runsOnHost, singleProgram } from "./part.ts";
 import type { PartsStore } from "./store.ts";
+import { assembleImager, buildVmImage, generateSigningKeys, type ImagerPieces } from "./vm-imager.ts";
 import { unpackWheel, type Wheel } from "./wheel.ts";
 
 export interface BuildContext {
@@ -85,19 +86,16 @@ export async function makePart(part: Part, folder: string, context: BuildContext
       });
     }
     case "node-rootfs":
-      return assembleNodeRootfs(
-        {
-          machined: await store.resolve("machined"),
-          containerd: await store.resolve("containerd"),
-          runc: await store.resolve("runc"),
-          plugins: await store.resolve("cni-plugins"),
-          flannel: await store.resolve("flannel-cni"),
-          files: await store.resolve("talos-files"),
-          baseRuntimeSpec: source.baseRuntimeSpec,
-          criConfig: source.criConfig,
-        },
-        { ...debian, folder },
-      );
+      return assembleNodeRootfs({ ...(await resolveNodePieces(store)), ...source }, { ...debian, folder });
+    case "vm-imager":
+      return assembleImager(await resolveImagerPieces(store), { ...debian, folder });
+    case "vm-keys":
+      return generateSigningKeys(folder);
+    case "vm-image": {
+      const imager = await store.resolve("vm-imager");
+      const keys = source.secureBoot ? await store.resolve("vm-keys") : undefined;
+      return buildVmImage(source, { version: part.version, imager, keys, folder, signal });
+    }
     case "node-images": {
       const images = await Promise.all(
         source.images.map(async ({ part: image, ...about }) => ({
@@ -118,6 +116,26 @@ export async function makePart(part: Part, folder: string, context: BuildContext
         platform: `${store.host.os}_${store.host.architecture}`,
       });
   }
+}
+
+async function resolveNodePieces(store: PartsStore): Promise<NodePieces> {
+  return {
+    machined: await store.resolve("machined"),
+    containerd: await store.resolve("containerd"),
+    runc: await store.resolve("runc"),
+    plugins: await store.resolve("cni-plugins"),
+    flannel: await store.resolve("flannel-cni"),
+    files: await store.resolve("talos-files"),
+  };
+}
+
+export async function resolveImagerPieces(store: PartsStore): Promise<ImagerPieces> {
+  return {
+    ...(await resolveNodePieces(store)),
+    programs: await store.resolve("vm-programs"),
+    udev: await store.resolve("vm-files"),
+    scripts: join(store.modules, "vm"),
+  };
 }
 
 function takeCompiled(

@@ -29,31 +29,37 @@ export interface NodePieces {
   readonly flannel: string;
   /** A tree of configuration files, laid out as on the node. */
   readonly files: string;
-  readonly baseRuntimeSpec: string;
-  /** TOML that Talos merges into containerd's configuration, before that of the user's patches. */
-  readonly criConfig: string | undefined;
 }
 
 /**
  * Assembles the root file system of a Talos node in container mode. It matches the official image, but uses Debian's
  * builds of the userland tools.
  */
-export async function assembleNodeRootfs(pieces: NodePieces, tree: DebianTreeOptions): Promise<void> {
+export async function assembleNodeRootfs(
+  pieces: NodePieces & RuntimeConfig,
+  tree: DebianTreeOptions,
+): Promise<void> {
   await unpackDebian(nodeBase, tree);
-  const at = (path: string) => join(tree.folder, path);
+  await installTalos(pieces, tree.folder);
+  await writeRuntimeConfig(tree.folder, pieces);
+  await writeFile(join(tree.folder, "usr/etc/in-container"), "true\n", { mode: 0o644 });
+}
+
+/** Adds the programs and files of Talos to a tree with Debian's tools. */
+export async function installTalos(pieces: NodePieces, root: string): Promise<void> {
+  const at = (path: string) => join(root, path);
   for (const path of folders) await mkdir(at(path), { recursive: true });
   for (const [path, source] of await programs(pieces)) await install(source, at(path), 0o755);
   for (const name of names) await link(at("usr/sbin/init"), at(`usr/sbin/${name}`));
-  await cp(pieces.files, tree.folder, { recursive: true, verbatimSymlinks: true });
+  await cp(pieces.files, root, { recursive: true, verbatimSymlinks: true });
   // Talos bind-mounts what it renders over these, so they have to be there.
   for (const path of emptyFiles) await writeFile(at(path), "", { mode: 0o644 });
-  await writeRuntimeConfig(tree.folder, pieces);
-  await writeFile(at("usr/etc/in-container"), "true\n", { mode: 0o644 });
   for (const [path, target] of links) await symlink(target, at(path));
 }
 
 interface RuntimeConfig {
   readonly baseRuntimeSpec: string;
+  /** TOML that Talos merges into containerd's configuration, before that of the user's patches. */
   readonly criConfig?: string | undefined;
 }
 

@@ -23,7 +23,14 @@ const apt: PackageManager = {
   unattended: ["-y", "-q", "--no-install-recommends"],
   names: {},
 };
-const commonNames = { dash: ["bash"], mount: ["util-linux"], procps: ["procps-ng"], "xz-utils": ["xz"] };
+const commonNames = {
+  dash: ["bash"],
+  mount: ["util-linux"],
+  procps: ["procps-ng"],
+  "xz-utils": ["xz"],
+  ovmf: ["edk2-ovmf"],
+  "qemu-utils": ["qemu-img"],
+};
 const dnf: PackageManager = {
   program: "dnf",
   install: ["install"],
@@ -40,7 +47,13 @@ const pacman: PackageManager = {
   program: "pacman",
   install: ["-S", "--needed"],
   unattended: ["--noconfirm"],
-  names: { ...commonNames, "libc6-dev": ["glibc"], "libseccomp-dev": [], "pkg-config": ["pkgconf"] },
+  names: {
+    ...commonNames,
+    "libc6-dev": ["glibc"],
+    "libseccomp-dev": [],
+    "pkg-config": ["pkgconf"],
+    genisoimage: ["cdrtools"],
+  },
 };
 const brew: PackageManager = {
   program: "brew",

@@ -3,10 +3,10 @@ import type { ImageRecipe } from "./image-recipe.ts";
 import type { Wheel } from "./wheel.ts";
 
 /**
- * Parts grouped by purpose: machines and cluster, Cilium, volumes, the GitOps platform, or an add-on. A set is built
+ * Parts grouped by purpose: machines and cluster, virtual machines, Cilium, volumes, the GitOps platform, or an add-on. A set is built
  * only if the cluster uses it.
  */
-export type PartSet = "machines" | "cilium" | "storage" | "platform" | (typeof ADD_ONS)[number];
+export type PartSet = "machines" | "vms" | "cilium" | "storage" | "platform" | (typeof ADD_ONS)[number];
 
 /** A Go module in `parts/` whose requirements are pinned. */
 export interface PinnedModule {
@@ -51,8 +51,22 @@ export type PartSource =
   | { readonly kind: "node-rootfs"; readonly baseRuntimeSpec: string; readonly criConfig?: string }
   /** Images as containerd unpacks them, below /var/lib/containerd. */
   | { readonly kind: "node-images"; readonly images: readonly NodeImage[] }
+  /** The Talos installer with its tools, and the kernel and initramfs that it makes images from. */
+  | { readonly kind: "vm-imager" }
+  /** The keys that built images are signed with, for secure boot. */
+  | { readonly kind: "vm-keys" }
+  | ({ readonly kind: "vm-image" } & VmImage)
   /** A mirror folder for Terraform's CLI configuration. */
   | { readonly kind: "provider-mirror"; readonly address: string; readonly program: string };
+
+/** A disk image of Talos for virtual machines. One that castle builds comes with its installer. */
+export interface VmImage {
+  /** Its address at the Image Factory. */
+  readonly url: string;
+  readonly extensions: readonly string[];
+  readonly kernelArgs: readonly string[];
+  readonly secureBoot: boolean;
+}
 
 /** An image that every node starts with. */
 export interface NodeImage {
@@ -111,4 +125,9 @@ export function runsOnHost({ source, wanted }: Part): boolean {
 /** Whether a cluster works without this part, which cannot be made without Go. */
 export function isOptional({ source }: Part): boolean {
   return source.kind === "node-images" || (source.kind === "image" && source.recipe.own === true);
+}
+
+/** False if the part can only be downloaded. */
+export function isBuildable({ source, needs }: Part): boolean {
+  return source.kind === "vm-image" ? needs.length > 0 : source.kind !== "release";
 }

@@ -1,6 +1,6 @@
 import type { CastleError } from "../errors/castle-error.ts";
 import type { Downloader } from "./downloader.ts";
-import type { Part } from "./part.ts";
+import { isBuildable, type Part } from "./part.ts";
 import type { PartsStore } from "./store.ts";
 import { findUpstream } from "./upstream.ts";
 
@@ -31,7 +31,7 @@ export async function planParts(
     if (seen.has(name)) return;
     seen.add(name);
     const part = store.part(name);
-    const canBuild = part.source.kind !== "release";
+    const canBuild = isBuildable(part);
     const mustBuild = forceBuild && canBuild;
     const origin = await store.origin(name);
     if (origin === "built" || (origin === "pulled" && !mustBuild)) return;

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { readdir, readFile } from "node:fs/promises";
 import { dirname, join, parse, relative } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
-import { imageBase, nginxBase, nodeBase } from "./debian-base.ts";
+import { imageBase, nginxBase, nodeBase, vmInstallerBase, vmKernelBase, vmNodeBase } from "./debian-base.ts";
 import { type Part, runsOnHost } from "./part.ts";
 import type { HostPlatform } from "../support/architecture.ts";
 import { sha256 } from "../support/sha256.ts";
@@ -72,6 +72,7 @@ function namePlatform(part: Part, { architecture, host }: RecipeInputs): string 
 function sourceFolder({ source }: Part): string | undefined {
   if (source.kind === "go" || source.kind === "module-files") return source.group;
   if (source.kind === "nginx-base") return "nginx";
+  if (source.kind === "vm-imager") return "vm";
   if (source.kind === "c") return source.file.split("/")[0];
   return undefined;
 }
@@ -79,6 +80,7 @@ function sourceFolder({ source }: Part): string | undefined {
 function debianBase({ source }: Part): unknown {
   if (source.kind === "node-rootfs") return nodeBase;
   if (source.kind === "nginx-base") return nginxBase;
+  if (source.kind === "vm-imager") return [vmInstallerBase, vmKernelBase, vmNodeBase];
   return source.kind === "image-base" ? imageBase : undefined;
 }
 

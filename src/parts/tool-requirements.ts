@@ -2,6 +2,7 @@ import { access, constants, readdir, stat } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 import { env, platform } from "node:process";
 import { CastleError } from "../errors/castle-error.ts";
+import type { CastleNode } from "../spec/castle.ts";
 import { exists } from "../support/exists.ts";
 import { listDebianPackages } from "./debian-download.ts";
 import { goRequirement, requiredGoVersion } from "./go-version.ts";
@@ -90,6 +91,23 @@ export const dataDiskTools: readonly ToolRequirement[] = [
   ...["mkfs.ext4", "e2fsck", "resize2fs"].map((name) => tool(name, "e2fsprogs")),
 ];
 
+const qemuImg = tool("qemu-img", "qemu-utils");
+
+/** Tools that a lab needs to run these nodes as virtual machines. */
+export function listVmTools(nodes: readonly CastleNode[]): readonly ToolRequirement[] {
+  const hasFirmware = async () => (await readdir(FIRMWARE_FOLDER).catch(() => [])).some(isOvmf);
+  return [
+    ...(nodes.length > 0
+      ? [tool("qemu-system-x86_64", "qemu-system-x86"), qemuImg, tool("genisoimage")]
+      : []),
+    ...(nodes.some(({ firmware }) => firmware === "uefi") ? [{ ...tool("ovmf"), check: hasFirmware }] : []),
+    ...(nodes.some(({ secureBoot }) => secureBoot) ? [tool("swtpm")] : []),
+  ];
+}
+
+const FIRMWARE_FOLDER = "/usr/share/qemu/firmware";
+const isOvmf = (name: string) => /ovmf|x86_64|x64/.test(name);
+
 /** The tools needed to build these parts, without duplicates. `modules` is the `parts/` folder with the pinned modules. */
 export async function buildTools(
   parts: readonly Part[],
@@ -104,6 +122,8 @@ export async function buildTools(
   if (listDebianPackages(parts).length > 0) need(...debian);
   for (const { source } of parts) {
     if (source.kind === "c") need(gcc, libc);
+    if (source.kind === "vm-image") need(qemuImg, tool("unshare", "util-linux"), tool("mount"));
+    if (source.kind === "vm-keys") need(tool("openssl"));
     if (source.kind !== "go" || source.cgo !== true) continue;
     need(gcc, libc);
     if (source.tags?.includes("seccomp") === true) need(...seccomp);

@@ -20,12 +20,15 @@ export interface ReleaseFile {
 }
 
 /** Where the makers of a part publish it. */
-export type Upstream = OfficialImage | ReleaseFile | Extract<PartSource, { kind: "module-files" }>;
+export type Upstream =
+  | OfficialImage
+  | ReleaseFile
+  | Extract<PartSource, { kind: "module-files" | "vm-image" }>;
 
 /** Undefined if the part is not published, in which case castle always builds it. */
 export function findUpstream(part: Part, host: HostPlatform): Upstream | undefined {
   const { source, version } = part;
-  if (source.kind === "module-files") return source;
+  if (source.kind === "module-files" || source.kind === "vm-image") return source;
   if (source.kind === "release" && source.file !== undefined) return { kind: "file", ...source.file };
   if (source.kind === "node-rootfs") return describeImage("ghcr.io/siderolabs/talos", version);
   if (source.kind !== "image") return findProgram(part, host);

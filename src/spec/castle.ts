@@ -238,6 +238,10 @@ export interface CastleNode {
   readonly machine?: "q35" | "i440fx";
   /** Absent: bios. */
   readonly firmware?: "bios" | "uefi";
+  /** The machine has a TPM and boots signed images. Implies uefi and q35. Never set for a container. */
+  readonly secureBoot?: true;
+  /** Only in a lab, whose other machines are containers. */
+  readonly driver?: "qemu";
   /** Besides the system disk. */
   readonly disks: readonly DataDisk[];
   /** The disk for volumes, which outlives the machine. */

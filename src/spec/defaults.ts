@@ -70,6 +70,9 @@ export const DEFAULT_SIZE: Readonly<Record<HypervisorKind, Readonly<Record<Role,
   },
 };
 
+/** A lab's virtual machine has its own kernel, and boot partitions of 4 GiB. */
+export const LAB_VM_SIZE: NodeSize = DEFAULT_SIZE.proxmox.controlplane;
+
 /** For a lab's control plane that also runs pods. */
 export const LAB_WORKLOADS_MEMORY = "4GiB";
 

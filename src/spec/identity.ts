@@ -71,3 +71,6 @@ export function deriveMac(castle: string, name: string, attempt = 0): string {
 function hash(text: string): Buffer {
   return createHash("sha256").update(text).digest();
 }
+
+/** udev's name for scsi0 of a Proxmox machine. Unlike /dev/sda, it is the same disk in every boot. */
+export const SYSTEM_DISK_LINK = "/dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_drive-scsi0";

@@ -1,5 +1,6 @@
 import type { Castle, CastleNode } from "./castle.ts";
 import { controlPlanes } from "./control-planes.ts";
+import { listContainers } from "./driver.ts";
 import type { SpecWarning } from "./warnings.ts";
 
 export function findQuorumOnOneHost(castle: Castle): SpecWarning | undefined {
@@ -21,15 +22,15 @@ export function findQuorumOnOneHost(castle: Castle): SpecWarning | undefined {
   return undefined;
 }
 
-export function findExtensionsInLab({ hypervisor, nodes }: Castle): SpecWarning | undefined {
+export function findExtensionsInLab(castle: Castle): SpecWarning | undefined {
   // A lab simulates the guest agent if it is a node's only extension.
-  const missing = nodes.flatMap(({ extensions }) =>
+  const missing = listContainers(castle).flatMap(({ extensions }) =>
     extensions.join() === "siderolabs/qemu-guest-agent" ? [] : extensions,
   );
-  if (hypervisor.kind !== "lab" || missing.length === 0) return undefined;
+  if (missing.length === 0) return undefined;
   return {
     id: "extensions-in-lab",
-    message: `the lab's machines do not support custom images and run without ${[...new Set(missing)].join(", ")}`,
+    message: `the lab's containers do not support custom images and run without ${[...new Set(missing)].join(", ")}`,
   };
 }
 
@@ -43,15 +44,18 @@ const HARDWARE: readonly (keyof CastleNode)[] = [
   "usb",
 ];
 
-export function findHardwareInLab({ hypervisor, nodes, talos }: Castle): SpecWarning | undefined {
+export function findHardwareInLab(castle: Castle): SpecWarning | undefined {
+  const { talos } = castle;
+  const nodes = listContainers(castle);
   const keys = [
     ...HARDWARE.filter((key) => nodes.some((node) => [node[key] ?? []].flat().length > 0)),
     ...(nodes.some(({ nics }) => nics.some(({ dhcp }) => dhcp)) ? ["nics[].dhcp"] : []),
     ...(talos.kernelArgs.length > 0 ? ["talos.kernelArgs"] : []),
   ];
-  if (hypervisor.kind !== "lab" || keys.length === 0) return undefined;
+  if (nodes.length === 0 || keys.length === 0) return undefined;
   return {
     id: "hardware-in-lab",
     message: `a lab accepts these settings, but they have no effect inside its nodes, which are containers: ${keys.join(", ")}`,
+    hint: "to run virtual machines, set hypervisor.lab.driver: qemu",
   };
 }

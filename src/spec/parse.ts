@@ -18,6 +18,7 @@ import type { SpecFiles } from "./references.ts";
 import { checkPatchLists } from "./user-patches.ts";
 import { applyPatchFacts } from "./patch-facts.ts";
 import { addStorage } from "./resolve-storage.ts";
+import { addSecureBoot } from "./resolve-secure-boot.ts";
 
 /** Either the cluster that the text describes, or all its faults; `"faults" in parsed` says which. */
 export type ParsedSpec =
@@ -46,7 +47,8 @@ export function parseSpec(text: string, file: string, files: SpecFiles = new Map
   if (typeof document.value === "object") checkDraft(draft);
   if (draft.faults.length > 0 || !parsed.success) return withFaults(draft);
   const patched = applyPatchFacts(resolve(parsed.data, outline(draft), draft), draft);
-  const castle = addPodNetwork(addStorage(patched, parsed.data, draft), parsed.data, draft);
+  const stored = addStorage(addSecureBoot(patched, draft), parsed.data, draft);
+  const castle = addPodNetwork(stored, parsed.data, draft);
   if (draft.faults.length > 0) return withFaults(draft);
   const read = [...files].flatMap(([name, content]) =>
     "problem" in content ? [] : [[name, content] as const],

@@ -7,7 +7,8 @@ import { canTalosSetLabel } from "./node-labels.ts";
 import { listUserPatches, translatePatch } from "./patch-translation.ts";
 import { isJsonPatch } from "./user-patches.ts";
 import type { SpecWarning } from "./warnings.ts";
-import { STORAGE_WWN } from "./identity.ts";
+import { STORAGE_WWN, SYSTEM_DISK_LINK } from "./identity.ts";
+import { isContainer } from "./driver.ts";
 
 interface Rule {
   readonly id: string;
@@ -31,13 +32,35 @@ const RULES: readonly Rule[] = [
   {
     id: "kernel-args-ignored",
     hint: "move the arguments to talos.kernelArgs, which builds them into the image on Proxmox",
-    check: (patch, _, { hypervisor }) =>
+    check: (patch, node, castle) =>
       getList(patch, "machine.install.extraKernelArgs").length > 0 &&
       `machine.install.extraKernelArgs has no effect ${
-        hypervisor.kind === "lab"
-          ? "in a lab, whose machines share the host's kernel"
+        isContainer(castle, node)
+          ? "in a lab's containers, which share the host's kernel"
           : "on an imported image: only the Talos installer reads it, and castle up does not run the installer"
       }`,
+  },
+  {
+    id: "install-disk-ignored",
+    hint: "remove it",
+    check: (patch, node, castle) =>
+      !isContainer(castle, node) &&
+      (getAt(patch, "kind") === "UnattendedInstallConfig" ||
+        getAt(patch, "machine.install.diskSelector") !== undefined ||
+        (getAt(patch, "machine.install.disk") ?? SYSTEM_DISK_LINK) !== SYSTEM_DISK_LINK) &&
+      node.disks.length + Number(node.storage !== undefined) > 0 &&
+      `the install disk could be a data disk of ${node.name}, so castle replaces it with the system disk`,
+  },
+  {
+    id: "volume-not-encrypted",
+    hint: "add encryption to this document before the volume is created",
+    check: (patch, node, castle) =>
+      castle.disks?.encryption !== undefined &&
+      !isContainer(castle, node) &&
+      ["UserVolumeConfig", "RawVolumeConfig", "SwapVolumeConfig"].includes(String(getAt(patch, "kind"))) &&
+      getAt(patch, "provisioning") !== undefined &&
+      getAt(patch, "encryption") === undefined &&
+      "disks.encryption covers the system's volumes and the disk of storage, but not this volume",
   },
   {
     id: "volume-without-disk",

@@ -1,6 +1,6 @@
 import { formatAddress } from "./address.ts";
 import type { CastleNode, Hypervisor, NetworkCard } from "./castle.ts";
-import { DEFAULT_SIZE, LAB_WORKLOADS_MEMORY, type NodeSize } from "./defaults.ts";
+import { DEFAULT_SIZE, LAB_VM_SIZE, LAB_WORKLOADS_MEMORY, type NodeSize } from "./defaults.ts";
 import type { Draft } from "./draft.ts";
 import { listPoolSections } from "./edit/pool-section.ts";
 import { deriveMac, derivePoolVmId, hostOf, macAddresses, vmId } from "./identity.ts";
@@ -35,6 +35,7 @@ export function resolveNodes(
     ...known(outline.controlPlanes.names),
     ...known(outline.workers.names),
   ]);
+  const labDriver = spec.hypervisor === "lab" ? undefined : spec.hypervisor.lab?.driver;
   return listMembers(spec, outline).map((member) => {
     const { group, index, name, pool, own } = member;
     const host =
@@ -43,8 +44,9 @@ export function resolveNodes(
       pool.hosts?.[index % pool.hosts.length] ??
       hostOf(hypervisor.hosts, group.role, index);
     const sharesControlPlane = group.role === "controlplane" && spec.nodes?.controlPlanes?.workloads === true;
+    const isLabVm = hypervisor.kind === "lab" && (own.driver ?? pool.driver ?? labDriver) === "qemu";
     const usual = {
-      ...DEFAULT_SIZE[hypervisor.kind][group.role],
+      ...(isLabVm ? LAB_VM_SIZE : DEFAULT_SIZE[hypervisor.kind][group.role]),
       ...(sharesControlPlane && hypervisor.kind === "lab" && { memory: LAB_WORKLOADS_MEMORY }),
     };
     const labels = {
@@ -63,6 +65,7 @@ export function resolveNodes(
       vmid: resolveVmId(spec, member),
       host,
       ...resolveHardware({ ...pool, ...own }, usual),
+      ...(isLabVm && { driver: "qemu" as const }),
       nics: resolveCards(spec.castle, member, hypervisor.bridge),
       labels: Object.fromEntries(
         Object.entries(labels).map(([key, value]: [string, unknown]) => [key, String(value)]),

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { cidrPattern } from "./address.ts";
-import { bridgeName, storageName } from "./schema-hypervisor.ts";
+import { bridgeName, driverName, storageName } from "./schema-hypervisor.ts";
 import { listUpTo, section, size, text, wholeNumber, yesOrNo } from "./schema-parts.ts";
 
 export const mtu = wholeNumber(576, 65_520, "an MTU");
@@ -63,6 +63,12 @@ export const deviceKeys = {
   firmware: z
     .enum(["uefi", "bios", "ovmf", "seabios"], { error: "uefi or bios" })
     .describe("The firmware; ovmf means uefi and seabios means bios. Default: bios."),
+  secureBoot: yesOrNo.describe(
+    "Boot signed images, with uefi, q35 and a TPM. Needs Talos 1.14 or later. Default: true if a volume's key is in the TPM.",
+  ),
+  driver: driverName.describe(
+    "In a lab, whether the machines are containers or QEMU virtual machines. Default: `hypervisor.lab.driver`.",
+  ),
   disks: listUpTo(30, dataDisk, "disks, such as [{ size: 100GiB }]").describe(
     "Empty disks in addition to the system disk.",
   ),

@@ -9,6 +9,8 @@ export const hostLabel = text(
 export const storageName = text(/^[A-Za-z][-\w.]*$/, "the name of a storage, such as local-lvm");
 export const bridgeName = text(/^[A-Za-z][-\w.]{0,14}$/, "the name of a network bridge, such as vmbr0");
 
+export const driverName = z.enum(["container", "qemu"], { error: "container or qemu" });
+
 export const endpointPattern = /^https:\/\/[^\s/@:]+(?::[0-9]{1,5})?\/?$/;
 
 const proxmoxSection = section({
@@ -59,6 +61,9 @@ const labSection = section({
   ),
   hosts: list(hostLabel, "a list of names for the lab's Proxmox nodes").describe(
     "The Proxmox nodes that the lab simulates. Default: pve1, pve2, pve3.",
+  ),
+  driver: driverName.describe(
+    "Whether the machines are containers or QEMU virtual machines. A pool can set its own. Default: container.",
   ),
   internet: z
     .union([z.boolean(), z.literal("images")], { error: "true, false or images" })

@@ -101,13 +101,13 @@ const talosSection = section({
     .union([z.literal("off"), webAddress(discoveryExpected)], { error: discoveryExpected })
     .describe("A discovery service, or off. Default: the lab's own, or the public Talos service on Proxmox."),
   extensions: list(extensionName, "a list of the names of official system extensions").describe(
-    "Official system extensions, such as siderolabs/qemu-guest-agent; a lab simulates only that one, and only if it is listed alone. Default: none.",
+    "Official system extensions, such as siderolabs/qemu-guest-agent; a lab's containers simulate only that one, and only if it is listed alone. Default: none.",
   ),
   kernelArgs: listUpTo(
     64,
     text(/^[!-~]{1,1024}$/, "one kernel argument without spaces, such as net.ifnames=0"),
     "kernel arguments",
-  ).describe("Kernel arguments that are built into the Talos image, on Proxmox. Default: none."),
+  ).describe("Kernel arguments that are built into the Talos image; no effect in containers. Default: none."),
   patches: patches.describe(
     'Machine config patches for all nodes: mappings, JSON patches, or files as "@path".',
   ),
@@ -164,7 +164,7 @@ const disksSection = section({
         { error: "static, nodeID, tpm, or a section with the key kms" },
       )
       .describe(
-        "The encryption key. static: a key that castle creates once and saves in the secret store; nodeID: derived from the machine's UUID; kms: sealed by a server; tpm: not yet available on Proxmox, because it needs secure boot.",
+        "The encryption key. static: a key that castle creates once and saves in the secret store; nodeID: derived from the machine's UUID; kms: sealed by a server; tpm: sealed in the machine's TPM, which turns on `secureBoot`. Data disks always use the static key.",
       ),
     state: yesOrNo
       .describe(
@@ -260,7 +260,7 @@ export const specSchema = section({
       "A data disk for each node that runs workloads, and a default storage class on them. The disks outlive their machines. Default: none.",
     )
     .optional(),
-  disks: disksSection.describe("Disk encryption by Talos, on Proxmox.").optional(),
+  disks: disksSection.describe("Disk encryption by Talos; no effect in containers.").optional(),
   backup: backupSection
     .describe("Where backups are stored and for how long; castle health then checks their age.")
     .optional(),

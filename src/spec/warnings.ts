@@ -6,6 +6,7 @@ import { findPatchWarnings } from "./patch-warnings.ts";
 import type { Castle } from "./castle.ts";
 import { findDecimalPermissions, findLeftPlaceholders } from "./patch-leftovers.ts";
 import { listStorageNodes, listWorkloadNodes } from "./workload-nodes.ts";
+import { listContainers } from "./driver.ts";
 
 /** Valid settings that the user should know about before creating the cluster. */
 export interface SpecWarning {
@@ -155,13 +156,13 @@ function grafanaInLab({ hypervisor, monitoring }: Castle): SpecWarning | undefin
   };
 }
 
-function encryptionInLab({ hypervisor, disks }: Castle): SpecWarning | undefined {
-  if (hypervisor.kind !== "lab" || disks?.encryption === undefined) return undefined;
+function encryptionInLab(castle: Castle): SpecWarning | undefined {
+  if (listContainers(castle).length === 0 || castle.disks?.encryption === undefined) return undefined;
   return {
     id: "encryption-in-lab",
     message:
-      "disks.encryption is ignored: the lab's disks are folders, which Talos cannot encrypt, so data is stored unencrypted",
-    hint: "try it on Proxmox",
+      "disks.encryption is ignored on the lab's containers: their disks are folders, which Talos cannot encrypt, so data is stored unencrypted",
+    hint: "to run virtual machines, set hypervisor.lab.driver: qemu",
   };
 }
 

@@ -39,7 +39,8 @@ test("a configuration without the VIP is the same otherwise", () => {
 const install = (rest: string) => `machine: { install: { extraKernelArgs: [net.ifnames=0]${rest} } }\n`;
 
 test("kernel arguments are dropped unless the image has them", () => {
-  expect(ignoresKernelArgs(install(""))).toBe(true);
-  expect(ignoresKernelArgs(install(", grubUseUKICmdline: true"))).toBe(false);
-  expect(ignoresKernelArgs(CONFIG)).toBe(false);
+  expect(ignoresKernelArgs(install(""), [])).toBe(true);
+  expect(ignoresKernelArgs(install(""), ["net.ifnames=0"])).toBe(false);
+  expect(ignoresKernelArgs(install(", grubUseUKICmdline: true"), [])).toBe(false);
+  expect(ignoresKernelArgs(CONFIG, [])).toBe(false);
 });

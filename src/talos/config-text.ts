@@ -3,6 +3,7 @@ import type { MachinePatch } from "../spec/castle.ts";
 import { getAt, getList, isMapping, omitAt, setAt } from "../spec/config-tree.ts";
 import { minorOf } from "../spec/versions.ts";
 import { Secret } from "../support/secret.ts";
+import { listExtraArgs } from "./install-config.ts";
 import { OWN_API_SERVER } from "./patches.ts";
 import { NOEXEC_MINOR, STORAGE_VOLUME } from "./volumes.ts";
 
@@ -33,22 +34,18 @@ export function withoutVip(config: string): Secret {
   );
 }
 
-/** The machine configuration with which volumes stay executable in this Talos; undefined: it needs no change. */
-export function keepVolumesExecutable(config: string, talos: string): Secret | undefined {
-  const documents = splitDocuments(config);
-  const volume = documents.find(
-    ({ kind, name }) => kind === STORAGE_VOLUME.kind && name === STORAGE_VOLUME.name,
-  );
-  if (minorOf(talos) < NOEXEC_MINOR || volume === undefined || getAt(volume, "mount.secure") !== undefined)
-    return undefined;
-  return joinDocuments(documents.map((one) => (one === volume ? setAt(one, "mount.secure", false) : one)));
+/** The document with which volumes stay executable in this Talos. */
+export function keepVolumesExecutable(document: MachinePatch, talos: string): MachinePatch {
+  const isVolume = document["kind"] === STORAGE_VOLUME.kind && document["name"] === STORAGE_VOLUME.name;
+  const isDue = isVolume && minorOf(talos) >= NOEXEC_MINOR && getAt(document, "mount.secure") === undefined;
+  return isDue ? setAt(document, "mount.secure", false) : document;
 }
 
-/** Whether the configuration has custom kernel arguments for the legacy boot loader. */
-export function ignoresKernelArgs(config: string): boolean {
+/** Whether the configuration has kernel arguments for the legacy boot loader that `talos.kernelArgs` lacks. */
+export function ignoresKernelArgs(config: string, kernelArgs: readonly string[]): boolean {
   return splitDocuments(config).some(
     (document) =>
-      getList(document, "machine.install.extraKernelArgs").length > 0 &&
+      listExtraArgs(document, kernelArgs).length > 0 &&
       getAt(document, "machine.install.grubUseUKICmdline") !== true,
   );
 }

@@ -1,8 +1,9 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
+import { stringify } from "yaml";
 import { CastleError } from "../errors/castle-error.ts";
-import type { Castle, CastleNode } from "../spec/castle.ts";
+import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
 import { mapLimit } from "../support/map-limit.ts";
 import { Secret } from "../support/secret.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
@@ -14,6 +15,10 @@ import { type Talosctl, runTalosctl, withScratchFolder } from "./talosctl.ts";
 import { API_PORT, apiAddress } from "../spec/control-planes.ts";
 import { minorOf } from "../spec/versions.ts";
 import { assertUnlocked } from "../spec/locked-files.ts";
+import { isContainer } from "../spec/driver.ts";
+import { splitDocuments } from "./config-text.ts";
+import { pinInstallDisk, selectImageArgs } from "./install-config.ts";
+import { encryptSeparateVolume } from "./volumes.ts";
 
 /** Inputs of the configurations that must not change between runs. */
 export interface ConfigSecrets {
@@ -99,6 +104,9 @@ export async function writeConfigs(folder: string, { nodes, talosconfig }: Castl
   );
 }
 
+/** Go reads some unquoted words as YAML 1.1 does. */
+const YAML_OPTIONS = { compat: "yaml-1.1", indent: 4, lineWidth: 0, aliasDuplicateObjects: false } as const;
+
 interface Rendering {
   readonly tool: Talosctl;
   readonly castle: Castle;
@@ -113,7 +121,14 @@ async function renderNode(
 ): Promise<Secret> {
   const patches = buildPatches(castle, node, environment, diskKey);
   const { stdout, rejections } = await patchRole(tool, folder, node.role, patches);
-  if (rejections.length === 0) return new Secret(`${stdout}\n`);
+  if (rejections.length === 0) {
+    if (isContainer(castle, node)) return new Secret(`${stdout}\n`);
+    // After the user's patches, because it depends on their result.
+    const complete = (document: MachinePatch) =>
+      encryptSeparateVolume(selectImageArgs(pinInstallDisk(document), castle.talos.version), castle, diskKey);
+    const documents = splitDocuments(stdout).map(complete);
+    return new Secret(documents.map((document) => stringify(document, YAML_OPTIONS)).join("---\n"));
+  }
   const reasons = rejections.map((reason) => hidePatchValues(reason, patches));
   throw new CastleError("talos/render-failed", {
     message: `talosctl cannot apply the patches of ${node.name}: ${reasons.join("; ")}`,

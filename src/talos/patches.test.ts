@@ -1,19 +1,18 @@
 import { describe, expect, it } from "vitest";
-import { fortress, fortressNode } from "../../test/fixtures/talos/castle.ts";
+import { fortress, fortressNode, fortressOnRack } from "../../test/fixtures/talos/castle.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import { getAt } from "../spec/config-tree.ts";
-import { labEnvironment, rackEnvironment } from "./node-environment.ts";
+import { labEnvironment, RACK_ENVIRONMENT as rack } from "./node-environment.ts";
 import { callOwnApiServer } from "./config-text.ts";
 import { buildPatches } from "./patches.ts";
 
 const lab = labEnvironment({ registry: "http://192.168.1.1:5000", discovery: "http://192.168.1.1:3000" });
-const rack = rackEnvironment({ schematic: () => "3765", version: "v1.11.5" });
 const controlPlane = fortressNode("controlplane", 1);
 const worker = fortressNode("worker", 1);
 
 const machineNetwork = (patch: unknown) => getAt(patch, "machine.network");
 
-function ours(castle: Castle, node: CastleNode, environment = lab as typeof lab | typeof rack) {
+function ours(castle: Castle, node: CastleNode, environment = lab) {
   return buildPatches(castle, node, environment)[0];
 }
 
@@ -175,10 +174,15 @@ describe("patches", () => {
   });
 
   it("install on a rack, from the factory, and leave the kubelet's thresholds and the clock alone", () => {
-    const patch = ours(fortress, controlPlane, rack);
+    const patch = ours(fortressOnRack, controlPlane, rack);
     expect(patch).toMatchObject({
       machine: {
-        install: { disk: "/dev/sda", image: "factory.talos.dev/nocloud-installer/3765:v1.11.5", wipe: false },
+        install: {
+          disk: "/dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_drive-scsi0",
+          image:
+            "factory.talos.dev/nocloud-installer/376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba:v1.11.5",
+          wipe: false,
+        },
         kubelet: { extraConfig: { httpCheckFrequency: "1s" } },
       },
     });
@@ -187,10 +191,19 @@ describe("patches", () => {
     expect(patch).not.toHaveProperty("machine.kubelet.extraConfig.evictionHard");
   });
 
+  it("configure a lab's virtual machine as on a rack, but with the lab's services", () => {
+    const vm = ours(fortress, { ...worker, driver: "qemu" });
+    const onRack = ours(fortressOnRack, worker, rack);
+    for (const path of ["machine.install", "machine.kubelet", "machine.network"])
+      expect(getAt(vm, path)).toEqual(getAt(onRack, path));
+    expect(getAt(vm, "machine.time")).toEqual({ servers: ["192.168.1.1"] });
+    expect(getAt(vm, "machine.registries")).toEqual(getAt(ours(fortress, worker), "machine.registries"));
+  });
+
   it("describe the card in the same way on a rack as in a lab", () => {
     const inLab = ours(fortress, worker);
     expect(inLab).toHaveProperty("machine.network.interfaces");
-    expect(ours(fortress, worker, rack)).toMatchObject({ machine: { network: machineNetwork(inLab) } });
+    expect(ours(fortressOnRack, worker, rack)).toMatchObject({ machine: { network: machineNetwork(inLab) } });
   });
 
   it("use the castle's time servers also where the ground has none", () => {
@@ -211,7 +224,7 @@ describe("patches", () => {
   });
 
   it("leave Talos' public discovery service where none is named", () => {
-    expect(ours(fortress, worker, rack)).toMatchObject({
+    expect(ours(fortressOnRack, worker, rack)).toMatchObject({
       cluster: { discovery: { registries: { service: { disabled: false } } } },
     });
   });

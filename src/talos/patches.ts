@@ -1,12 +1,14 @@
 import type { Castle, CastleNode, MachinePatch, NetworkCard, UserPatch } from "../spec/castle.ts";
 import { getAt, getList, mergeTrees, nestAt, setAt } from "../spec/config-tree.ts";
+import { isContainer } from "../spec/driver.ts";
 import { canTalosSetLabel } from "../spec/node-labels.ts";
 import { translatePatches } from "../spec/patch-translation.ts";
 import { choosesKubeletAddress, KUBELET_SUBNETS } from "../spec/patched-subnets.ts";
 import { API_PORT, apiAddress } from "../spec/control-planes.ts";
 import type { Secret } from "../support/secret.ts";
 import { isForControlPlanes } from "./document-kinds.ts";
-import { labInstaller, type NodeEnvironment } from "./node-environment.ts";
+import { buildInstall } from "./install-config.ts";
+import type { NodeEnvironment } from "./node-environment.ts";
 import { monitoringAccess, monitoringArgs } from "./monitoring.ts";
 import { buildStoragePatches, buildVolumePatches } from "./volumes.ts";
 import { vipWarden } from "./vip-warden.ts";
@@ -39,8 +41,8 @@ export function buildPatches(
   if (ofUser.some((patch) => choosesKubeletAddress(patch, node))) replaced.push(KUBELET_SUBNETS);
   return [
     replaced.reduce((patch, path) => setAt(patch, path, undefined), own),
-    ...buildVolumePatches(castle, environment, diskKey),
-    ...buildStoragePatches(castle, node, environment, diskKey),
+    ...buildVolumePatches(castle, node, diskKey),
+    ...buildStoragePatches(castle, node, diskKey),
     ...ofUser,
     ...restoreLabels(node, ofUser),
     ...(node.role === "controlplane" && castle.network.cni === "cilium"
@@ -76,17 +78,14 @@ function machine(castle: Castle, node: CastleNode, environment: NodeEnvironment)
     // Forwards end on the loopback of the machine that castle runs on.
     certSANs: [LOOPBACK, ...(node.role === "controlplane" ? [apiAddress(castle)] : [])],
     network: network(castle, node),
-    ...time(castle, environment),
+    ...time(castle, node, environment),
     ...(Object.keys(environment.mirrors).length === 0
       ? {}
       : { registries: { mirrors: mirrors(environment) } }),
-    kubelet: { extraConfig: kubelet(node, environment), nodeIP: { validSubnets: [ownSubnet(node)] } },
+    kubelet: { extraConfig: kubelet(castle, node), nodeIP: { validSubnets: [ownSubnet(node)] } },
     ...monitoringAccess(castle, node),
     ...(pods.length === 0 ? {} : { pods }),
-    install:
-      environment.mode === "metal"
-        ? { ...environment.install(node), wipe: false }
-        : { image: labInstaller(castle.talos.version) },
+    install: buildInstall(castle, node),
   };
 }
 
@@ -162,9 +161,12 @@ function mentionsKey(patches: readonly unknown[], key: string): boolean {
   return text.includes(`"${key}":`) || text.includes(`/${key.replace("/", "~1")}"`);
 }
 
-function time({ network: { ntp } }: Castle, environment: NodeEnvironment): MachinePatch {
+/** A container has the host's clock. */
+function time(castle: Castle, node: CastleNode, { timeServer }: NodeEnvironment): MachinePatch {
+  const { ntp } = castle.network;
   if (ntp.length > 0) return { time: { servers: ntp } };
-  return environment.mode === "container" && !environment.timeServer ? { time: { disabled: true } } : {};
+  if (isContainer(castle, node)) return { time: { disabled: true } };
+  return timeServer === undefined ? {} : { time: { servers: [timeServer] } };
 }
 
 function mirrors(environment: NodeEnvironment): MachinePatch {
@@ -175,16 +177,25 @@ function mirrors(environment: NodeEnvironment): MachinePatch {
   );
 }
 
-function kubelet({ taints }: CastleNode, environment: NodeEnvironment): MachinePatch {
+/** The defaults are percentages, and 15% of the disk that all containers share may exceed its free space. */
+const CONTAINER_EVICTION = {
+  "imagefs.available": "512Mi",
+  "memory.available": "64Mi",
+  "nodefs.available": "512Mi",
+  "nodefs.inodesFree": "1%",
+};
+
+function kubelet(castle: Castle, node: CastleNode): MachinePatch {
+  const { taints } = node;
   return {
     // By default, the kubelet polls for static pods every 20 s, so a poll just before etcd is up wastes the whole
     // interval.
     httpCheckFrequency: "1s",
     // Not machine.nodeTaints: Kubernetes lets a worker set its taints only when it registers.
     ...(taints.length === 0 ? {} : { registerWithTaints: taints }),
-    ...(environment.mode === "container"
+    ...(isContainer(castle, node)
       ? {
-          evictionHard: environment.evictionHard,
+          evictionHard: CONTAINER_EVICTION,
           imageGCHighThresholdPercent: 100,
           // From Kubernetes 1.35 on, kubelets refuse hosts with cgroup v1 otherwise.
           failCgroupV1: false,

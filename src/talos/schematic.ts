@@ -35,3 +35,14 @@ export async function hasExtension(
 export function schematicOfImage(image: string): string | undefined {
   return /\/([0-9a-f]{64})[:@]/.exec(image)?.[1];
 }
+
+const securityStates: Kind<{ secureBoot: boolean }> = {
+  namespace: "runtime",
+  type: "SecurityStates.talos.dev",
+  spec: z.object({ secureBoot: z.boolean().default(false) }),
+};
+
+/** Whether the firmware verified the running system. */
+export async function hasSecureBoot(client: TalosClient, settings: CallSettings): Promise<boolean> {
+  return (await listResources(client, securityStates, settings)).some(({ spec }) => spec.secureBoot);
+}

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { Castle, CastleNode, UserPatch } from "../spec/castle.ts";
 import { isMapping } from "../spec/config-tree.ts";
+import { isContainer } from "../spec/driver.ts";
 import type { Path } from "../spec/fault.ts";
 import { listUserPatches } from "../spec/patch-translation.ts";
 import { mapLimit } from "../support/map-limit.ts";
@@ -42,7 +43,7 @@ export function listDistinctConfigs(castle: Castle, environment: NodeEnvironment
     const mentioned = [node.name, node.mac, ...node.nics.map(({ mac }) => mac)].filter((word) =>
       text.includes(word.toLowerCase()),
     );
-    return [node.role, node.taints.length, ...mentioned, text].join();
+    return [node.role, node.driver, node.taints.length, ...mentioned, text].join();
   });
   return castle.nodes
     .filter((_, index) => keys.indexOf(keys[index] ?? "") === index)
@@ -100,8 +101,8 @@ async function validateNode(
   if (conflicts.length > 0) return conflicts;
   const file = join(await mkdtemp(join(folder, "config-")), "config.yaml");
   await writeFile(file, patched.stdout, { mode: 0o600 });
-  // A Proxmox cluster's nodes boot the nocloud image, which runs in cloud mode.
-  const mode = environment.mode === "container" ? "container" : "cloud";
+  // Virtual machines boot the nocloud image, which runs in cloud mode.
+  const mode = isContainer(castle, node) ? "container" : "cloud";
   return (await tryTalosctl(tool, ["validate", `--mode=${mode}`, `--config=${file}`])).rejections;
 }
 

@@ -1,12 +1,17 @@
 import { describe, expect, it } from "vitest";
-import { fortress } from "../../test/fixtures/talos/castle.ts";
-import type { DiskEncryption } from "../spec/castle.ts";
+import { fortress, fortressNode, fortressOnRack } from "../../test/fixtures/talos/castle.ts";
+import type { DiskEncryption, MachinePatch } from "../spec/castle.ts";
 import { Secret } from "../support/secret.ts";
-import { labEnvironment, rackEnvironment } from "./node-environment.ts";
-import { needsDiskKey, buildVolumePatches } from "./volumes.ts";
+import {
+  buildStoragePatches,
+  buildVolumePatches,
+  encryptSeparateVolume,
+  keepPlainVolumes,
+  needsDiskKey,
+} from "./volumes.ts";
 
-const lab = labEnvironment({ registry: "http://192.168.1.1:5000", discovery: "http://192.168.1.1:3000" });
-const rack = rackEnvironment({ schematic: () => "3765", version: "v1.11.5" });
+const container = {};
+const vm = { driver: "qemu" } as const;
 const encrypted = (key: DiskEncryption["key"], state = false) => ({
   ...fortress,
   disks: { encryption: { key, state } },
@@ -14,8 +19,8 @@ const encrypted = (key: DiskEncryption["key"], state = false) => ({
 
 describe("encrypted volumes", () => {
   it("are /var alone, unless STATE is asked for", () => {
-    expect(buildVolumePatches(encrypted("nodeID"), rack, undefined)).toMatchObject([{ name: "EPHEMERAL" }]);
-    expect(buildVolumePatches(encrypted("nodeID", true), rack, undefined)).toMatchObject([
+    expect(buildVolumePatches(encrypted("nodeID"), vm, undefined)).toMatchObject([{ name: "EPHEMERAL" }]);
+    expect(buildVolumePatches(encrypted("nodeID", true), vm, undefined)).toMatchObject([
       { name: "EPHEMERAL" },
       { name: "STATE" },
     ]);
@@ -23,11 +28,11 @@ describe("encrypted volumes", () => {
 
   it.each<[string, DiskEncryption["key"], object]>([
     ["the node's own id", "nodeID", { nodeID: {} }],
-    ["its TPM", "tpm", { tpm: {} }],
+    ["its TPM", "tpm", { tpm: { checkSecurebootStatusOnEnroll: true } }],
     ["a KMS", { kms: "https://kms.lan:4443" }, { kms: { endpoint: "https://kms.lan:4443" } }],
     ["the store's key", "static", { static: { passphrase: "from the store" } }],
   ])("are opened by %s", (_whose, key, slot) => {
-    expect(buildVolumePatches(encrypted(key), rack, new Secret("from the store"))).toEqual([
+    expect(buildVolumePatches(encrypted(key), vm, new Secret("from the store"))).toEqual([
       {
         apiVersion: "v1alpha1",
         kind: "VolumeConfig",
@@ -37,18 +42,57 @@ describe("encrypted volumes", () => {
     ]);
   });
 
-  it("are none in a lab, nor without encryption in the spec", () => {
-    expect(buildVolumePatches(encrypted("nodeID"), lab, undefined)).toEqual([]);
-    expect(buildVolumePatches(fortress, rack, undefined)).toEqual([]);
+  it("are none in a container, nor without encryption in the spec", () => {
+    expect(buildVolumePatches(encrypted("nodeID"), container, undefined)).toEqual([]);
+    expect(buildVolumePatches(fortress, vm, undefined)).toEqual([]);
   });
 
   it("need the store's key only where it is static and the disk is one", () => {
-    expect(needsDiskKey(encrypted("static"), rack)).toBe(true);
-    expect(needsDiskKey(encrypted("static"), lab)).toBe(false);
-    expect(needsDiskKey(encrypted("tpm"), rack)).toBe(false);
+    const { hypervisor } = fortressOnRack;
+    expect(needsDiskKey({ ...encrypted("static"), hypervisor })).toBe(true);
+    expect(needsDiskKey(encrypted("static"))).toBe(false);
+    expect(needsDiskKey({ ...encrypted("tpm"), hypervisor })).toBe(false);
   });
 
   it("are never rendered with a key that is missing", () => {
-    expect(() => buildVolumePatches(encrypted("static"), rack, undefined)).toThrow("static key");
+    expect(() => buildVolumePatches(encrypted("static"), vm, undefined)).toThrow("static key");
+  });
+});
+
+it("a data disk has the static key even if the system's keys are in the TPM", () => {
+  const node = { ...fortressNode("worker", 1), ...vm, storage: { size: 1 } };
+  const castle = { ...encrypted("tpm", true), nodes: [node] };
+  expect(needsDiskKey(castle)).toBe(true);
+  expect(buildStoragePatches(castle, node, new Secret("stored"))[0]?.["encryption"]).toEqual({
+    provider: "luks2",
+    keys: [{ slot: 0, static: { passphrase: "stored" } }],
+  });
+});
+
+describe.each(["ETCD", "CRI", "KUBELET", "LOG"])("the volume %s", (name) => {
+  const folder = { kind: "VolumeConfig", name };
+  const partition = { ...folder, provisioning: { minSize: "1GiB" } };
+  const encrypt = (document: MachinePatch) => encryptSeparateVolume(document, encrypted("nodeID"), undefined);
+
+  it("is encrypted if it has its own partition", () => {
+    expect(encrypt(partition)).toEqual({
+      ...partition,
+      encryption: { provider: "luks2", keys: [{ slot: 0, nodeID: {} }] },
+    });
+  });
+
+  it("stays as it is as a folder, with its own keys, or without disks.encryption", () => {
+    const own = { ...partition, encryption: { keys: [{ kms: {} }] } };
+    expect([folder, own].map(encrypt)).toEqual([folder, own]);
+    expect(encryptSeparateVolume(partition, fortress, undefined)).toEqual(partition);
+  });
+
+  it("stays unencrypted on a node that has formatted it, and is reported", () => {
+    const wanted = [{ machine: {} }, encrypt(partition)];
+    expect(keepPlainVolumes(wanted, [partition])).toEqual({
+      documents: [{ machine: {} }, partition],
+      names: [name],
+    });
+    expect(keepPlainVolumes(wanted, wanted)).toEqual({ documents: wanted, names: [] });
   });
 });

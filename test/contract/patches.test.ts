@@ -18,17 +18,16 @@ import {
 import { splitDocuments, withoutVip } from "../../src/talos/config-text.ts";
 import { generateRoles } from "../../src/talos/config.ts";
 import { findConflicts } from "../../src/talos/conflicts.ts";
-import { rackEnvironment } from "../../src/talos/node-environment.ts";
+import { RACK_ENVIRONMENT as rack } from "../../src/talos/node-environment.ts";
 import { buildPatches } from "../../src/talos/patches.ts";
 import { generateSecrets } from "../../src/talos/secrets.ts";
 import { versions } from "../../src/versions.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
-import { fortress, fortressNode } from "../fixtures/talos/castle.ts";
+import { fortressNode, fortressOnRack as fortress } from "../fixtures/talos/castle.ts";
 
 const folder = await mkdtemp(join(tmpdir(), "castle-patches-"));
 afterAll(() => rm(folder, { recursive: true }));
 const tool = { path: (await partOrSkip("talosctl")) ?? "talosctl", folder };
-const rack = rackEnvironment({ schematic: () => "3765", version: versions.talos });
 const base: Castle = {
   ...fortress,
   talos: { ...fortress.talos, version: versions.talos },

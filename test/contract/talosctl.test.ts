@@ -11,22 +11,18 @@ import { run } from "../../src/support/run.ts";
 import { renderConfigs, writeConfigs } from "../../src/talos/config.ts";
 import { createEtcdCredentials, createSnapshotCredentials } from "../../src/talos/etcd-credentials.ts";
 import type { NodeEnvironment } from "../../src/talos/node-environment.ts";
-import { labEnvironment, rackEnvironment } from "../../src/talos/node-environment.ts";
+import { labEnvironment, RACK_ENVIRONMENT as rack } from "../../src/talos/node-environment.ts";
 import { generateSecrets } from "../../src/talos/secrets.ts";
 import type { Talosctl } from "../../src/talos/talosctl.ts";
 import { withTargets, readCredentials } from "../../src/talos/talosconfig.ts";
 import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";
 import { versions } from "../../src/versions.ts";
-import { fortress, fortressNode } from "../fixtures/talos/castle.ts";
+import { fortress, fortressNode, fortressOnRack } from "../fixtures/talos/castle.ts";
 
 const found = await partOrSkip("talosctl", rackPartsStore);
 const path = found ?? "talosctl";
 
 const lab = labEnvironment({ registry: "http://192.168.1.1:5000", discovery: "http://192.168.1.1:3000" });
-const rack = rackEnvironment({
-  schematic: () => "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d32b4ba",
-  version: versions.talos,
-});
 
 describe.skipIf(found === undefined)("talosctl", () => {
   let tool: Talosctl;
@@ -67,7 +63,10 @@ describe.skipIf(found === undefined)("talosctl", () => {
     ["cloud", rack],
   ])("takes every node's configuration as valid in %s mode", async (mode, environment) => {
     const folder = join(tool.folder, mode);
-    const castle = { ...fortress, network: { ...fortress.network, ntp: ["192.168.1.2"] } };
+    const castle = {
+      ...(environment === lab ? fortress : fortressOnRack),
+      network: { ...fortress.network, ntp: ["192.168.1.2"] },
+    };
     await writeConfigs(folder, await renderConfigs(tool, castle, environment, { bundle: secrets }));
     const files = await readdir(folder);
     expect(files).toEqual([...castle.nodes.map(({ name }) => `${name}.yaml`), "talosconfig"].sort());
@@ -92,7 +91,7 @@ describe.skipIf(found === undefined)("talosctl", () => {
     ["a KMS", { key: { kms: "https://kms.lan:4443" }, state: true }],
   ])("takes disks that are opened by %s, on the metal", async (_what, encryption) => {
     const folder = await mkdtemp(join(tool.folder, "disks-"));
-    const castle = { ...fortress, disks: { encryption }, nodes: [fortressNode("controlplane", 1)] };
+    const castle = { ...fortressOnRack, disks: { encryption }, nodes: [fortressNode("controlplane", 1)] };
     const keys = { bundle: secrets, diskKey: new Secret("only in the store") };
     await writeConfigs(folder, await renderConfigs(tool, castle, rack, keys));
     const file = join(folder, "fortress-cp-1.yaml");
@@ -111,7 +110,10 @@ describe.skipIf(found === undefined)("talosctl", () => {
     const disks = { encryption: { key: "nodeID", state: true } } as const;
     const keys = { bundle: secrets, diskKey: new Secret("only in the store") };
     const talos = { ...fortress.talos, version: DEFAULT_TALOS };
-    await writeConfigs(folder, await renderConfigs(tool, { ...fortress, talos, disks, nodes }, rack, keys));
+    await writeConfigs(
+      folder,
+      await renderConfigs(tool, { ...fortressOnRack, talos, disks, nodes }, rack, keys),
+    );
     const file = join(folder, "fortress-cp-1.yaml");
     await run(path, ["validate", "--strict", "--mode", "metal", "--config", file]);
     const documents = parseAllDocuments(await readFile(file, "utf8"));

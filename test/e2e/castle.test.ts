@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { CONTROL_PLANE_COMPONENTS } from "../../src/doctor/control-plane-pods.ts";
+import { selectLabVersions } from "../../src/lab/host-kernel.ts";
 import { cgroupProcesses } from "../../src/lab/machine/cgroup.ts";
 import { labCgroup } from "../../src/lab/machine/names.ts";
 import { run } from "../../src/support/run.ts";
@@ -16,7 +17,6 @@ import { fetchPage } from "./page-visit.ts";
 import { testFirstPublication } from "./publications.ts";
 import { testFailover } from "./test-failover.ts";
 import { testTeardown } from "./test-teardown.ts";
-import { selectLabVersions } from "../../src/lab/host-kernel.ts";
 
 const NAME = "t-e2e";
 const HOST = `blog.${NAME}.lan`;

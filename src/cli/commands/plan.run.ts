@@ -3,7 +3,7 @@ import { loadCastle } from "../../context/spec-file.ts";
 import { assertConfigsValid, validateConfigsIfPossible } from "../../context/validate-configs.ts";
 import { describeChange, type PlanSummary, type ResourceChange } from "../../infra/plan-summary.ts";
 import { runStep } from "../../journal/step.ts";
-import { LAB_DIFFERENCES } from "../../lifecycle/infrastructure/lab.ts";
+import { listLabDifferences } from "../../lifecycle/infrastructure/lab.ts";
 import type { PlatformPlan } from "../../lifecycle/platform/gitops/plan.ts";
 import { omitMissingImages } from "../../lifecycle/platform/missing-images.ts";
 import {
@@ -60,7 +60,7 @@ function formatPlan(
   const { machines, faults, nodes, platform, backupSchedule, podNetwork = [] } = plan;
   const { creates, updates, replaces, destroys, adopts, refusal, foreignDevices = [] } = machines;
   const lab = castle.hypervisor.kind === "lab" ? castle.hypervisor.lab : undefined;
-  const standIns = lab === undefined ? [] : LAB_DIFFERENCES;
+  const standIns = lab === undefined ? [] : listLabDifferences(castle);
   const specWarnings = [...warnings(castle), ...unchecked];
   const specNotes = [...(machines.notes ?? []), ...notes(castle)];
   const differs = labMissing || hasChanges(plan);

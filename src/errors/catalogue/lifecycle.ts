@@ -42,6 +42,7 @@ export const lifecycleErrors = {
     exit: 4,
     meaning: "A component or node did not become ready after an upgrade.",
   },
+  "lifecycle/etcd-failed": { exit: 1, meaning: "A control plane cannot pull the image of etcd." },
   "lifecycle/not-applied": {
     exit: 1,
     meaning: "A node accepted a machine configuration but runs another one.",

@@ -2,7 +2,12 @@ import type { CatalogueEntry } from "../exit-code.ts";
 
 export const machineErrors = {
   "machine/no-lan": { exit: 1, meaning: "A lab machine was started before its LAN existed." },
-  "machine/no-image": { exit: 1, meaning: "The root file system that lab machines boot from is missing." },
+  "machine/no-image": {
+    exit: 1,
+    meaning: "The root file system or disk image that a lab machine boots from is missing.",
+  },
+  "machine/no-firmware": { exit: 1, meaning: "The host has no UEFI firmware for a lab's virtual machine." },
+  "machine/disk-format": { exit: 1, meaning: "A lab's data disk was formatted for the other driver." },
   "machine/start-failed": { exit: 1, meaning: "A lab machine exited before its init process started." },
   "machine/crashed": { exit: 1, meaning: "The console of a lab machine shows a fatal error." },
   "machine/start-timed-out": { exit: 4, meaning: "A lab machine's init process did not start in time." },

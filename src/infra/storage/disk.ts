@@ -1,4 +1,5 @@
 import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { isContainer } from "../../spec/driver.ts";
 import { known } from "../../spec/known.ts";
 import { STORAGE_WWN } from "../../spec/identity.ts";
 import type { ProxmoxConnection } from "../connection.ts";
@@ -25,13 +26,15 @@ export function specifyStorageDisk(
   return storage && { datastore: datastore ?? connection.datastore, ...storage, serial: "castle-storage" };
 }
 
-export function encryptsDisks({ disks, hypervisor }: Castle): boolean {
-  return disks?.encryption !== undefined && hypervisor.kind !== "lab";
+/** @param name of a node */
+export function encryptsDisk(castle: Castle, name: string): boolean {
+  const node = castle.nodes.find((one) => one.name === name) ?? {};
+  return castle.disks?.encryption !== undefined && !isContainer(castle, node);
 }
 
 /** The name is all that castle needs to recognize the disk. */
 export function formatDiskName(castle: Castle, holder: number, node: string): string {
-  return `vm-${holder}-${encryptsDisks(castle) ? "luks" : "data"}-${node}`;
+  return `vm-${holder}-${encryptsDisk(castle, node) ? "luks" : "data"}-${node}`;
 }
 
 /** Undefined: the volume is not a data disk of this holder. */

@@ -2,7 +2,7 @@ import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { ownershipTag } from "../ownership.ts";
 import type { PreflightFault } from "../preflight.ts";
-import { encryptsDisks, specifyHolder } from "./disk.ts";
+import { encryptsDisk, specifyHolder } from "./disk.ts";
 import {
   type Attachment,
   describeDisk,
@@ -131,7 +131,7 @@ function checkDisk(
       hint: `set its storage.size to ${disk.size}GiB or more. For smaller disks: ${RECREATE}`,
     });
   }
-  if (disk.isEncrypted !== encryptsDisks(castle)) {
+  if (disk.isEncrypted !== encryptsDisk(castle, node.name)) {
     faults.push({
       message: `${describeDisk(disk)} is ${disk.isEncrypted ? "" : "not "}encrypted, and Talos cannot change that`,
       hint: `revert the change to disks.encryption. For new disks: ${RECREATE}`,

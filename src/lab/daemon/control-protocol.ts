@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { systemShape } from "./settings.ts";
+import { diskImageShape, systemShape } from "./settings.ts";
 
 /*
  * The protocol between castle and the lab's daemon for all that a Proxmox API does not have: HTTP with JSON bodies over
@@ -17,6 +17,8 @@ export const machineShape = z.object({
   host: z.string(),
   state: z.enum(["running", "stopped"]),
   addresses: z.array(z.string()),
+  /** Only for a virtual machine: whether KVM runs it, or QEMU's emulator. */
+  accelerator: z.enum(["kvm", "tcg"]).optional(),
 });
 export type LabMachine = z.infer<typeof machineShape>;
 
@@ -116,6 +118,11 @@ const operations = {
   /** Adds images to the lab's registry. Idempotent. */
   images: {
     request: z.object({ images: z.array(imageShape) }),
+    answer: z.object({}),
+  },
+  /** Adds disk images for virtual machines, and replaces those with the same names. */
+  disks: {
+    request: z.object({ disks: z.array(diskImageShape) }),
     answer: z.object({}),
   },
   /** Adds a Talos version and its images, and makes it the default for new machines. */

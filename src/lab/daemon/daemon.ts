@@ -13,6 +13,9 @@ import { Lan } from "../lan/lan.ts";
 import { consoleSinceBoot, findFatalError } from "../machine/console.ts";
 import { machineNames } from "../machine/names.ts";
 import { ContainerMachines } from "../machine/container-machines.ts";
+import { combineDrivers } from "../machine/drivers.ts";
+import type { MachineDriver } from "../machine/machine.ts";
+import { QemuMachines } from "../machine/qemu/qemu-machines.ts";
 import { readMemoryUsage } from "../machine/usage.ts";
 import type { SeedImage } from "../lan/registry-seed.ts";
 import type { OperationRequest } from "./control-protocol.ts";
@@ -100,7 +103,7 @@ async function serve(
   onClose(() => lan.close());
   await lan.seed(settings.parts.images.map(stripRegistryHost));
   const file = new SettingsFile(folders, settings);
-  const machines = await ContainerMachines.open(
+  const containers = await ContainerMachines.open(
     { lab: folders.lab, state: folders.state },
     {
       rootfs: settings.parts.rootfs.path,
@@ -112,7 +115,10 @@ async function serve(
       },
     },
   );
-  onClose(() => machines.close());
+  onClose(() => containers.close());
+  const qemu = new QemuMachines(folders);
+  onClose(() => qemu.close());
+  const machines = combineDrivers(containers, qemu);
   const hypervisor = await openHypervisor(folders, file, machines, log);
   onClose(() => hypervisor.close());
   const versions = listVersionsOnDisks(hypervisor.datacenter.file.state.volumes);
@@ -150,7 +156,7 @@ async function serve(
 async function openHypervisor(
   folders: LabFolders,
   file: SettingsFile,
-  driver: ContainerMachines,
+  driver: MachineDriver,
   log: (line: string) => void,
 ): Promise<Hypervisor> {
   const settings = file.current;
@@ -165,7 +171,11 @@ async function openHypervisor(
       bridges: [settings.bridge],
       hasAnyHardware: true,
       get talosVersions() {
-        return listSystems(file.current).map(({ version }) => version);
+        const { diskImages = [] } = file.current.parts;
+        return [...new Set([...listSystems(file.current), ...diskImages].map(({ version }) => version))];
+      },
+      get diskImages() {
+        return file.current.parts.diskImages;
       },
     },
     stateFolder: folders.state,

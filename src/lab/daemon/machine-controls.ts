@@ -1,8 +1,10 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { cards, linkUp, vmName } from "../hypervisor/config/machine-config.ts";
+import { runsInQemu } from "../hypervisor/config/virtual-hardware.ts";
 import type { Datacenter } from "../hypervisor/datacenter.ts";
 import type { VmRecord } from "../hypervisor/inventory/record.ts";
 import type { MachineDriver } from "../machine/machine.ts";
+import { hasKvm } from "../machine/qemu/host.ts";
 import type { LabMachine } from "./control-protocol.ts";
 
 /** Milliseconds. */
@@ -55,6 +57,7 @@ export function createMachineControls({ file, power }: Datacenter, driver: Machi
             host: vm.host,
             state: await driver.state(vm.vmid),
             addresses: cards(vm.options).flatMap(({ address }) => address?.split("/")[0] ?? []),
+            ...(runsInQemu(vm) && { accelerator: (await hasKvm()) ? ("kvm" as const) : ("tcg" as const) }),
           })),
       ),
     powerOn: (vmid) =>

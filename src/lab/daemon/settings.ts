@@ -17,6 +17,9 @@ export const systemShape = z.strictObject({
 });
 export type LabSystem = z.infer<typeof systemShape>;
 
+/** A qcow2 file that virtual machines are created from, and its name in the hypervisor. */
+export const diskImageShape = z.strictObject({ name: z.string(), version: z.string(), file: z.string() });
+
 const settingsShape = z.strictObject({
   name: z.string(),
   network: z.strictObject({ cidr: z.string(), gateway: z.string() }),
@@ -34,6 +37,7 @@ const settingsShape = z.strictObject({
     rootfs: z.strictObject({ version: z.string(), path: z.string() }),
     /** Additional Talos versions on the machines' disks. */
     systems: z.array(systemShape).optional(),
+    diskImages: z.array(diskImageShape).optional(),
     runc: z.string(),
     registry: z.string(),
     coredns: z.string(),

@@ -17,8 +17,17 @@ export function createSystemHandlers({
   file,
   controls,
   seed,
-}: SystemHandlerOptions): Pick<ControlHandlers, "system" | "install" | "restart" | "rollback"> {
+}: SystemHandlerOptions): Pick<ControlHandlers, "disks" | "system" | "install" | "restart" | "rollback"> {
   return {
+    disks: async ({ disks }) => {
+      await file.update((settings) => {
+        const others = settings.parts.diskImages?.filter(({ name }) =>
+          disks.every((disk) => disk.name !== name),
+        );
+        return { ...settings, parts: { ...settings.parts, diskImages: [...(others ?? []), ...disks] } };
+      });
+      return {};
+    },
     system: async ({ system, images }) => {
       await seed(images);
       await file.update((settings) => withSystem(settings, system, images));

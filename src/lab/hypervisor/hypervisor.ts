@@ -57,7 +57,7 @@ export async function startHypervisor(options: HypervisorOptions): Promise<Hyper
   const file = await StateFile.open(join(stateFolder, "hypervisor.json"));
   const tasks = new TaskList(file, log);
   const fleet = new Fleet(file, driver, settings.containers);
-  const power = new Power({ driver, file, log });
+  const power = new Power({ driver, file, settings, log });
   tasks.closeInterrupted();
   await fleet.repair(log);
   await file.save();

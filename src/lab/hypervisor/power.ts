@@ -4,14 +4,17 @@ import { BootSlots } from "./boot-slots.ts";
 import { assertVolumesExist } from "./config/disk-change.ts";
 import { linkUp, machineConfig } from "./config/machine-config.ts";
 import { nextOptions } from "./config/pending.ts";
+import { assignHardware, runsInQemu } from "./config/virtual-hardware.ts";
 import { assignDiskImage } from "./inventory/data-disk.ts";
 import { KeyedQueue } from "./inventory/keyed-queue.ts";
 import type { VmRecord } from "./inventory/record.ts";
 import type { StateFile } from "./inventory/state-file.ts";
+import type { HypervisorSettings } from "./settings.ts";
 
 export interface PowerOptions {
   readonly driver: MachineDriver;
   readonly file: StateFile;
+  readonly settings: Pick<HypervisorSettings, "diskImages">;
   readonly log: (line: string) => void;
 }
 
@@ -37,6 +40,7 @@ export class Power {
   readonly slots: BootSlots;
   readonly #driver: MachineDriver;
   readonly #file: StateFile;
+  readonly #settings: PowerOptions["settings"];
   readonly #log: (line: string) => void;
   /** Counts the starts of each machine, so that a late exit of an earlier boot is not taken for one of this boot. */
   readonly #bootCounts = new Map<number, number>();
@@ -46,7 +50,8 @@ export class Power {
   /** When the next machine may come back, in milliseconds of `performance.now`. */
   #nextReturn = 0;
 
-  constructor({ driver, file, log }: PowerOptions) {
+  constructor({ driver, file, settings, log }: PowerOptions) {
+    this.#settings = settings;
     this.#driver = driver;
     this.#file = file;
     this.#log = log;
@@ -92,7 +97,9 @@ export class Power {
     await this.#driver.state(vm.vmid);
     await this.slots.prepareStart(vm);
     const config = machineConfig(vm, this.#file.state.volumes);
-    const dataDisk = await assignDiskImage(this.#file, vm);
+    const devices = runsInQemu(vm)
+      ? { hardware: assignHardware(vm, this.#file, this.#settings) }
+      : { dataDisk: await assignDiskImage(this.#file, vm) };
     const wantedBefore = vm.onWanted;
     vm.onWanted = true;
     vm.everStarted = true;
@@ -101,7 +108,7 @@ export class Power {
     if (!isSelfRestart && (await this.#driver.hasBeenReady(vm.vmid))) await this.#takeTurn();
     this.#bootCounts.set(vm.vmid, this.#bootCount(vm.vmid) + 1);
     try {
-      await this.#driver.start({ ...config, dataDisk });
+      await this.#driver.start({ ...config, ...devices });
       if (!linkUp(vm)) await this.#driver.setLink(vm.vmid, false);
     } catch (error) {
       // A machine that was on before is tried again at the next `resume`; one that was off stays off.

@@ -16,6 +16,8 @@ export interface HypervisorSettings {
   readonly hasAnyHardware?: boolean;
   /** Talos versions, with the leading v, that the lab can boot; read at every call. */
   readonly talosVersions: readonly string[];
+  /** The content of images for machines in QEMU, by file name without its extension; read at every start. */
+  readonly diskImages?: readonly { readonly name: string; readonly file: string }[] | undefined;
   /** What the token may do, by path as `pveum acl modify` grants it; by default everything. */
   readonly grants?: Grants;
   /** Containers, which only occupy IDs. */

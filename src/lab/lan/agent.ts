@@ -10,6 +10,7 @@ import { nameUpdatesShape, serveNameUpdates } from "./name-updates.ts";
 import { findNeighbor } from "./neighbor.ts";
 import { registryRouterShape, serveRegistryRouter } from "./registry-router.ts";
 import { splice } from "./splice.ts";
+import { serveTime } from "./time-server.ts";
 import { serveTunnels } from "./tunnels.ts";
 
 const optionsShape = z.strictObject({
@@ -17,6 +18,8 @@ const optionsShape = z.strictObject({
   socket: z.string().optional(),
   /** Where nodes reach the discovery service; undefined: there is none. */
   discovery: z.object({ host: z.string(), port: z.int() }).optional(),
+  /** Where nodes reach the time server; undefined: there is none. */
+  time: z.object({ host: z.string(), port: z.int() }).optional(),
   /** The listener for dynamic DNS updates; undefined disables them. */
   names: nameUpdatesShape.optional(),
   /** Repositories to serve; undefined: none. */
@@ -52,6 +55,7 @@ interface Closable {
 export async function runAgent(options: AgentOptions): Promise<Agent> {
   const services: Closable[] = [];
   if (options.discovery !== undefined) services.push(await serveDiscovery(options.discovery));
+  if (options.time !== undefined) services.push(await serveTime(options.time));
   if (options.names !== undefined) services.push(await serveNameUpdates(options.names));
   if (options.git !== undefined) services.push(await serveGit(options.git));
   if (options.registry !== undefined) services.push(await serveRegistryRouter(options.registry));

@@ -55,6 +55,7 @@ const REGISTRY_PORT = 5000;
 const ROUTED_REGISTRY_PORT = 4999;
 const DISCOVERY_PORT = 3000;
 const DNS_PORT = 53;
+const NTP_PORT = 123;
 /** The kernel's limit for the path of a unix socket. */
 const MAX_SOCKET_PATH_BYTES = 107;
 
@@ -233,6 +234,7 @@ function buildAgentOptions(options: LanOptions): AgentOptions {
   return {
     socket: endpointsOf(options).socket,
     discovery: { host, port: DISCOVERY_PORT },
+    time: { host, port: NTP_PORT },
     names: { host, port: NAME_UPDATES_PORT, zone: zoneFile(hostsFile(options)) },
     registry: uplink && { host, port: REGISTRY_PORT, registryPort: ROUTED_REGISTRY_PORT, mirror },
     tunnels: uplink?.internet === true ? tunnels : undefined,

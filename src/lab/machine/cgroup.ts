@@ -48,6 +48,17 @@ function readPids(folder: string): number[] {
   }
 }
 
+/** Creates a group that counts processor time and memory. @returns the files that a process writes its pid to */
+export async function createCgroup(cgroup: string, root = CGROUP_ROOT): Promise<readonly string[]> {
+  const isUnified = existsSync(join(root, "cgroup.controllers"));
+  const folders = (isUnified ? [""] : ["cpu", "cpuacct", "memory"]).map((name) => join(root, name, cgroup));
+  for (const folder of folders) await mkdir(folder, { recursive: true });
+  const names = cgroup.split("/");
+  for (const depth of isUnified ? names.slice(1).keys() : [])
+    await writeFile(join(root, ...names.slice(0, depth + 1), "cgroup.subtree_control"), "+cpu +memory");
+  return folders.map((folder) => join(folder, "cgroup.procs"));
+}
+
 /** Removes the group and all below it. @returns false while some process is still in one of them */
 export async function removeCgroup(cgroup: string, root = CGROUP_ROOT): Promise<boolean> {
   const done = await Promise.all((await cgroupFolders(cgroup, root)).map(removeBelow));

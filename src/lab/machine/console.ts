@@ -55,14 +55,16 @@ export async function hasBeenReady(path: string): Promise<boolean> {
   return output.includes(READY) || (!isWhole && output !== "");
 }
 
-/** The Talos controllers have stopped permanently, or the Go runtime has terminated init. */
-const FATAL_ERROR = /(?:fatal controller runtime error|^panic|^fatal error): .*/m;
+/** The Talos controllers have stopped permanently, or the Go runtime or the kernel has terminated init. */
+const FATAL_ERROR = /(?:fatal controller runtime error|^panic|^fatal error|Kernel panic - not syncing): .*/m;
 /** Follows any other error that ends init. */
 const GIVING_UP = "rebooting in 10 seconds";
 const MAX_QUOTE_LENGTH = 1000;
 
-/** The error in one boot's output after which the machine cannot become ready. */
-export function findFatalError(output: string): string | undefined {
+/** The error in the last boot's output after which the machine cannot become ready. */
+export function findFatalError(sincePowerOn: string): string | undefined {
+  // A virtual machine restarts without being powered on again.
+  const output = sincePowerOn.slice(Math.max(0, sincePowerOn.lastIndexOf("] Linux version ")));
   const fatal = FATAL_ERROR.exec(output)?.[0];
   if (fatal !== undefined) return fatal.slice(0, MAX_QUOTE_LENGTH);
   const end = output.indexOf(GIVING_UP);

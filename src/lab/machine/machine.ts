@@ -16,10 +16,38 @@ export interface MachineConfig {
   /** Whether the machine has the guest agent's device. */
   readonly agentDevice?: boolean;
   readonly nameservers: readonly string[];
+  /** Only for a container. */
   readonly dataDisk?: DiskImage | undefined;
+  /** Only for a virtual machine. */
+  readonly hardware?: VirtualHardware;
 }
 
-/** A sparse file with a file system. It belongs to no machine, so it survives `wipe` and `destroy`. */
+export interface VirtualHardware {
+  readonly uuid: string;
+  /** The Proxmox name of the CPU type. */
+  readonly cpu: string;
+  readonly machine: "pc" | "q35";
+  readonly disks: readonly VirtualDisk[];
+  readonly cloudInitSlot: string | undefined;
+  /** The file with the UEFI variables; undefined for BIOS. */
+  readonly efiDisk: string | undefined;
+  /** The folder with the TPM's state; undefined without a TPM. */
+  readonly tpm: string | undefined;
+}
+
+export interface VirtualDisk extends DiskImage {
+  /** For example scsi0. */
+  readonly slot: string;
+  readonly serial: string | undefined;
+  readonly wwn: string | undefined;
+  readonly ssd: boolean;
+  /** The position in the boot order, from 0. */
+  readonly bootIndex: number | undefined;
+  /** Returns the qcow2 file that a new disk is filled from; undefined: it starts empty. */
+  readonly findImage: (() => string) | undefined;
+}
+
+/** A sparse file. That of a data disk belongs to no machine, so it survives `wipe` and `destroy`. */
 export interface DiskImage {
   readonly file: string;
   /** Bytes */

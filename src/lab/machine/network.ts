@@ -43,6 +43,26 @@ export function cardLines(config: MachineConfig): readonly string[] {
  * @throws CastleError machine/no-lan
  */
 export async function connect(lab: string, config: MachineConfig, namespace: string): Promise<void> {
+  const lan = await prepareSwitches(lab, config);
+  await run("ip", ["netns", "add", namespace]);
+  await runIpBatch(lan, cableLines(config, namespace));
+  await runIpBatch(namespace, cardLines(config));
+}
+
+/** Connects a tap device to the LAN for each card of a virtual machine. @throws CastleError machine/no-lan */
+export async function connectTaps(lab: string, config: MachineConfig): Promise<void> {
+  const lines = config.cards.flatMap((card, index) => {
+    const cable = cableName(config.vmid, index);
+    return [
+      `tuntap add ${cable} mode tap`,
+      `link set ${cable} mtu ${card.mtu ?? 1500} master ${findSwitch(config, card)} up`,
+    ];
+  });
+  await runIpBatch(await prepareSwitches(lab, config), lines);
+}
+
+/** @returns the LAN's namespace */
+async function prepareSwitches(lab: string, config: MachineConfig): Promise<string> {
   const lan = lanNamespace(lab);
   if (!(await namespaceExists(lan))) {
     throw new CastleError("machine/no-lan", {
@@ -50,13 +70,11 @@ export async function connect(lab: string, config: MachineConfig, namespace: str
       hint: "castle lab up",
     });
   }
-  await run("ip", ["netns", "add", namespace]);
   const switches = config.cards
     .slice(1)
     .map((card) => `link add ${findSwitch(config, card)} up type bridge mcast_snooping 0`);
   if (switches.length > 0) await runIpBatch(lan, switches, "force");
-  await runIpBatch(lan, cableLines(config, namespace));
-  await runIpBatch(namespace, cardLines(config));
+  return lan;
 }
 
 /** Pulls all cables of a machine; the namespace's addresses are cut off immediately, even if a process still holds it. */
@@ -95,9 +113,13 @@ async function namespaceExists(namespace: string): Promise<boolean> {
 }
 
 /** Names of the veth links in a namespace; none if there is no such namespace. */
-export async function vethNames(namespace: string): Promise<readonly string[]> {
+export function vethNames(namespace: string): Promise<readonly string[]> {
+  return listLinks(namespace, ["type", "veth"]);
+}
+
+async function listLinks(namespace: string, filter: readonly string[] = []): Promise<readonly string[]> {
   if (!(await namespaceExists(namespace))) return [];
-  const { stdout } = await run("ip", ["-n", namespace, "-o", "link", "show", "type", "veth"], {
+  const { stdout } = await run("ip", ["-n", namespace, "-o", "link", "show", ...filter], {
     accept: [1, 255],
   });
   return [...stdout.matchAll(/^\d+: ([^@:\s]+)/gm)].map((match) => match[1] ?? "");
@@ -105,7 +127,7 @@ export async function vethNames(namespace: string): Promise<readonly string[]> {
 
 async function cablesOf(lan: string, vmid: number): Promise<readonly string[]> {
   const cable = new RegExp(`^vm${vmid}n\\d+$`);
-  return (await vethNames(lan)).filter((name) => cable.test(name));
+  return (await listLinks(lan)).filter((name) => cable.test(name));
 }
 
 /** Runs all lines in one `ip` process. `force` continues after a line that fails because it was already applied. */

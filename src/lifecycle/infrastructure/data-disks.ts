@@ -3,7 +3,7 @@ import { ownershipTag } from "../../infra/ownership.ts";
 import type { PlanSummary } from "../../infra/plan-summary.ts";
 import { withProxmox } from "../../infra/proxmox-client.ts";
 import { createDisks, deleteDisks, listDiskWarnings } from "../../infra/storage/changes.ts";
-import { encryptsDisks, specifyHolder } from "../../infra/storage/disk.ts";
+import { encryptsDisk, specifyHolder } from "../../infra/storage/disk.ts";
 import { findStorageFaults, listNodesWithoutDisk } from "../../infra/storage/faults.ts";
 import {
   describeDisk,
@@ -70,7 +70,7 @@ export function addNewDisks(
  */
 export async function assertDiskKeyExists(run: Sources & Pick<CastleRun, "store">): Promise<void> {
   const { castle, store } = run;
-  if (!encryptsDisks(castle) || listStorageNodes(castle).length === 0) return;
+  if (!listStorageNodes(castle).some(({ name }) => encryptsDisk(castle, name))) return;
   if ((await store.get("disk-key")) !== undefined) return;
   const disk = (await listDataDisks(run)).find(({ isEncrypted }) => isEncrypted);
   if (disk === undefined) return;

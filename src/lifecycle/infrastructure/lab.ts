@@ -8,6 +8,8 @@ import { type Infrastructure, type PlatformEndpoints, repositoryFromSpec } from 
 import { CastleError } from "../../errors/castle-error.ts";
 import { NAME_UPDATES_PORT } from "../../lab/lan/zone.ts";
 import type { StoreImage } from "../../parts/store.ts";
+import type { resolveVmImages } from "../../parts/vm-images.ts";
+import { listContainers, listLabVms } from "../../spec/driver.ts";
 
 /** Parts on this machine that the lab needs to change a cluster rather than just inspect it. */
 export interface LabInfrastructureParts {
@@ -15,6 +17,8 @@ export interface LabInfrastructureParts {
   readonly terraformConfig?: string | undefined;
   /** Resolved together with the platform, because other commands do not need them. */
   readonly platform?: () => Promise<LabPlatformParts>;
+  /** For the cluster's versions and nodes, which an upgrade or `scale` changes. */
+  readonly vmImages?: (castle: Castle) => ReturnType<typeof resolveVmImages>;
 }
 
 /** The infrastructure of a cluster in a running lab. */
@@ -24,7 +28,7 @@ export function createLabInfrastructure(
   lab: RunningLab,
   parts: LabInfrastructureParts = {},
 ): Infrastructure {
-  const { terraformConfig, platform } = parts;
+  const { terraformConfig, platform, vmImages } = parts;
   const { descriptor, control } = lab;
   const planes = controlPlanes(castle);
   const reach = (address: string, port: number) =>
@@ -80,7 +84,12 @@ export function createLabInfrastructure(
       return sites.map(({ name }) => `http://${name}.localhost:${port}/`);
     },
     of: (edited) => createLabInfrastructure(edited, hypervisor, lab, parts),
-    standIns: LAB_DIFFERENCES,
+    provideImages: async () => {
+      if (vmImages === undefined || listLabVms(castle).length === 0) return;
+      const { disks, installers } = await vmImages(castle);
+      await control.call("images", { images: installers });
+      await control.call("disks", { disks });
+    },
   };
 }
 
@@ -144,28 +153,44 @@ export async function startLabPlatform(
 /** The lab's registry listens on this port of the gateway, regardless of the host in an image reference. */
 export const REGISTRY_PORT = 5000;
 
-/** The aspects of a rack that a lab only simulates, and therefore does not test. */
-export const LAB_DIFFERENCES = [
+/** The aspects of a rack that this cluster's lab only simulates, and therefore does not test. */
+export function listLabDifferences(castle: Castle): readonly string[] {
+  return [
+    ...LAB_DIFFERENCES,
+    ...(listLabVms(castle).length > 0 ? VM_DIFFERENCES : []),
+    ...(listContainers(castle).length > 0 ? CONTAINER_DIFFERENCES : []),
+  ];
+}
+
+const LAB_DIFFERENCES = [
   "all hosts are the same machine, so a host failure does not behave as it would on real hardware",
-  "machines are containers in network namespaces: they share the host's kernel and have no firmware, boot loader or Talos installer",
-  "the Talos image is not downloaded or verified: machines boot from the lab's parts",
-  "system disks are folders: no partitions, no encryption, and the configured size is not enforced",
-  "data disks are sparse ext4 files that the hypervisor formats, grows and mounts: no Talos user volume, no encryption, and a power cut loses no cached writes",
   "an S3 server on this machine's loopback is relayed to pods at the gateway's address",
-  "other disks, PCI and USB devices, CPU type and machine type are stored in the configuration but not applied to the machine",
-  "cores are a CPU quota and memory is a limit: a node sees all of the host's cores and memory",
-  "the hypervisor assigns addresses to network cards, whereas nodes on Proxmox read them from cloud-init",
   "every datastore, bridge and mapping exists; additional network cards reach others on the same bridge and VLAN, with no DHCP server or router",
-  "the hypervisor wipes a machine after a Talos reset, because container mode does not; it cannot detect whether the reset requested a reboot",
-  "container mode rejects reboots through the Talos API, so castle power-cycles the machine instead",
-  "Talos does not upgrade itself in a container: the hypervisor starts the machine with the root file system of the new version, and with the old one again if the first start fails",
   "container images come from a registry on the lab's network, built from the projects' own modules rather than pulled",
-  "machines share one read-only, unpacked copy of the Talos and Kubernetes images, and pull only other images",
   "Talos, Kubernetes, flannel, Flux, Traefik and Prometheus are built without code that a lab never uses, such as cloud provider clients",
-  "containerd collects container metrics at most every 15 s, because all nodes share the same processors",
-  "for the same reason, Talos and Kubernetes use few threads and trade memory for CPU time, and timers may be 2 ms late",
-  "the kubelet's eviction thresholds are absolute sizes, because all nodes share one disk",
   "the GitOps repository is on the lab's own Git server unless castle.yaml specifies another",
   "certificates come from the lab's own ACME server and root CA, even if castle.yaml specifies Let's Encrypt",
   "time comes from the host; DNS and the discovery service are provided by the lab",
-] as const;
+];
+
+const VM_DIFFERENCES = [
+  "virtual machines get no PCI or USB devices, and disks grow or are attached only while they are off",
+  "a Talos image that castle built has Debian's kernel and tools, its own signing keys, and no SELinux",
+];
+
+const CONTAINER_DIFFERENCES = [
+  "containers share the host's kernel and have no firmware, boot loader or Talos installer",
+  "containers boot from the lab's parts, not from a Talos disk image",
+  "their system disks are folders: no partitions, no encryption, and the configured size is not enforced",
+  "their data disks are sparse ext4 files that the hypervisor formats, grows and mounts: no Talos user volume, no encryption, and a power cut loses no cached writes",
+  "other disks, PCI and USB devices, CPU type and machine type are stored in the configuration but not applied to a container",
+  "cores are a CPU quota and memory is a limit: a container sees all of the host's cores and memory",
+  "the hypervisor assigns addresses to a container's network cards, whereas virtual machines read them from cloud-init",
+  "the hypervisor wipes a container after a Talos reset, because container mode does not; it cannot detect whether the reset requested a reboot",
+  "container mode rejects reboots through the Talos API, so castle power-cycles the machine instead",
+  "Talos does not upgrade itself in a container: the hypervisor starts the machine with the root file system of the new version, and with the old one again if the first start fails",
+  "containers share one read-only, unpacked copy of the Talos and Kubernetes images, and pull only other images",
+  "containerd collects container metrics at most every 15 s, because all nodes share the same processors",
+  "for the same reason, Talos and Kubernetes use few threads and trade memory for CPU time, and timers may be 2 ms late",
+  "the kubelet's eviction thresholds are absolute sizes, because all containers share one disk",
+];

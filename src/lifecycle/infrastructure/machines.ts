@@ -192,7 +192,8 @@ export async function waitForImages(
   images: readonly TalosImage[],
 ): Promise<void> {
   const urls = new Set(images.map(({ url }) => url));
-  if (infrastructure.kind === "lab" || urls.size === 0) return;
+  if (infrastructure.kind === "lab") return infrastructure.provideImages?.();
+  if (urls.size === 0) return;
   const id = "infra-image-factory";
   const onProgress = (message: string) => report({ type: "progress", id, message });
   const step = { id, title: `Talos image: built by ${new URL(TALOS_FACTORY).host}` };

@@ -1,12 +1,11 @@
 import type { EndpointTrust } from "../../infra/connection.ts";
-import { nodeSchematicId } from "../../infra/schematic.ts";
 import { API_PORT, listApiAddresses } from "../../spec/control-planes.ts";
 import type { Castle, ProxmoxHypervisor } from "../../spec/castle.ts";
 import type { Secret } from "../../support/secret.ts";
 import { dial } from "../../support/dial.ts";
 import { connectFirst } from "../../support/connect-first.ts";
 import type { Endpoint } from "../../talos/client.ts";
-import { rackEnvironment } from "../../talos/node-environment.ts";
+import { RACK_ENVIRONMENT } from "../../talos/node-environment.ts";
 import { type Infrastructure, repositoryFromSpec } from "../infrastructure.ts";
 import { findHolder, isOnLocalNetwork, probeAddresses, listNetworkCards } from "./arp-probe.ts";
 
@@ -38,10 +37,7 @@ export function createRackInfrastructure(
       imageDatastore,
       bridge,
     },
-    nodes: rackEnvironment({
-      schematic: (node) => nodeSchematicId(castle, node),
-      version: castle.talos.version,
-    }),
+    nodes: RACK_ENVIRONMENT,
     reach: (host, port) => Promise.resolve({ host, port }),
     dial,
     oneHolder: true,
@@ -72,7 +68,6 @@ export function createRackInfrastructure(
       return Promise.resolve(sites.map(({ host }) => `${scheme}://${host}/`));
     },
     of: (edited) => createRackInfrastructure(edited, hypervisor, token),
-    standIns: [],
   };
 }
 

@@ -1,8 +1,10 @@
 import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { isContainer } from "../../spec/driver.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { shutdown } from "../../talos/machine.ts";
+import { queryOwnership } from "../../talos/node-ownership.ts";
 import { machineState } from "../../talos/stage.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { type ClusterAccess, withClusterAccess } from "./cluster-access.ts";
@@ -33,7 +35,7 @@ async function shutDownNode(
   const askGuest = async () => shutdown(await clients.trusted(node), call);
   const stop = async () => {
     // Talos in a container rejects the request, but responds to the power button.
-    if (run.infrastructure.kind === "lab") {
+    if (isContainer(run.castle, node)) {
       await machineState(await clients.trusted(node), call);
       return power.off(node, { askGuest, timeout });
     }
@@ -43,6 +45,14 @@ async function shutDownNode(
   };
   await runStep(report, { id: `shutdown-${node.name}`, title: `${node.name}: shut down` }, async () => {
     try {
+      const query = {
+        endpoint: await clients.endpoint(node),
+        name: node.name,
+        credentials: clients.credentials,
+      };
+      // After a reset, nothing has the data disk open.
+      if ((await queryOwnership({ ...query, signal })).kind === "new")
+        return { detail: "not needed: it has no configuration" };
       if (await stop()) return undefined;
       return { detail: `forced off after ${timeout / 1000} s`, incomplete: true };
     } catch (error) {

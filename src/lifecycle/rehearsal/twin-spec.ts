@@ -1,5 +1,6 @@
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { ownImage } from "../../spec/defaults.ts";
+import { listContainers } from "../../spec/driver.ts";
 import { versions } from "../../versions.ts";
 import { throwawayHypervisor } from "../throwaway-hypervisor.ts";
 import type { Versions } from "../../spec/versions.ts";
@@ -11,7 +12,8 @@ import { selectPortable } from "./portable-patches.ts";
  */
 export function createTwinSpec(castle: Castle, running: Versions): Castle {
   const { name, network, hypervisor, nodes, talos } = castle;
-  const isInLab = hypervisor.kind === "lab";
+  // The copy consists of containers.
+  const isPortable = listContainers(castle).length === nodes.length;
   const { cidr, prefix, gateway, vip, vipWarden, cni, kubeProxy, coreDns } = network;
   return {
     name,
@@ -29,11 +31,14 @@ export function createTwinSpec(castle: Castle, running: Versions): Castle {
       kubeProxy,
       coreDns,
     },
-    nodes: nodes.map((node) => ({ ...(isInLab ? node : keepPortablePatches(node)), extensions: [] })),
+    nodes: nodes.map(({ driver: _, secureBoot: __, ...node }) => ({
+      ...(isPortable ? node : keepPortablePatches(node)),
+      extensions: [],
+    })),
     hypervisor: throwawayHypervisor(castle, { purpose: "twin", hosts: hypervisor.hosts }),
     talos: {
       version: running.talos,
-      patches: isInLab ? talos.patches : selectPortable(talos.patches),
+      patches: isPortable ? talos.patches : selectPortable(talos.patches),
       extensions: [],
       kernelArgs: [],
     },

@@ -1,30 +1,29 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { isContainer } from "../../spec/driver.ts";
 import { poll } from "../../support/poll.ts";
 import { volumeStatuses } from "../../talos/kinds.ts";
 import { reset as resetMachine } from "../../talos/machine.ts";
 import { queryOwnership, type NodeOwnership } from "../../talos/node-ownership.ts";
 import { listResources } from "../../talos/resources.ts";
+import { SEPARABLE_VOLUMES } from "../../talos/volumes.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { describeConsole } from "../infrastructure/console-hint.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import type { PowerControl } from "../infrastructure/power-control.ts";
 
 export interface WipeContext {
-  readonly run: Pick<CastleRun, "castle" | "infrastructure" | "timeout" | "signal">;
+  readonly run: Pick<CastleRun, "castle" | "timeout" | "signal">;
   readonly clients: NodeClients;
   readonly power: PowerControl;
 }
 
 /**
- * The partitions with a cluster's data. The boot partitions stay, so that a rack's machine boots into maintenance mode.
+ * The partitions with a cluster's data. The boot partitions stay, so that a virtual machine boots into maintenance mode.
  * Talos wipes in this order. STATE is last, because a node without it counts as empty.
  */
 const PARTITIONS = ["EPHEMERAL", "STATE"] as const;
-
-/** Folders of EPHEMERAL, unless a VolumeConfig gives them separate partitions (since Talos 1.14). */
-const SEPARABLE_VOLUMES: ReadonlySet<string> = new Set(["ETCD", "CRI", "KUBELET", "LOG"]);
 
 /** The state of a node before its reset. */
 export type NodeContent = "ours" | "empty" | "no machine";
@@ -78,7 +77,7 @@ export async function waitForNode(
  * @throws CastleError talos/unreachable, lifecycle/foreign-node
  */
 export async function wipeNode(context: WipeContext, node: CastleNode): Promise<void> {
-  const { infrastructure, timeout, signal } = context.run;
+  const { castle, timeout, signal } = context.run;
   const client = await context.clients.trusted(node);
   let last = "not queried yet";
   await poll(
@@ -91,7 +90,7 @@ export async function wipeNode(context: WipeContext, node: CastleNode): Promise<
           graceful: false,
           reboot: true,
           // A container's disks are folders without partitions, and the lab wipes all of them.
-          ...(infrastructure.kind === "rack" ? { partitions: [...dedicated, ...PARTITIONS] } : {}),
+          ...(isContainer(castle, node) ? {} : { partitions: [...dedicated, ...PARTITIONS] }),
           signal,
         });
         return true;
@@ -130,7 +129,7 @@ const POLL_INTERVAL_MS = 200;
 
 /**
  * Waits until a wiped node is back in maintenance mode without a configuration. If the hypervisor leaves it off after
- * the Reset, as the lab's does, it is powered on.
+ * the Reset, as the lab does with a container, it is powered on.
  * @throws CastleError lifecycle/timed-out
  */
 export async function waitUntilWiped(context: WipeContext, node: CastleNode): Promise<void> {

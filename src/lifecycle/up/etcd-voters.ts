@@ -7,9 +7,14 @@ import type { CastleRun } from "../castle-run.ts";
 import { type MembershipRun, hasAddress, readMembers } from "../infrastructure/etcd/membership.ts";
 import { LearnerPromotion } from "../infrastructure/etcd/learner-promotion.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
+import type { EtcdRevival } from "./failed-etcd.ts";
 
 /** Waits until etcd's voters are exactly the cluster's control planes, and promotes learners. */
-export async function waitForVoters(run: CastleRun, clients: NodeClients): Promise<{ detail: string }> {
+export async function waitForVoters(
+  run: CastleRun,
+  clients: NodeClients,
+  revival?: EtcdRevival,
+): Promise<{ detail: string }> {
   const { castle, report, signal, timeout } = run;
   const names = controlPlanes(castle).map(({ name }) => name);
   const promotion = new LearnerPromotion(run, clients);
@@ -19,15 +24,20 @@ export async function waitForVoters(run: CastleRun, clients: NodeClients): Promi
     await poll(
       async () => {
         const members = await readMembers(run, clients);
+        await revival?.check(members !== undefined);
+        const problems = revival?.problems.join("; ") ?? "";
+        if (problems !== "") report({ type: "progress", id: "etcd", message: (last = problems) });
         if (members === undefined) return undefined;
         const voters = members.filter(({ learner }) => !learner).map(({ name }) => name);
         const learners = members
           .filter(({ learner }) => learner)
           .map(({ name }) => (name === "" ? "unstarted" : name));
-        last = `voters: ${voters.join(", ")}${learners.length === 0 ? "" : `; learners: ${learners.join(", ")}`}`;
+        last =
+          problems ||
+          `voters: ${voters.join(", ")}${learners.length === 0 ? "" : `; learners: ${learners.join(", ")}`}`;
         report({ type: "progress", id: "etcd", message: last, done: voters.length, total: names.length });
         assertMembersKnown(castle, members);
-        if (names.every((name) => voters.includes(name))) return true;
+        if (problems === "" && names.every((name) => voters.includes(name))) return true;
         promotion.offer(members);
         return undefined;
       },

@@ -41,9 +41,7 @@ export async function ensureIdentity(run: IdentityRun): Promise<CastleIdentity> 
     bundle = await generateSecrets(tool, configContract(castle.talos.version));
     await store.put({ "talos-secrets": bundle });
   }
-  const secrets = needsDiskKey(castle, infrastructure.nodes)
-    ? { bundle, diskKey: await ensureDiskKey(run) }
-    : { bundle };
+  const secrets = needsDiskKey(castle) ? { bundle, diskKey: await ensureDiskKey(run) } : { bundle };
   const configs = await renderConfigs(tool, castle, infrastructure.nodes, secrets);
   await writeConfigs(home.talos, configs);
   return { configs, credentials: readCredentials(configs.talosconfig) };

@@ -10,6 +10,7 @@ import { readEtcdMembership, readMembers } from "../infrastructure/etcd/membersh
 import { assertQuorumSafe } from "../infrastructure/etcd/quorum-guard.ts";
 import { LearnerPromotion } from "../infrastructure/etcd/learner-promotion.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
+import { EtcdRevival } from "./failed-etcd.ts";
 
 /** Milliseconds for discovery to list a configured node. */
 const DISCOVERY_TIMEOUT_MS = 5_000;
@@ -116,8 +117,11 @@ export class JoinQueue {
   async #waitForVote(name: string, stale: ReadonlySet<string>): Promise<void> {
     const { timeout, report } = this.#run;
     let last = "it is not a member yet";
-    const onLook = (own: EtcdMember | undefined) => {
-      last = own === undefined ? "it is not a member yet" : "it is a learner";
+    const revival = new EtcdRevival(this.#run, this.#clients);
+    const onLook = async (own: EtcdMember | undefined) => {
+      await revival.check(true);
+      last =
+        revival.problems.join("; ") || (own === undefined ? "it is not a member yet" : "it is a learner");
       report({ type: "progress", id: `join-${name}`, message: last });
     };
     if (await this.#tryVote(name, { stale, timeout, onLook })) return;
@@ -134,7 +138,7 @@ export class JoinQueue {
     const check = async () => {
       const members = (await readMembers(run, clients)) ?? [];
       const own = members.find((member) => member.name === name && stale?.has(member.id) !== true);
-      onLook?.(own);
+      await onLook?.(own);
       if (own?.learner === false) return true;
       promotion.offer(members);
       return undefined;
@@ -153,7 +157,7 @@ interface VoteWait {
   /** Milliseconds. */
   readonly timeout: number;
   /** Called on every poll, with the member if there is one. */
-  readonly onLook?: (own: EtcdMember | undefined) => void;
+  readonly onLook?: (own: EtcdMember | undefined) => Promise<void>;
 }
 
 /**

@@ -7,10 +7,12 @@ import { listUserPatches } from "../../spec/patch-translation.ts";
 import type { Secret } from "../../support/secret.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { keepComponentVersions } from "../../talos/component-images.ts";
+import { joinDocuments, splitDocuments } from "../../talos/config-text.ts";
 import { getVersion } from "../../talos/machine.ts";
 import { runsGuestAgent } from "../../talos/guest-agent.ts";
 import { listPatchValues } from "../../talos/rejections.ts";
 import { machineState } from "../../talos/stage.ts";
+import { keepPlainVolumes } from "../../talos/volumes.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { planMachineChange } from "../infrastructure/machines.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
@@ -29,6 +31,8 @@ export interface NodeChange {
   readonly config: Secret | undefined;
   /** Why the differences are not applied. */
   readonly deferred: string | undefined;
+  /** Separate partitions that were created without encryption, and stay so until the node is replaced. */
+  readonly plainVolumes: readonly string[];
   readonly restarts: boolean;
 }
 
@@ -56,7 +60,7 @@ export async function planNodeChange(
   // A Talos with the extension does not finish booting without the device.
   const guestAgent = forceGuestAgent || runsAgent || hasGuestAgent(node);
   const machine = await planMachineChange(run, node, { guestAgent });
-  const wanted = config === undefined ? undefined : keepComponentVersions(config, active);
+  const { wanted, plainVolumes = [] } = config === undefined ? {} : adaptConfig(config, active);
   const encrypted = listUserPatches(run.castle, node).filter((patch) => patch.encrypted);
   const secrets = listPatchValues(encrypted.map(({ content }) => content));
   const differences = wanted === undefined ? [] : compareConfigs(active, wanted.reveal(), secrets);
@@ -75,8 +79,17 @@ export async function planNodeChange(
     differences,
     config: applied.length === 0 ? undefined : wanted,
     deferred,
+    plainVolumes,
     restarts: machine !== undefined || applied.some(({ path }) => isStuck || needsReboot(path, talos)),
   };
+}
+
+/** Leaves out what `up` must not change on a running node. */
+function adaptConfig(config: Secret, active: string) {
+  const wanted = keepComponentVersions(config, active);
+  if (wanted.reveal() === active) return { wanted };
+  const { documents, names } = keepPlainVolumes(splitDocuments(wanted.reveal()), splitDocuments(active));
+  return { wanted: names.length === 0 ? wanted : joinDocuments(documents), plainVolumes: names };
 }
 
 const MAX_DIFFERENCES_IN_TITLE = 4;

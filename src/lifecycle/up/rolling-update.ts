@@ -112,12 +112,19 @@ async function waitForUpdated(
 }
 
 function warnOfDeferred({ castle, report }: CastleRun, { name }: CastleNode, change: NodeChange): void {
-  const { talos, deferred, differences } = change;
+  const { talos, deferred, differences, plainVolumes } = change;
   if (talos !== castle.talos.version) {
     report({
       type: "warning",
       message: `${name} needs an upgrade: it runs Talos ${talos}, but castle.yaml specifies ${castle.talos.version}`,
       hint: "castle upgrade",
+    });
+  }
+  if (plainVolumes.length > 0) {
+    report({
+      type: "warning",
+      message: `${name} stores ${plainVolumes.join(", ")} unencrypted, because Talos encrypts a partition only when creating it`,
+      hint: `castle backup, then castle replace ${name}, which discards the node's system disk`,
     });
   }
   if (deferred === undefined) return;

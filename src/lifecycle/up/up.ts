@@ -30,6 +30,7 @@ import { allNodesReady, waitForApi, fetchKubeconfig } from "./kubernetes.ts";
 import { assertClusterMatches, assertSecretsExist } from "./preconditions.ts";
 import { applyLabelsAndTaints } from "./labels-and-taints.ts";
 import { raisePodNetwork } from "./pod-network/raise.ts";
+import { EtcdRevival } from "./failed-etcd.ts";
 import { failFast } from "./fail-fast.ts";
 import { waitUntilHealthy } from "./health.ts";
 import { waitForVoters } from "./etcd-voters.ts";
@@ -146,7 +147,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
         : installPlatform(run, preparation, { access: external, nodes: runnable }, elapsed);
     await all(
       runStep(report, { id: "etcd", title: "etcd: all control planes are voters" }, () =>
-        waitForVoters(run, nodeClients),
+        waitForVoters(run, nodeClients, new EtcdRevival(run, nodeClients)),
       ),
       runStep(report, { id: "api", title: `Kubernetes API on ${describeApiAddress(castle)}` }, async () => {
         await waitForApi(run);

@@ -1,6 +1,8 @@
 import type { LabControl } from "../../lab/daemon/control-client.ts";
 import type { OperationRequest } from "../../lab/daemon/control-protocol.ts";
 import { GUEST_AGENT_SCHEMATIC } from "../../lab/machine/guest-agent.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { isContainer } from "../../spec/driver.ts";
 import { versionOfImage } from "../../talos/component-images.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
@@ -14,14 +16,24 @@ export type BuildSystem = (versions: Versions) => Promise<OperationRequest<"syst
 
 /** Creates the Talos installer for the cluster's nodes. */
 export function createInstaller(
-  run: Pick<CastleRun, "infrastructure" | "signal" | "timeout">,
+  run: Pick<CastleRun, "castle" | "infrastructure" | "signal" | "timeout">,
   clients: Pick<NodeClients, "trusted">,
 ): TalosInstaller {
   const { lab } = run.infrastructure;
-  return lab === undefined ? createNodeInstaller(run, clients) : createLabInstaller(lab);
+  const own = createNodeInstaller(run, clients);
+  if (lab === undefined) return own;
+  const select = (node: CastleNode) => (isContainer(run.castle, node) ? createLabInstaller(lab) : own);
+  return {
+    pull: (node, system) => select(node).pull(node, system),
+    install: (node, system) => select(node).install(node, system),
+    restart: (node, system) => select(node).restart(node, system),
+    waitUntilIdle: (node, from) => select(node).waitUntilIdle(node, from),
+    reboot: (node) => select(node).reboot(node),
+    rollBack: (node) => select(node).rollBack(node),
+  };
 }
 
-/** The nodes of a lab are containers, in which Talos does not upgrade itself: the lab's hypervisor does that for them. */
+/** Talos does not upgrade itself in a container, so the lab's hypervisor does that. */
 export function createLabInstaller(lab: LabControl): TalosInstaller {
   const restart: TalosInstaller["reboot"] = async ({ vmid }) => {
     await lab.call("restart", { vmid });

@@ -1,5 +1,6 @@
 import { ignoreFailure } from "../../errors/failure.ts";
 import { assertBootable, selectLabVersions } from "../../lab/host-kernel.ts";
+import { listContainers } from "../../spec/driver.ts";
 import type { Versions } from "../../spec/versions.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
@@ -42,11 +43,11 @@ export async function planUpgrade(
   const nodes = await readRunningNodes(run, access);
   const releases = releasesFor(castle.hypervisor);
   const spec = { talos: castle.talos.version, kubernetes: castle.kubernetes.version };
-  const isLab = castle.hypervisor.kind === "lab";
-  const newest = isLab ? selectLabVersions() : newestRelease(releases);
+  const sharesKernel = listContainers(castle).length > 0;
+  const newest = sharesKernel ? selectLabVersions() : newestRelease(releases);
   const targets = chooseTargets({ nodes, spec, newest }, wanted);
   const { talos } = targets;
-  if (isLab)
+  if (sharesKernel)
     assertBootable(
       talos,
       () => `run castle upgrade --talos ${newest.talos} --kubernetes ${newest.kubernetes}`,

@@ -3,6 +3,7 @@ import type { CheckResult } from "../../doctor/health.ts";
 import { assessStep } from "../../quorum/plan.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
+import { isContainer } from "../../spec/driver.ts";
 import { minorOf } from "../../spec/versions.ts";
 import { formatBytes } from "../../support/format.ts";
 import { activeConfig } from "../../talos/active-config.ts";
@@ -10,6 +11,7 @@ import { ignoresKernelArgs } from "../../talos/config-text.ts";
 import { readDiskSpace } from "../../talos/free-space.ts";
 import { kubeletSpecs, staticPods } from "../../talos/kubernetes-components.ts";
 import { getResource } from "../../talos/resources.ts";
+import { hasSecureBoot } from "../../talos/schematic.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { findMember, readEtcdMembership } from "../infrastructure/etcd/membership.ts";
@@ -55,6 +57,7 @@ export async function findObstacles(
     findRemovedSettings(run, access, kubernetes),
     kubernetes.length === 0 ? [] : findRemovedApis(run, Math.max(...kubernetes.map(minorOf))),
     findIgnoredKernelArgs(run, access, steps),
+    findSecureBootChanges(run, access, steps),
     findDrainProblems(run, access, { steps, surge }),
   ]);
   return [...findRequiredProblems(failing), ...findings.flat()];
@@ -148,11 +151,32 @@ async function findIgnoredKernelArgs(
   const found = await Promise.all(
     castle.nodes.map(async (node): Promise<readonly Finding[]> => {
       const config = await activeConfig(await clients.trusted(node), { signal });
-      if (!ignoresKernelArgs(config ?? "")) return [];
+      if (!ignoresKernelArgs(config ?? "", castle.talos.kernelArgs)) return [];
       const message =
         "Talos drops machine.install.extraKernelArgs during this upgrade and boots without them";
-      const fix = "move them to talos.kernelArgs, and set machine.install.grubUseUKICmdline: true";
+      const fix = "move them to talos.kernelArgs, then: castle up";
       return [{ severity: "critical", object: node.name, message, fix }];
+    }),
+  );
+  return found.flat();
+}
+
+/** The firmware would refuse an installer's unsigned kernel, and the TPM would not release its keys. */
+async function findSecureBootChanges(
+  { castle, signal }: CastleRun,
+  { clients }: Access,
+  steps: readonly UpgradeStep[],
+): Promise<readonly Finding[]> {
+  const installed = new Set(steps.flatMap(({ product, nodes }) => (product === "talos" ? nodes : [])));
+  const unsigned = castle.nodes.filter(
+    (node) => installed.has(node.name) && !node.secureBoot && !isContainer(castle, node),
+  );
+  const found = await Promise.all(
+    unsigned.map(async (node): Promise<readonly Finding[]> => {
+      if (!(await hasSecureBoot(await clients.trusted(node), { signal }))) return [];
+      const message =
+        "it runs with secure boot, so it would not boot the unsigned Talos that castle.yaml selects";
+      return [{ severity: "critical", object: node.name, message, fix: "set secureBoot: true for its pool" }];
     }),
   );
   return found.flat();

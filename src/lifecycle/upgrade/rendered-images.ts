@@ -11,6 +11,8 @@ import { nodeSchematicId, schematicId } from "../../infra/schematic.ts";
 import { GUEST_AGENT_SCHEMATIC } from "../../lab/machine/guest-agent.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { getNodeConfig } from "../up/identity.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { isContainer } from "../../spec/driver.ts";
 import type { Versions } from "../../spec/versions.ts";
 import { runWithVersions } from "./versions-edit.ts";
 
@@ -42,20 +44,18 @@ export async function renderImages(run: CastleRun, kubernetes: string): Promise<
  * @throws CastleError lifecycle/upgrade-blocked if a patch pins another version
  */
 export async function renderInstallers(run: CastleRun, talos: string): Promise<ReadonlyMap<string, string>> {
-  if (run.infrastructure.lab !== undefined) {
-    return new Map(
-      run.castle.nodes.map((node) => {
-        const wanted = nodeSchematicId(run.castle, node);
-        return [
-          node.name,
-          `installer/${wanted === GUEST_AGENT_SCHEMATIC ? wanted : schematicId([])}:${talos}`,
-        ];
-      }),
-    );
-  }
-  const configs = await renderVersions(run, { talos });
+  const { castle } = run;
+  // The lab reads from this name whether to add the guest agent.
+  const nameSystem = (node: CastleNode) => {
+    const wanted = nodeSchematicId(castle, node);
+    return `installer/${wanted === GUEST_AGENT_SCHEMATIC ? wanted : schematicId([])}:${talos}`;
+  };
+  const hasInstallers = castle.nodes.some((node) => !isContainer(castle, node));
+  const configs = hasInstallers ? await renderVersions(run, { talos }) : undefined;
   return new Map(
-    run.castle.nodes.map(({ name }) => {
+    castle.nodes.map((node) => {
+      const { name } = node;
+      if (configs === undefined || isContainer(castle, node)) return [name, nameSystem(node)];
       const image = readInstallerImage(getNodeConfig({ configs }, { name }).reveal()) ?? "none";
       if (versionOfImage(image) === talos) return [name, image];
       throw new CastleError("lifecycle/upgrade-blocked", {

@@ -1,7 +1,10 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { schematicId } from "../../infra/schematic.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { isContainer } from "../../spec/driver.ts";
 import { minorOf } from "../../spec/versions.ts";
+import { readNodeFile } from "../../talos/files.ts";
+import { findMissingArgs } from "../../talos/install-config.ts";
 import { readSchematic, schematicOfImage } from "../../talos/schematic.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
@@ -39,8 +42,8 @@ async function findChange(
 }
 
 /**
- * Names of the nodes whose system has different extensions from castle.yaml: Talos changes them only during an
- * installation.
+ * Names of the nodes whose system has different extensions or kernel arguments from castle.yaml: Talos changes them only
+ * during an installation.
  * @param images that each node would install, by node
  */
 export async function findOtherSchematics(
@@ -48,10 +51,11 @@ export async function findOtherSchematics(
   images: ReadonlyMap<string, string>,
 ): Promise<ReadonlySet<string>> {
   const { nodes } = context.run.castle;
-  const changes = await Promise.all(
-    nodes.map((node) => findChange(context, node, images.get(node.name) ?? "")),
-  );
-  return new Set(nodes.flatMap(({ name }, index) => (changes[index] === undefined ? [] : [name])));
+  const differs = async (node: CastleNode) =>
+    (await findChange(context, node, images.get(node.name) ?? "")) !== undefined ||
+    (await readMissingKernelArgs(context, node)).length > 0;
+  const found = await Promise.all(nodes.map(differs));
+  return new Set(nodes.filter((_, index) => found[index]).map(({ name }) => name));
 }
 
 /**
@@ -86,5 +90,29 @@ export async function assertSchematic(
     message: `${node.name} runs the schematic ${change.running}, but castle.yaml requires ${change.wanted}`,
     hint: `castle talosctl -- -n ${node.address} get extensions shows what is installed; run castle upgrade to retry. No other node was changed`,
     details: { node: node.name, ...change },
+  });
+}
+
+/** The arguments in `talos.kernelArgs` that the node's kernel was not started with. */
+async function readMissingKernelArgs(
+  { run: { castle, signal }, clients }: SchematicContext,
+  node: CastleNode,
+): Promise<readonly string[]> {
+  const { kernelArgs } = castle.talos;
+  if (kernelArgs.length === 0 || isContainer(castle, node)) return [];
+  return findMissingArgs(
+    await readNodeFile(await clients.trusted(node), "/proc/cmdline", { signal }),
+    kernelArgs,
+  );
+}
+
+/** @throws CastleError lifecycle/upgrade-failed */
+export async function assertKernelArgs(context: SchematicContext, node: CastleNode): Promise<void> {
+  const missing = await readMissingKernelArgs(context, node);
+  if (missing.length === 0) return;
+  throw new CastleError("lifecycle/upgrade-failed", {
+    message: `${node.name} restarted without the kernel arguments ${missing.join(" ")}`,
+    hint: "remove machine.install.grubUseUKICmdline from the patches, run castle up, then run castle upgrade again. No other node was changed",
+    details: { node: node.name, missing },
   });
 }

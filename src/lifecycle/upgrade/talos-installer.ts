@@ -14,8 +14,8 @@ import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 
 /**
- * Installs a Talos version on a node. The nodes of a rack install it themselves. Those of a lab are containers, which
- * Talos does not upgrade: there, the hypervisor swaps the root file system (`lab-installer.ts`).
+ * Installs a Talos version on a node. Virtual machines install it themselves. For a container, the lab swaps the root
+ * file system (`lab-installer.ts`).
  */
 export interface TalosInstaller {
   /**

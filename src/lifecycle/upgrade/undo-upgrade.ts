@@ -4,6 +4,7 @@ import { runStep } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { runsKubernetes } from "../../spec/versions.ts";
 import { runsGuestAgent } from "../../talos/guest-agent.ts";
+import { selectImageArgs } from "../../talos/install-config.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { type ClusterAccess, withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { assertInterruptible } from "../infrastructure/etcd/quorum-guard.ts";
@@ -21,7 +22,7 @@ import { readRunningSchematic, type SchematicContext } from "./schematics.ts";
 import { withSilencedAlerts } from "./silence-alerts.ts";
 import { ignoreLostAnswer } from "./talos-installer.ts";
 import type { UpgradeTools } from "./upgrade.ts";
-import { recordInstallers, type TalosContext } from "./upgrade-talos.ts";
+import { editConfig, recordInstallers, type TalosContext } from "./upgrade-talos.ts";
 import { runWithVersions, writeVersions } from "./versions-edit.ts";
 
 /** A node that is rolled back to the Talos version in its other boot slot. */
@@ -168,6 +169,7 @@ async function takeBack(context: UndoContext, node: CastleNode, kept: PreviousSy
   await assertAllowed();
   const hasAgent = await runsGuestAgent(await clients.trusted(node), { signal: run.signal });
   if (kept.hadGuestAgent) await context.syncGuestAgent(node, true);
+  await editConfig(context, node, (document) => selectImageArgs(document, kept.before));
   const begin = () => installer.rollBack(node).catch(ignoreLostAnswer);
   await restartNode(context, node, { to: kept.before, assertAllowed, begin });
   if (await hasOtherExtensions(context, node, kept)) {

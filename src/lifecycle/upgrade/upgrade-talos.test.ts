@@ -1,6 +1,6 @@
 import { afterEach, expect, it, test } from "vitest";
 import type { StubApi } from "../../../test/fixtures/stub-api.ts";
-import { fortress } from "../../../test/fixtures/talos/castle.ts";
+import { fortressOnRack as fortress } from "../../../test/fixtures/talos/castle.ts";
 import { fakeCastles } from "../../../test/fixtures/talos/fake-castle.ts";
 import { UpgradableNodes } from "../../../test/fixtures/talos/upgradable-nodes.ts";
 import { CastleError } from "../../errors/castle-error.ts";
@@ -10,7 +10,6 @@ import { known } from "../../spec/known.ts";
 import { withProcessLock } from "../../support/process-lock.ts";
 import { readInstallerImage } from "../../talos/component-images.ts";
 import { joinDocuments, splitDocuments } from "../../talos/config-text.ts";
-import { rackEnvironment } from "../../talos/node-environment.ts";
 import { buildStoragePatches } from "../../talos/volumes.ts";
 import { assertNotPaused, requestPause } from "./pause.ts";
 import { createNodeInstaller } from "./talos-installer.ts";
@@ -95,9 +94,8 @@ test.each([
   const { nodes, context } = await open(from);
   const { castle } = context.run;
   const node = { ...known(castle.nodes[1]), storage: { size: 1 } };
-  const rack = rackEnvironment({ schematic: () => "1", version: to });
   const render = (version: string) =>
-    buildStoragePatches({ talos: { ...castle.talos, version } }, node, rack, undefined);
+    buildStoragePatches({ ...castle, talos: { ...castle.talos, version } }, node, undefined);
   const read = () => splitDocuments(nodes.nodes.configs.get(node.name) ?? "");
   nodes.nodes.configs.set(node.name, joinDocuments([...read(), ...render(from)]).reveal());
   const run = { ...context.run, castle: { ...castle, nodes: castle.nodes.with(1, node) } };

@@ -1,15 +1,17 @@
+import { isDeepStrictEqual } from "node:util";
 import { CastleError } from "../../errors/castle-error.ts";
 import { digestSchematics } from "../../infra/schematic.ts";
 import { hasGuestAgent } from "../../infra/virtual-machine.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import type { CastleNode } from "../../spec/castle.ts";
+import type { CastleNode, MachinePatch } from "../../spec/castle.ts";
+import { isContainer } from "../../spec/driver.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { readInstallerImage, withInstallerImage } from "../../talos/component-images.ts";
-import { keepVolumesExecutable } from "../../talos/config-text.ts";
+import { joinDocuments, keepVolumesExecutable, splitDocuments } from "../../talos/config-text.ts";
 import { runsGuestAgent } from "../../talos/guest-agent.ts";
 import { applyConfig, getVersion } from "../../talos/machine.ts";
-import { labInstaller } from "../../talos/node-environment.ts";
+import { installerImage, passKernelArgs } from "../../talos/install-config.ts";
 import { readEtcdMembership } from "../infrastructure/etcd/membership.ts";
 import { assertInterruptible } from "../infrastructure/etcd/quorum-guard.ts";
 import type { UpgradeStep } from "./path.ts";
@@ -18,7 +20,12 @@ import { recordPreviousSystem } from "./previous-systems.ts";
 import { pullAhead } from "./pull-ahead.ts";
 import { type RecoveryContext, recoverNode } from "./recover-node.ts";
 import { isSilentNode, restartNode } from "./restart-node.ts";
-import { assertSchematic, readRunningSchematic } from "./schematics.ts";
+import {
+  assertKernelArgs,
+  assertSchematic,
+  readRunningSchematic,
+  type SchematicContext,
+} from "./schematics.ts";
 import { withSilencedAlerts } from "./silence-alerts.ts";
 import { explainTalosRefusal } from "./talos-rules.ts";
 
@@ -33,14 +40,15 @@ export interface TalosContext extends RecoveryContext {
 
 type TalosStep = Extract<UpgradeStep, { product: "talos" }>;
 
-/** Pulls the installer of each step on its first node: one pull shows whether the image exists. A lab has none. */
+/** Pulls the installer of each step on its first node: one pull shows whether the image exists. Containers have none. */
 export async function pullInstallers(
   { run, clients, renderInstallers }: Pick<TalosContext, "run" | "clients" | "renderInstallers">,
   steps: readonly UpgradeStep[],
 ): Promise<void> {
-  if (run.infrastructure.lab !== undefined) return;
   for (const { product, to, nodes } of steps) {
-    const node = run.castle.nodes.find(({ name }) => name === nodes[0]);
+    const node = nodes
+      .flatMap((name) => run.castle.nodes.filter((one) => one.name === name))
+      .find((one) => !isContainer(run.castle, one));
     if (product !== "talos" || node === undefined) continue;
     const image = (await renderInstallers(to)).get(node.name) ?? "";
     await pullAhead(await clients.trusted(node), image, { namespace: "SYSTEM", signal: run.signal });
@@ -85,7 +93,10 @@ async function upgradeNode(
   const hadGuestAgent = await runsGuestAgent(await clients.trusted(node), { signal });
   const needsGuestAgent = hasGuestAgent(node);
   if (hadGuestAgent || needsGuestAgent) await context.syncGuestAgent(node);
-  if (node.storage !== undefined) await prepareDataDisk(context, node, to);
+  // Before the restart, because a pod keeps the mount flags that it started with.
+  await editConfig(context, node, (document) =>
+    passKernelArgs(keepVolumesExecutable(document, to), from, run.castle.talos.kernelArgs),
+  );
   const begin = async (api: KubernetesApi, bootId: string) => {
     const wanted = digestSchematics(run.castle);
     // Recorded first: wherever this run is killed, `resumeNodes` prevents a second installation in this boot.
@@ -105,18 +116,24 @@ async function upgradeNode(
     await recoverNode(context, node, { from, to, reason: error.message });
   }
   await assertSchematic(context, node, image);
+  await assertKernelArgs(context, node);
+  // A version that did not know the setting has been replaced.
+  await editConfig(context, node, (document) => passKernelArgs(document, to, run.castle.talos.kernelArgs));
   if (hadGuestAgent && !needsGuestAgent) await context.syncGuestAgent(node);
 }
 
-/** Before the restart, because a pod keeps the mount flags that it started with. */
-async function prepareDataDisk(
-  { run: { signal }, clients }: TalosContext,
+/** Changes the documents of a virtual machine's configuration without a restart. A container needs no such change. */
+export async function editConfig(
+  { run: { castle, signal }, clients }: SchematicContext,
   node: CastleNode,
-  talos: string,
+  edit: (document: MachinePatch) => MachinePatch,
 ): Promise<void> {
+  if (isContainer(castle, node)) return;
   const client = await clients.trusted(node);
-  const config = keepVolumesExecutable((await activeConfig(client, { signal })) ?? "", talos);
-  if (config !== undefined) await applyConfig(client, config, { mode: "NO_REBOOT", signal });
+  const documents = splitDocuments((await activeConfig(client, { signal })) ?? "");
+  const edited = documents.map(edit);
+  if (!isDeepStrictEqual(edited, documents))
+    await applyConfig(client, joinDocuments(edited), { mode: "NO_REBOOT", signal });
 }
 
 interface VersionStep {
@@ -160,7 +177,7 @@ export async function recordInstallers(
   for (const node of castle.nodes) {
     const client = await clients.trusted(node);
     const config = await activeConfig(client, { signal });
-    const image = run.infrastructure.lab === undefined ? images.get(node.name) : labInstaller(talos);
+    const image = isContainer(castle, node) ? installerImage(castle, node, talos) : images.get(node.name);
     if (config === undefined || image === undefined || readInstallerImage(config) === image) continue;
     await applyConfig(client, withInstallerImage(config, image), { mode: "NO_REBOOT", signal });
   }

@@ -215,6 +215,7 @@ async function prepare(
   });
   const versions = listVersions(plan).slice(0, steps.length);
   if (lab !== undefined) await addSystems(lab, tools.buildSystem, versions);
+  for (const pair of versions) await runWithVersions(run, pair).infrastructure.provideImages?.();
   if (tools.backups !== undefined) await secure(present, tools.backups);
   await runStep(report, { id: "images", title: "Images pre-pulled" }, async () => {
     if (steps.some(({ product }) => product === "talos")) {

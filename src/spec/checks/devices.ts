@@ -8,7 +8,8 @@ import { listItems, listMembers } from "./members.ts";
 export function checkDevices(draft: Draft): void {
   for (const { name, locate } of listMembers(draft)) {
     const machine = locate("machine").path;
-    if (draft.isIntact(machine) && draft.text(machine) !== "q35") {
+    const usual = draft.is(locate("secureBoot").path, true) ? "q35" : "i440fx";
+    if (draft.isIntact(machine) && draft.text(machine, usual) !== "q35") {
       for (const path of listItems(draft, locate("pci").path).map((device) => device.concat("pcie"))) {
         if (!draft.is(path, true)) continue;
         draft.fault(path, {

@@ -1,7 +1,6 @@
 import { posix } from "node:path";
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
-import { hypervisorKind } from "../outline.ts";
 import { checkDuplicates } from "./duplicates.ts";
 import { checkLoadBalancer } from "./load-balancer.ts";
 import { checkSchedule } from "./schedule.ts";
@@ -13,7 +12,6 @@ export function checkSections(draft: Draft): void {
   checkWildcards(draft);
   checkNameServers(draft);
   checkDisks(draft);
-  checkTpm(draft);
   checkSchedule(draft);
   checkApps(draft);
   checkLoadBalancer(draft);
@@ -75,17 +73,6 @@ function checkNameServers(draft: Draft): void {
   }
 }
 
-/** Talos seals the key to the PCR signing key, which only its signed images contain (uki.Builder.BuildSigned). */
-function checkTpm(draft: Draft): void {
-  const path: Path = ["disks", "encryption", "key"];
-  if (hypervisorKind(draft) !== "proxmox" || draft.text(path) !== "tpm") return;
-  draft.fault(path, {
-    message:
-      "disks.encryption.key is tpm, which needs the Talos Secure Boot image and a virtual TPM; castle does not create such machines",
-    hint: "use static (stored in castle's secret store), nodeID, or a kms",
-  });
-}
-
 /** Talos stores the encryption settings of STATE in META, which is never encrypted, so a static key would be exposed. */
 function checkDisks(draft: Draft): void {
   const path: Path = ["disks", "encryption", "state"];
@@ -93,7 +80,7 @@ function checkDisks(draft: Draft): void {
   draft.fault(path, {
     message:
       "disks.encryption.state is true, but a static key for STATE would be stored unencrypted on the same disk",
-    hint: "set disks.encryption.key to nodeID or a kms, or leave STATE unencrypted",
+    hint: "set disks.encryption.key to nodeID, tpm or a kms, or leave STATE unencrypted",
   });
 }
 

@@ -123,6 +123,7 @@ export const showLab = createCommand(async (context, { file }: FileFlags & Outpu
     machine.host,
     machine.state,
     machine.addresses.join(", "),
+    { none: "container", kvm: "qemu (KVM)", tcg: "qemu (emulated)" }[machine.accelerator ?? "none"],
   ]);
   return {
     kind: "LabStatus",
@@ -145,7 +146,7 @@ export const showLab = createCommand(async (context, { file }: FileFlags & Outpu
       ...uplink.lines,
       ...forwards.map(({ name, port }) => `  127.0.0.1:${port} forwards to ${name}`),
       "",
-      formatTable([["MACHINE", "VMID", "HOST", "STATE", "ADDRESS"], ...rows]),
+      formatTable([["MACHINE", "VMID", "HOST", "STATE", "ADDRESS", "DRIVER"], ...rows]),
     ].join("\n"),
   };
 });

@@ -1,5 +1,6 @@
 import { open, stat } from "node:fs/promises";
 import { constants } from "node:os";
+import { stripVTControlCharacters } from "node:util";
 import { execa } from "execa";
 import { assertRoot } from "../../../context/lab.ts";
 import { readSpecFile } from "../../../context/spec-file.ts";
@@ -34,7 +35,8 @@ export const printConsole = createCommand(
     const folders = await resolveLabFolders(context, file);
     const vmid = await findVmId(context, folders, { file, node });
     const { console } = machineNames({ lab: folders.lab, state: folders.state }, vmid);
-    const text = await consoleSinceBoot(console);
+    // Firmware and boot loaders clear the screen.
+    const text = stripVTControlCharacters(await consoleSinceBoot(console)).replaceAll("\r", "");
     if (!follow) {
       return { kind: "LabLog", data: { lab: folders.lab, machine: node, text }, text };
     }
@@ -71,7 +73,7 @@ async function followFile({ signal, process }: Context, path: string): Promise<v
         const file = await open(path);
         try {
           const { buffer, bytesRead } = await file.read(Buffer.alloc(size - from), 0, size - from, from);
-          process.stdout.write(buffer.toString("utf8", 0, bytesRead));
+          process.stdout.write(stripVTControlCharacters(buffer.toString("utf8", 0, bytesRead)));
           from += bytesRead;
         } finally {
           await file.close();
@@ -99,6 +101,12 @@ export const execInMachine = createCommand(async (context, flags: ExecFlags, ...
   const folders = await resolveLabFolders(context, file);
   const { control } = await requireRunningLab(folders);
   const machine = await findMachine(folders.lab, control, node);
+  if (machine.accelerator !== undefined) {
+    throw new CastleError("lab/refused", {
+      message: `${machine.name} is a virtual machine, and Talos has no shell`,
+      hint: `castle talosctl -- -n ${machine.addresses[0]} debug IMAGE runs a container on it`,
+    });
+  }
   if (machine.state !== "running") {
     throw new CastleError("machine/not-running", {
       message: `${machine.name} is off`,

@@ -4,8 +4,8 @@ import type { HypervisorSettings, StorageContent, StorageSettings } from "../set
 import type { ChangeTarget, Configuration } from "./configuration.ts";
 import { type DiskRequest, formatDisk, isUnusedSlot, mapVolumes, parseDisk } from "./disk.ts";
 
-/** Bytes of the firmware's variables, whatever size was requested. */
-const EFI_DISK_BYTES = 528 * 1024;
+/** Bytes of the firmware's variables and of the TPM's state, whatever size was requested. */
+const FIXED_SIZES: Readonly<Record<string, number>> = { efidisk0: 528 * 1024, tpmstate0: 4 * 1024 ** 2 };
 
 /**
  * Attaches a disk to a slot: a new volume, an imported image, an existing volume of any owner, or a CD.
@@ -23,11 +23,7 @@ export function changeDisk(
   });
   switch (request.kind) {
     case "new": {
-      const volume = newVolume(
-        before,
-        slot === "efidisk0" ? { ...request, size: EFI_DISK_BYTES } : request,
-        target,
-      );
+      const volume = newVolume(before, { ...request, size: FIXED_SIZES[slot] ?? request.size }, target);
       const options = new Map([...request.options].filter(([key]) => key !== "format"));
       return put(formatDisk(volume.volid, options, volume.size), [...before.volumes, volume]);
     }
@@ -111,6 +107,7 @@ function newVolume(
     content: "images",
     format,
     size: Math.max(size, image?.size ?? 0),
+    ...(image?.content === "import" ? { importedFrom: image.volid } : {}),
     ...(image?.talos === undefined ? {} : { talos: image.talos }),
     ...(image?.guestAgent === true ? { guestAgent: true } : {}),
     vmid,

@@ -85,7 +85,7 @@ export function findBootVolume(
   return undefined;
 }
 
-function bootOrder(options: Readonly<Record<string, string>>): readonly string[] {
+export function bootOrder(options: Readonly<Record<string, string>>): readonly string[] {
   const order = parseProperties(options["boot"] ?? "", "legacy").get("order");
   if (order !== undefined && order !== "") return order.split(";");
   return Object.keys(options)

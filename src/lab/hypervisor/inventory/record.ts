@@ -59,6 +59,10 @@ export interface VolumeRecord {
   readonly otherSystem?: OtherSystem;
   /** Names the file with the content of a data disk. */
   image?: string | undefined;
+  /** Names the file with the content of a virtual machine's own disk, which is stored in the machine's folder. */
+  file?: string | undefined;
+  /** The image that a disk was imported from. */
+  readonly importedFrom?: string;
   /** The machine that the volume belongs to. */
   readonly vmid?: number;
   /** Seconds since 1970. */

@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
-import { dataDisksFolder } from "../../machine/names.ts";
+import { dataDisksFolder, machinesFolder } from "../../machine/names.ts";
 import type { HypervisorState, TaskRecord, VmRecord, VolumeRecord } from "./record.ts";
 
 const FORMAT = 1;
@@ -37,6 +37,8 @@ const volumeSchema = z.object({
   ),
   vmid: z.exactOptional(z.number().int().positive()),
   image: z.uuid().optional(),
+  file: z.uuid().optional(),
+  importedFrom: z.exactOptional(z.string()),
   created: z.number(),
 }) satisfies z.ZodType<VolumeRecord>;
 
@@ -62,12 +64,12 @@ export class StateFile {
   readonly #path: string;
   #writing: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
-  #savedImages: readonly string[];
+  #savedFiles: readonly string[];
 
   private constructor(path: string, state: HypervisorState) {
     this.#path = path;
     this.state = state;
-    this.#savedImages = listImages(state);
+    this.#savedFiles = this.#listFiles();
   }
 
   /**
@@ -107,9 +109,19 @@ export class StateFile {
     return join(dataDisksFolder(dirname(this.#path)), `${image}.img`);
   }
 
+  /** Undefined: the volume has no content. */
+  locateVolume({ image, file, vmid }: VolumeRecord): string | undefined {
+    if (image !== undefined) return this.locateImage(image);
+    return file && join(machinesFolder(dirname(this.#path)), String(vmid), "disk", file);
+  }
+
+  #listFiles(): readonly string[] {
+    return this.state.volumes.flatMap((volume) => this.locateVolume(volume) ?? []);
+  }
+
   async #write(): Promise<void> {
     const { vms, volumes, tasks, pools } = this.state;
-    const images = listImages(this.state);
+    const files = this.#listFiles();
     const content = {
       format: FORMAT,
       vms: [...vms.values()],
@@ -118,15 +130,11 @@ export class StateFile {
       pools: Object.fromEntries(pools),
     };
     await writeFileAtomic(this.#path, `${JSON.stringify(content, undefined, 1)}\n`);
-    // Only the images of volumes that were just deleted: a lost state file must not cost any data.
-    const deleted = this.#savedImages.filter((image) => !images.includes(image));
-    await Promise.all(deleted.map((image) => rm(this.locateImage(image), { force: true })));
-    this.#savedImages = images;
+    // Only the files of volumes that were just deleted: a lost state file must not cost any data.
+    const deleted = this.#savedFiles.filter((file) => !files.includes(file));
+    await Promise.all(deleted.map((file) => rm(file, { recursive: true, force: true })));
+    this.#savedFiles = files;
   }
-}
-
-function listImages({ volumes }: HypervisorState): readonly string[] {
-  return volumes.flatMap(({ image }) => image ?? []);
 }
 
 function parse(path: string, text: string): z.infer<typeof fileSchema> {

@@ -23,8 +23,8 @@ interface Download {
 }
 
 /**
- * Image downloads. Nothing is actually downloaded: the lab boots its own root file system for the Talos version in the
- * URL or file name, and rejects versions that it does not have.
+ * Image downloads. Nothing is actually downloaded: a container boots the lab's root file system for the Talos version
+ * in the URL or file name, and a virtual machine the disk image of that name. Other versions are rejected.
  */
 export function imageRoutes(datacenter: Datacenter): readonly Route[] {
   const { settings, file, tasks } = datacenter;

@@ -1,0 +1,63 @@
+import { join } from "node:path";
+import { installerRepository, talosImage } from "../infra/image.ts";
+import type { Castle, CastleNode } from "../spec/castle.ts";
+import { listLabVms } from "../spec/driver.ts";
+import { minorOf } from "../spec/versions.ts";
+import { exists } from "../support/exists.ts";
+import type { Part } from "./part.ts";
+import { talosReleases } from "./releases.ts";
+import type { PartsStore, StoreImage } from "./store.ts";
+
+export const VM_IMAGE_PREFIX = "vm-image-";
+/** In the folder of such a part. */
+export const DISK_FILE = "disk.qcow2";
+export const INSTALLER_FOLDER = "installer";
+
+/** The imager of older releases mounts loop devices of the host. */
+const OLDEST_BUILDABLE_MINOR = 13;
+
+/** The disk images that a lab's virtual machines boot from. */
+export function listVmImageParts(castle: Castle): readonly Part[] {
+  const parts = listLabVms(castle).map((node) => describeImage(castle, node));
+  return [...new Map(parts.map((part) => [part.name, part])).values()];
+}
+
+function describeImage(castle: Castle, node: CastleNode): Part {
+  const { version, kernelArgs } = castle.talos;
+  const { extensions, secureBoot = false } = node;
+  const { url, id } = talosImage(castle, node);
+  // Only the factory has the extensions.
+  const canBuild =
+    extensions.length === 0 &&
+    minorOf(version) >= OLDEST_BUILDABLE_MINOR &&
+    talosReleases.some((release) => release === version);
+  return {
+    name: `${VM_IMAGE_PREFIX}${id}`,
+    version,
+    purpose: `The disk image of Talos for virtual machines${secureBoot ? " with secure boot" : ""}`,
+    set: "vms",
+    source: { kind: "vm-image", url, extensions: extensions.toSorted(), kernelArgs, secureBoot },
+    needs: canBuild ? ["vm-imager", ...(secureBoot ? ["vm-keys"] : [])] : [],
+    seconds: 30,
+    wanted: true,
+  };
+}
+
+/**
+ * The disk images by their names in the hypervisor, and the installers of those that castle built. Nodes pull the other
+ * installers from the factory.
+ * @throws CastleError parts/missing, parts/wrong-hash
+ */
+export async function resolveVmImages(store: PartsStore, castle: Castle) {
+  const disks = new Map<string, { name: string; version: string; file: string }>();
+  const installers = new Map<string, StoreImage>();
+  for (const node of listLabVms(castle)) {
+    const { name, version } = describeImage(castle, node);
+    const folder = await store.resolve(name);
+    disks.set(name, { name: talosImage(castle, node).baseName, version, file: join(folder, DISK_FILE) });
+    const layout = join(folder, INSTALLER_FOLDER);
+    if (await exists(layout))
+      installers.set(name, { repository: installerRepository(castle, node), tag: version, layout });
+  }
+  return { disks: [...disks.values()], installers: [...installers.values()] };
+}

@@ -1,0 +1,18 @@
+import type { Castle, CastleNode } from "./castle.ts";
+
+/** Whether Talos runs in container mode on this node, without its own kernel, disks and installer. */
+export function isContainer(
+  { hypervisor }: Pick<Castle, "hypervisor">,
+  node: Pick<CastleNode, "driver">,
+): boolean {
+  return hypervisor.kind === "lab" && node.driver !== "qemu";
+}
+
+export function listContainers(castle: Pick<Castle, "hypervisor" | "nodes">): readonly CastleNode[] {
+  return castle.nodes.filter((node) => isContainer(castle, node));
+}
+
+/** The nodes that a lab runs as virtual machines; none on Proxmox. */
+export function listLabVms({ nodes }: Pick<Castle, "nodes">): readonly CastleNode[] {
+  return nodes.filter(({ driver }) => driver === "qemu");
+}

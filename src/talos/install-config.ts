@@ -1,0 +1,74 @@
+import { installerRepository } from "../infra/image.ts";
+import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
+import { getAt, getList, omitAt, setAt } from "../spec/config-tree.ts";
+import { isContainer } from "../spec/driver.ts";
+import { SYSTEM_DISK_LINK } from "../spec/identity.ts";
+import { minorOf } from "../spec/versions.ts";
+
+const DISK = "machine.install.disk";
+const EXTRA_ARGS = "machine.install.extraKernelArgs";
+const USES_IMAGE_ARGS = "machine.install.grubUseUKICmdline";
+/** The first Talos that knows `grubUseUKICmdline`. Earlier ones do not load a configuration that has it. */
+const IMAGE_ARGS_MINOR = 12;
+
+/** A container has no installer. Its image only records the version, and is the same on new and upgraded nodes. */
+export function installerImage(castle: Castle, node: CastleNode, talos = castle.talos.version): string {
+  return `${isContainer(castle, node) ? "installer" : installerRepository(castle, node)}:${talos}`;
+}
+
+export function buildInstall(castle: Castle, node: CastleNode): MachinePatch {
+  const image = installerImage(castle, node);
+  return isContainer(castle, node) ? { image } : { disk: SYSTEM_DISK_LINK, image, wipe: false };
+}
+
+/**
+ * Replaces the disk that patches select. Names such as /dev/sda change between boots, and Talos overwrites the disk if
+ * it finds no installation.
+ */
+export function pinInstallDisk(document: MachinePatch): MachinePatch {
+  if (document["kind"] === "UnattendedInstallConfig")
+    return setAt(document, "provisioning.diskSelector.match", `"${SYSTEM_DISK_LINK}" in disk.symlinks`);
+  if (getAt(document, "machine.install") === undefined) return document;
+  return omitAt(setAt(document, DISK, SYSTEM_DISK_LINK), "machine.install.diskSelector");
+}
+
+/**
+ * With GRUB, the installer ignores the kernel arguments in its image unless the configuration selects them.
+ * @param talos the version that reads the configuration
+ */
+export function selectImageArgs(document: MachinePatch, talos: string): MachinePatch {
+  if (getAt(document, "machine.install") === undefined) return document;
+  if (minorOf(talos) < IMAGE_ARGS_MINOR) return omitAt(document, USES_IMAGE_ARGS);
+  // Talos rejects both together.
+  const isDecided =
+    getList(document, EXTRA_ARGS).length > 0 || getAt(document, USES_IMAGE_ARGS) !== undefined;
+  return isDecided ? document : setAt(document, USES_IMAGE_ARGS, true);
+}
+
+/** The arguments in the configuration that are not in `talos.kernelArgs`. */
+export function listExtraArgs(document: MachinePatch, kernelArgs: readonly string[]): readonly unknown[] {
+  return getList(document, EXTRA_ARGS).filter((argument) => !kernelArgs.includes(String(argument)));
+}
+
+/** Prepares a running node for its installer. If that cannot use the image's arguments, they are passed as extra ones. */
+export function passKernelArgs(
+  document: MachinePatch,
+  talos: string,
+  kernelArgs: readonly string[],
+): MachinePatch {
+  if (getAt(document, "machine.install") === undefined) return document;
+  const extra = listExtraArgs(document, kernelArgs);
+  const selected = selectImageArgs(extra.length === 0 ? omitAt(document, EXTRA_ARGS) : document, talos);
+  if (getAt(selected, USES_IMAGE_ARGS) === true || kernelArgs.length === 0) return selected;
+  return setAt(selected, EXTRA_ARGS, [...extra, ...kernelArgs]);
+}
+
+/** The arguments that a command line lacks. `-NAME` removes earlier ones, and a later `console` replaces the default. */
+export function findMissingArgs(commandLine: string, kernelArgs: readonly string[]): readonly string[] {
+  const present = commandLine.trim().split(/\s+/);
+  return kernelArgs.filter((argument, index) => {
+    const removals = [`-${argument}`, `-${argument.split("=")[0]}`];
+    const isRemoved = kernelArgs.slice(index + 1).some((later) => removals.includes(later));
+    return !argument.startsWith("-") && !isRemoved && !present.includes(argument);
+  });
+}
