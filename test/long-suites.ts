@@ -16,8 +16,19 @@ export const longSuites: readonly Suite[] = [
     parts: ["terraform-provider-proxmox"],
   },
   {
+    name: "vm",
+    tests: ["test/long/vm/*"],
+    covers: [
+      "{src/lab/machine/qemu,parts/{talos,vm}}/**",
+      "src/lab/{hypervisor/config/virtual-hardware,lan/time-server,machine/drivers}.ts",
+      "src/{parts/vm-*,talos/{install-config,volumes},infra/{image,virtual-machine}}.ts",
+      "src/lifecycle/{reset/wipe-node,upgrade/{talos-installer,upgrade-talos,undo-upgrade}}.ts",
+    ],
+    sets: [...BARE, "storage"],
+  },
+  {
     name: "long-up",
-    tests: ["test/long/{faults,kills,machine-api,neighbours}"],
+    tests: ["test/long/{etcd-image,faults,kills,machine-api,neighbours}"],
     covers: ["src/{talos,lifecycle/up}/**"],
     sets: BARE,
   },

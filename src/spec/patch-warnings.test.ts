@@ -44,3 +44,19 @@ it.each([
 it("does not warn of a volume on a node with a second disk", () => {
   expect(warn(volume("!system_disk"), { disks: [{ size: 10 }] })).toEqual([]);
 });
+
+it.each([
+  ["install-disk-ignored", "machine: { install: { disk: /dev/sda } }"],
+  ["install-disk-ignored", "machine: { install: { diskSelector: { size: '>= 1GB' } } }"],
+  ["volume-not-encrypted", volume("!system_disk")],
+])("warns %s of %s, but not for a container", (id, patch) => {
+  const patches = [{ content: parse(patch), origin: { path: [] } }];
+  const warnOf = (node: Partial<CastleNode>) =>
+    findPatchWarnings({
+      ...fortress,
+      disks: { encryption: { key: "static", state: false } },
+      nodes: [{ ...worker, ...node, disks: [{ size: 10 }], patches }],
+    });
+  expect(warnOf({ driver: "qemu" })).toMatchObject([{ id }]);
+  expect(warnOf({})).toEqual([]);
+});

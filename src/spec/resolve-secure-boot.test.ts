@@ -89,3 +89,10 @@ it("a pool's driver replaces the lab's, and Proxmox has none", () => {
   );
   expect(listDrivers("driver: qemu")).toEqual([undefined, undefined]);
 });
+
+it("a lab's virtual machine needs the disk and the memory of one on Proxmox", () => {
+  expect(parse("disk: 4GiB, memory: 512MiB", "", LAB).nodes).toHaveLength(2);
+  expect(() => parse("driver: qemu, disk: 4GiB, memory: 512MiB", "", LAB)).toThrow(
+    /disk .* at least 10GiB.*memory .* at least 1GiB/,
+  );
+});

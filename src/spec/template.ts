@@ -133,7 +133,7 @@ ${prefix}kubernetes:
 # registry: registry.lan/tazlab # where castle pushes its own images; not needed in a lab
 # secrets: file # or: { infisical: { project: ID, environment: prod } }
 # storage: { size: 100GiB } # a default storage class, on data disks that outlive their machines
-# disks: { encryption: { key: nodeID, state: true } } # or: static, { kms: https://kms.lan:4443 }
+# disks: { encryption: { key: nodeID, state: true } } # or: static, tpm, { kms: https://kms.lan:4443 }
 # sites:
 #   - { name: blog, host: blog.tazlab.net, source: ../blog-src, image: registry.lan/tazlab/blog }
 

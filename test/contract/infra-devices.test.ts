@@ -1,5 +1,5 @@
 import { rm } from "node:fs/promises";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { listExtraDisks } from "../../src/infra/foreign-devices.ts";
 import { describeChange } from "../../src/infra/plan-summary.ts";
 import { withProxmox } from "../../src/infra/proxmox-client.ts";
@@ -7,6 +7,7 @@ import type { CastleNode } from "../../src/spec/castle.ts";
 import { part } from "../fixtures/parts.ts";
 import { testCastle, withExtensions } from "./infra-castle.ts";
 import { createVolume, editMachine, type Rack, readOptions, startRack } from "./infra-hypervisor.ts";
+import { talosImage } from "../../src/infra/image.ts";
 
 const [plain] = testCastle().nodes;
 if (plain === undefined) throw new Error("the castle has nodes");
@@ -147,4 +148,19 @@ describe("a machine with devices, step by step", () => {
     await open().destroy();
     expect(await listImages()).toEqual([]);
   });
+});
+
+it("a machine with secure boot gets a TPM and the signed image", async () => {
+  const secure: CastleNode = { ...plain, vmid: 64_201_150, machine: "q35", firmware: "uefi", secureBoot: true };
+  const own = await startRack(await part("terraform-provider-proxmox"), { hasAnyHardware: true });
+  onTestFinished(() => own.lab.remove());
+  const castle = testCastle({ nodes: [secure] });
+  await own.terraform(castle).apply();
+  expect(await own.terraform(castle).plan()).toMatchObject({ clean: true, foreignDevices: [] });
+  const options = await readOptions(own, secure);
+  expect(options["tpmstate0"]).toMatch(/size=4M,version=v2\.0/);
+  expect(options["efidisk0"]).toContain("pre-enrolled-keys=0");
+  expect(JSON.stringify(await withProxmox(own.connection, (client) => client.images("pve1", "local")))).toContain(
+    talosImage(castle, secure).baseName,
+  );
 });

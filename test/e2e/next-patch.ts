@@ -113,7 +113,7 @@ async function renumberImage(image: Image, folder: string): Promise<Image> {
 }
 
 /** The same bytes with another text of the same length in its place. */
-function replaceAll(content: Buffer, from: string, to: string): Buffer {
+export function replaceAll(content: Buffer, from: string, to: string): Buffer {
   const changed = Buffer.from(content);
   for (let at = changed.indexOf(from); at !== -1; at = changed.indexOf(from, at + to.length))
     changed.write(to, at);

@@ -28,7 +28,7 @@ async function linkPrograms(folder: string, isWanted: (name: string) => boolean)
 
 test("actionlint accepts the workflows", async () => {
   const { stderr } = await withPath([await installCondaPackage("actionlint"), ...PATH])`actionlint -verbose`;
-  expect(stderr).toContain("Found 0 errors in 2 files");
+  expect(stderr).toContain("Found 0 errors in 3 files");
 });
 
 test("the unit tests pass on Node 24", async () => {

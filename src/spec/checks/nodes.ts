@@ -27,8 +27,9 @@ export function checkNodes(draft: Draft): void {
     section: [...OVERRIDES, name],
     role: group.role,
   }));
+  const sizesOfVms = listSizesOfVms(draft);
   for (const { section, role } of [...groups, ...overrides]) {
-    checkSizes(draft, section, role);
+    checkSizes(draft, { section, role }, sizesOfVms);
     checkHosts(draft, section);
     checkTaints(draft, [...section, "taints"]);
   }
@@ -116,23 +117,35 @@ function checkQuorum(draft: Draft, section: Path): void {
   }
 }
 
-function checkSizes(draft: Draft, section: Path, role: Role): void {
+/** The paths of the sizes that apply to a virtual machine in a lab, which needs as much as one on Proxmox. */
+function listSizesOfVms(draft: Draft): ReadonlySet<string> {
+  const usual = draft.text(["hypervisor", "lab", "driver"]);
+  const vms = listMembers(draft).filter(({ locate }) => draft.text(locate("driver").path, usual) === "qemu");
+  return new Set(vms.flatMap(({ locate }) => ["memory", "disk"].map((key) => formatPath(locate(key).path))));
+}
+
+function checkSizes(
+  draft: Draft,
+  { section, role }: { readonly section: Path; readonly role: Role },
+  sizesOfVms: ReadonlySet<string>,
+): void {
   // If the hypervisor is invalid, use the more lenient limits to avoid follow-on errors.
-  const kind: HypervisorKind = hypervisorKind(draft) ?? "lab";
-  const defaults = DEFAULT_SIZE[kind][role];
+  const kindOf = (path: Path): HypervisorKind =>
+    sizesOfVms.has(formatPath(path)) ? "proxmox" : (hypervisorKind(draft) ?? "lab");
   const what = role === "controlplane" ? "a control plane" : "a worker";
-  checkLimits(draft, [...section, "memory"], {
-    least: MIN_MEMORY_MIB[kind][role],
+  const memory = [...section, "memory"];
+  checkLimits(draft, memory, {
+    least: MIN_MEMORY_MIB[kindOf(memory)][role],
     most: MAX_MEMORY_MIB,
     what,
-    usual: defaults.memory,
+    usual: DEFAULT_SIZE[kindOf(memory)][role].memory,
   });
   const disk = [...section, "disk"];
   checkLimits(draft, disk, {
-    least: MIN_DISK_GIB[kind] * 1024,
+    least: MIN_DISK_GIB[kindOf(disk)] * 1024,
     most: MAX_DISK_MIB,
     what,
-    usual: defaults.disk,
+    usual: DEFAULT_SIZE[kindOf(disk)][role].disk,
   });
   checkWholeGib(draft, disk);
   for (const data of listItems(draft, [...section, "disks"])) checkDataDisk(draft, data);

@@ -1,0 +1,107 @@
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { SYSTEM_DISK_LINK } from "../../../src/spec/identity.ts";
+import { stopAfterFailure } from "../../e2e/one-castle.ts";
+import { canRunLab } from "../../fixtures/parts.ts";
+import { ADDRESS, BareVm, SLOWLY } from "./bare-vm.ts";
+
+const FILE = "/var/mnt/castle/photo";
+const GIB = 1024 ** 3;
+const VOLUMES = ["STATE", "EPHEMERAL", "ETCD", "u-castle"];
+const PATCHES = [
+  "{ apiVersion: v1alpha1, kind: VolumeConfig, name: ETCD, provisioning: { diskSelector: { match: \"disk.serial == 'castle-data-1'\" }, minSize: 1GiB } }",
+  "{ machine: { install: { disk: /dev/sda } } }",
+];
+const DEVICES = "disks: [{ size: 2GiB }], nics: [{ bridge: vmbr1, addresses: [10.9.0.11/24] }]";
+
+describe.skipIf(!canRunLab)("a virtual machine with BIOS", () => {
+  let vm: BareVm;
+  const spec = (disk: string, storage: string) =>
+    vm.spec({ encryption: "key: nodeID, state: true", pool: `disk: ${disk}, ${DEVICES}`, storage, patches: PATCHES });
+  const expectFile = () => expect.poll(() => vm.read(FILE), SLOWLY).toBe("kept");
+
+  beforeAll(async () => {
+    vm = await BareVm.prepare("t-vm");
+    await spec("12GiB", "2GiB");
+  });
+  afterAll(() => vm.castle.remove());
+
+  stopAfterFailure();
+
+  it("boots, and castle reports how it runs", async () => {
+    expect(await vm.raise()).toMatch(/Virtual machines in QEMU .*(emulated|with KVM)/);
+    expect(await vm.castle.run("lab", "status")).toMatch(/running .* qemu \((KVM|emulated)\)/);
+    expect(await vm.castle.run("lab", "logs", vm.node)).toContain("] Linux version ");
+  });
+
+  it("reads the addresses of both cards from cloud-init", async () => {
+    const specs = Object.values(await vm.get("addressspecs", "--namespace=network-config"));
+    expect(specs.filter(({ layer }) => layer === "platform").map(({ address }) => address)).toEqual([
+      `${ADDRESS}/24`,
+      "10.9.0.11/24",
+    ]);
+  });
+
+  it("encrypts its system volumes, the dedicated one for etcd, and the data disk", async () => {
+    const volumes = await vm.get("volumestatuses");
+    for (const name of VOLUMES)
+      expect(volumes[name], name).toMatchObject({ phase: "ready", encryptionProvider: "luks2" });
+  });
+
+  it("installs on its system disk, whatever a patch names", async () => {
+    const [system] = Object.values(await vm.get("systemdisk"));
+    expect((await vm.get("disks"))[system.diskID].symlinks).toContain(SYSTEM_DISK_LINK);
+    expect((await vm.readConfig()).machine.install.disk).toBe(SYSTEM_DISK_LINK);
+  });
+
+  it("keeps a file on the data disk through reset", async () => {
+    await vm.write(FILE, "kept");
+    await vm.write("/var/scratch", "wiped");
+    await vm.castle.run("reset", "--yes");
+    await vm.raise();
+    await expectFile();
+    expect(await vm.read("/var/scratch")).toContain("no such file");
+  });
+
+  it("keeps it through down and up", async () => {
+    await vm.castle.run("down", "--yes");
+    expect((await vm.castle.findLeftovers()).filter(({ kind }) => kind !== "state")).toEqual([]);
+    await vm.raise();
+    await expectFile();
+  });
+
+  it("grows the file systems of both disks", async () => {
+    const readSizes = async () => {
+      const lines = (await vm.talosctl("mounts")).split("\n").map((line) => line.trim().split(/\s+/));
+      return ["/var", "/var/mnt/castle"].map(
+        (path) => (Number(lines.find((fields) => fields.at(-1) === path)?.[2]) * 1e9) / GIB,
+      );
+    };
+    const before = await readSizes();
+    await spec("14GiB", "3GiB");
+    await vm.raise();
+    await expectFile();
+    expect((await readSizes()).map((size, index) => Math.round(size - (before[index] ?? 0)))).toEqual([2, 1]);
+  });
+
+  it("keeps its kernel arguments when the installer runs", async () => {
+    expect(await vm.read("/proc/cmdline")).toMatch(/\/A\/vmlinuz .*castle\.test=1/);
+    await vm.reinstall();
+    expect(await vm.read("/proc/cmdline")).toMatch(/\/B\/vmlinuz .*castle\.test=1/);
+  });
+
+  it("rolls back to the other boot slot", async () => {
+    await vm.restartBy(() => vm.talosctl("rollback"));
+    expect(await vm.read("/proc/cmdline")).toMatch(/\/A\/vmlinuz .*castle\.test=1/);
+    await expectFile();
+  });
+
+  it("is deleted after a reset without a warning, and leaves nothing", async () => {
+    await vm.castle.run("reset", "--yes");
+    const { exitCode, stderr } = await vm.castle.try("down", "--yes");
+    expect(stderr).toContain("not needed: it has no configuration");
+    expect(stderr).not.toContain("do not trust each other");
+    expect(exitCode).toBe(0);
+    await vm.castle.run("lab", "down", "--yes", "--delete-volumes");
+    expect(await vm.castle.findLeftovers()).toEqual([]);
+  });
+});
