@@ -7,6 +7,8 @@ import { imageRecipes } from "./image-recipe.ts";
 import type { Part, PartRecipe, PinnedModule } from "./part.ts";
 import { platformCatalogue } from "./platform-catalogue.ts";
 import { storageCatalogue } from "./storage-catalogue.ts";
+import { hack, NODE_PIECES, talosModule, talosTags } from "./talos-sources.ts";
+import { vmCatalogue } from "./vm-catalogue.ts";
 import { type KubernetesRelease, type TalosRelease, talosComponents, versions } from "../versions.ts";
 
 /** What the machines of a lab run. */
@@ -81,12 +83,8 @@ function etcdPrograms(talos: TalosRelease): readonly PartRecipe[] {
   ];
 }
 
-const talosTags = "tcell_minimal,grpcnotrace";
 const plugins = "github.com/containernetworking/plugins/plugins";
 const containerd = "github.com/containerd/containerd/v2";
-const talosModule = "github.com/siderolabs/talos";
-const hack = (path: string) => ({ module: talosModule, path: `hack/${path}` });
-const NODE_PIECES = ["machined", "talos-files", "containerd", "runc", "cni-plugins", "flannel-cni"];
 
 /** Every part that machines are made of. */
 function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartRecipe[] {
@@ -307,49 +305,6 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
   ];
 }
 
-/** What the disk images of virtual machines are built from, besides the programs of a node. */
-function vmCatalogue(talos: TalosRelease): readonly PartRecipe[] {
-  const pins = pinned("talos", talos, versions.talos);
-  const ingredient = { version: talos, set: "vms", needs: [], wanted: false } as const;
-  const programs = {
-    init: `${talosModule}/internal/app/init`,
-    installer: `${talosModule}/cmd/installer`,
-  };
-  const files = {
-    "usr/lib/systemd/network/99-default.link": hack("udevd/99-default.link"),
-    "usr/lib/udev/rules.d/40-vm-hotadd.rules": hack("udevd/40-vm-hotadd.rules"),
-    "usr/lib/udev/rules.d/99-talos.rules": hack("udevd/99-talos.rules"),
-  };
-  return [
-    {
-      ...ingredient,
-      name: "vm-programs",
-      purpose: "Talos: the init of the initramfs, and the installer",
-      source: { kind: "go", ...pins, programs, tags: talosTags },
-    },
-    {
-      ...ingredient,
-      name: "vm-files",
-      purpose: "The udev rules of a Talos node",
-      source: { kind: "module-files", ...pins, files },
-    },
-    {
-      ...ingredient,
-      name: "vm-imager",
-      purpose: "Makes disk images and installers of Talos",
-      needs: [...NODE_PIECES, "vm-programs", "vm-files"],
-      source: { kind: "vm-imager" },
-    },
-    {
-      ...ingredient,
-      name: "vm-keys",
-      version: "1",
-      purpose: "Sign the images for secure boot",
-      source: { kind: "vm-keys" },
-    },
-  ];
-}
-
 /** Images that Talos runs itself, under containerd and not under the kubelet. */
 const ofTalos: ReadonlySet<string> = new Set(["image-etcd", "image-kubelet"]);
 
@@ -357,7 +312,7 @@ const ofTalos: ReadonlySet<string> = new Set(["image-etcd", "image-kubelet"]);
 export function buildCatalogue(releases: LabReleases): readonly Part[] {
   const recipes = [
     machineCatalogue(releases),
-    vmCatalogue(releases.talos),
+    vmCatalogue(releases.talos, pinned("talos", releases.talos, versions.talos)),
     ciliumCatalogue,
     storageCatalogue,
     platformCatalogue,

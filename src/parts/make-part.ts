@@ -14,7 +14,7 @@ import { assembleImage } from "./image-assembly.ts";
 import type { ImageRecipe } from "./image-recipe.ts";
 import { writeNginxBase } from "./nginx-base.ts";
 import { assembleNodeRootfs, type NodePieces } from "./node-rootfs.ts";
-import { type Part, runsOnHost, singleProgram } from "./part.ts";
+import { type Part, runsOnHost, singleProgram, type VmImage } from "./part.ts";
 import type { PartsStore } from "./store.ts";
 import { assembleImager, buildVmImage, generateSigningKeys, type ImagerPieces } from "./vm-imager.ts";
 import { unpackWheel, type Wheel } from "./wheel.ts";
@@ -67,35 +67,16 @@ export async function makePart(part: Part, folder: string, context: BuildContext
         ...debian,
         architecture: store.architecture,
       });
-    case "image": {
-      const { recipe } = source;
-      const programs: Record<string, string> = {};
-      for (const need of Object.values(recipe.programs)) programs[need] = await store.resolve(need);
-      const baseLayer = await provideBaseLayer(recipe, folder, context);
-      const makeCertificateBundle =
-        recipe.certificates === true ? join(await store.resolve("ca-certificates"), BUNDLE) : undefined;
-      const { architecture } = store;
-      return assembleImage({
-        recipe,
-        architecture,
-        baseLayer,
-        certificates: makeCertificateBundle,
-        programs,
-        folder,
-        signal,
-      });
-    }
+    case "image":
+      return makeImage(source.recipe, folder, context);
     case "node-rootfs":
       return assembleNodeRootfs({ ...(await resolveNodePieces(store)), ...source }, { ...debian, folder });
     case "vm-imager":
       return assembleImager(await resolveImagerPieces(store), { ...debian, folder });
     case "vm-keys":
       return generateSigningKeys(folder);
-    case "vm-image": {
-      const imager = await store.resolve("vm-imager");
-      const keys = source.secureBoot ? await store.resolve("vm-keys") : undefined;
-      return buildVmImage(source, { version: part.version, imager, keys, folder, signal });
-    }
+    case "vm-image":
+      return makeVmImage(source, { version: part.version, folder }, context);
     case "node-images": {
       const images = await Promise.all(
         source.images.map(async ({ part: image, ...about }) => ({
@@ -116,6 +97,27 @@ export async function makePart(part: Part, folder: string, context: BuildContext
         platform: `${store.host.os}_${store.host.architecture}`,
       });
   }
+}
+
+async function makeImage(recipe: ImageRecipe, folder: string, context: BuildContext): Promise<void> {
+  const { store, signal } = context;
+  const programs: Record<string, string> = {};
+  for (const need of Object.values(recipe.programs)) programs[need] = await store.resolve(need);
+  const baseLayer = await provideBaseLayer(recipe, folder, context);
+  const certificates =
+    recipe.certificates === true ? join(await store.resolve("ca-certificates"), BUNDLE) : undefined;
+  const { architecture } = store;
+  return assembleImage({ recipe, architecture, baseLayer, certificates, programs, folder, signal });
+}
+
+async function makeVmImage(
+  image: VmImage,
+  target: { readonly version: string; readonly folder: string },
+  { store, signal }: BuildContext,
+): Promise<void> {
+  const imager = await store.resolve("vm-imager");
+  const keys = image.secureBoot ? await store.resolve("vm-keys") : undefined;
+  return buildVmImage(image, { ...target, imager, keys, signal });
 }
 
 async function resolveNodePieces(store: PartsStore): Promise<NodePieces> {

@@ -95,7 +95,6 @@ const qemuImg = tool("qemu-img", "qemu-utils");
 
 /** Tools that a lab needs to run these nodes as virtual machines. */
 export function listVmTools(nodes: readonly CastleNode[]): readonly ToolRequirement[] {
-  const hasFirmware = async () => (await readdir(FIRMWARE_FOLDER).catch(() => [])).some(isOvmf);
   return [
     ...(nodes.length > 0
       ? [tool("qemu-system-x86_64", "qemu-system-x86"), qemuImg, tool("genisoimage")]
@@ -105,8 +104,10 @@ export function listVmTools(nodes: readonly CastleNode[]): readonly ToolRequirem
   ];
 }
 
-const FIRMWARE_FOLDER = "/usr/share/qemu/firmware";
-const isOvmf = (name: string) => /ovmf|x86_64|x64/.test(name);
+async function hasFirmware(): Promise<boolean> {
+  const descriptors = await readdir("/usr/share/qemu/firmware").catch(() => []);
+  return descriptors.some((name) => /ovmf|x86_64|x64/.test(name));
+}
 
 /** The tools needed to build these parts, without duplicates. `modules` is the `parts/` folder with the pinned modules. */
 export async function buildTools(

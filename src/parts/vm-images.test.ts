@@ -24,8 +24,13 @@ async function open(talos: string) {
   });
   const catalogue = [...partsCatalogue, ...listVmImageParts(castle)];
   const store = new PartsStore({ root, catalogue, modules: partsStore.modules, architecture: "amd64" });
-  const options = { env: { CASTLE_MIRROR: mirror.url }, signal: new AbortController().signal, report: () => {} };
-  const plan = () => planParts(store, store.defaultParts(["vms"]), { downloader: new Downloader(store, options) });
+  const options = {
+    env: { CASTLE_MIRROR: mirror.url },
+    signal: new AbortController().signal,
+    report: () => {},
+  };
+  const plan = () =>
+    planParts(store, store.defaultParts(["vms"]), { downloader: new Downloader(store, options) });
   return { castle, mirror, store, options, plan };
 }
 
@@ -47,7 +52,10 @@ test("the factory's image is downloaded after its schematic is registered, and n
 
 test("without the factory, the image is built", async () => {
   const { builds } = await (await open("version: v1.14.1")).plan();
-  expect(builds.map(({ name }) => name).slice(-2)).toEqual(["vm-imager", expect.stringMatching(/^vm-image-/)]);
+  expect(builds.map(({ name }) => name).slice(-2)).toEqual([
+    "vm-imager",
+    expect.stringMatching(/^vm-image-/),
+  ]);
 });
 
 test.each(["extensions: [siderolabs/iscsi-tools]", "version: v1.14.0", "version: v1.12.6"])(

@@ -36,6 +36,7 @@ export function resolveNodes(
     ...known(outline.workers.names),
   ]);
   const labDriver = spec.hypervisor === "lab" ? undefined : spec.hypervisor.lab?.driver;
+  const runsInQemu = (driver = labDriver) => hypervisor.kind === "lab" && driver === "qemu";
   return listMembers(spec, outline).map((member) => {
     const { group, index, name, pool, own } = member;
     const host =
@@ -44,7 +45,7 @@ export function resolveNodes(
       pool.hosts?.[index % pool.hosts.length] ??
       hostOf(hypervisor.hosts, group.role, index);
     const sharesControlPlane = group.role === "controlplane" && spec.nodes?.controlPlanes?.workloads === true;
-    const isLabVm = hypervisor.kind === "lab" && (own.driver ?? pool.driver ?? labDriver) === "qemu";
+    const isLabVm = runsInQemu(own.driver ?? pool.driver);
     const usual = {
       ...(isLabVm ? LAB_VM_SIZE : DEFAULT_SIZE[hypervisor.kind][group.role]),
       ...(sharesControlPlane && hypervisor.kind === "lab" && { memory: LAB_WORKLOADS_MEMORY }),

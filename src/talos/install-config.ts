@@ -65,10 +65,10 @@ export function passKernelArgs(
 
 /** The arguments that a command line lacks. `-NAME` removes earlier ones, and a later `console` replaces the default. */
 export function findMissingArgs(commandLine: string, kernelArgs: readonly string[]): readonly string[] {
-  const present = commandLine.trim().split(/\s+/);
+  const present = new Set(commandLine.trim().split(/\s+/));
   return kernelArgs.filter((argument, index) => {
     const removals = [`-${argument}`, `-${argument.split("=")[0]}`];
     const isRemoved = kernelArgs.slice(index + 1).some((later) => removals.includes(later));
-    return !argument.startsWith("-") && !isRemoved && !present.includes(argument);
+    return !argument.startsWith("-") && !isRemoved && !present.has(argument);
   });
 }

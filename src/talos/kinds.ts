@@ -98,8 +98,16 @@ export const timeStatuses: Kind<{ synced: boolean; syncDisabled: boolean }> = {
 };
 
 /** A node's volumes, by their labels; a folder of another volume has neither a size in bytes nor a device. */
-export const volumeStatuses: Kind<{ size?: number | undefined; location?: string | undefined }> = {
+export const volumeStatuses: Kind<{
+  size?: number | undefined;
+  location?: string | undefined;
+  errorMessage?: string | undefined;
+}> = {
   namespace: "runtime",
   type: "VolumeStatuses.block.talos.dev",
-  spec: z.object({ size: z.number().optional(), location: z.string().optional() }),
+  spec: z.object({
+    size: z.number().optional(),
+    location: z.string().optional(),
+    errorMessage: z.string().optional(),
+  }),
 };

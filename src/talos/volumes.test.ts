@@ -69,10 +69,11 @@ it("a data disk has the static key even if the system's keys are in the TPM", ()
   });
 });
 
+const encrypt = (document: MachinePatch) => encryptSeparateVolume(document, encrypted("nodeID"), undefined);
+
 describe.each(["ETCD", "CRI", "KUBELET", "LOG"])("the volume %s", (name) => {
   const folder = { kind: "VolumeConfig", name };
   const partition = { ...folder, provisioning: { minSize: "1GiB" } };
-  const encrypt = (document: MachinePatch) => encryptSeparateVolume(document, encrypted("nodeID"), undefined);
 
   it("is encrypted if it has its own partition", () => {
     expect(encrypt(partition)).toEqual({

@@ -151,7 +151,13 @@ describe("a machine with devices, step by step", () => {
 });
 
 it("a machine with secure boot gets a TPM and the signed image", async () => {
-  const secure: CastleNode = { ...plain, vmid: 64_201_150, machine: "q35", firmware: "uefi", secureBoot: true };
+  const secure: CastleNode = {
+    ...plain,
+    vmid: 64_201_150,
+    machine: "q35",
+    firmware: "uefi",
+    secureBoot: true,
+  };
   const own = await startRack(await part("terraform-provider-proxmox"), { hasAnyHardware: true });
   onTestFinished(() => own.lab.remove());
   const castle = testCastle({ nodes: [secure] });
@@ -160,7 +166,7 @@ it("a machine with secure boot gets a TPM and the signed image", async () => {
   const options = await readOptions(own, secure);
   expect(options["tpmstate0"]).toMatch(/size=4M,version=v2\.0/);
   expect(options["efidisk0"]).toContain("pre-enrolled-keys=0");
-  expect(JSON.stringify(await withProxmox(own.connection, (client) => client.images("pve1", "local")))).toContain(
-    talosImage(castle, secure).baseName,
-  );
+  expect(
+    JSON.stringify(await withProxmox(own.connection, (client) => client.images("pve1", "local"))),
+  ).toContain(talosImage(castle, secure).baseName);
 });

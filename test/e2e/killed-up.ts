@@ -24,7 +24,11 @@ export interface Killed {
 }
 
 /** Runs `castle up` and kills it at that moment. */
-export async function killUp(castle: CastleCommand, moment: Moment, flags: readonly string[] = []): Promise<Killed> {
+export async function killUp(
+  castle: CastleCommand,
+  moment: Moment,
+  flags: readonly string[] = [],
+): Promise<Killed> {
   const process = castle.start("up", ...flags);
   const ended = process.then((result) => result);
   const lines: string[] = [];

@@ -13,7 +13,9 @@ describe.skipIf(!canRunLab)("control planes that cannot pull the image of etcd",
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-etcd");
-    await castle.spec(`nodes: { controlPlanes: { patches: [{ cluster: { etcd: { image: "${IMAGE}" } } }] }, workers: { count: 0 } }\n`);
+    await castle.spec(
+      `nodes: { controlPlanes: { patches: [{ cluster: { etcd: { image: "${IMAGE}" } } }] }, workers: { count: 0 } }\n`,
+    );
   });
   afterAll(() => castle.remove());
 
@@ -32,7 +34,10 @@ describe.skipIf(!canRunLab)("control planes that cannot pull the image of etcd",
     await run("tar", ["-cf", archive, "-C", await part("image-etcd"), "."]);
     await castle.run("lab", "load", archive, "--as", IMAGE);
     const { exitCode, stderr } = await castle.try("up");
-    expect(exitCode, stderr).toBe(0);
+    expect({ exitCode, stderr }).toMatchObject({
+      exitCode: 0,
+      stderr: expect.stringContaining("Health checks pass"),
+    });
     for (const index of [2, 3]) expect(stderr).toContain(`etcd on t-etcd-cp-${index} had stopped`);
     const { etcd } = await waitForStatus(castle, ({ healthy }) => healthy, "healthy");
     expect(etcd.voters).toHaveLength(3);

@@ -31,7 +31,7 @@ export function createTwinSpec(castle: Castle, running: Versions): Castle {
       kubeProxy,
       coreDns,
     },
-    nodes: nodes.map(({ driver: _, secureBoot: __, ...node }) => ({
+    nodes: nodes.map(({ driver: _driver, secureBoot: _secureBoot, ...node }) => ({
       ...(isPortable ? node : keepPortablePatches(node)),
       extensions: [],
     })),

@@ -9,6 +9,10 @@ import { getService } from "../../talos/services.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { assertNothingUnfinished } from "../infrastructure/ledger/unfinished.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import type { TalosClient } from "../../talos/client.ts";
+import { volumeStatuses } from "../../talos/kinds.ts";
+import { listResources } from "../../talos/resources.ts";
 
 /** Errors that a node may return while it starts its services with a new configuration. */
 const STARTUP_ERRORS = new Set(["talos/not-ready", "talos/unreachable", "talos/refused"]);
@@ -63,9 +67,32 @@ export async function bootstrapOnce(
       return true;
     });
   }
+  const explain = watchVolumes(run, first, client);
   return retryWhileStarting(run, first.name, () =>
-    bootstrap(client, { recover: snapshot !== undefined, signal }),
+    bootstrap(client, { recover: snapshot !== undefined, signal }).catch(explain),
   );
+}
+
+const VOLUME_CHECK_INTERVAL_MS = 5_000;
+
+/**
+ * Talos refuses a bootstrap until etcd's volume is mounted, without giving that reason.
+ * @returns a function that reports the volumes that have failed, and rethrows an error with them
+ */
+function watchVolumes({ report, signal }: CastleRun, { name }: CastleNode, client: TalosClient) {
+  let [checkedAt, failures] = [Number.NEGATIVE_INFINITY, ""];
+  const listVolumes = () => listResources(client, volumeStatuses, { signal }).catch(ignoreFailure);
+  return async (error: unknown): Promise<never> => {
+    if (!(error instanceof CastleError) || error.code !== "talos/not-ready") throw error;
+    if (performance.now() - checkedAt > VOLUME_CHECK_INTERVAL_MS) {
+      failures = ((await listVolumes()) ?? [])
+        .flatMap(({ id, spec }) => (spec.errorMessage ? [`volume ${id}: ${spec.errorMessage}`] : []))
+        .join("; ");
+      checkedAt = performance.now();
+      if (failures !== "") report({ type: "progress", id: "bootstrap", message: `${name}: ${failures}` });
+    }
+    throw failures === "" ? error : new CastleError(error.code, { message: failures, cause: error });
+  };
 }
 
 /** Happens only if another operator created the cluster during the restore. */

@@ -121,10 +121,13 @@ async function raise(original: CastleRun): Promise<UpResult> {
   const preparation = startPreparation(run, configured);
   try {
     const bootstrapped = bootstrapEarly(run, { found, configured: planes, clients });
-    await all(machines, configured, bootstrapped, pushImages(run));
+    // Without waiting for etcd, so that talosctl can show why a bootstrap fails.
+    const talosconfig = Promise.all([identity, machines, configured]).then(([made]) =>
+      writeTalosconfig(run, made),
+    );
+    await all(machines, configured, bootstrapped, talosconfig, pushImages(run));
     const isEmpty = (await bootstrapped) === "bootstrapped" && run.snapshot === undefined;
     const nodeClients = await clients;
-    await writeTalosconfig(run, await identity);
     let [apiAt, readyAt] = [0, 0];
     const access = saveKubeconfig(run, nodeClients);
     const arrival = access.then((kubeconfig) => watchNodes(run, nodeClients, kubeconfig));

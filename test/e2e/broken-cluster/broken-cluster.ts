@@ -131,7 +131,7 @@ export function testDoctorOnFaults(getCastle: () => CastleCommand, folder: strin
     const token = (await castle.kubectl("create", "token", "visitor")).trim();
     // Asks for credentials, so the output must bypass the secret scan.
     const view = await castle.start("kubectl", "--", "config", "view", "--raw", "--minify");
-    expect(view.exitCode, view.stderr).toBe(0);
+    expect([view.stderr, view.exitCode]).toEqual(["", 0]);
     const admin = z
       .looseObject({ users: z.array(z.object({ name: z.string(), user: z.unknown() })) })
       .parse(parse(view.stdout));

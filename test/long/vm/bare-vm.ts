@@ -1,7 +1,7 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { expect } from "vitest";
 import { parseAllDocuments } from "yaml";
+import { poll } from "../../../src/support/poll.ts";
 import { RESTIC_IMAGE } from "../../../src/volumes/images.ts";
 import { CastleCommand, COMMAND_INTERVAL_MS } from "../../e2e/castle-command.ts";
 import { killUp } from "../../e2e/killed-up.ts";
@@ -58,7 +58,8 @@ talos:
     const moment = { after: /^✓ etcd: all control planes/, delay: 0, signal: "SIGINT" } as const;
     const { lines } = await killUp(this.castle, moment, ["--install-tools"]);
     const progress = lines.join("\n");
-    expect(progress).toMatch(/✓ etcd: all control planes/);
+    if (!lines.some((line) => moment.after.test(line)))
+      throw new Error(`castle up ended early:\n${progress}`);
     return progress;
   }
 
@@ -67,7 +68,7 @@ talos:
   }
 
   /** The specs of Talos resources, by ID. */
-  async get(type: string, ...args: readonly string[]): Promise<Record<string, any>> {
+  async get(type: string, ...args: readonly string[]) {
     const documents = parseAllDocuments(await this.talosctl("get", type, ...args, "-o", "yaml"));
     return Object.fromEntries(documents.map((one) => one.toJS()).map((one) => [one.metadata.id, one.spec]));
   }
@@ -91,9 +92,10 @@ talos:
   async restartBy(call: () => Promise<unknown>): Promise<void> {
     const before = await this.readBoot();
     await call();
-    const hasRestarted = async () => /^[-\da-f]{36}$/.test((await this.readBoot()).replace(before, ""));
-    await expect.poll(hasRestarted, SLOWLY).toBe(true);
-    await expect.poll(() => this.#describeEtcd(), SLOWLY).toMatch(/HEALTH\s+OK/);
+    await waitUntil("a new boot", async () =>
+      /^[-\da-f]{36}$/.test((await this.readBoot()).replace(before, "")),
+    );
+    await waitUntil("a healthy etcd", async () => /HEALTH\s+OK/.test(await this.#describeEtcd()));
   }
 
   /** Installs the image in the node's configuration into its other boot slot. */
@@ -111,4 +113,9 @@ talos:
   async #describeEtcd(): Promise<string> {
     return (await this.castle.try("talosctl", "--", "-n", ADDRESS, "service", "etcd")).stdout;
   }
+}
+
+async function waitUntil(what: string, isReached: () => Promise<boolean>): Promise<void> {
+  const onTimeout = () => new Error(`timed out waiting for ${what}`);
+  await poll(async () => ((await isReached()) ? true : undefined), { ...SLOWLY, onTimeout });
 }

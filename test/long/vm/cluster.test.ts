@@ -43,7 +43,9 @@ talos: { kernelArgs: [castle.test=1] }
   it("becomes healthy, and a pod on the virtual machine writes to a volume", async () => {
     await castle.run("up", "--install-tools");
     await createClaim(castle);
-    expect(await runOnVolume(castle, "echo kept >file; grep ' /data ' /proc/mounts")).toMatch(/^\/dev\/.* xfs /);
+    expect(await runOnVolume(castle, "echo kept >file; grep ' /data ' /proc/mounts")).toMatch(
+      /^\/dev\/.* xfs /,
+    );
     await expectWorker(versions.talos);
   });
 

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { SYSTEM_DISK_LINK } from "../../../src/spec/identity.ts";
+import { killUp } from "../../e2e/killed-up.ts";
 import { stopAfterFailure } from "../../e2e/one-castle.ts";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { ADDRESS, BareVm, SLOWLY } from "./bare-vm.ts";
@@ -7,21 +8,29 @@ import { ADDRESS, BareVm, SLOWLY } from "./bare-vm.ts";
 const FILE = "/var/mnt/castle/photo";
 const GIB = 1024 ** 3;
 const VOLUMES = ["STATE", "EPHEMERAL", "ETCD", "u-castle"];
-const PATCHES = [
-  "{ apiVersion: v1alpha1, kind: VolumeConfig, name: ETCD, provisioning: { diskSelector: { match: \"disk.serial == 'castle-data-1'\" }, minSize: 1GiB } }",
-  "{ machine: { install: { disk: /dev/sda } } }",
-];
+const FIRST_DISK = "/dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_castle-data-1";
 const DEVICES = "disks: [{ size: 2GiB }], nics: [{ bridge: vmbr1, addresses: [10.9.0.11/24] }]";
+
+const selectEtcdDisk = (match: string) =>
+  `{ apiVersion: v1alpha1, kind: VolumeConfig, name: ETCD, provisioning: { diskSelector: { match: "${match}" }, minSize: 1GiB } }`;
+
+const describeVm = (disk: string, storage: string) => ({
+  encryption: "key: nodeID, state: true",
+  pool: `disk: ${disk}, ${DEVICES}`,
+  storage,
+  patches: [
+    selectEtcdDisk(`'${FIRST_DISK}' in disk.symlinks`),
+    "{ machine: { install: { disk: /dev/sda } } }",
+  ],
+});
 
 describe.skipIf(!canRunLab)("a virtual machine with BIOS", () => {
   let vm: BareVm;
-  const spec = (disk: string, storage: string) =>
-    vm.spec({ encryption: "key: nodeID, state: true", pool: `disk: ${disk}, ${DEVICES}`, storage, patches: PATCHES });
   const expectFile = () => expect.poll(() => vm.read(FILE), SLOWLY).toBe("kept");
 
   beforeAll(async () => {
     vm = await BareVm.prepare("t-vm");
-    await spec("12GiB", "2GiB");
+    await vm.spec(describeVm("12GiB", "2GiB"));
   });
   afterAll(() => vm.castle.remove());
 
@@ -33,18 +42,17 @@ describe.skipIf(!canRunLab)("a virtual machine with BIOS", () => {
     expect(await vm.castle.run("lab", "logs", vm.node)).toContain("] Linux version ");
   });
 
-  it("reads the addresses of both cards from cloud-init", async () => {
+  it("reads its address from cloud-init, and has a second card", async () => {
     const specs = Object.values(await vm.get("addressspecs", "--namespace=network-config"));
-    expect(specs.filter(({ layer }) => layer === "platform").map(({ address }) => address)).toEqual([
-      `${ADDRESS}/24`,
-      "10.9.0.11/24",
-    ]);
+    expect(specs.filter(({ layer }) => layer === "platform")).toMatchObject([{ address: `${ADDRESS}/24` }]);
+    expect(Object.keys(await vm.get("addresses"))).toContain("eth1/10.9.0.11/24");
   });
 
   it("encrypts its system volumes, the dedicated one for etcd, and the data disk", async () => {
     const volumes = await vm.get("volumestatuses");
-    for (const name of VOLUMES)
-      expect(volumes[name], name).toMatchObject({ phase: "ready", encryptionProvider: "luks2" });
+    const isEncrypted = (name: string) =>
+      volumes[name].phase === "ready" && volumes[name].encryptionProvider === "luks2";
+    expect(VOLUMES.filter(isEncrypted)).toEqual(VOLUMES);
   });
 
   it("installs on its system disk, whatever a patch names", async () => {
@@ -77,7 +85,7 @@ describe.skipIf(!canRunLab)("a virtual machine with BIOS", () => {
       );
     };
     const before = await readSizes();
-    await spec("14GiB", "3GiB");
+    await vm.spec(describeVm("14GiB", "3GiB"));
     await vm.raise();
     await expectFile();
     expect((await readSizes()).map((size, index) => Math.round(size - (before[index] ?? 0)))).toEqual([2, 1]);
@@ -93,6 +101,14 @@ describe.skipIf(!canRunLab)("a virtual machine with BIOS", () => {
     await vm.restartBy(() => vm.talosctl("rollback"));
     expect(await vm.read("/proc/cmdline")).toMatch(/\/A\/vmlinuz .*castle\.test=1/);
     await expectFile();
+  });
+
+  it("names a volume that finds no disk while etcd waits for it, and talosctl reaches the node", async () => {
+    await vm.castle.run("down", "--yes");
+    await vm.spec({ ...describeVm("14GiB", "3GiB"), patches: [selectEtcdDisk("disk.model == 'absent'")] });
+    const { lines } = await killUp(vm.castle, { after: /volume ETCD/, delay: 0, signal: "SIGINT" });
+    expect(lines.join("\n")).toContain(`${vm.node}: volume ETCD: no disks matched`);
+    expect((await vm.get("volumestatuses"))["ETCD"].phase).toBe("failed");
   });
 
   it("is deleted after a reset without a warning, and leaves nothing", async () => {

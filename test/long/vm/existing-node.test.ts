@@ -11,38 +11,41 @@ const RELEASED = [
   "{ machine: { install: { grubUseUKICmdline: false } } }",
 ];
 
-describe.skipIf(!canRunLab)("a node with a plain etcd partition, whose GRUB ignores the image's arguments", () => {
-  let vm: BareVm;
-  const readEtcdVolume = async () => (await vm.get("volumestatuses"))["ETCD"];
+describe.skipIf(!canRunLab)(
+  "a node with a plain etcd partition, whose GRUB ignores the image's arguments",
+  () => {
+    let vm: BareVm;
+    const readEtcdVolume = async () => (await vm.get("volumestatuses"))["ETCD"];
 
-  beforeAll(async () => {
-    vm = await BareVm.prepare("t-plain");
-    await vm.spec({ patches: [ETCD, ...RELEASED] });
-    await vm.raise();
-  });
-  afterAll(() => vm.castle.remove());
+    beforeAll(async () => {
+      vm = await BareVm.prepare("t-plain");
+      await vm.spec({ patches: [ETCD, ...RELEASED] });
+      await vm.raise();
+    });
+    afterAll(() => vm.castle.remove());
 
-  stopAfterFailure();
+    stopAfterFailure();
 
-  it("loses its kernel arguments when the installer runs", async () => {
-    expect(await vm.read("/proc/cmdline")).toContain("castle.test=1");
-    await vm.reinstall();
-    expect(await vm.read("/proc/cmdline")).toMatch(/\/B\/vmlinuz (?!.*castle\.test)/);
-  });
+    it("loses its kernel arguments when the installer runs", async () => {
+      expect(await vm.read("/proc/cmdline")).toContain("castle.test=1");
+      await vm.reinstall();
+      expect(await vm.read("/proc/cmdline")).toMatch(/\/B\/vmlinuz (?!.*castle\.test)/);
+    });
 
-  it("gets a warning from castle up, and no restart", async () => {
-    const boot = await vm.readBoot();
-    await vm.spec({ encryption: "key: nodeID", patches: [ETCD] });
-    expect(await vm.raise()).toContain(`${vm.node} stores ETCD unencrypted`);
-    expect(await vm.readBoot()).toBe(boot);
-  });
+    it("gets a warning from castle up, and no restart", async () => {
+      const boot = await vm.readBoot();
+      await vm.spec({ encryption: "key: nodeID", patches: [ETCD] });
+      expect(await vm.raise()).toContain(`${vm.node} stores ETCD unencrypted`);
+      expect(await vm.readBoot()).toBe(boot);
+    });
 
-  it("has its arguments back after the next installation, and still mounts the partition", async () => {
-    const before = await readEtcdVolume();
-    await vm.reinstall();
-    expect(await vm.read("/proc/cmdline")).toContain("castle.test=1");
-    const after = await readEtcdVolume();
-    expect(after).toMatchObject({ phase: "ready", partitionUUID: before.partitionUUID });
-    expect(after).not.toHaveProperty("encryptionProvider");
-  });
-});
+    it("has its arguments back after the next installation, and still mounts the partition", async () => {
+      const before = await readEtcdVolume();
+      await vm.reinstall();
+      expect(await vm.read("/proc/cmdline")).toContain("castle.test=1");
+      const after = await readEtcdVolume();
+      expect(after).toMatchObject({ phase: "ready", partitionUUID: before.partitionUUID });
+      expect(after).not.toHaveProperty("encryptionProvider");
+    });
+  },
+);

@@ -56,7 +56,10 @@ export async function buildNextImage(castle: CastleCommand): Promise<(run: Castl
         const name = talosImage(edited, node).baseName;
         await control.call("disks", { disks: [{ name, version, file: join(folder, DISK_FILE) }] });
       };
-      return wrap({ ...infrastructure.of(edited), ...(edited.talos.version === version && { provideImages }) });
+      return wrap({
+        ...infrastructure.of(edited),
+        ...(edited.talos.version === version && { provideImages }),
+      });
     },
   });
   return (run) => ({ ...run, infrastructure: wrap(run.infrastructure) });

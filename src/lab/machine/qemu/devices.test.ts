@@ -36,7 +36,8 @@ async function describeMachine(more: Record<string, string> = {}, hasKvm = false
   for (const volid of Object.values(vm.options).flatMap((value) => /^d:[^,]+/.exec(value) ?? [])) {
     const vmid = Number(volid.split("-")[1]);
     const common = { host: "pve1", content: "images", format: "raw", size: 1, created: 0 } as const;
-    if (!volid.endsWith("cloudinit")) file.state.volumes.push({ ...common, volid, vmid, talos: "v1.14.1" });
+    if (!volid.endsWith("cloudinit"))
+      file.state.volumes = [...file.state.volumes, { ...common, volid, vmid, talos: "v1.14.1" }];
   }
   const config = machineConfig(vm, file.state.volumes);
   const hardware = assignHardware(vm, file, {});
@@ -90,7 +91,10 @@ test("firmware with enrolled keys is never selected", async () => {
   await describeFirmware("40", ["secure-boot", "enrolled-keys"]);
   await expect(findFirmware("q35", folder)).rejects.toMatchObject({ code: "machine/no-firmware" });
   await Promise.all([describeFirmware("50", ["secure-boot"]), describeFirmware("60", [])]);
-  expect([(await findFirmware("q35", folder)).code, (await findFirmware("pc", folder)).code]).toEqual(["50", "60"]);
+  expect([(await findFirmware("q35", folder)).code, (await findFirmware("pc", folder)).code]).toEqual([
+    "50",
+    "60",
+  ]);
 });
 
 test.each([

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { parseCastle } from "../../test/fixtures/rack-spec.ts";
-import { installerRepository, listImages } from "../infra/image.ts";
-import { findConflicts } from "../infra/machine-settings.ts";
-import { known } from "./known.ts";
+import { installerRepository, listImages } from "./image.ts";
+import { findConflicts } from "./machine-settings.ts";
+import { known } from "../spec/known.ts";
 
 const RACK = `castle: home
 hypervisor: { proxmox: { endpoint: "https://pve.invalid:8006", node: pve } }
@@ -18,6 +18,8 @@ ${rest}
 `);
 const listSecure = (...args: Parameters<typeof parse>) =>
   parse(...args).nodes.map(({ secureBoot = false }) => secureBoot);
+
+const listDrivers = (...args: Parameters<typeof parse>) => parse(...args).nodes.map(({ driver }) => driver);
 
 const KEYS = "provider: luks2, keys: [{ slot: 0, tpm: {} }]";
 const TPM_KEY = "disks: { encryption: { key: tpm } }";
@@ -83,7 +85,6 @@ describe("secure boot", () => {
 });
 
 it("a pool's driver replaces the lab's, and Proxmox has none", () => {
-  const listDrivers = (...args: Parameters<typeof parse>) => parse(...args).nodes.map(({ driver }) => driver);
   expect(listDrivers("driver: container", "", "castle: home\nhypervisor: { lab: { driver: qemu } }")).toEqual(
     ["qemu", undefined],
   );

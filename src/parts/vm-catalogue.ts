@@ -1,0 +1,44 @@
+import type { PartRecipe, PinnedModule } from "./part.ts";
+import { hack, NODE_PIECES, talosModule, talosTags } from "./talos-sources.ts";
+
+/** What the disk images of virtual machines are built from, besides the programs of a node. */
+export function vmCatalogue(talos: string, pins: PinnedModule): readonly PartRecipe[] {
+  const ingredient = { version: talos, set: "vms", needs: [], wanted: false } as const;
+  const programs = {
+    init: `${talosModule}/internal/app/init`,
+    installer: `${talosModule}/cmd/installer`,
+  };
+  const files = {
+    "usr/lib/systemd/network/99-default.link": hack("udevd/99-default.link"),
+    "usr/lib/udev/rules.d/40-vm-hotadd.rules": hack("udevd/40-vm-hotadd.rules"),
+    "usr/lib/udev/rules.d/99-talos.rules": hack("udevd/99-talos.rules"),
+  };
+  return [
+    {
+      ...ingredient,
+      name: "vm-programs",
+      purpose: "Talos: the init of the initramfs, and the installer",
+      source: { kind: "go", ...pins, programs, tags: talosTags },
+    },
+    {
+      ...ingredient,
+      name: "vm-files",
+      purpose: "The udev rules of a Talos node",
+      source: { kind: "module-files", ...pins, files },
+    },
+    {
+      ...ingredient,
+      name: "vm-imager",
+      purpose: "Makes disk images and installers of Talos",
+      needs: [...NODE_PIECES, "vm-programs", "vm-files"],
+      source: { kind: "vm-imager" },
+    },
+    {
+      ...ingredient,
+      name: "vm-keys",
+      version: "1",
+      purpose: "Sign the images for secure boot",
+      source: { kind: "vm-keys" },
+    },
+  ];
+}
