@@ -1,15 +1,5 @@
-import {
-  chmod,
-  copyFile,
-  cp,
-  mkdir,
-  readdir,
-  readFile,
-  rename,
-  rm,
-  symlink,
-  writeFile,
-} from "node:fs/promises";
+import { generateKeyPairSync } from "node:crypto";
+import { copyFile, cp, mkdir, readdir, readFile, rename, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { writeImageLayout } from "../image/image-layout.ts";
 import { writeLayer } from "../image/layer-writer.ts";
@@ -100,12 +90,13 @@ async function removeFiles(folder: string, isUnwanted: (name: string) => boolean
 
 /** The imager needs a certificate for the boot loader and the kernel, and a key for the TPM's policy. */
 export async function generateSigningKeys(folder: string): Promise<void> {
+  for (const name of ["uki.key", "pcr.key"]) {
+    // The imager reads only PKCS #1.
+    const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
+    await writeFile(join(folder, name), privateKey.export({ type: "pkcs1", format: "pem" }), { mode: 0o600 });
+  }
   const certificate = ["-x509", "-days", "36500", "-subj", "/CN=castle lab", "-out", "uki.crt"];
-  await run("openssl", ["req", "-newkey", "rsa:2048", "-nodes", "-keyout", "uki.key", ...certificate], {
-    cwd: folder,
-  });
-  await run("openssl", ["genrsa", "-out", "pcr.key", "2048"], { cwd: folder });
-  for (const name of ["uki.key", "pcr.key"]) await chmod(join(folder, name), 0o600);
+  await run("openssl", ["req", "-new", "-key", "uki.key", ...certificate], { cwd: folder });
 }
 
 /** What Debian's kernel and an emulated processor need. The files have no SELinux labels. */

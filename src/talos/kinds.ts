@@ -99,6 +99,7 @@ export const timeStatuses: Kind<{ synced: boolean; syncDisabled: boolean }> = {
 
 /** A node's volumes, by their labels; a folder of another volume has neither a size in bytes nor a device. */
 export const volumeStatuses: Kind<{
+  type?: string | undefined;
   size?: number | undefined;
   location?: string | undefined;
   errorMessage?: string | undefined;
@@ -106,8 +107,15 @@ export const volumeStatuses: Kind<{
   namespace: "runtime",
   type: "VolumeStatuses.block.talos.dev",
   spec: z.object({
+    type: z.string().optional(),
     size: z.number().optional(),
     location: z.string().optional(),
     errorMessage: z.string().optional(),
   }),
+};
+
+export const discoveredVolumes: Kind<{ partition_label?: string | undefined }> = {
+  namespace: "runtime",
+  type: "DiscoveredVolumes.block.talos.dev",
+  spec: z.object({ partition_label: z.string().optional() }),
 };

@@ -15,15 +15,24 @@ const common = {
   "r-ETCD": partition("/dev/sdc1"),
 };
 
+const failed = { phase: "failed", type: "partition", errorMessage: "no disks matched selector for volume" };
+const waiting = { phase: "waiting", type: "partition" };
+
 it.each([
-  [[], { ETCD: directory, LOG: directory }],
-  [["ETCD"], { ETCD: partition("/dev/sdb1"), CRI: directory }],
+  [["EPHEMERAL"], { ETCD: directory, LOG: directory }],
+  [["ETCD", "EPHEMERAL"], { ETCD: partition("/dev/sdb1"), CRI: directory }],
   [
-    ["CRI", "KUBELET", "LOG"],
+    ["CRI", "KUBELET", "LOG", "EPHEMERAL"],
     { CRI: partition("/dev/sdb1"), KUBELET: partition("/dev/sdb2"), LOG: partition("/dev/sdb3") },
   ],
-  [[], { ETCD: { phase: "failed", type: "partition" } }],
-])("a reset wipes the dedicated system volumes %j, and no user volume", async (dedicated, volumes) => {
+  [["ETCD", "EPHEMERAL"], { ETCD: waiting, EPHEMERAL: waiting }],
+  [["EPHEMERAL"], { ETCD: failed }],
+  [[], { ETCD: failed, EPHEMERAL: waiting }],
+])("a reset wipes %j and STATE, and no user volume", async (labels, volumes) => {
+  const statuses = Object.entries({ ...common, ...volumes });
+  const discovered = statuses.flatMap(([id, spec]) =>
+    "location" in spec ? [[id, { partition_label: id }]] : [],
+  );
   const requests: unknown[] = [];
   const { run, clients } = await raise(() => ({
     machine: {
@@ -33,8 +42,8 @@ it.each([
       }),
     },
     resources: {
-      List: streamMessages(() =>
-        Object.entries({ ...common, ...volumes }).map(([id, spec]) => ({
+      List: streamMessages((request) =>
+        (JSON.stringify(request).includes("DiscoveredVolumes") ? discovered : statuses).map(([id, spec]) => ({
           resource: { metadata: { id }, spec: { yamlSpec: stringify(spec) } },
         })),
       ),
@@ -43,6 +52,6 @@ it.each([
   const power = new PowerControl(run);
   onTestFinished(() => power.close());
   for (const node of run.castle.nodes.slice(0, 1)) await wipeNode({ run, clients, power }, node);
-  const systemPartitionsToWipe = [...dedicated, "EPHEMERAL", "STATE"].map((label) => ({ label, wipe: true }));
+  const systemPartitionsToWipe = [...labels, "STATE"].map((label) => ({ label, wipe: true }));
   expect(requests).toMatchObject([{ systemPartitionsToWipe }]);
 });

@@ -3,7 +3,8 @@ import { isFailure } from "../../errors/failure.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { isContainer } from "../../spec/driver.ts";
 import { poll } from "../../support/poll.ts";
-import { volumeStatuses } from "../../talos/kinds.ts";
+import type { TalosClient } from "../../talos/client.ts";
+import { discoveredVolumes, volumeStatuses } from "../../talos/kinds.ts";
 import { reset as resetMachine } from "../../talos/machine.ts";
 import { queryOwnership, type NodeOwnership } from "../../talos/node-ownership.ts";
 import { listResources } from "../../talos/resources.ts";
@@ -83,16 +84,11 @@ export async function wipeNode(context: WipeContext, node: CastleNode): Promise<
   await poll(
     async () => {
       try {
-        const dedicated = (await listResources(client, volumeStatuses, { signal }))
-          .filter(({ id, spec }) => SEPARABLE_VOLUMES.has(id) && spec.location !== undefined)
-          .map(({ id }) => id);
-        await resetMachine(client, {
-          graceful: false,
-          reboot: true,
-          // A container's disks are folders without partitions, and the lab wipes all of them.
-          ...(isContainer(castle, node) ? {} : { partitions: [...dedicated, ...PARTITIONS] }),
-          signal,
-        });
+        // A container's disks are folders without partitions, and the lab wipes all of them.
+        const selection = isContainer(castle, node)
+          ? {}
+          : { partitions: await listPartitions(client, signal) };
+        await resetMachine(client, { graceful: false, reboot: true, ...selection, signal });
         return true;
       } catch (error) {
         if (!isFailure(error)) throw error;
@@ -102,6 +98,20 @@ export async function wipeNode(context: WipeContext, node: CastleNode): Promise<
     },
     { interval: 200, timeout, signal, onTimeout: () => unreachableError(context.run, node, last) },
   );
+}
+
+/**
+ * Talos refuses to wipe a partition that it has not located. That is right while the node boots, but after a volume has
+ * failed, the later ones are never created.
+ */
+async function listPartitions(client: TalosClient, signal: AbortSignal): Promise<readonly string[]> {
+  const volumes = await listResources(client, volumeStatuses, { signal });
+  const dedicated = volumes.filter(({ id, spec }) => SEPARABLE_VOLUMES.has(id) && spec.type === "partition");
+  const wanted = [...dedicated.map(({ id }) => id), ...PARTITIONS];
+  if (volumes.every(({ spec }) => spec.errorMessage === undefined)) return wanted;
+  const discovered = await listResources(client, discoveredVolumes, { signal });
+  const labels = new Set(discovered.map(({ spec }) => spec.partition_label));
+  return labels.has("STATE") ? wanted.filter((label) => labels.has(label)) : wanted;
 }
 
 function foreignNodeError(node: CastleNode): CastleError {

@@ -98,10 +98,18 @@ talos:
     await waitUntil("a healthy etcd", async () => /HEALTH\s+OK/.test(await this.#describeEtcd()));
   }
 
-  /** Installs the image in the node's configuration into its other boot slot. */
+  powerCycle(action: "off" | "cut"): Promise<void> {
+    return this.restartBy(async () => {
+      for (const one of [action, "on"]) await this.castle.run("lab", "power", one, this.node);
+    });
+  }
+
+  /** Installs the image in the node's configuration into its other boot slot, and starts it through the firmware. */
   async reinstall(): Promise<void> {
     const image = `--image=${(await this.readConfig()).machine.install.image}`;
-    await this.restartBy(() => this.talosctl("upgrade", image, "--drain=false", "--wait=false"));
+    await this.restartBy(() =>
+      this.talosctl("upgrade", image, "--drain=false", "--wait=false", "--reboot-mode=powercycle"),
+    );
   }
 
   /** The first document of the configuration that castle rendered. */

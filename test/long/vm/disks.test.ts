@@ -99,6 +99,8 @@ describe.skipIf(!canRunLab)("a virtual machine with BIOS", () => {
 
   it("rolls back to the other boot slot", async () => {
     await vm.restartBy(() => vm.talosctl("rollback"));
+    // Only GRUB names the slot, and the rollback bypasses it with kexec.
+    await vm.powerCycle("off");
     expect(await vm.read("/proc/cmdline")).toMatch(/\/A\/vmlinuz .*castle\.test=1/);
     await expectFile();
   });

@@ -34,9 +34,7 @@ describe.skipIf(!canRunLab)("a virtual machine with keys in its TPM", () => {
   });
 
   it("unlocks them after a shutdown", async () => {
-    await vm.restartBy(async () => {
-      for (const action of ["off", "on"]) await vm.castle.run("lab", "power", action, vm.node);
-    });
+    await vm.powerCycle("off");
     await expectUnlocked();
   });
 
@@ -47,9 +45,7 @@ describe.skipIf(!canRunLab)("a virtual machine with keys in its TPM", () => {
   });
 
   it("unlocks them after a power failure", async () => {
-    await vm.restartBy(async () => {
-      for (const action of ["cut", "on"]) await vm.castle.run("lab", "power", action, vm.node);
-    });
+    await vm.powerCycle("cut");
     await expectUnlocked();
   });
 
