@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { beforeEach, expect, it } from "vitest";
 import { serveOnLoopback } from "../../test/fixtures/loopback-server.ts";
 import { sha256 } from "../support/sha256.ts";
-import { busyboxBase, ciliumBase, nginxBase, nodeBase, resticBase } from "./debian-base.ts";
+import * as bases from "./debian-base.ts";
 import { downloadDebianPackages } from "./debian-download.ts";
 import pinned from "./debian-pins.json" with { type: "json" };
 
@@ -32,7 +32,10 @@ async function downloadFrom(files: Record<string, string>, debianMirror?: string
 }
 
 it.each(["amd64", "arm64"] as const)("pins exactly the packages in use for %s", (architecture) => {
-  const used = [busyboxBase, ciliumBase, nginxBase, nodeBase, resticBase].flatMap(({ packages }) => packages);
+  // Packages of another release are for virtual machines.
+  const used = Object.values(bases)
+    .flatMap(({ packages }) => packages)
+    .filter((name) => architecture === "amd64" || !name.includes("/"));
   expect(new Set(Object.keys(pinned[architecture]))).toEqual(new Set(used));
 });
 

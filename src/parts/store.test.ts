@@ -277,9 +277,13 @@ describe("the catalogue", () => {
     const everything = store.defaultParts(allPartSets);
     const built = new Set((await store.missing(everything)).map(({ name }) => name));
     const names = partsCatalogue.map(({ name }) => name);
-    // For machines without Terraform, for optional Flux controllers, and for tests.
+    // For machines without Terraform, for disk images, for optional Flux controllers, and for tests.
     expect(names.filter((name) => !built.has(name))).toEqual([
       "tofu",
+      "vm-programs",
+      "vm-files",
+      "vm-imager",
+      "vm-keys",
       "flux-install",
       "promtool",
       "metrics-server-chart",

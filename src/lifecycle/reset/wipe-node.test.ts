@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished } from "vitest";
 import { stringify } from "yaml";
+import { fortressOnRack } from "../../../test/fixtures/talos/castle.ts";
 import { fakeCastles, respondWith, streamMessages } from "../../../test/fixtures/talos/fake-castle.ts";
 import { PowerControl } from "../infrastructure/power-control.ts";
 import { wipeNode } from "./wipe-node.ts";
@@ -34,21 +35,26 @@ it.each([
     "location" in spec ? [[id, { partition_label: id }]] : [],
   );
   const requests: unknown[] = [];
-  const { run, clients } = await raise(() => ({
-    machine: {
-      Reset: respondWith((request) => {
-        requests.push(request);
-        return {};
-      }),
-    },
-    resources: {
-      List: streamMessages((request) =>
-        (JSON.stringify(request).includes("DiscoveredVolumes") ? discovered : statuses).map(([id, spec]) => ({
-          resource: { metadata: { id }, spec: { yamlSpec: stringify(spec) } },
-        })),
-      ),
-    },
-  }));
+  const { run, clients } = await raise(
+    () => ({
+      machine: {
+        Reset: respondWith((request) => {
+          requests.push(request);
+          return {};
+        }),
+      },
+      resources: {
+        List: streamMessages((request) =>
+          (JSON.stringify(request).includes("DiscoveredVolumes") ? discovered : statuses).map(
+            ([id, spec]) => ({
+              resource: { metadata: { id }, spec: { yamlSpec: stringify(spec) } },
+            }),
+          ),
+        ),
+      },
+    }),
+    fortressOnRack,
+  );
   const power = new PowerControl(run);
   onTestFinished(() => power.close());
   for (const node of run.castle.nodes.slice(0, 1)) await wipeNode({ run, clients, power }, node);

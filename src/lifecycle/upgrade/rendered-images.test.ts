@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
+import { fortressOnRack } from "../../../test/fixtures/talos/castle.ts";
 import { fakeCastles } from "../../../test/fixtures/talos/fake-castle.ts";
 import { renderImages, renderInstallers } from "./rendered-images.ts";
 
 const raised = fakeCastles();
 
 test("a castle whose secrets are lost gets no new ones from the plan of an upgrade", async () => {
-  const { run } = await raised(() => undefined);
+  const { run } = await raised(() => undefined, fortressOnRack);
   for (const rendered of [renderInstallers(run, "v1.14.1"), renderImages(run, "v1.37.3")])
     await expect(rendered).rejects.toMatchObject({ code: "lifecycle/secrets-lost" });
   expect(await run.store.get("talos-secrets")).toBeUndefined();
