@@ -1,11 +1,12 @@
 import { lstat, readFile, readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { parse } from "yaml";
+import { parseAllDocuments } from "yaml";
 import { z } from "zod";
 import type { CastleCommand } from "./castle-command.ts";
 
 /** Keys under which Talos' configurations, kubeconfigs and the lab's settings hold secrets. */
-const SECRET = /^(?:key|token|secret|secretboxEncryptionSecret|aescbcEncryptionSecret|client-key-data)$/;
+const SECRET =
+  /^(?:key|token|secret|passphrase|secretboxEncryptionSecret|aescbcEncryptionSecret|client-key-data)$/;
 const ENOUGH = 12;
 
 /** Every secret string of a raised castle: out of its nodes' configurations, its credentials and its lab's token. */
@@ -17,7 +18,8 @@ export async function secretsOf(castle: CastleCommand): Promise<readonly string[
     join(castle.home, "talosconfig"),
   ];
   const found = new Set<string>();
-  for (const file of files) collect(parse(await readFile(file, "utf8")), found);
+  for (const file of files)
+    for (const document of parseAllDocuments(await readFile(file, "utf8"))) collect(document.toJS(), found);
   const settings = z.object({ token: z.object({ secret: z.string() }) });
   found.add(settings.parse(JSON.parse(await readFile(castle.labs.settings, "utf8"))).token.secret);
   const identity = await readFile(join(castle.folder, "config/castle/identity"), "utf8");

@@ -61,8 +61,12 @@ describe.skipIf(!canRunLab)("a virtual machine with BIOS", () => {
     expect((await vm.readConfig()).machine.install.disk).toBe(SYSTEM_DISK_LINK);
   });
 
-  it("keeps a file on the data disk through reset", async () => {
+  it("mounts the data disk for containers", async () => {
     await vm.write(FILE, "kept");
+    expect(await vm.read(FILE)).toBe("kept");
+  });
+
+  it("keeps a file on the data disk through reset", async () => {
     await vm.write("/var/scratch", "wiped");
     await vm.castle.run("reset", "--yes");
     await vm.raise();
