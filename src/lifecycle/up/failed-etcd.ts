@@ -13,7 +13,7 @@ import { planNodeChange } from "./node-change.ts";
 
 const CHECK_INTERVAL_MS = 3_000;
 const CALL_TIMEOUT_MS = 5_000;
-const PULL_FAILURE = /failed to pull image.*/s;
+const PULL_FAILURE = /failed to pull image.*/;
 
 /**
  * Talos gives up on etcd when it cannot pull its image, and its API cannot start that service. This starts it again, once
@@ -46,7 +46,9 @@ export class EtcdRevival {
         const service = await getService(client, "etcd", { signal, deadline: CALL_TIMEOUT_MS }).catch(
           ignoreFailure,
         );
-        return { node, ...(service ?? { state: "unknown", message: "no response" }) };
+        const { state = "unknown", message = "no response" } = service ?? {};
+        // The last line repeats the first one with the cause.
+        return { node, state, message: message.trim().replace(/^.*\n\s*/s, "") };
       }),
     );
     const failed = found.filter(({ state }) => state === "Failed");
