@@ -310,14 +310,11 @@ const ofTalos: ReadonlySet<string> = new Set(["image-etcd", "image-kubelet"]);
 
 /** Every part of a lab with these releases, in an order in which each comes after its needs. */
 export function buildCatalogue(releases: LabReleases): readonly Part[] {
-  const recipes = [
-    machineCatalogue(releases),
-    vmCatalogue(releases.talos, pinned("talos", releases.talos, versions.talos)),
-    ciliumCatalogue,
-    storageCatalogue,
-    platformCatalogue,
-  ].flat();
-  return recipes.map((recipe) => ({ ...recipe, seconds: recipe.seconds ?? buildCosts[recipe.name] ?? 1 }));
+  const vms = vmCatalogue(releases.talos, pinned("talos", releases.talos, versions.talos));
+  const sets = [machineCatalogue(releases), vms, ciliumCatalogue, storageCatalogue, platformCatalogue];
+  return sets
+    .flat()
+    .map((recipe) => ({ ...recipe, seconds: recipe.seconds ?? buildCosts[recipe.name] ?? 1 }));
 }
 
 /** The parts of new clusters. */

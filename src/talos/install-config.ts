@@ -67,8 +67,8 @@ export function passKernelArgs(
 export function findMissingArgs(commandLine: string, kernelArgs: readonly string[]): readonly string[] {
   const present = new Set(commandLine.trim().split(/\s+/));
   return kernelArgs.filter((argument, index) => {
-    const removals = [`-${argument}`, `-${argument.split("=")[0]}`];
-    const isRemoved = kernelArgs.slice(index + 1).some((later) => removals.includes(later));
+    const removals = new Set([`-${argument}`, `-${argument.split("=")[0]}`]);
+    const isRemoved = kernelArgs.slice(index + 1).some((later) => removals.has(later));
     return !argument.startsWith("-") && !isRemoved && !present.has(argument);
   });
 }

@@ -1,6 +1,6 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { parseAllDocuments } from "yaml";
+import { type Document, parseAllDocuments } from "yaml";
 import { poll } from "../../../src/support/poll.ts";
 import { RESTIC_IMAGE } from "../../../src/volumes/images.ts";
 import { CastleCommand, COMMAND_INTERVAL_MS } from "../../e2e/castle-command.ts";
@@ -12,6 +12,8 @@ export const ADDRESS = "192.168.1.211";
 
 /** Talos gives up on an image that the registry lacks, which leaves the processor to the tests. */
 const NO_KUBELET = "{ machine: { kubelet: { image: 'registry.lan/missing/kubelet:v1.37.3' } } }";
+
+type Spec = ReturnType<Document["toJS"]>;
 
 interface Settings {
   /** Further keys of the pool. */
@@ -68,7 +70,7 @@ talos:
   }
 
   /** The specs of Talos resources, by ID. */
-  async get(type: string, ...args: readonly string[]) {
+  async get(type: string, ...args: readonly string[]): Promise<Record<string, Spec>> {
     const documents = parseAllDocuments(await this.talosctl("get", type, ...args, "-o", "yaml"));
     return Object.fromEntries(documents.map((one) => one.toJS()).map((one) => [one.metadata.id, one.spec]));
   }
