@@ -310,11 +310,10 @@ const ofTalos: ReadonlySet<string> = new Set(["image-etcd", "image-kubelet"]);
 
 /** Every part of a lab with these releases, in an order in which each comes after its needs. */
 export function buildCatalogue(releases: LabReleases): readonly Part[] {
+  const machines = machineCatalogue(releases);
   const vms = vmCatalogue(releases.talos, pinned("talos", releases.talos, versions.talos));
-  const sets = [machineCatalogue(releases), vms, ciliumCatalogue, storageCatalogue, platformCatalogue];
-  return sets
-    .flat()
-    .map((recipe) => ({ ...recipe, seconds: recipe.seconds ?? buildCosts[recipe.name] ?? 1 }));
+  const recipes = [machines, vms, ciliumCatalogue, storageCatalogue, platformCatalogue].flat();
+  return recipes.map((recipe) => ({ ...recipe, seconds: recipe.seconds ?? buildCosts[recipe.name] ?? 1 }));
 }
 
 /** The parts of new clusters. */
