@@ -106,12 +106,15 @@ talos:
     });
   }
 
-  /** Installs the image in the node's configuration into its other boot slot, and starts it through the firmware. */
-  async reinstall(): Promise<void> {
+  /** Installs the image in the node's configuration into its other boot slot. */
+  async install(...flags: readonly string[]): Promise<void> {
     const image = `--image=${(await this.readConfig()).machine.install.image}`;
-    await this.restartBy(() =>
-      this.talosctl("upgrade", image, "--drain=false", "--wait=false", "--reboot-mode=powercycle"),
-    );
+    await this.talosctl("upgrade", image, "--drain=false", "--wait=false", ...flags);
+  }
+
+  /** Also starts that slot, through the firmware. */
+  reinstall(): Promise<void> {
+    return this.restartBy(() => this.install("--reboot-mode=powercycle"));
   }
 
   /** The first document of the configuration that castle rendered. */

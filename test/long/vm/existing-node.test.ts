@@ -1,4 +1,6 @@
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { run } from "../../../src/support/run.ts";
 import { stopAfterFailure } from "../../e2e/one-castle.ts";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { BareVm } from "./bare-vm.ts";
@@ -28,8 +30,12 @@ describe.skipIf(!canRunLab)(
 
     it("loses its kernel arguments when the installer runs", async () => {
       expect(await vm.read("/proc/cmdline")).toContain("castle.test=1");
-      await vm.reinstall();
-      expect(await vm.read("/proc/cmdline")).toMatch(/\/B\/vmlinuz (?!.*castle\.test)/);
+      // The images that castle builds do not boot without their arguments, so this reads GRUB's entry from the disk.
+      await vm.install("--no-reboot");
+      const folder = join(vm.castle.labs.state, "machines");
+      const { stdout } = await run("grep", ["-rahzoP", "-m1", "linux /B/vmlinuz[^\\n]*", folder]);
+      expect(stdout).toContain("talos.platform=nocloud");
+      expect(stdout).not.toContain("castle.test");
     });
 
     it("gets a warning from castle up, and no restart", async () => {
@@ -39,7 +45,7 @@ describe.skipIf(!canRunLab)(
       expect(await vm.readBoot()).toBe(boot);
     });
 
-    it("has its arguments back after the next installation, and still mounts the partition", async () => {
+    it("keeps its arguments in the next installation, and still mounts the partition", async () => {
       const before = await readEtcdVolume();
       await vm.reinstall();
       expect(await vm.read("/proc/cmdline")).toContain("castle.test=1");
