@@ -7,10 +7,11 @@ import { BareVm } from "./bare-vm.ts";
 
 const volume = (fields: string) => `{ apiVersion: v1alpha1, kind: VolumeConfig, ${fields} }`;
 const ETCD = volume("name: ETCD, provisioning: { minSize: 1GiB, maxSize: 1GiB }");
+const OWN_ARGS = "{ machine: { install: { grubUseUKICmdline: false } } }";
 /** What 4bc0a5a5 renders for this node with the key nodeID. */
 const RELEASED = [
   volume("name: EPHEMERAL, encryption: { provider: luks2, keys: [{ slot: 0, nodeID: {} }] }"),
-  "{ machine: { install: { grubUseUKICmdline: false } } }",
+  OWN_ARGS,
 ];
 
 describe.skipIf(!canRunLab)(
@@ -28,30 +29,28 @@ describe.skipIf(!canRunLab)(
 
     stopAfterFailure();
 
-    it("loses its kernel arguments when the installer runs", async () => {
+    // castle restarts it for any change, because its kubelet never started.
+    it("gets a warning and the setting for GRUB, and mounts the partition after a restart", async () => {
+      const [boot, before] = [await vm.readBoot(), await readEtcdVolume()];
+      await vm.spec({ encryption: "key: nodeID", patches: [ETCD] });
+      const progress = await vm.raise();
+      expect(progress).toContain(`${vm.node} stores ETCD unencrypted`);
+      expect(progress).toContain("machine.install.grubUseUKICmdline false → true");
+      expect(await vm.readBoot()).not.toBe(boot);
+      const after = await readEtcdVolume();
+      expect(after).toMatchObject({ phase: "ready", partitionUUID: before.partitionUUID });
+      expect(after).not.toHaveProperty("encryptionProvider");
+    });
+
+    // The images that castle builds do not boot without their arguments, so this reads GRUB's entry from the disk.
+    it("would lose its kernel arguments in the installer without that setting", async () => {
       expect(await vm.read("/proc/cmdline")).toContain("castle.test=1");
-      // The images that castle builds do not boot without their arguments, so this reads GRUB's entry from the disk.
+      await vm.talosctl("patch", "machineconfig", `--patch=${OWN_ARGS}`);
       await vm.install("--no-reboot");
       const folder = join(vm.castle.labs.state, "machines");
       const { stdout } = await run("grep", ["-rahzoP", "-m1", "linux /B/vmlinuz[^\\n]*", folder]);
       expect(stdout).toContain("talos.platform=nocloud");
       expect(stdout).not.toContain("castle.test");
-    });
-
-    it("gets a warning from castle up, and no restart", async () => {
-      const boot = await vm.readBoot();
-      await vm.spec({ encryption: "key: nodeID", patches: [ETCD] });
-      expect(await vm.raise()).toContain(`${vm.node} stores ETCD unencrypted`);
-      expect(await vm.readBoot()).toBe(boot);
-    });
-
-    it("keeps its arguments in the next installation, and still mounts the partition", async () => {
-      const before = await readEtcdVolume();
-      await vm.reinstall();
-      expect(await vm.read("/proc/cmdline")).toContain("castle.test=1");
-      const after = await readEtcdVolume();
-      expect(after).toMatchObject({ phase: "ready", partitionUUID: before.partitionUUID });
-      expect(after).not.toHaveProperty("encryptionProvider");
     });
   },
 );
