@@ -39,6 +39,7 @@ const HARDWARE: readonly (keyof CastleNode)[] = [
   "cpuType",
   "machine",
   "firmware",
+  "secureBoot",
   "disks",
   "pci",
   "usb",

@@ -60,3 +60,18 @@ it.each([
   expect(warnOf({ driver: "qemu" })).toMatchObject([{ id }]);
   expect(warnOf({})).toEqual([]);
 });
+
+it.each([
+  [true, "UserVolumeConfig", "diskSelector: { match: system_disk }, maxSize: 10GiB"],
+  [true, "SwapVolumeConfig", "diskSelector: { match: 'true' }, minSize: 2 GB"],
+  [true, "VolumeConfig", "maxSize: 1GiB"],
+  [false, "UserVolumeConfig", "diskSelector: { match: system_disk }, minSize: 2GiB"],
+  [false, "VolumeConfig", "diskSelector: { match: disk.rotational }, maxSize: 1GiB"],
+  [false, "VolumeConfig", "minSize: 1GiB"],
+  [false, "VolumeConfig", "minSize: 1GiB, maxSize: 2002MiB"],
+  [false, "VolumeConfig", "maxSize: 50%"],
+])("warns (%s) that a BIOS machine may not boot with a %s of %s", (isWarned, kind, provisioning) => {
+  const patch = `{ kind: ${kind}, provisioning: { ${provisioning} } }`;
+  expect(warn(patch, { driver: "qemu" }).map(({ id }) => id)).toEqual(isWarned ? ["volume-breaks-boot"] : []);
+  expect(warn(patch, { driver: "qemu", firmware: "uefi" })).toEqual([]);
+});

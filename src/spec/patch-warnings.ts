@@ -9,6 +9,7 @@ import { isJsonPatch } from "./user-patches.ts";
 import type { SpecWarning } from "./warnings.ts";
 import { STORAGE_WWN, SYSTEM_DISK_LINK } from "./identity.ts";
 import { isContainer } from "./driver.ts";
+import { minorOf } from "./versions.ts";
 
 interface Rule {
   readonly id: string;
@@ -19,6 +20,10 @@ interface Rule {
 
 const OTHER_DISK =
   /!\s*system_disk|system_disk\s*==\s*false|\/dev\/(sd[b-z]|vd|nvme)|==\s*["']nvme|scsi[1-9]/;
+/** Images since this Talos have an EFI partition, which a BIOS machine deletes on its first boot. */
+const DUAL_BOOT_MINOR = 10;
+/** What STATE leaves of that partition. */
+const BOOT_GAP_BYTES = 2001 * 1024 ** 2;
 const FIRST_CARD = /^(eth0|ens18|enp\ds18)$/;
 const COMPONENTS = [
   "machine.kubelet",
@@ -86,6 +91,16 @@ const RULES: readonly Rule[] = [
         `the volume could take the data disk of ${name}`
       );
     },
+  },
+  {
+    id: "volume-breaks-boot",
+    hint: "before the volume is created, set minSize and maxSize to 2GiB or more, or select another disk; if it exists, see Small partitions in docs/proxmox.md",
+    check: (patch, node, castle) =>
+      !isContainer(castle, node) &&
+      node.firmware !== "uefi" &&
+      minorOf(castle.talos.version) >= DUAL_BOOT_MINOR &&
+      fitsBeforeBoot(patch) &&
+      `a partition below 2GiB on the system disk can stop ${node.name} at the GRUB prompt the next time it is powered on`,
   },
   {
     id: "patch-adds-address",
@@ -210,6 +225,21 @@ function listSettings(content: UserPatch["content"]): readonly unknown[] {
         operation.value,
       );
   });
+}
+
+/**
+ * A partition in the gap before BOOT changes that partition's number, which GRUB has stored. System volumes take their
+ * maxSize. The others take the gap if EPHEMERAL has filled the disk.
+ */
+function fitsBeforeBoot(patch: unknown): boolean {
+  const kind = String(getAt(patch, "kind"));
+  const { diskSelector, minSize = 0, maxSize } = getMapping(patch, "provisioning");
+  const match = getAt(diskSelector, "match") ?? (kind === "VolumeConfig" && "system_disk");
+  const isOnSystemDisk = typeof match === "string" && /^(?:system_disk|true)\s*(?:$|&&)/.test(match);
+  if (!kind.endsWith("VolumeConfig") || !isOnSystemDisk) return false;
+  const size = /^([\d.]+) ?(?:([kmgt])(i?))?b?$/i.exec(String(kind === "VolumeConfig" ? maxSize : minSize));
+  const [, digits, unit = " ", binary] = size ?? [];
+  return Number(digits) * (binary ? 1024 : 1000) ** " kmgt".indexOf(unit.toLowerCase()) <= BOOT_GAP_BYTES;
 }
 
 function listSetKeys(patch: unknown, path: string): readonly string[] {

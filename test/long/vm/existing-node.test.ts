@@ -6,7 +6,7 @@ import { canRunLab } from "../../fixtures/parts.ts";
 import { BareVm } from "./bare-vm.ts";
 
 const volume = (fields: string) => `{ apiVersion: v1alpha1, kind: VolumeConfig, ${fields} }`;
-const ETCD = volume("name: ETCD, provisioning: { minSize: 1GiB, maxSize: 1GiB }");
+const ETCD = volume("name: ETCD, provisioning: { minSize: 2GiB, maxSize: 2GiB }");
 const OWN_ARGS = "{ machine: { install: { grubUseUKICmdline: false } } }";
 /** What 4bc0a5a5 renders for this node with the key nodeID. */
 const RELEASED = [
