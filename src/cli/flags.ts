@@ -66,6 +66,17 @@ export const timeoutFlag = {
   },
 } as const;
 
+const { default: defaultSeconds, ...withoutDefault } = timeoutFlag.timeout;
+
+/** For operations that start machines, whose default depends on the hypervisor. */
+export const machineTimeoutFlag = {
+  timeout: {
+    ...withoutDefault,
+    brief: `${withoutDefault.brief} (default: ${defaultSeconds})`,
+    optional: true,
+  },
+} as const;
+
 function parseMilliseconds(text: string): number {
   const seconds = Number(text);
   if (Number.isInteger(seconds) && seconds > 0) return seconds * 1000;
@@ -108,7 +119,7 @@ export const nodeChangeFlags = {
   ...dryRunFlag,
   ...installToolsFlag,
   ...insecureRegistryFlag,
-  ...timeoutFlag,
+  ...machineTimeoutFlag,
 } as const;
 
 /** The argument that selects one of the file's sites. */

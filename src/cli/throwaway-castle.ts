@@ -23,7 +23,7 @@ interface ThrowawayOptions {
   readonly verb: string;
   readonly installTools: boolean;
   /** Milliseconds. */
-  readonly timeout: number;
+  readonly timeout: number | undefined;
 }
 
 /**

@@ -34,7 +34,7 @@ interface ChangeOptions {
   /** Replace manual changes in the GitOps repository; undefined if the operation does not touch the platform. */
   readonly overwrite?: boolean;
   /** Milliseconds that a single wait may take, such as a node's boot. */
-  readonly timeout?: number;
+  readonly timeout?: number | undefined;
 }
 
 /** Milliseconds: the firmware and the disks of a rack are slow. */
@@ -51,7 +51,7 @@ const NAME_DEPENDENT: ReadonlySet<string> = new Set(["up", "rebuild", "restore",
  */
 export async function changeCastle<T>(
   context: CastleContext,
-  { verb, overwrite, timeout = DEFAULT_TIMEOUT_MS }: ChangeOptions,
+  { verb, overwrite, timeout }: ChangeOptions,
   operation: (run: CastleRun) => Promise<T>,
 ): Promise<T> {
   const { castle, folder, env } = context;
@@ -65,8 +65,8 @@ export async function changeCastle<T>(
       const platform = await loadPlatform(recorded, overwrite);
       const opened = await openRun(recorded, home, { isRaising });
       const isEmulated = listLabVms(castle).length > 0 && !(await hasKvm());
-      const factor = isEmulated && timeout === DEFAULT_TIMEOUT_MS ? EMULATION_FACTOR : 1;
-      const run = { ...opened, platform, timeout: timeout * factor };
+      const fallback = DEFAULT_TIMEOUT_MS * (isEmulated ? EMULATION_FACTOR : 1);
+      const run = { ...opened, platform, timeout: timeout ?? fallback };
       return withCastleLock({ run, verb, environment: env }, async (locked) => {
         if (NAME_DEPENDENT.has(verb)) await assertMachinesListed(locked, { allowsDeleted: !isRaising });
         await saveOwnKeys(locked, keys);

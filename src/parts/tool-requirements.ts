@@ -8,6 +8,7 @@ import { listDebianPackages } from "./debian-download.ts";
 import { goRequirement, requiredGoVersion } from "./go-version.ts";
 import { detectHostSystem, formatInstallLine, type HostSystem, installPackages } from "./package-manager.ts";
 import { type Part, pinsFiles } from "./part.ts";
+import { findFirmware } from "./firmware.ts";
 
 /** A program, or a file of a development package, that has to be on this machine. */
 export interface ToolRequirement {
@@ -104,9 +105,11 @@ export function listVmTools(nodes: readonly CastleNode[]): readonly ToolRequirem
   ];
 }
 
-async function hasFirmware(): Promise<boolean> {
-  const descriptors = await readdir("/usr/share/qemu/firmware").catch(() => []);
-  return descriptors.some((name) => /ovmf|x86_64|x64/.test(name));
+function hasFirmware(): Promise<boolean> {
+  return findFirmware("q35").then(
+    () => true,
+    () => false,
+  );
 }
 
 /** The tools needed to build these parts, without duplicates. `modules` is the `parts/` folder with the pinned modules. */

@@ -29,7 +29,7 @@ export function isProved({ difference, served, volumes }: Proof): boolean {
  */
 export async function proveInThrowawayLab(
   context: Context & CastleContext,
-  { installTools, timeout }: { readonly installTools: boolean; readonly timeout: number },
+  { installTools, timeout }: { readonly installTools: boolean; readonly timeout?: number | undefined },
   { storage, name }: BackupLocation,
 ): Promise<Proof> {
   assertRoot(context);

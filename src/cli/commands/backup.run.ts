@@ -25,7 +25,7 @@ interface BackupFlags extends FileFlags, OutputFlags {
   readonly dryRun: boolean;
   readonly installTools: boolean;
   /** Milliseconds. */
-  readonly timeout: number;
+  readonly timeout?: number;
 }
 
 /** @throws CastleError lifecycle/not-raised, lab/not-running, talos/…, backup/… */

@@ -6,7 +6,7 @@ import {
   outputFlag,
   parseWholeNumber,
   switchFlag,
-  timeoutFlag,
+  machineTimeoutFlag,
 } from "../flags.ts";
 
 /** A folder or an S3 address. */
@@ -36,7 +36,7 @@ export const backupCommand = buildCommand({
       ...fileFlag,
       ...outputFlag,
       ...installToolsFlag,
-      ...timeoutFlag,
+      ...machineTimeoutFlag,
       to: placeFlag("Location of the backup: a folder or s3://BUCKET/PREFIX"),
       keep: countFlag("Number of recent backups to keep"),
       keepDays: countFlag("Number of days to keep backups"),

@@ -28,7 +28,7 @@ interface GhostsFlags extends FileFlags, OutputFlags, YesFlags {
   readonly cure: boolean;
   readonly dryRun: boolean;
   /** Milliseconds. */
-  readonly timeout: number;
+  readonly timeout?: number;
 }
 
 export const findGhosts = createCommand(async (context, flags: GhostsFlags) => {

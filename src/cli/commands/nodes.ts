@@ -7,7 +7,7 @@ import {
   outputFlag,
   parseWholeNumber,
   switchFlag,
-  timeoutFlag,
+  machineTimeoutFlag,
   yesFlag,
 } from "../flags.ts";
 
@@ -127,7 +127,7 @@ export const resetCommand = buildCommand({
       "Wipes the disks of all nodes and returns them to maintenance mode. Machines and secrets are kept, so the next castle up recreates the same cluster on empty disks. Data in etcd and on the nodes' volumes is lost.",
   },
   parameters: {
-    flags: { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag, ...timeoutFlag },
+    flags: { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag, ...machineTimeoutFlag },
     aliases: aliasesWithYes,
   },
   loader: async () => (await import("./nodes.run.ts")).resetNodes,

@@ -32,7 +32,7 @@ interface RestoreFlags extends FileFlags, OutputFlags, YesFlags, VolumeFlags {
   readonly dryRun: boolean;
   readonly installTools: boolean;
   /** Milliseconds. */
-  readonly timeout: number;
+  readonly timeout?: number;
 }
 
 /** @throws CastleError backup/… before anything is touched; lifecycle/…, talos/… */

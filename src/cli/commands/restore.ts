@@ -7,7 +7,7 @@ import {
   outputFlag,
   overwriteFlag,
   switchFlag,
-  timeoutFlag,
+  machineTimeoutFlag,
   yesFlag,
 } from "../flags.ts";
 import { placeFlag } from "./backup.ts";
@@ -30,7 +30,7 @@ export const restoreCommand = buildCommand({
       ...overwriteFlag,
       ...installToolsFlag,
       ...insecureRegistryFlag,
-      ...timeoutFlag,
+      ...machineTimeoutFlag,
       from: placeFlag("Location of the backups (default: backup.to in castle.yaml)"),
       allowOld: switchFlag("Accept an old backup"),
       overwriteVolumes: switchFlag("Replace the data on surviving disks with the backup's"),

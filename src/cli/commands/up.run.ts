@@ -20,7 +20,7 @@ export interface RaiseFlags extends FileFlags, OutputFlags, RegistryFlags {
   readonly overwrite: boolean;
   readonly installTools: boolean;
   /** Milliseconds. */
-  readonly timeout: number;
+  readonly timeout?: number;
 }
 
 type UpFlags = Omit<RaiseFlags, "overwrite"> & YesFlags & BudgetFlags;

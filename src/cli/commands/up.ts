@@ -7,7 +7,7 @@ import {
   installToolsFlag,
   outputFlag,
   switchFlag,
-  timeoutFlag,
+  machineTimeoutFlag,
 } from "../flags.ts";
 
 export const upCommand = buildCommand({
@@ -24,7 +24,7 @@ export const upCommand = buildCommand({
       ...ignoreBudgetsFlag,
       ...installToolsFlag,
       ...insecureRegistryFlag,
-      ...timeoutFlag,
+      ...machineTimeoutFlag,
     },
     aliases: aliasesWithYes,
   },

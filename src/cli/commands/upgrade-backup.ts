@@ -19,7 +19,7 @@ import { isProved, proveInThrowawayLab } from "./backup-proof.ts";
 /** Creates and verifies the pre-upgrade backup. */
 export function createBackupTools(
   context: Context & CastleContext,
-  { noProve, timeout }: { readonly noProve: boolean; readonly timeout: number },
+  { noProve, timeout }: { readonly noProve: boolean; readonly timeout?: number | undefined },
 ): BackupTools {
   let location: BackupLocation | undefined;
   return {
@@ -61,7 +61,7 @@ export async function takeBackup(context: CastleContext, run: CastleRun): Promis
 async function proveWhole(
   context: Context & CastleContext,
   location: BackupLocation,
-  timeout: number,
+  timeout: number | undefined,
 ): Promise<{ detail: string }> {
   const proof = await proveInThrowawayLab(context, { installTools: false, timeout }, location);
   const { same, missing, changed } = proof.difference;

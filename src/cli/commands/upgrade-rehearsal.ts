@@ -30,7 +30,7 @@ interface RehearsalOptions {
   readonly spare: CastleNode | undefined;
   readonly ignoredBudgets: readonly string[] | undefined;
   /** Milliseconds. */
-  readonly timeout: number;
+  readonly timeout: number | undefined;
 }
 
 /**

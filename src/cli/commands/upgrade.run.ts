@@ -46,7 +46,7 @@ interface UpgradeFlags extends BudgetFlags, FileFlags, OutputFlags {
   readonly yes: boolean;
   readonly noProve: boolean;
   /** Milliseconds. */
-  readonly timeout: number;
+  readonly timeout?: number;
 }
 
 export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) => {

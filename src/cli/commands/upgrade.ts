@@ -7,7 +7,7 @@ import {
   ignoreBudgetsFlag,
   outputFlag,
   switchFlag,
-  timeoutFlag,
+  machineTimeoutFlag,
 } from "../flags.ts";
 
 /** @throws SyntaxError that stricli shows */
@@ -54,7 +54,7 @@ export const upgradeCommand = buildCommand({
       yes: switchFlag("With --rehearse: upgrade the real cluster if the rehearsal succeeds"),
       noProve: switchFlag("Skip verifying the backup in a temporary cluster, which takes minutes"),
       ...ignoreBudgetsFlag,
-      ...timeoutFlag,
+      ...machineTimeoutFlag,
     },
     aliases,
   },

@@ -26,8 +26,10 @@ export async function waitForVoters(
         const members = await readMembers(run, clients);
         await revival?.check(members !== undefined);
         const problems = revival?.problems.join("; ") ?? "";
-        if (problems !== "") report({ type: "progress", id: "etcd", message: (last = problems) });
-        if (members === undefined) return undefined;
+        if (members === undefined) {
+          if (problems !== "") report({ type: "progress", id: "etcd", message: (last = problems) });
+          return undefined;
+        }
         const voters = members.filter(({ learner }) => !learner).map(({ name }) => name);
         const learners = members
           .filter(({ learner }) => learner)

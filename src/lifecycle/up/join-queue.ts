@@ -29,6 +29,7 @@ export class JoinQueue {
   readonly #run: CastleRun;
   readonly #clients: NodeClients;
   readonly #gate: DiscoveryGate;
+  readonly #revival: EtcdRevival;
   #isEstablished = false;
   readonly #waiting: Set<string>;
   readonly #isStaggered: boolean;
@@ -41,6 +42,7 @@ export class JoinQueue {
     this.#run = run;
     this.#isStaggered = isStaggered;
     this.#clients = clients;
+    this.#revival = new EtcdRevival(run, clients);
     const names = controlPlanes(run.castle).map(({ name }) => name);
     this.#waiting = new Set(names);
     this.#planesConfigured = new Promise((resolve) => {
@@ -117,7 +119,7 @@ export class JoinQueue {
   async #waitForVote(name: string, stale: ReadonlySet<string>): Promise<void> {
     const { timeout, report } = this.#run;
     let last = "it is not a member yet";
-    const revival = new EtcdRevival(this.#run, this.#clients);
+    const revival = this.#revival;
     const onLook = async (own: EtcdMember | undefined) => {
       await revival.check(true);
       last =

@@ -8,6 +8,7 @@ import { testTeardown } from "../../e2e/test-teardown.ts";
 import { createClaim, runOnVolume } from "../../e2e/volumes/small-volume.ts";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { buildNextImage } from "./next-image.ts";
+import { SYSTEM_DISK_LINK } from "../../../src/spec/identity.ts";
 
 const WORKER = "192.168.1.212";
 const TEST_TIMEOUT_MS = 3_600_000;
@@ -47,6 +48,21 @@ talos: { kernelArgs: [castle.test=1] }
       /^\/dev\/.* xfs /,
     );
     await expectWorker(versions.talos);
+  });
+
+  it("takes the install settings without a restart if it has those of 4bc0a5a5", async () => {
+    const talosctl = (...args: string[]) => castle.talosctl("-n", WORKER, ...args);
+    const readBoot = () => talosctl("read", "/proc/sys/kernel/random/boot_id");
+    const boot = await readBoot();
+    const released = "{ machine: { install: { disk: /dev/sda, grubUseUKICmdline: false } } }";
+    await talosctl("patch", "machineconfig", "--mode=no-reboot", `--patch=${released}`);
+    await castle.run("up");
+    const config = await talosctl("get", "machineconfig", "v1alpha1", "-o", "jsonpath={.spec}");
+    expect(config.match(/(?:disk: \/dev|grubUseUKICmdline).*/g)).toEqual([
+      `disk: ${SYSTEM_DISK_LINK}`,
+      "grubUseUKICmdline: true",
+    ]);
+    expect(await readBoot()).toBe(boot);
   });
 
   it("is upgraded to the next patch release by its installer", async () => {

@@ -10,7 +10,7 @@ import { StateFile } from "../../hypervisor/inventory/state-file.ts";
 import { assertDiskFormat } from "../data-disk.ts";
 import { renderCloudInit } from "./cloud-init.ts";
 import { buildArguments } from "./command-line.ts";
-import { findFirmware } from "./host.ts";
+import { findFirmware } from "../../../parts/firmware.ts";
 
 let folder: string;
 beforeEach(async () => {

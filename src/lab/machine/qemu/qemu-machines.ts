@@ -22,7 +22,8 @@ import { type MachineUsage, readUsage } from "../usage.ts";
 import { writeCloudInitDrive } from "./cloud-init.ts";
 import { buildArguments } from "./command-line.ts";
 import { prepareDisk } from "./disks.ts";
-import { findFirmware, hasKvm } from "./host.ts";
+import { hasKvm } from "./host.ts";
+import { findFirmware } from "../../../parts/firmware.ts";
 
 const WATCH_INTERVAL_MS = 1_000;
 const KILL_TIMEOUT_MS = 30_000;
