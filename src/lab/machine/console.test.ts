@@ -82,3 +82,9 @@ test.each([
 ])("the fatal error in %j is %j", (output, error) => {
   expect(findFatalError(output)).toBe(error);
 });
+
+test("a virtual machine has failed only when Talos gives up in two boots in a row", () => {
+  const boot = "[ 0.0] Linux version 6\na\nb\n[talos] failed to write GPT\n[talos] rebooting in 10 seconds\n";
+  expect(findFatalError(boot)).toBeUndefined();
+  expect(findFatalError(boot + boot)).toContain("failed to write GPT");
+});

@@ -64,11 +64,12 @@ const MAX_QUOTE_LENGTH = 1000;
 /** The error in the last boot's output after which the machine cannot become ready. */
 export function findFatalError(sincePowerOn: string): string | undefined {
   // A virtual machine restarts without being powered on again.
-  const output = sincePowerOn.slice(Math.max(0, sincePowerOn.lastIndexOf("] Linux version ")));
+  const [output = "", previous] = sincePowerOn.split("] Linux version ").toReversed();
   const fatal = FATAL_ERROR.exec(output)?.[0];
   if (fatal !== undefined) return fatal.slice(0, MAX_QUOTE_LENGTH);
   const end = output.indexOf(GIVING_UP);
-  if (end === -1) return undefined;
+  // Its next boot may succeed, as after Talos has deleted the EFI partition while udev had it open.
+  if (end === -1 || previous?.includes(GIVING_UP) === false) return undefined;
   return output
     .slice(Math.max(0, end - MAX_QUOTE_LENGTH), end)
     .split("\n")
