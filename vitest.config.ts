@@ -3,6 +3,7 @@ import { defineConfig } from "vitest/config";
 
 // No test contacts an upstream server. Those that download set this themselves, with a mirror on loopback.
 process.env["CASTLE_PARTS_SOURCE"] = "build";
+process.env["CASTLE_PART_HASHES"] = "off";
 process.env["CASTLE_LAB_UPSTREAMS"] = "*=deny";
 
 // The default of one second is too short on a busy machine.

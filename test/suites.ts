@@ -11,7 +11,7 @@ export const coreSuite: Suite = {
     "{src,bench}/**/*",
     "test/unit/!(package)",
     "test/contract/{talosctl,validate,platform,backup-shelves,kubernetes-client,operators-lock}",
-    "test/contract/hypervisor-{api,disks,kill,power,recording,strict}",
+    "test/contract/hypervisor-{api,disks,kill,power,recording,storage,strict}",
     "test/contract/publish/{source,vendor-registries}",
     "test/e2e/castle",
   ],
@@ -190,6 +190,17 @@ const regularSuites: readonly Suite[] = [
     covers: ["src/{volumes,agent,backup,lifecycle/volumes}/**", "src/cli/commands/volumes*"],
     sets: STORAGE,
     parts: [...API_SERVER, "restic"],
+  },
+  {
+    name: "trust",
+    tests: ["test/e2e/trust*"],
+    covers: [
+      "src/lifecycle/{agreement,backup/protection,up/lost-etcd,up/try-config,platform/flux/foreign-flux}.ts",
+      "src/context/{backup-schedule,lost-disks}.ts",
+      "src/cli/{environment-flags,recovery-list}.ts",
+    ],
+    sets: [...PLATFORM, "storage"],
+    parts: ["restic"],
   },
   {
     name: "upgrade",

@@ -41,6 +41,7 @@ export async function deriveRecipient(identity: Secret): Promise<string> {
   return (await import("age-encryption")).identityToRecipient(identity.reveal());
 }
 
+/** @param recipient one or more, separated by spaces */
 export function sealBackup(
   { manifest, snapshot, configuration }: BackupDraft,
   recipient: string,
@@ -70,7 +71,7 @@ async function seal(contents: Entries, recipient: string, modified: number): Pro
   for await (const part of tarStream(entries)) parts.push(part);
   const age = await import("age-encryption");
   const encrypter = new age.Encrypter();
-  encrypter.addRecipient(recipient);
+  for (const one of recipient.split(" ")) encrypter.addRecipient(one);
   return encrypter.encrypt(await zip(Buffer.concat(parts)));
 }
 

@@ -30,3 +30,8 @@ export function proofFileName(file: string): string {
 export function volumesFileName(file: string): string {
   return `${file}.volumes.json`;
 }
+
+/** Next to the backup: who wrote it. */
+export function originFileName(file: string): string {
+  return `${file}.origin.json`;
+}

@@ -91,7 +91,7 @@ export function checkInstalledTalos(
   if (shown === undefined) return undefined;
   const problem = {
     message: `${name} was taken with Talos ${manifest.talos} and Kubernetes ${manifest.kubernetes}, but ${shown.node} runs Talos ${shown.talos}, and a restore does not reinstall Talos`,
-    hint: `to restore to new machines with Talos ${manifest.talos}, first delete the current ones: castle down`,
+    hint: `to restore to new machines with Talos ${manifest.talos}, first delete the current ones and their system disks: castle down`,
   };
   if (incompatible !== undefined) throw new CastleError("backup/version", problem);
   return problem;

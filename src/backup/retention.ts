@@ -1,5 +1,6 @@
 import type { HeldVolume } from "./contents.ts";
-import type { StoredBackup } from "./stored-backups.ts";
+import { isDescribed, type StoredBackup } from "./stored-backups.ts";
+import { isSameOrigin, type Origin } from "./origin.ts";
 
 /** Which backups to keep. If neither field is set, all are kept. */
 export interface Retention {
@@ -49,4 +50,33 @@ export function findLastCopies(
       return disks.includes(disk) || copy?.disk === disk || restored.includes(snapshot);
     });
   return (volumes?.held ?? []).filter((volume) => !isSuperseded(volume)).map(({ claim }) => claim);
+}
+
+/** Clocks differ by this much without anything being wrong. */
+const CLOCK_TOLERANCE_MS = 15 * 60 * 1000;
+
+/** Such a backup would stay the newest one, and hide all that are taken until its date. */
+export function isFromFuture({ taken }: Pick<StoredBackup, "taken">, now: Date): boolean {
+  return taken.getTime() - now.getTime() > CLOCK_TOLERANCE_MS;
+}
+
+/** Applies the rules only to backups that this writer is known to have written, and whose volumes are known. */
+export function planRetention(
+  backups: readonly StoredBackup[],
+  writer: Origin,
+  retention: Retention,
+  now: Date,
+) {
+  const judged = backups.filter(
+    (backup) => isDescribed(backup) && isSameOrigin(backup.origin, writer) && !isFromFuture(backup, now),
+  );
+  const expired = findExpired(judged, retention, now).map((backup) => ({
+    ...backup,
+    claims: findLastCopies(backup, judged),
+  }));
+  return {
+    removed: expired.filter(({ claims }) => claims.length === 0).map(({ name }) => name),
+    lastCopies: expired.filter(({ claims }) => claims.length > 0),
+    unjudged: backups.filter((backup) => !judged.includes(backup)),
+  };
 }

@@ -1,9 +1,10 @@
 import { z } from "zod";
 import { type BackupVolumes, volumesShape } from "./contents.ts";
-import { parseBackupName, proofFileName, volumesFileName } from "./file-name.ts";
+import { originFileName, parseBackupName, proofFileName, volumesFileName } from "./file-name.ts";
 import type { BackupStorage } from "./storage/storage.ts";
 import { parseJson } from "../support/json.ts";
 import { mapLimit } from "../support/map-limit.ts";
+import { type Origin, originShape } from "./origin.ts";
 
 const proofShape = z.object({
   /** The hex SHA-256 of the verified file. */
@@ -24,6 +25,30 @@ export interface StoredBackup {
   readonly bytes: number;
   readonly proof: Proof | undefined;
   readonly volumes?: BackupVolumes | undefined;
+  readonly origin?: z.infer<typeof originFileShape> | undefined;
+}
+
+const originFileShape = originShape.extend({ hasVolumes: z.boolean() });
+
+/** Whether it is known who wrote the backup, and which volumes it has. */
+export function isDescribed({ origin, volumes }: StoredBackup): boolean {
+  return origin !== undefined && (!origin.hasVolumes || volumes !== undefined);
+}
+
+/** The unencrypted files next to a backup, by name. */
+export function formatSidecars(
+  name: string,
+  { cluster, hypervisor }: Origin,
+  volumes: BackupVolumes | undefined,
+) {
+  const files = new Map<string, object>();
+  // A reason may quote a pod's output or the names of its files.
+  const missing = volumes?.missing.map((gap) => ({ ...gap, reason: "see backup.json in the backup" }));
+  if (volumes !== undefined) files.set(volumesFileName(name), { ...volumes, missing });
+  files.set(originFileName(name), { cluster, hypervisor, hasVolumes: volumes !== undefined });
+  return [...files].map(
+    ([file, value]) => [file, Buffer.from(`${JSON.stringify(value, undefined, 2)}\n`)] as const,
+  );
 }
 
 const PARALLEL_READS = 16;
@@ -55,6 +80,7 @@ export async function readBackups(
     ...backup,
     proof: await readSidecar(proofFileName(backup.name), proofShape),
     volumes: index < detailed ? await readSidecar(volumesFileName(backup.name), volumesShape) : undefined,
+    origin: await readSidecar(originFileName(backup.name), originFileShape),
   }));
 }
 
@@ -69,5 +95,6 @@ export async function writeProof(storage: BackupStorage, name: string, proof: Pr
 export async function removeBackup(storage: BackupStorage, name: string): Promise<void> {
   await storage.remove(name);
   await storage.remove(volumesFileName(name));
+  await storage.remove(originFileName(name));
   await storage.remove(proofFileName(name));
 }

@@ -1,12 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { app } from "./app.ts";
-import {
-  addEnvironmentFlags,
-  chooseColor,
-  createFileFlagAdder,
-  listCommands,
-  listFlags,
-} from "./command-line.ts";
+import { chooseColor, createFileFlagAdder, listCommands, listFlags } from "./command-line.ts";
+import { addEnvironmentFlags } from "./environment-flags.ts";
 
 test("--no-color is taken off the command line, but not from what belongs to another program", () => {
   expect(chooseColor(["status", "--no-color"], {})).toEqual({ argv: ["status"], color: "never" });
@@ -23,7 +18,7 @@ test("an empty NO_COLOR says nothing", () => {
 });
 
 const words = (line: string, env: Record<string, string>) =>
-  addEnvironmentFlags(app.root, line.split(" "), env).join(" ");
+  addEnvironmentFlags(app.root, line.split(" "), env).words.join(" ");
 
 describe("withEnvironmentFlags", () => {
   test("adds what the command line leaves open", () => {
@@ -127,4 +122,31 @@ describe("castle's own commands in what it prints", () => {
       String.raw`castle up -f 'my $1 lab'\''s.yaml'`,
     );
   });
+});
+
+test("the variables that act as flags are named, without their values", () => {
+  const env = { CASTLE_TO: "s3://private", CASTLE_FILE: "x", CASTLE_YES: "1" };
+  expect(addEnvironmentFlags(app.root, ["render", "-f", "y"], env).notice).toBe(
+    "Using flags from the environment: CASTLE_TO (--to)",
+  );
+});
+
+test("with CASTLE_DRY_RUN, every command runs dry, is refused, or only reads", () => {
+  const unaffected = listCommands(app.root).flatMap(({ name }) => {
+    const argv = name.split(" ").slice(1);
+    const { words, refusal } = addEnvironmentFlags(app.root, argv, { CASTLE_DRY_RUN: "1" });
+    return refusal !== undefined || words.includes("--dry-run") ? [] : argv.join(" ");
+  });
+  expect(unaffected.join(", ")).toBe(
+    "status, apps, open, releases, validate, plan, secrets list, certs, backups, volumes list, dashboard, health, doctor, events, kubeconfig, talosconfig, lab status, lab logs, parts list, parts verify, completion",
+  );
+  expect(addEnvironmentFlags(app.root, ["publish"], { CASTLE_DRY_RUN: "0" }).refusal).toBeUndefined();
+});
+
+test("every command that asks for confirmation has --dry-run", () => {
+  const lacking = listCommands(app.root).filter(({ command }) => {
+    const flags = new Set(listFlags(command).map(({ flag }) => flag));
+    return flags.has("--yes") && !flags.has("--dry-run");
+  });
+  expect(lacking.map(({ name }) => name)).toEqual([]);
 });

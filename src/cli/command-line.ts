@@ -72,36 +72,13 @@ function isSet(value: string | undefined): boolean {
   return value !== undefined && value !== "";
 }
 
-interface CommandFlag {
+export interface CommandFlag {
   /** --install-tools */
   readonly flag: string;
   readonly alias: string | undefined;
   readonly variable: string;
   readonly boolean: boolean;
 }
-
-/**
- * Adds flags from the environment: `CASTLE_FILE=x castle status` is `castle status --file x`, `CASTLE_YES=1 castle
- * down` is `castle down --yes`. The command line takes precedence. Every flag has a variable. Words after `--` stay
- * unchanged.
- */
-export function addEnvironmentFlags(
-  root: Target,
-  argv: readonly string[],
-  env: Readonly<Record<string, string | undefined>>,
-): string[] {
-  const { own, passedOn } = splitWords(argv);
-  const command = findCommand(root, own);
-  if (command === undefined || own.some((word) => HELP_FLAGS.has(word))) return [...argv];
-  const added = listFlags(command).flatMap((flag) => {
-    const value = env[flag.variable];
-    if (value === undefined || value === "" || isGiven(flag, own)) return [];
-    return flag.boolean ? booleanWords(flag, value) : [`${flag.flag}=${value}`];
-  });
-  return [...own, ...added, ...passedOn];
-}
-
-const HELP_FLAGS = new Set(["--help", "-h", "--help-all", "--helpAll"]);
 
 /** The flags of a command as users type them. */
 export function listFlags(command: Command<CommandLine>): readonly CommandFlag[] {
@@ -121,7 +98,7 @@ export function listFlags(command: Command<CommandLine>): readonly CommandFlag[]
 }
 
 /** The command for these words; undefined for a group without a default command, or unknown words. */
-function findCommand(root: Target, words: readonly string[]): Command<CommandLine> | undefined {
+export function findCommand(root: Target, words: readonly string[]): Command<CommandLine> | undefined {
   let target: Target = root;
   for (const word of words) {
     if (!isRouteMap(target)) return target;
@@ -130,22 +107,6 @@ function findCommand(root: Target, words: readonly string[]): Command<CommandLin
     target = next;
   }
   return isRouteMap(target) ? target.getDefaultCommand() : target;
-}
-
-function isGiven({ flag, alias }: CommandFlag, words: readonly string[]): boolean {
-  return words.some(
-    (word) =>
-      word === flag ||
-      word.startsWith(`${flag}=`) ||
-      (alias !== undefined && /^-[a-z]+(=|$)/i.test(word) && word.split("=", 1)[0]?.includes(alias) === true),
-  );
-}
-
-/** Passes any other value on, so that stricli reports the error. */
-function booleanWords({ flag }: CommandFlag, value: string): readonly string[] {
-  if (/^(1|true|yes)$/i.test(value)) return [flag];
-  if (/^(0|false|no)$/i.test(value)) return [];
-  return [`${flag}=${value}`];
 }
 
 /**

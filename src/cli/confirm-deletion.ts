@@ -12,8 +12,15 @@ export async function confirmDeletion(
   what: string,
   disks: readonly ExtraDisk[],
 ): Promise<void> {
-  if (disks.length === 0) return confirm(context, yes, what);
-  const loss = `destroy these additional disks: ${disks.map(describeExtraDisk).join(", ")}`;
-  if (yes) context.report({ type: "warning", message: `This will ${loss}` });
-  return confirm(context, yes, `${what}, and ${loss}`);
+  if (yes && disks.length > 0)
+    context.report({ type: "warning", message: `This will ${describeLoss(disks)}` });
+  return confirm(context, yes, describeDeletion(what, disks));
+}
+
+export function describeDeletion(what: string, disks: readonly ExtraDisk[]): string {
+  return disks.length === 0 ? what : `${what}, and ${describeLoss(disks)}`;
+}
+
+function describeLoss(disks: readonly ExtraDisk[]): string {
+  return `destroy these additional disks: ${disks.map(describeExtraDisk).join(", ")}`;
 }

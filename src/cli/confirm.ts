@@ -19,6 +19,8 @@ export async function confirm(context: Context, yes: boolean, what: string): Pro
 export async function askYesNo(context: Context, question: string): Promise<boolean> {
   const { stdin, stderr } = context.process;
   if (!context.interactive || stdin.isTTY !== true) return false;
+  const { pauseProgress, ...plain } = context;
+  if (pauseProgress !== undefined) return pauseProgress(() => askYesNo(plain, question));
   const prompt = createInterface({ input: stdin, output: toWritable(stderr) });
   try {
     const reply = await prompt.question(`${question} [y/N] `, { signal: context.signal });

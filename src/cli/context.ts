@@ -15,7 +15,10 @@ export interface CommandLine extends CommandContext, Omit<HostContext, "report">
 }
 
 /** What a command works with. */
-export interface Context extends CommandLine, HostContext {}
+export interface Context extends CommandLine, HostContext {
+  /** Frees the terminal of live progress for a question. */
+  readonly pauseProgress?: <T>(work: () => Promise<T>) => Promise<T>;
+}
 
 export interface CastleProcess {
   readonly stdout: Output;

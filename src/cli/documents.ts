@@ -170,6 +170,7 @@ export const documents = {
         .string()
         .meta({ description: "The address of the API: the VIP or, without one, the control plane's" }),
       nodes: z.array(z.string()),
+      recovery: z.array(z.string()).optional().meta({ description: "What to keep; listed once" }),
       milliseconds: z.object({
         machines: milliseconds,
         configured: milliseconds,
@@ -289,7 +290,12 @@ export const documents = {
     .object({ file: path, parts: z.array(z.string()) })
     .meta({ description: "castle parts import" }),
   PartsPruned: z
-    .object({ store: path, objects: z.int(), bytes: z.int().meta({ description: "Bytes that were freed" }) })
+    .object({
+      store: path,
+      objects: z.int(),
+      bytes: z.int().meta({ description: "Bytes that were freed" }),
+      dryRun: z.literal(true).optional(),
+    })
     .meta({ description: "castle parts prune" }),
 } as const;
 

@@ -2,16 +2,11 @@ import { setMaxListeners } from "node:events";
 import { realpathSync } from "node:fs";
 import { run } from "@stricli/core";
 import { app } from "./app.ts";
-import {
-  addEnvironmentFlags,
-  chooseColor,
-  type ColorChoice,
-  createFileFlagAdder,
-  splitWords,
-} from "./command-line.ts";
+import { chooseColor, type ColorChoice, createFileFlagAdder, splitWords } from "./command-line.ts";
 import { COMPLETE_COMMAND, completeWords } from "./completion.ts";
 import type { CastleProcess, CommandLine } from "./context.ts";
 import { SHOW_CURSOR } from "./progress/terminal.ts";
+import { addEnvironmentFlags } from "./environment-flags.ts";
 
 const USAGE_EXIT_CODE = 2;
 const INTERRUPTED_EXIT_CODE = 130;
@@ -36,7 +31,7 @@ export async function main(process: NodeJS.Process): Promise<void> {
     throw error;
   });
   const { argv, color } = chooseColor(process.argv.slice(2), process.env);
-  const words = addEnvironmentFlags(app.root, argv, process.env);
+  const { words, notice, refusal } = addEnvironmentFlags(app.root, argv, process.env);
   const context: CommandLine = {
     process: wrapProcess(process, color),
     cwd: process.cwd(),
@@ -55,6 +50,11 @@ export async function main(process: NodeJS.Process): Promise<void> {
     process.stdout.write(await completeWords(app, argv.slice(1), context));
     return;
   }
+  if (refusal !== undefined) {
+    const { printError } = await import("./output.ts");
+    return printError(context, wantsJson(words) ? "json" : "text", refusal);
+  }
+  if (notice !== undefined) process.stderr.write(`${notice}\n`);
   await run(app, words, context);
   // stricli's own exit codes are negative; all of them mean a wrong command line.
   if (typeof process.exitCode === "number" && process.exitCode < 0) {

@@ -40,7 +40,11 @@ export function createCommand<Flags extends object, Args extends readonly unknow
     const insecureRegistries = typeof hosts === "string" ? hosts.split(",").map((host) => host.trim()) : [];
     const progress = openProgress(this, output);
     try {
-      const result = await work({ ...this, insecureRegistries, report: progress.report }, flags, ...args);
+      const result = await work(
+        { ...this, insecureRegistries, report: progress.report, pauseProgress: progress.pause },
+        flags,
+        ...args,
+      );
       progress.stop();
       if (result.kind !== "Passed") printResult(this, output, result);
     } catch (thrown) {
@@ -53,13 +57,14 @@ export function createCommand<Flags extends object, Args extends readonly unknow
 function openProgress(
   { process: { stderr }, interactive, color, addFileFlag }: CommandLine,
   output: OutputFormat,
-): { readonly report: Report; stop(): void } {
+): ReturnType<typeof createLiveProgress> {
   const progress =
     interactive && output === "text"
       ? createLiveProgress(stderr, { color })
-      : { report: createPlainProgress(stderr), stop: () => {} };
+      : { report: createPlainProgress(stderr), stop: () => {}, pause: <T>(work: () => Promise<T>) => work() };
   return {
     stop: () => progress.stop(),
+    pause: progress.pause,
     report: (event) =>
       progress.report(
         event.type === "warning" && event.hint !== undefined
@@ -81,7 +86,7 @@ function printResult<K extends DocumentKind>(
   context.process.exitCode = exit;
 }
 
-function printError(context: CommandLine, output: OutputFormat, error: CastleError): void {
+export function printError(context: CommandLine, output: OutputFormat, error: CastleError): void {
   const { code, message, hint, details, exitCode } = error;
   if (output === "json") {
     printDocument(context, "Error", { code, message, ...(hint === undefined ? {} : { hint }), details });

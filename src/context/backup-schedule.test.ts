@@ -7,8 +7,10 @@ import { Secret } from "../support/secret.ts";
 import { addScheduleUpdate, resolveAccess } from "./backup-schedule.ts";
 import type { CastleContext } from "./context.ts";
 
-const server = createServer(({ headers }, response) => {
-  response.writeHead(headers.authorization?.includes("=good/") === true ? 200 : 403).end();
+const server = createServer(({ headers: { authorization = "" }, method }, response) => {
+  const isAllowed =
+    authorization.includes("=good/") || (authorization.includes("=reader/") && method === "GET");
+  response.writeHead(isAllowed ? 200 : 403).end();
 }).listen(0, "127.0.0.1");
 await once(server, "listening");
 afterAll(() => void server.close());
@@ -35,7 +37,7 @@ function createContext(env: CastleContext["env"]): CastleContext {
   };
 }
 
-it("replaces the stored key with one that lists the bucket", async () => {
+it("offers a key that can write to the bucket", async () => {
   const access = await resolveAccess(createContext({ AWS_ACCESS_KEY_ID: "good" }), store);
   expect(access).toMatchObject({ accessKey: "good", secretKey: "new" });
 });
@@ -43,6 +45,7 @@ it("replaces the stored key with one that lists the bucket", async () => {
 it.each([
   ["AWS_ACCESS_KEY_ID is not set", {}, 0],
   ["403", { AWS_ACCESS_KEY_ID: "other" }, 1],
+  ["403", { AWS_ACCESS_KEY_ID: "reader" }, 1],
   ["would expire", { AWS_ACCESS_KEY_ID: "good", AWS_SESSION_TOKEN: "token" }, 1],
 ])("keeps the stored key, and fails without one: %s", async (reason, env, warnings) => {
   const context = createContext(env);

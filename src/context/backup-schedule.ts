@@ -4,7 +4,7 @@ import { readStoredAccess, type S3Access } from "../volumes/schedule/settings.ts
 import { CastleError } from "../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../errors/failure.ts";
 import { runStep, warnOnFailure } from "../journal/step.ts";
-import { installSchedule, removeSchedule } from "../lifecycle/backup/install-schedule.ts";
+import { installSchedule, planProtection, removeSchedule } from "../lifecycle/backup/install-schedule.ts";
 import type { CastleRun } from "../lifecycle/castle-run.ts";
 import { withApiRetry, withClusterAccess } from "../lifecycle/infrastructure/cluster-access.ts";
 import { assertNothingUnfinished } from "../lifecycle/infrastructure/ledger/unfinished.ts";
@@ -12,10 +12,19 @@ import { requireApi } from "../lifecycle/upgrade/running-versions.ts";
 import type { SecretStore } from "../secrets/store.ts";
 import { listStorageNodes } from "../spec/workload-nodes.ts";
 import { ensureVolumesKey } from "../volumes/repository.ts";
-import { addAccess, openBackupStorage } from "./backups.ts";
+import { addAccess, listWithinTimeout, openBackupStorage } from "./backups.ts";
 import type { CastleContext, SpecFile } from "./context.ts";
 import { loadUserIdentity, openSecretStore } from "./secret-store.ts";
 import { parseSpecFile, readSpecText } from "./spec-file.ts";
+import { completeBackups } from "../backup/complete-backups.ts";
+import { requireAgreement } from "../lifecycle/agreement.ts";
+import {
+  describeWeakening,
+  type Protection,
+  readProtection,
+  readSavedProtection,
+} from "../lifecycle/backup/protection.ts";
+import type { Secret } from "../support/secret.ts";
 
 const SPEC_EDITORS: ReadonlySet<string> = new Set(["scale", "shift", "upgrade"]);
 /** Commands that may change a running cluster's nodes, spec or secrets. A throwaway cluster has another verb. */
@@ -30,6 +39,8 @@ const UPDATERS: ReadonlySet<string> = new Set([
 
 const STEP = { id: "backup-schedule", title: "Backup schedule" };
 const S3_TIMEOUT_MS = 10_000;
+const STALE_HINT =
+  "the schedule was not changed; if this checkout is out of date, update it and run castle up";
 
 /**
  * Wraps an operation so that it updates the backup schedule once it has succeeded. Only `up` fails because of the
@@ -66,28 +77,93 @@ async function updateSchedule(
     store,
     report,
   } = run;
+  // A store from before the schedule was set up knows nothing of it, and leaves it running.
   if (backup?.schedule === undefined && (await store.get("backup-credentials")) === undefined) return;
   const { castle, text: spec } = SPEC_EDITORS.has(verb) ? await readAgain(context) : context;
   const edited = { ...run, castle, infrastructure: run.infrastructure.of(castle) };
   await withClusterAccess(edited, async (cluster) => {
     const api = requireApi(name, cluster.api);
+    // A restored etcd has the settings from the time of its backup.
+    const saved = verb === "restore" ? await readSavedProtection(store) : undefined;
+    const before = saved ?? (await withApiRetry(run, () => readProtection(store, api, run.signal)));
     if (backup?.schedule === undefined) {
+      if (before !== undefined)
+        await requireAgreement(
+          run,
+          `stop the scheduled backups to ${before.place}, and their alerts`,
+          STALE_HINT,
+        );
       if (await withApiRetry(run, () => removeSchedule(run, api)))
         report({ type: "skipped", ...STEP, reason: "removed; existing backups are kept" });
       return;
     }
     await runStep(report, STEP, async () => {
       await assertNothingUnfinished(run);
-      const access = checked ?? (await resolveAccess(context, store));
+      const access = await agreeOnAccess(edited, before, checked ?? (await resolveAccess(context, store)));
       const identity = await loadUserIdentity(context);
-      const place = { storage: openBackupStorage(addAccess(context, access)), castle: name };
+      const storage = openBackupStorage(addAccess(context, access));
       const volumesKey =
-        listStorageNodes(castle).length === 0 ? undefined : await ensureVolumesKey(store, place, identity);
-      const inputs = { spec, recipient: await deriveRecipient(identity), access, volumesKey };
-      await withApiRetry(run, () => installSchedule(edited, api, inputs));
+        listStorageNodes(castle).length === 0
+          ? undefined
+          : await ensureVolumesKey(store, { storage, castle: name }, identity);
+      const recipient = await agreeOnRecipients(run, before, await deriveRecipient(identity));
+      await withApiRetry(run, () => installSchedule(edited, api, { spec, recipient, access, volumesKey }));
+      // The cluster cannot decrypt earlier backups to find out whether they are its own.
+      if (verb === "up") await describeBackups(context, access, identity).catch(ignoreFailure);
       return { detail: `"${backup.schedule}" UTC to ${backup.to}` };
     });
   });
+}
+
+async function describeBackups(context: CastleContext, access: S3Access, identity: Secret): Promise<void> {
+  const listing = await listWithinTimeout(addAccess(context, access));
+  const storage = openBackupStorage(addAccess(context, access));
+  if ("backups" in listing) await completeBackups(storage, listing.backups, { identity, saves: true });
+}
+
+/**
+ * Without the user's agreement, a key from the environment is ignored, and any other change stops the run.
+ * @throws CastleError lifecycle/needs-yes
+ */
+async function agreeOnAccess(
+  run: CastleRun,
+  before: Protection | undefined,
+  access: S3Access,
+): Promise<S3Access> {
+  if (before === undefined) return access;
+  const listChanges = async (one: S3Access) => describeWeakening(before, await planProtection(run, one));
+  const what = (await listChanges(access)).join(", and ");
+  if (what === "") return access;
+  const stored = await readStoredAccess(run.store);
+  if (stored === undefined || (await listChanges(stored)).length > 0) {
+    await requireAgreement(run, what, STALE_HINT);
+    return access;
+  }
+  if ((await run.confirm?.(what)) === true) return access;
+  run.report({
+    type: "warning",
+    message: "Scheduled backups keep their stored key and server, and ignore those in the environment",
+    hint: `castle up --yes would ${what}`,
+  });
+  return stored;
+}
+
+/** No recipient is ever removed: this machine may have generated its identity a moment ago. */
+async function agreeOnRecipients(
+  { confirm, report }: CastleRun,
+  before: Protection | undefined,
+  own: string,
+): Promise<string> {
+  const { recipient = own } = before ?? {};
+  if (recipient.split(" ").includes(own)) return recipient;
+  if ((await confirm?.(`let this machine's age identity (${own}) read scheduled backups too`)) === true)
+    return `${recipient} ${own}`;
+  report({
+    type: "warning",
+    message: `This machine's age identity cannot read the scheduled backups, which are encrypted for ${recipient}`,
+    hint: "set CASTLE_AGE_IDENTITY to that identity; or, to add this one for future backups: castle up --yes",
+  });
+  return recipient;
 }
 
 async function readAgain(context: CastleContext): Promise<SpecFile> {
@@ -95,7 +171,7 @@ async function readAgain(context: CastleContext): Promise<SpecFile> {
 }
 
 /**
- * The key in the environment if it lists the bucket, otherwise the stored one: a shell may have a key for something else.
+ * The key in the environment if it can write to the bucket, otherwise the stored one: a shell may have a key for something else.
  * @throws CastleError backup/schedule
  */
 export async function resolveAccess(
@@ -105,7 +181,7 @@ export async function resolveAccess(
   const stored = await readStoredAccess(store);
   if (stored !== undefined && (context.env["AWS_ACCESS_KEY_ID"] ?? "") === "") return stored;
   try {
-    return await readGivenAccess(context);
+    return await readGivenAccess(context, stored);
   } catch (cause) {
     if (!isFailure(cause)) throw cause;
     if (stored === undefined)
@@ -115,7 +191,7 @@ export async function resolveAccess(
   }
 }
 
-async function readGivenAccess(context: CastleContext): Promise<S3Access> {
+async function readGivenAccess(context: CastleContext, stored: S3Access | undefined): Promise<S3Access> {
   const timeout = AbortSignal.timeout(S3_TIMEOUT_MS);
   const storage = openBackupStorage({ ...context, signal: AbortSignal.any([context.signal, timeout]) });
   if (!("s3" in storage.location)) throw new Error("the spec allows a schedule only with S3");
@@ -133,7 +209,20 @@ async function readGivenAccess(context: CastleContext): Promise<S3Access> {
   ) {
     throw scheduleError(`The cluster cannot reach ${endpoint}`);
   }
-  await storage.list().catch((error: unknown) => {
+  const test = async () => {
+    await storage.list();
+    if (
+      stored?.endpoint === endpoint &&
+      stored.accessKey === accessKey &&
+      stored.secretKey === secretKey.reveal()
+    )
+      return;
+    const probe = `${context.castle.name}.write-test`;
+    await storage.write(probe, Buffer.from("castle\n"));
+    // A key that may not delete can still take backups.
+    await storage.remove(probe).catch(ignoreFailure);
+  };
+  await test().catch((error: unknown) => {
     throw timeout.aborted
       ? scheduleError(`${endpoint} did not respond within ${S3_TIMEOUT_MS / 1000} s`)
       : error;

@@ -13,6 +13,8 @@ import { exists } from "../support/exists.ts";
 import { Secret } from "../support/secret.ts";
 import { readStoredAccess, type S3Access } from "../volumes/schedule/settings.ts";
 import type { CastleContext, HostContext } from "./context.ts";
+import { isSelectable, nameHypervisor } from "../backup/origin.ts";
+import { isFromFuture } from "../backup/retention.ts";
 
 /** The given place, else that of the spec, else NAME.backups next to the spec. @throws CastleError backup/place */
 export function openBackupStorage(context: CastleContext, place?: string): BackupStorage {
@@ -77,12 +79,25 @@ export async function findBackup(
     argument: from === undefined ? name : `${name} --from ${from}`,
   });
   if (backup !== "newest") return found(backup);
-  const [newest] = await readBackups(storage, castle.name, 0);
+  const [newest] = selectBackups(context, await readBackups(storage, castle.name, 0));
   if (newest !== undefined) return found(newest.name);
   throw new CastleError("backup/not-found", {
     message: `${storage.description} has no backup of cluster ${castle.name}`,
     hint: "castle backup creates one; use --from PLACE for another location",
   });
+}
+
+/**
+ * Leaves out the backups that only their name selects: other clusters', and those that are dated in the future.
+ * @param cluster this cluster's ID, if it is known
+ */
+export function selectBackups(
+  { castle, now }: Pick<CastleContext, "castle" | "now">,
+  backups: readonly StoredBackup[],
+  cluster?: string,
+): readonly StoredBackup[] {
+  const reader = { hypervisor: nameHypervisor(castle), cluster };
+  return backups.filter((backup) => isSelectable(backup.origin, reader) && !isFromFuture(backup, now()));
 }
 
 /** @throws CastleError backup/not-found */
@@ -95,7 +110,11 @@ export async function readBackup({ storage, name }: BackupLocation): Promise<Buf
   });
 }
 
-function openStorageAt({ env, now, signal }: HostContext, place: string, folder: string): BackupStorage {
+export function openStorageAt(
+  { env, now, signal }: HostContext,
+  place: string,
+  folder: string,
+): BackupStorage {
   if (!place.startsWith("s3://")) return createFolderStorage(resolve(folder, place));
   const region = readVariable(env, "AWS_REGION") ?? readVariable(env, "AWS_DEFAULT_REGION") ?? "us-east-1";
   const endpoint =
@@ -138,15 +157,17 @@ const LIST_TIMEOUT_MS = 4_000;
 /** Undefined if the spec has no backups. */
 export async function examineBackups(context: CastleContext): Promise<BackupsExamination | undefined> {
   if (context.castle.backup === undefined) return undefined;
-  const listing = await listWithinTimeout(context, 1);
+  const listing = await listWithinTimeout(context, 3);
   if ("silent" in listing) return listing;
   const { place, backups } = listing;
+  const proofs = backups.flatMap(({ proof }) => (proof === undefined ? [] : Date.parse(proof.at)));
   const lacks = backups[0]?.volumes?.missing.map(({ claim, node }) => claim ?? `the volumes on ${node}`);
   return {
     place,
     newest: backups[0]?.taken,
     lacks,
-    proved: backups.some(({ proof }) => proof !== undefined),
+    proved: proofs.length > 0,
+    provedAt: proofs.length === 0 ? undefined : new Date(Math.max(...proofs)),
   };
 }
 
@@ -171,7 +192,8 @@ export async function listWithinTimeout(context: CastleContext, detailed?: numbe
   const list = async (): Promise<BackupListing> => {
     const signal = AbortSignal.any([context.signal, timeout]);
     const storage = openBackupStorage({ ...context, signal });
-    return { place: storage.description, backups: await readBackups(storage, context.castle.name, detailed) };
+    const backups = await readBackups(storage, context.castle.name, detailed);
+    return { place: storage.description, backups: selectBackups(context, backups) };
   };
   return Promise.race([list(), delay(LIST_TIMEOUT_MS, silent, { ref: false })]).catch((error: unknown) => {
     if (error instanceof CastleError && !context.signal.aborted) return { silent: error.message };

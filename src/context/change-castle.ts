@@ -16,7 +16,7 @@ import { addScheduleUpdate } from "./backup-schedule.ts";
 import type { CastleContext } from "./context.ts";
 import { findInfrastructure, readProxmoxToken } from "./infrastructure.ts";
 import { openLab } from "./lab.ts";
-import { warnOfLostDisks } from "./lost-disks.ts";
+import { listBackedUpVolumes, warnOfLostDisks } from "./lost-disks.ts";
 import { openCastleParts, provideManifests, provideProgram, provideVmImages } from "./parts.ts";
 import {
   createImageSources,
@@ -35,6 +35,7 @@ interface ChangeOptions {
   readonly overwrite?: boolean;
   /** Milliseconds that a single wait may take, such as a node's boot. */
   readonly timeout?: number | undefined;
+  readonly confirm?: CastleRun["confirm"];
 }
 
 /** Milliseconds: the firmware and the disks of a rack are slow. */
@@ -51,7 +52,7 @@ const NAME_DEPENDENT: ReadonlySet<string> = new Set(["up", "rebuild", "restore",
  */
 export async function changeCastle<T>(
   context: CastleContext,
-  { verb, overwrite, timeout }: ChangeOptions,
+  { verb, overwrite, timeout, confirm }: ChangeOptions,
   operation: (run: CastleRun) => Promise<T>,
 ): Promise<T> {
   const { castle, folder, env } = context;
@@ -66,7 +67,16 @@ export async function changeCastle<T>(
       const opened = await openRun(recorded, home, { isRaising });
       const isEmulated = listLabVms(castle).length > 0 && !(await hasKvm());
       const fallback = DEFAULT_TIMEOUT_MS * (isEmulated ? EMULATION_FACTOR : 1);
-      const run = { ...opened, platform, timeout: timeout ?? fallback };
+      // A restore has its own plan for the volumes, and a throwaway cluster has none.
+      const backedUp =
+        verb === "up" || verb === "rebuild" ? () => listBackedUpVolumes(recorded, opened.store) : undefined;
+      const run = {
+        ...opened,
+        platform,
+        confirm,
+        listBackedUpVolumes: backedUp,
+        timeout: timeout ?? fallback,
+      };
       return withCastleLock({ run, verb, environment: env }, async (locked) => {
         if (NAME_DEPENDENT.has(verb)) await assertMachinesListed(locked, { allowsDeleted: !isRaising });
         await saveOwnKeys(locked, keys);

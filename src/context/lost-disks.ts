@@ -3,8 +3,16 @@ import { listNodesWithoutDisk } from "../infra/storage/faults.ts";
 import type { CastleRun } from "../lifecycle/castle-run.ts";
 import { listDataDisks } from "../lifecycle/infrastructure/data-disks.ts";
 import { listStorageNodes } from "../spec/workload-nodes.ts";
-import { addStoredAccess, listWithinTimeout } from "./backups.ts";
+import { addStoredAccess, listWithinTimeout, openBackupStorage, selectBackups } from "./backups.ts";
 import type { CastleContext } from "./context.ts";
+import { completeBackups } from "../backup/complete-backups.ts";
+import type { HeldVolume } from "../backup/contents.ts";
+import { findLastCopies } from "../backup/retention.ts";
+import type { BackupStorage } from "../backup/storage/storage.ts";
+import { readBackups, type StoredBackup } from "../backup/stored-backups.ts";
+import type { SecretStore } from "../secrets/store.ts";
+import { clusterIdentity } from "../talos/cluster-identity.ts";
+import { loadUserIdentity, openSecretStore } from "./secret-store.ts";
 
 /** Before new data disks are created, names the volumes in backups whose disks are gone. */
 export async function warnOfLostDisks(
@@ -24,7 +32,37 @@ export async function warnOfLostDisks(
   if (claims.length === 0) return;
   run.report({
     type: "warning",
-    message: `${listing.place} has backups of ${claims.toSorted().join(", ")} from data disks that no longer exist. In a new cluster, these volumes start empty`,
+    message: `${listing.place} has backups of ${claims.toSorted().join(", ")} from data disks that no longer exist. Their pods wait until the volumes are restored or deleted`,
     hint: "to restore one: castle volumes restore NAME",
   });
+}
+
+/** The backups that may supply this cluster's volumes, with their lists. */
+export async function listOwnBackups(
+  context: CastleContext,
+  storage: BackupStorage,
+): Promise<readonly StoredBackup[]> {
+  const stored = await readBackups(storage, context.castle.name);
+  const [first] = stored;
+  if (first === undefined) return [];
+  const identity = await loadUserIdentity(context, first.name).catch(ignoreFailure);
+  const backups =
+    identity === undefined ? stored : await completeBackups(storage, stored, { identity, saves: false });
+  const bundle = await openSecretStore(context).get("talos-secrets");
+  return selectBackups(context, backups, bundle && clusterIdentity(bundle).id);
+}
+
+/** The volumes that these backups have read last, by claim, unless a later one has found them deleted. */
+export async function listBackedUpVolumes(
+  context: CastleContext,
+  store: SecretStore,
+): Promise<readonly HeldVolume[]> {
+  // It is created with the first backup of volumes, or with their schedule.
+  if ((await store.get("volumes-key")) === undefined && context.castle.backup === undefined) return [];
+  const backups = await listOwnBackups(context, openBackupStorage(await addStoredAccess(context, store)));
+  const held = backups.flatMap((backup) => {
+    const claims = findLastCopies(backup, backups);
+    return (backup.volumes?.held ?? []).filter(({ claim }) => claims.includes(claim));
+  });
+  return [...new Map(held.toReversed().map((volume) => [volume.claim, volume])).values()];
 }

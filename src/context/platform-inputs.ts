@@ -26,13 +26,14 @@ export async function loadPlatformInputs(
   const { env } = context;
   const parts = openCastleParts(context, context.castle);
   const webhook = env["CASTLE_MONITORING_WEBHOOK"];
-  const token = env["CASTLE_GIT_TOKEN"];
+  const [token, readToken = ""] = [env["CASTLE_GIT_TOKEN"], env["CASTLE_GIT_READ_TOKEN"]];
   return {
     manifests: await resolveManifestFolders(parts, context.castle),
     placeholder: describePlaceholder(context, context.castle, parts),
     environment: env,
     webhook: webhook === undefined || webhook === "" ? undefined : new Secret(webhook),
     ...(token === undefined || token === "" ? {} : { gitToken: new Secret(token) }),
+    ...(readToken !== "" && { gitReadToken: new Secret(readToken) }),
     overwrite,
   };
 }

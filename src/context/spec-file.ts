@@ -1,4 +1,5 @@
-import { readFile } from "node:fs/promises";
+import { createReadStream } from "node:fs";
+import { buffer } from "node:stream/consumers";
 import { dirname, resolve } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import { formatFaults } from "../spec/fault-text.ts";
@@ -7,6 +8,8 @@ import { decodeText } from "../support/decode-text.ts";
 import { type RestoredVersions, resolveVersions } from "./raised-versions.ts";
 import type { HostContext, SpecFile } from "./context.ts";
 import { type FileFallback, parseWithFiles, warnAboutLockedFacts } from "./referenced-files.ts";
+
+const MAX_BYTES = 1024 ** 2;
 
 /** Adds the cluster of a spec to the context. @throws CastleError spec/not-found, spec/invalid */
 export async function loadCastle<Context extends HostContext>(
@@ -29,7 +32,7 @@ export async function readSpecText(
   file: string,
   hint = "castle init creates one; use -f FILE for a different file",
 ): Promise<string> {
-  const bytes = await readFile(resolve(cwd, file)).catch((cause: NodeJS.ErrnoException) => {
+  const bytes = await readHead(resolve(cwd, file)).catch((cause: NodeJS.ErrnoException) => {
     throw new CastleError("spec/not-found", {
       message:
         cause.code === "ENOENT" ? `${file} does not exist` : `${file} cannot be read: ${cause.message}`,
@@ -37,7 +40,17 @@ export async function readSpecText(
       cause,
     });
   });
-  return decodeText(bytes);
+  if (bytes.length <= MAX_BYTES) return decodeText(bytes);
+  throw new CastleError("spec/invalid", {
+    message: `${file} is larger than ${MAX_BYTES / 1024 ** 2} MiB`,
+    hint: "move large patches to files of their own, and manifests to the GitOps repository",
+    details: { faults: [] },
+  });
+}
+
+/** At most one byte more than the limit. */
+function readHead(path: string): Promise<Buffer> {
+  return buffer(createReadStream(path, { end: MAX_BYTES }));
 }
 
 /** @throws CastleError spec/invalid */
@@ -68,7 +81,8 @@ export async function readSiteFile(
   { cwd }: Pick<HostContext, "cwd">,
   file: string,
 ): Promise<Publication | undefined> {
-  const text = await readFile(resolve(cwd, file), "utf8").catch(() => "");
+  const bytes = await readHead(resolve(cwd, file)).catch(() => Buffer.of());
+  const text = bytes.length > MAX_BYTES ? "" : decodeText(bytes);
   if (!isPublication(text)) return undefined;
   const parsed = parsePublication(text, file);
   if ("publication" in parsed) return parsed.publication;

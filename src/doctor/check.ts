@@ -11,5 +11,7 @@ export interface Check {
   readonly requires?: "nodes" | "control planes";
   /** By default, a check applies to every cluster. */
   readonly appliesTo?: (castle: Examination["castle"]) => boolean;
+  /** Why the check has nothing to judge. Unlike with `appliesTo`, it is still listed. */
+  readonly explainSkip?: (examination: Examination) => string | false;
   readonly judge: (examination: Examination) => Verdict;
 }

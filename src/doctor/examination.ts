@@ -134,6 +134,8 @@ export type BackupsExamination =
       /** The volumes that the newest backup could not read. */
       readonly lacks?: readonly string[] | undefined;
       readonly proved: boolean;
+      /** When a backup was last verified. */
+      readonly provedAt?: Date | undefined;
     }
   | { readonly silent: string };
 

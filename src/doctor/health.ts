@@ -66,6 +66,8 @@ export interface CheckResult {
   readonly findings: readonly Finding[];
   /** Why the check has no result. */
   readonly unknown?: string;
+  /** Why the check does not apply. Its verdict is then healthy. */
+  readonly skipped?: string;
 }
 
 export interface Health {
@@ -77,7 +79,9 @@ export interface Health {
 /** Runs all checks on an examination. */
 export function judgeHealth(examination: Examination): Health {
   const applicable = checks.filter(({ appliesTo }) => appliesTo?.(examination.castle) ?? true);
-  const results = applicable.map(({ id, title, requires, judge }): CheckResult => {
+  const results = applicable.map(({ id, title, requires, explainSkip, judge }): CheckResult => {
+    const skipped = explainSkip?.(examination) ?? false;
+    if (skipped !== false) return { id, title, verdict: "healthy", findings: [], skipped };
     const verdict = explainUnreachable(requires, examination) ?? judge(examination);
     if ("unknown" in verdict) {
       return { id, title, verdict: "unknown", findings: [], unknown: verdict.unknown };

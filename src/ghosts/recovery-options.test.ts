@@ -64,7 +64,7 @@ it("names the power switch first, where that is enough", () => {
   expect(findRecoveryOptions(alone("stopped"), quorum, BACKUP).map(({ command }) => command)).toEqual([
     "castle up",
     `castle restore ${BACKUP}`,
-    "castle rebuild --yes",
+    "castle rebuild",
   ]);
   expect(findRecoveryOptions(alone("stopped"), quorum, BACKUP)[0]?.loses).toContain(
     "fortress-cp-2, fortress-cp-3",
@@ -73,19 +73,20 @@ it("names the power switch first, where that is enough", () => {
 
 it("names restore and rebuild, and what they lose, where machines are gone", () => {
   const ways = findRecoveryOptions(alone("missing"), assessQuorum(alone("missing")), BACKUP);
-  expect(ways.map(({ command }) => command)).toEqual([`castle restore ${BACKUP}`, "castle rebuild --yes"]);
+  expect(ways.map(({ command }) => command)).toEqual([`castle restore ${BACKUP}`, "castle rebuild"]);
   expect(ways.every(({ loses }) => loses !== "")).toBe(true);
 });
 
 it("names no restore where there is no backup", () => {
   const ways = findRecoveryOptions(alone("missing"), assessQuorum(alone("missing")), undefined);
-  expect(ways.map(({ command }) => command)).toEqual(["castle rebuild --yes"]);
+  expect(ways.map(({ command }) => command)).toEqual(["castle rebuild"]);
 });
 
-it("has machines deleted first that would not take a reset", () => {
+it("suggests a second look before machines are deleted that would not take a reset", () => {
   const hung = alone("running");
   expect(findRecoveryOptions(hung, assessQuorum(hung), BACKUP).map(({ command }) => command)).toEqual([
-    `castle down --yes && castle restore ${BACKUP}`,
-    "castle down --yes && castle rebuild --yes",
+    "castle ghosts",
+    `castle down && castle restore ${BACKUP}`,
+    "castle down && castle rebuild",
   ]);
 });

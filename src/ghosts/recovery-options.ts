@@ -25,25 +25,35 @@ export function findRecoveryOptions(
   const enough = status.tolerance + off.length >= 0;
   // Both start with a reset. A machine that hangs or belongs to another cluster cannot be reset, so it is deleted
   // first.
-  const isUnresponsive = membership.nodes.some(
+  const unresponsive = membership.nodes.filter(
     ({ machine, answer }) => machine === "running" && (answer === "silent" || answer === "foreign"),
   );
-  const first = isUnresponsive ? "castle down --yes && " : "";
+  const first = unresponsive.length > 0 ? "castle down && " : "";
+  const silent = unresponsive.filter(({ answer }) => answer === "silent").map(({ name }) => name);
+  const machines = unresponsive.length > 0 ? "all machines with their system disks, and " : "";
   return [
     ...(enough
       ? [{ command: "castle up", loses: `nothing: it powers on ${off.map(({ name }) => name).join(", ")}` }]
       : []),
+    ...(silent.length === 0
+      ? []
+      : [
+          {
+            command: "castle ghosts",
+            loses: `nothing: ${silent.join(", ")} may only be slow, so restart the machine or check its network first`,
+          },
+        ]),
     ...(backup === undefined
       ? []
       : [
           {
             command: `${first}castle restore ${backup}`,
-            loses: "everything written to etcd since that backup",
+            loses: `${machines}everything written to etcd since that backup`,
           },
         ]),
     {
-      command: `${first}castle rebuild --yes`,
-      loses: "etcd data that is not in Git or the secret store, and every volume on the nodes",
+      command: `${first}castle rebuild`,
+      loses: `${machines}etcd data that is not in Git or the secret store; the data disks are kept`,
     },
   ];
 }

@@ -6,10 +6,11 @@ import { machineAddress, titleOf } from "./address.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { guestsAtRest } from "./guests-at-rest.ts";
 import { imageVolumes, listImages } from "./image.ts";
-import { ownershipTag } from "./ownership.ts";
+import { describeCopy, sortTaggedMachines } from "./ownership.ts";
 import type { Machine, ProxmoxClient } from "./proxmox-client.ts";
 import { sortedJson } from "./sorted-json.ts";
 import { prepareState, type StateMachine, type StateResource } from "./state-file.ts";
+import { CastleError } from "../errors/castle-error.ts";
 
 const FILE = "imports.tf.json";
 
@@ -23,8 +24,9 @@ export interface Orphan {
 }
 
 /**
- * Finds resources orphaned by a lost state, or by a kill between creating and saving. Machines are matched by tag and
- * VM ID, and images by their name, which contains the cluster name.
+ * Finds resources orphaned by a lost state, or by a kill between creating and saving. Images are matched by their name,
+ * which contains the cluster name.
+ * @throws CastleError infra/foreign-machine
  */
 export async function findOrphans(
   castle: Castle,
@@ -48,14 +50,21 @@ export async function findOrphans(
       }),
     ),
   ]);
-  const tag = ownershipTag(castle.name);
-  const ours = new Map(
-    machines
-      .filter(
-        ({ kind, tags, host }) => kind === "machine" && tags.includes(tag) && online.get(host) === "online",
-      )
-      .map((machine) => [machine.vmid, machine]),
+  const candidates = machines.filter(
+    ({ kind, vmid }) => kind === "machine" && nodes.some((node) => node.vmid === vmid),
   );
+  const {
+    own,
+    copies: [copy],
+  } = await sortTaggedMachines(castle, candidates, { client, state, signal });
+  if (copy !== undefined) {
+    throw new CastleError("infra/foreign-machine", {
+      message: `${describeCopy(castle.name, copy)}, and a node needs its ID`,
+      hint: "if it is that node, give it the node's name in Proxmox; if it is a clone, give it another ID by cloning it again",
+      details: { ...copy },
+    });
+  }
+  const ours = new Map(own.map((machine) => [machine.vmid, machine]));
   const adopted = nodes.flatMap((node) => {
     const machine = ours.get(node.vmid);
     return machine === undefined ? [] : [orphan(node.name, machine)];

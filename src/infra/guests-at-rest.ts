@@ -45,7 +45,7 @@ export async function guestsAtRest(
         const { vmid, host } = waitedFor;
         return new CastleError("infra/machine-unfinished", {
           message: `VM ${vmid} on ${host} has been locked as "being created" for ${CREATION_TIMEOUT_MS / 60_000} minutes`,
-          hint: `if no task is still working on it, run on ${host}: qm unlock ${vmid} && qm destroy ${vmid}; then run the same command again`,
+          hint: `check the tasks of ${host} in Proxmox, and wait if one is still creating or restoring it; otherwise run there: qm unlock ${vmid}; then run the same command again`,
           details: { vmid, host },
         });
       },

@@ -8,6 +8,7 @@ import type { Machine, MachineOptions, ProxmoxClient } from "./proxmox-client.ts
 import type { MachineSpec, Setting } from "./setting.ts";
 import { findFreeVolume } from "./storage/changes.ts";
 import { findStorageSlot } from "./storage/disk.ts";
+import { isFailure } from "../errors/failure.ts";
 
 /** A machine as Proxmox has it now. */
 export interface LiveMachine extends Machine {
@@ -76,8 +77,45 @@ export async function updateMachine(
   spec: MachineSpec,
   signal?: AbortSignal,
 ): Promise<void> {
+  const before = await readOwnMachine(client, spec, signal);
   const machine = await writeSettings(client, spec, signal);
-  if (!machine.isRunning) await powerOn(client, machine, signal);
+  if (!machine.isRunning) await startOrRevert(client, before, signal);
+}
+
+/** Disks cannot shrink or move back, and Proxmox maintains the others. */
+const IRREVERSIBLE = /^(?:(?:scsi|virtio|sata|ide|unused|efidisk|tpmstate)\d+|digest|lock|meta|vmgenid)$/;
+
+/**
+ * Starts a machine. If it does not start with the settings that were written since `before`, it is started without them.
+ * @throws CastleError infra/start-failed after that, infra/api-failed if it stays off
+ */
+export async function startOrRevert(
+  client: ProxmoxClient,
+  before: LiveMachine,
+  signal?: AbortSignal,
+): Promise<void> {
+  try {
+    await powerOn(client, before, signal);
+  } catch (cause) {
+    if (!isFailure(cause) || cause.details["startFailed"] !== true || /VM is locked/.test(cause.message))
+      throw cause;
+    const machine = (await readMachine(client, before.vmid, signal)) ?? before;
+    const keys = Object.keys({ ...before.current, ...machine.next }).filter(
+      (key) => !IRREVERSIBLE.test(key) && machine.next[key] !== before.next[key],
+    );
+    if (keys.length === 0) throw cause;
+    const restored = Object.entries(before.current).filter(([key]) => keys.includes(key));
+    const added = keys.filter((key) => !(key in before.current)).join(",");
+    const form = { ...Object.fromEntries(restored), ...(added !== "" && { delete: added }) };
+    await client.changeMachine(machine, { action: "config", form }, signal);
+    await powerOn(client, machine, signal);
+    throw new CastleError("infra/start-failed", {
+      message: `${cause.message}. It runs with its previous ${keys.join(", ")} again`,
+      hint: "correct or revert the change in castle.yaml, then run castle up",
+      details: { vmid: machine.vmid, host: machine.host, reverted: keys },
+      cause,
+    });
+  }
 }
 
 /**
@@ -133,7 +171,7 @@ async function readOwnMachine(
   const machine = await readMachine(client, node.vmid, signal);
   if (machine === undefined) {
     const message = `${node.name} (VM ${node.vmid}) no longer exists`;
-    throw new CastleError("infra/api-failed", { message, hint: `castle replace ${node.name}` });
+    throw new CastleError("infra/api-failed", { message, hint: "castle plan shows what is missing" });
   }
   assertOwned(castle.name, machine);
   return machine;

@@ -58,7 +58,7 @@ export async function addMachineChanges(
 
 function listNotes({ node }: MachineSpec, { host, vmid, next }: LiveMachine): readonly string[] {
   const { name } = node;
-  const moved = `${name} stays on ${host}, although castle.yaml places it on ${node.host}; changes that need that host's hardware are postponed. To move it, migrate VM ${vmid} in Proxmox, or run: castle replace ${name}`;
+  const moved = `${name} stays on ${host}, although castle.yaml places it on ${node.host}; changes that need that host's hardware are postponed. To move it, migrate VM ${vmid} in Proxmox; castle replace ${name} recreates it there with an empty system disk`;
   const unlisted = [...findDataDisks(next)]
     .filter(([position]) => position > node.disks.length)
     .map(

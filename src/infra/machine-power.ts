@@ -9,8 +9,10 @@ export type MachinePower = "running" | "stopped" | "missing" | "unknown";
 /** The host on which a machine was created; it may have been migrated since. Without a host, it is looked up. */
 export type MachinePlace = Pick<Machine, "vmid"> & Partial<Pick<Machine, "host">>;
 
-/** Milliseconds that Proxmox may take to power a machine on, or to cut its power. */
-const SWITCH_TIMEOUT_MS = 60_000;
+/** Milliseconds that Proxmox may take to cut a machine's power, or its HA manager to act on a request. */
+const SWITCH_TIMEOUT_MS = 120_000;
+/** Longer than Proxmox's own timeout, which is 4 s for each GiB of a machine with PCI devices. */
+const START_TIMEOUT_MS = 3_600_000;
 
 export async function machinePower(
   client: ProxmoxClient,
@@ -47,10 +49,54 @@ export async function powerOn(
 ): Promise<void> {
   const { host } = (await findMachine(client, place.vmid, signal)) ?? place;
   const machine = { host, vmid: place.vmid };
-  const ended = await client.changePower(machine, "start", { timeout: SWITCH_TIMEOUT_MS, signal });
-  if (isSuccess(ended) || /already running/.test(ended)) return;
+  const ended = await client.changePower(machine, "start", { timeout: START_TIMEOUT_MS, signal });
+  const isAccepted = isSuccess(ended) || /already running/.test(ended);
+  if (
+    isAccepted &&
+    (!(await isManaged(client, machine, signal)) ||
+      (await waitForPower(client, machine, "running", { signal })))
+  )
+    return;
   throw new CastleError("infra/api-failed", {
-    message: `VM ${machine.vmid} on ${host} did not start: ${ended}`,
+    message: `VM ${machine.vmid} on ${host} did not start: ${isAccepted ? "the HA manager's tasks in Proxmox show why" : ended}`,
+    details: { vmid: machine.vmid, host, startFailed: true },
+  });
+}
+
+/** Under high availability, a task only queues the request, and the manager restarts a guest that powers itself off. */
+async function isManaged(
+  client: ProxmoxClient,
+  { host, vmid }: Required<MachinePlace>,
+  signal?: AbortSignal,
+) {
+  return (await client.load(host, vmid, signal))?.ha?.managed === true;
+}
+
+async function waitForPower(
+  client: ProxmoxClient,
+  place: MachinePlace,
+  wanted: "running" | "stopped",
+  { timeout = SWITCH_TIMEOUT_MS, signal }: Partial<ShutdownOptions>,
+): Promise<boolean> {
+  const check = async () => {
+    const power = await machinePower(client, place, signal);
+    return power === wanted || power === "missing" ? true : undefined;
+  };
+  return (await tryPoll(check, { interval: 100, maxInterval: 500, timeout, signal })) === true;
+}
+
+/** @throws CastleError infra/api-failed */
+export async function cutPower(
+  client: ProxmoxClient,
+  machine: Required<MachinePlace>,
+  signal?: AbortSignal,
+): Promise<void> {
+  const ended = await client.changePower(machine, "stop", { timeout: SWITCH_TIMEOUT_MS, signal });
+  if (await waitForPower(client, machine, "stopped", { ...(!isSuccess(ended) && { timeout: 0 }), signal }))
+    return;
+  throw new CastleError("infra/api-failed", {
+    message: `VM ${machine.vmid} on ${machine.host} could not be stopped: ${isSuccess(ended) ? "the HA manager has not acted on the request yet" : ended}`,
+    hint: "castle up starts it if it stops later",
   });
 }
 
@@ -75,18 +121,16 @@ export async function shutDown(
 ): Promise<boolean> {
   const machine = await findMachine(client, vmid, signal);
   if (machine === undefined) return true;
-  const isOff = async () =>
-    (await client.status(machine.host, vmid, signal)) === "running" ? undefined : true;
-  if ((await isOff()) === true) return true;
-  if (await client.hasAgent(machine.host, vmid, signal)) {
-    const begun = await askGuest().then(() => true, ignoreFailure);
-    if (begun === true && (await tryPoll(isOff, { interval: 500, timeout, signal })) === true) return true;
-  } else if (isSuccess(await client.changePower(machine, "shutdown", { timeout, signal }))) return true;
-  const ended = await client.changePower(machine, "stop", { timeout: SWITCH_TIMEOUT_MS, signal });
-  if (isSuccess(ended) || (await isOff()) === true) return false;
-  throw new CastleError("infra/api-failed", {
-    message: `VM ${vmid} on ${machine.host} could not be stopped: ${ended}`,
-  });
+  if ((await client.status(machine.host, vmid, signal)) !== "running") return true;
+  const isQueued = await isManaged(client, machine, signal);
+  const isBegun =
+    !isQueued && (await client.hasAgent(machine.host, vmid, signal))
+      ? await askGuest().then(() => true, ignoreFailure)
+      : isSuccess(await client.changePower(machine, "shutdown", { timeout, signal }));
+  const waiting = { timeout: timeout + (isQueued ? SWITCH_TIMEOUT_MS : 0), signal };
+  if (isBegun === true && (await waitForPower(client, machine, "stopped", waiting))) return true;
+  await cutPower(client, machine, signal);
+  return false;
 }
 
 async function findMachine(

@@ -3,7 +3,7 @@ import type { Castle, CastleNode } from "../spec/castle.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { findCardFaults, findMappingFaults } from "./device-faults.ts";
 import { type WaitListener, guestsAtRest } from "./guests-at-rest.ts";
-import { findMissingImages, listImages } from "./image.ts";
+import { diskFaults, type HostCheck, imageFaults } from "./datastore-faults.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { ownershipTag } from "./ownership.ts";
 import {
@@ -14,13 +14,14 @@ import {
   type Requirement,
   requirements,
 } from "./privileges.ts";
-import type { Permissions, StorageResponse } from "./proxmox-responses.ts";
+import type { Permissions } from "./proxmox-responses.ts";
 import type { Guest, ProxmoxClient } from "./proxmox-client.ts";
 import { type Disk, listCards, listDisks } from "./virtual-machine.ts";
 import { findStorageFaults } from "./storage/faults.ts";
 import { readDiskInventory } from "./storage/inventory.ts";
 import { specifyStorageDisk } from "./storage/disk.ts";
 import { isOlder } from "../support/version.ts";
+import { findSizeFaults, listThickPools } from "./capacity.ts";
 
 /** A problem that prevents creating the cluster's machines. */
 export interface PreflightFault {
@@ -28,12 +29,6 @@ export interface PreflightFault {
   /** The command to run or the line to change. */
   readonly hint: string;
 }
-
-const GIB = 1024 ** 3;
-/** GiB that a machine writes in its first hours. Thin-provisioned storage needs only this much. */
-const FIRST_USE_GIB = 6;
-/** An upper bound for the size of a Talos image, even with large extensions. */
-export const IMAGE_SPACE = GIB;
 
 interface HypervisorQuery {
   readonly client: ProxmoxClient;
@@ -59,14 +54,16 @@ export async function preflight(
   const version = await client.version(signal);
   await assertHostsOnline(client, castle, { signal });
   const hosts = [...new Set(castle.nodes.map((node) => node.host))];
-  const [members, permissions, machines] = await Promise.all([
+  const [members, permissions, machines, thickPools] = await Promise.all([
     client.hosts(signal),
     client.permissions(signal),
     guestsAtRest(client, castle, { signal, onWait }),
+    listThickPools(client, signal),
   ]);
   const known = [...members.keys()];
+  const isLeaving = (id: number) => leaving?.some(({ vmid }) => vmid === id) === true;
   const tag = ownershipTag(castle.name);
-  const check = { castle, connection, permissions, client, signal };
+  const check = { castle, connection, permissions, thickPools, client, signal };
   const inventory = await readDiskInventory(check, { hosts: members, guests: machines });
   const nodes = castle.nodes.map((node): CheckedNode => {
     const isNew = !machines.some(({ vmid, tags }) => vmid === node.vmid && tags.includes(tag));
@@ -101,20 +98,19 @@ export async function preflight(
     ...hosts.filter((host) => !known.includes(host)).map((host) => hostFault(host, known)),
     ...privilegeFaults(castle, connection, permissions),
     ...mergeHostFaults(places),
+    ...(await findSizeFaults(
+      client,
+      castle,
+      nodes.filter(({ isNew, vmid }) => isNew || isLeaving(vmid)),
+      signal,
+    )),
     ...ownershipFaults(castle, machines),
+    ...machines.filter(({ vmid, lock }) => lock === "backup" && isLeaving(vmid)).map(lockFault),
     ...(await findStorageFaults(check, inventory, leaving)),
   ];
 }
 
 type CheckedNode = CastleNode & { readonly isNew: boolean; readonly newDisk: Disk | undefined };
-
-interface HostCheck {
-  readonly castle: Castle;
-  readonly connection: ProxmoxConnection;
-  readonly permissions: Permissions;
-  readonly client: ProxmoxClient;
-  readonly signal: AbortSignal | undefined;
-}
 
 /** Proxmox omits what the token cannot access, so that is reported as a missing privilege instead. */
 async function checkHost(
@@ -138,7 +134,7 @@ async function checkHost(
   return [
     ...[...datastores]
       .filter(isVisible)
-      .flatMap((name) => diskFaults({ host, storages }, connection, name, newDisks)),
+      .flatMap((name) => diskFaults({ host, storages }, check, name, newDisks)),
     ...(isVisible(connection.imageDatastore) ? await imageFaults({ host, storages }, check) : []),
     ...nodes.flatMap((node) =>
       listCards(castle, node, connection).flatMap((card, index) =>
@@ -183,15 +179,15 @@ export function preflightError(faults: readonly PreflightFault[]): CastleError {
   });
 }
 
-interface HostResources {
-  readonly host: string;
-  readonly storages: readonly StorageResponse[];
-}
-
 function versionFaults(version: string): readonly PreflightFault[] {
   if (!isOlder(version, "8.4")) return [];
   const message = `Proxmox VE ${version} cannot import disk images over its API, expected 8.4 or newer`;
   return [{ message, hint: "upgrade the hosts: apt update && apt full-upgrade" }];
+}
+
+function lockFault({ name, vmid, host }: Guest): PreflightFault {
+  const message = `${name} cannot be deleted while Proxmox backs up VM ${vmid} on ${host}`;
+  return { message, hint: "wait until that task has ended" };
 }
 
 function hostFault(host: string, known: readonly string[]): PreflightFault {
@@ -245,57 +241,6 @@ function mergeHostFaults(
   }));
 }
 
-function diskFaults(
-  { host, storages }: HostResources,
-  connection: ProxmoxConnection,
-  datastore: string,
-  newDisks: readonly Disk[],
-): readonly PreflightFault[] {
-  const storage = storages.find((candidate) => candidate.storage === datastore);
-  const hint = `correct ${datastore === connection.datastore ? "hypervisor.proxmox.datastore" : "the datastore or the host under nodes"} in castle.yaml`;
-  if (storage === undefined) return [{ message: noStorage(datastore, host, storages), hint }];
-  if (!contentOf(storage).includes("images")) {
-    const message = `datastore ${datastore} on ${host} does not allow disk images`;
-    return [{ message, hint: setContent(storage, "images") }];
-  }
-  const wanted = newDisks
-    .filter((disk) => disk.datastore === datastore)
-    .reduce(
-      (sum, { size, serial }) =>
-        sum + (isThick(storage) ? size : Math.min(size, serial === undefined ? FIRST_USE_GIB : 1)),
-      0,
-    );
-  if (storage.avail === undefined || storage.avail >= wanted * GIB) return [];
-  const free = Math.floor(storage.avail / GIB);
-  const message = `datastore ${datastore} on ${host} has ${free} GiB free, but the new machines there need at least ${wanted} GiB`;
-  return [{ message, hint: "free up space, choose another datastore, or make the disks smaller" }];
-}
-
-async function imageFaults(
-  { host, storages }: HostResources,
-  { castle, connection: { imageDatastore }, client, signal }: HostCheck,
-): Promise<readonly PreflightFault[]> {
-  const images = listImages(castle).filter((image) => image.host === host);
-  const storage = storages.find((candidate) => candidate.storage === imageDatastore);
-  const hint = "correct hypervisor.proxmox.imageDatastore in castle.yaml";
-  if (storage === undefined) return [{ message: noStorage(imageDatastore, host, storages), hint }];
-  if (storage.type !== undefined && !FILE_STORAGES.has(storage.type)) {
-    const fitting = storages.filter(({ type }) => FILE_STORAGES.has(type ?? ""));
-    const names = fitting.map((candidate) => candidate.storage).join(", ") || "none available";
-    const message = `storage ${imageDatastore} on ${host} is of type ${storage.type}, which cannot store files to import`;
-    return [{ message, hint: `choose another hypervisor.proxmox.imageDatastore: ${names}` }];
-  }
-  if (!contentOf(storage).includes("import")) {
-    const message = `storage ${imageDatastore} on ${host} does not allow the content type import`;
-    return [{ message, hint: setContent(storage, "import") }];
-  }
-  const { length } = await findMissingImages(client, images, imageDatastore, signal);
-  if (storage.avail === undefined || storage.avail >= length * IMAGE_SPACE) return [];
-  const free = (storage.avail / GIB).toFixed(1);
-  const message = `storage ${imageDatastore} on ${host} has ${free} GiB free, but the Talos ${length === 1 ? "image needs" : "images need"} ${(length * IMAGE_SPACE) / GIB} GiB`;
-  return [{ message, hint: "free up space there, or choose another hypervisor.proxmox.imageDatastore" }];
-}
-
 function ownershipFaults(castle: Castle, machines: readonly Guest[]): readonly PreflightFault[] {
   const tag = ownershipTag(castle.name);
   const foreign = machines.filter(({ kind, tags }) => kind === "container" || !tags.includes(tag));
@@ -308,35 +253,10 @@ function ownershipFaults(castle: Castle, machines: readonly Guest[]): readonly P
     const named = rival.name === "" ? "" : ` (${rival.name})`;
     const who = `${isContainer ? "the container" : "VM"} ${rival.vmid}${named} on ${rival.host}`;
     const message = `${what} is used by ${who}${isContainer ? "" : `, which lacks the tag ${tag}`}`;
-    const removal = `${isContainer ? "pct" : "qm"} destroy ${rival.vmid}`;
-    return [{ message, hint: `rename the cluster, or remove that guest: ${removal}` }];
+    const hint =
+      rival.vmid === node.vmid
+        ? "choose other IDs with hypervisor.proxmox.vmIds.from in castle.yaml, or rename the cluster"
+        : "rename the cluster or that guest";
+    return [{ message, hint }];
   });
-}
-
-/** Types of storages that a file can be downloaded to. */
-export const FILE_STORAGES: ReadonlySet<string> = new Set([
-  "btrfs",
-  "cephfs",
-  "cifs",
-  "dir",
-  "glusterfs",
-  "nfs",
-]);
-
-/** Whether the storage allocates a disk's full size on creation. */
-function isThick({ type }: StorageResponse): boolean {
-  return type === "lvm" || type === "iscsi" || type === "iscsidirect";
-}
-
-function noStorage(name: string, host: string, storages: readonly StorageResponse[]): string {
-  const found = storages.map((storage) => storage.storage).join(", ") || "none";
-  return `there is no storage ${name} on ${host}, found ${found}`;
-}
-
-function setContent(storage: StorageResponse, type: string): string {
-  return `pvesm set ${storage.storage} --content ${[...contentOf(storage), type].join(",")}`;
-}
-
-export function contentOf({ content }: StorageResponse): readonly string[] {
-  return content.split(",").filter((type) => type !== "");
 }

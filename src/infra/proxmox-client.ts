@@ -20,12 +20,14 @@ import {
   PoolsResponse,
   type StorageResponse,
   StoragesResponse,
+  TaskLogResponse,
   TaskResponse,
   VersionResponse,
   VolumesResponse,
 } from "./proxmox-responses.ts";
 import { pveumLines } from "./privileges.ts";
-import { connectionFailure, tokenRejected } from "./proxmox-failure.ts";
+import { connectionFailure, tokenRejected, quoteTaskLog } from "./proxmox-failure.ts";
+import { ignoreFailure } from "../errors/failure.ts";
 
 /** Milliseconds that one call may take. */
 const CALL_TIMEOUT_MS = 15_000;
@@ -44,6 +46,7 @@ export interface Guest extends Machine {
   readonly kind: "machine" | "container";
   /** The guest has an ID, but no name or tags yet. */
   readonly isBeingMade: boolean;
+  readonly lock?: string | undefined;
 }
 
 /** Hosts by name; `offline`: off, or cut off from the others. */
@@ -111,6 +114,7 @@ export class ProxmoxClient {
       tags: parseTags(tags),
       kind: type === "lxc" ? "container" : "machine",
       isBeingMade: lock === "create",
+      lock,
     }));
   }
 
@@ -178,8 +182,8 @@ export class ProxmoxClient {
     action: "start" | "shutdown" | "stop",
     { timeout, signal }: { readonly timeout: number; readonly signal?: AbortSignal | undefined },
   ): Promise<string> {
-    // A stop's timeout has another meaning, and is not needed.
-    const form = action === "stop" ? {} : { timeout: String(Math.ceil(timeout / 1000)) };
+    // Proxmox derives the timeout of a start from the machine's memory and devices.
+    const form = action === "shutdown" ? { timeout: String(Math.ceil(timeout / 1000)) } : {};
     return await this.#runTask(machine, `status/${action}`, { method: "POST", form, timeout, signal });
   }
 
@@ -201,8 +205,15 @@ export class ProxmoxClient {
     const task = this.#parse(path, z.string().nullable(), await response.json());
     if (task?.startsWith("UPID:") !== true) return "OK";
     const look = async () => {
-      const status = await this.get(`nodes/${host}/tasks/${task}/status`, TaskResponse, signal);
-      return status.status === "stopped" ? (status.exitstatus ?? "no reason given") : undefined;
+      const base = `nodes/${host}/tasks/${task}`;
+      const { status, exitstatus = "no reason given" } = await this.get(
+        `${base}/status`,
+        TaskResponse,
+        signal,
+      );
+      if (status !== "stopped" || isSuccess(exitstatus)) return status === "stopped" ? exitstatus : undefined;
+      const log = await this.get(`${base}/log?limit=1000`, TaskLogResponse, signal).catch(ignoreFailure);
+      return quoteTaskLog(exitstatus, log ?? []);
     };
     const late = () =>
       new CastleError("infra/api-failed", {

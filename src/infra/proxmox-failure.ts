@@ -79,3 +79,9 @@ function codeOf(error: unknown): string | undefined {
   if (typeof error !== "object" || error === null || !("code" in error)) return undefined;
   return typeof error.code === "string" ? error.code : undefined;
 }
+
+/** The cause of "QEMU exited with code 1" is only in the lines before it. */
+export function quoteTaskLog(exitStatus: string, log: readonly { readonly t: string }[]): string {
+  const lines = log.map(({ t }) => t).filter((line) => !line.startsWith("TASK ") && line !== "no content");
+  return lines.length === 0 ? exitStatus : `${exitStatus} (its log ends with: ${lines.slice(-3).join("; ")})`;
+}

@@ -44,6 +44,7 @@ export const MachineStatusResponse = z.object({
   /** Bytes. */
   mem: z.number().default(0),
   maxmem: z.number().default(0),
+  ha: z.object({ managed: flag }).optional(),
 });
 export type MachineStatusResponse = z.infer<typeof MachineStatusResponse>;
 
@@ -109,3 +110,5 @@ export const TaskResponse = z.object({
   status: z.enum(["running", "stopped"]),
   exitstatus: z.string().optional(),
 });
+
+export const TaskLogResponse = z.array(z.object({ t: z.string() }));

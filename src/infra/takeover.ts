@@ -7,7 +7,7 @@ import type { ProxmoxConnection } from "./connection.ts";
 import { guestsAtRest } from "./guests-at-rest.ts";
 import { isImageOf, talosImage } from "./image.ts";
 import { forgetLines } from "./offline-hosts.ts";
-import { ownershipTag } from "./ownership.ts";
+import { describeCopy, ownershipTag, sortTaggedMachines } from "./ownership.ts";
 import type { Hosts, Machine, ProxmoxClient } from "./proxmox-client.ts";
 import { sortedJson } from "./sorted-json.ts";
 import { prepareState, type StateResource } from "./state-file.ts";
@@ -22,12 +22,12 @@ export interface Takeover {
   readonly imports: readonly { readonly to: string; readonly id: string }[];
   /** Machines, which go straight into the state. */
   readonly inserted: readonly { readonly address: string; readonly machine: Machine }[];
-  /** Machines that are out of reach, because their hosts are off, and what to do about them. */
-  readonly unreachable: readonly { readonly machine: Machine; readonly hint: string }[];
+  /** About machines that stay: copies, and those whose hosts are off. */
+  readonly warnings: readonly { readonly message: string; readonly hint: string }[];
 }
 
 /**
- * Machines with the cluster's tag and images with its name that are missing from the state, including those no longer
+ * The cluster's machines and images that are missing from the state, including those no longer
  * in castle.yaml.
  */
 export async function findTakeover(
@@ -51,7 +51,8 @@ export async function findTakeover(
     ),
   ]);
   const ours = machines.filter(({ kind, tags }) => kind === "machine" && tags.includes(tag));
-  const taken = ours.filter((machine) => isOnline(machine) && !known.has(String(machine.vmid)));
+  const { own, copies } = await sortTaggedMachines(castle, ours, { client, state, signal });
+  const taken = own.filter(({ vmid }) => !known.has(String(vmid)));
   const knownImages = new Set(state.map(({ image }) => image));
   const left = images
     .flat()
@@ -75,9 +76,18 @@ export async function findTakeover(
     machine,
   }));
   return {
-    unreachable: ours
-      .filter((machine) => !isOnline(machine))
-      .map((machine) => ({ machine, hint: stayingHint(hosts, machine) })),
+    warnings: [
+      ...ours
+        .filter((machine) => !isOnline(machine))
+        .map((machine) => ({
+          message: `VM ${machine.vmid} was not deleted: its host ${machine.host} is offline`,
+          hint: stayingHint(hosts, machine),
+        })),
+      ...copies.map((copy) => ({
+        message: `${describeCopy(castle.name, copy)}, so it is kept`,
+        hint: "if it is a clone or a restored backup, remove that tag in Proxmox",
+      })),
+    ],
     inserted,
     imports: imageRows.map(({ key, id }) => ({ to: `${IMAGE_TYPE}.${key}`, id })),
     resource: { [IMAGE_TYPE]: Object.fromEntries(imageRows.map(({ key, body }) => [key, body])) },

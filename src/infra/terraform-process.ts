@@ -30,6 +30,8 @@ export interface TerraformOutcome {
   readonly exitCode: number;
   /** Output other than machine-readable UI messages, such as the result of `show` or a crash trace. */
   readonly text: string;
+  /** The same without standard error, which has warnings even if the command succeeds. */
+  readonly stdout: string;
   readonly diagnostics: readonly Diagnostic[];
   readonly planned: readonly PlannedChange[];
 }
@@ -66,6 +68,7 @@ export async function callTerraform(call: TerraformCall): Promise<TerraformOutco
   const diagnostics: Diagnostic[] = [];
   const planned: PlannedChange[] = [];
   const text: string[] = [];
+  const errors: string[] = [];
   try {
     const reading = Promise.all([
       eachLine(child.stdout, (raw) => {
@@ -76,7 +79,7 @@ export async function callTerraform(call: TerraformCall): Promise<TerraformOutco
         if (message === undefined && !line.startsWith('{"@')) text.push(line);
         if (message !== undefined) call.onMessage?.(message);
       }),
-      eachLine(child.stderr, (line) => text.push(redact(line))),
+      eachLine(child.stderr, (line) => errors.push(redact(line))),
     ]);
     if (pid !== undefined) await call.onStart?.(pid);
     const [result] = await Promise.all([child, reading]);
@@ -91,7 +94,8 @@ export async function callTerraform(call: TerraformCall): Promise<TerraformOutco
       const message = `${command} did not finish in ${call.timeout} ms`;
       throw new CastleError("command/timed-out", { message, hint: "run the same command again to resume" });
     }
-    return { exitCode: result.exitCode ?? 1, text: text.join("\n"), diagnostics, planned };
+    const output = { text: [...errors, ...text].join("\n"), stdout: text.join("\n") };
+    return { exitCode: result.exitCode ?? 1, ...output, diagnostics, planned };
   } finally {
     clearTimeout(timer);
     clearTimeout(killer);

@@ -99,7 +99,8 @@ export class Terraform {
       return summarizeCreation(outcome.planned.map(({ resource }) => resource.addr));
     }
     const shown = await this.#session.call(["show", "-json", PLAN_FILE], { timeout: TIMEOUTS.short, signal });
-    return summarize(shown.text);
+    // Some versions print their warnings about the CLI configuration to standard output.
+    return summarize(shown.stdout.split("\n").findLast((line) => line.startsWith("{")) ?? "");
   }
 
   /** The guest agent's device is never removed here: a Talos that still has the extension does not boot without it. */
@@ -193,7 +194,7 @@ export class Terraform {
   }
 
   /**
-   * Deletes the cluster's machines and images, including those that only a tag and a name still identify.
+   * Deletes the cluster's machines and images, including those that the state has lost.
    * @returns the names of the machines that were deleted
    * @throws CastleError infra/foreign-machine before anything is deleted
    */
@@ -275,10 +276,7 @@ export class Terraform {
     const takeover = await this.#withClient((client) =>
       findTakeover(castle, connection, { client, state, ...(signal === undefined ? {} : { signal }) }),
     );
-    for (const { machine, hint } of takeover.unreachable) {
-      const message = `VM ${machine.vmid} was not deleted: its host ${machine.host} is offline`;
-      this.#options.report({ type: "warning", message, hint });
-    }
+    for (const warning of takeover.warnings) this.#options.report({ type: "warning", ...warning });
     await writeTakeover(directory, takeover);
     if (takeover.imports.length === 0) return;
     const targets = takeover.imports.map(({ to }) => `-target=${to}`);
@@ -342,7 +340,7 @@ export class Terraform {
 function refusalHint({ replaces, destroys }: PlanSummary): string {
   if (destroys.some(isMachine))
     return `put ${namesOf(destroys).join(", ")} back into castle.yaml, then remove it with castle scale`;
-  return `set the machine's current values in castle.yaml; or, to recreate it with the new ones: castle replace ${namesOf(replaces)[0] ?? "NODE"}`;
+  return `set the machine's current values in castle.yaml; or, to recreate it with the new ones and an empty system disk: castle replace ${namesOf(replaces)[0] ?? "NODE"}`;
 }
 
 function namesOf(changes: readonly ResourceChange[]): readonly string[] {

@@ -98,7 +98,7 @@ export async function findKernelProblems(
 }
 
 function suggestVersions({ talos, kubernetes }: Versions): string {
-  return `set talos: {version: ${talos}} and kubernetes: {version: ${kubernetes}} in castle.yaml; if the lab already has machines, remove them first with castle down`;
+  return `set talos: {version: ${talos}} and kubernetes: {version: ${kubernetes}} in castle.yaml; if the lab already has machines, delete them and their system disks first with castle down`;
 }
 
 async function findControllerProblem({ root }: HostKernel): Promise<KernelProblem | undefined> {

@@ -31,6 +31,12 @@ export interface CastleRun {
   readonly snapshot?: Uint8Array | undefined;
   /** Puts volumes on the data disks. `up` calls it once the movers run, and binds claims to their data afterward. */
   readonly restoreVolumes?: ((api: KubernetesApi) => Promise<void>) | undefined;
+  /** The volumes that the cluster's backups have. @throws CastleError backup/place */
+  readonly listBackedUpVolumes?:
+    | (() => Promise<readonly { readonly claim: string; readonly node: string }[]>)
+    | undefined;
+  /** Shows a change that completes "This will …", and returns whether the user agrees. Absent: nobody can. */
+  readonly confirm?: ((what: string) => Promise<boolean>) | undefined;
   /** NAMESPACE/NAME of the PodDisruptionBudgets that a drain may override. */
   readonly ignoredBudgets?: readonly string[] | undefined;
   /** The budgets that had a healthy pod before any of this run's drains. Each drain adds to them. */
@@ -89,6 +95,8 @@ export interface PlatformInputs {
   readonly webhook?: Secret | undefined;
   /** For an HTTPS repository: USER:TOKEN or a token; undefined: the secret store's. */
   readonly gitToken?: Secret | undefined;
+  /** The same for Flux, which only reads. */
+  readonly gitReadToken?: Secret | undefined;
   /** Overwrite manual changes in castle's generated folder. */
   readonly overwrite: boolean;
 }

@@ -1,6 +1,7 @@
 import { mkdir, copyFile, readdir, symlink } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { openScratch } from "../support/scratch-folder.ts";
+import { ignoreInGit } from "../support/git-ignore.ts";
 
 /**
  * The cluster's local files: `.castle/NAME/` next to the spec, mode 0700. They are a cache of the secret store and the
@@ -29,6 +30,7 @@ export interface CastleHome {
 export async function castleHome(specFolder: string, name: string): Promise<CastleHome> {
   const home = homeOf(specFolder, name);
   await mkdir(home.folder, { recursive: true, mode: 0o700 });
+  await ignoreInGit(dirname(home.folder));
   return home;
 }
 

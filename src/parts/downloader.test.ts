@@ -32,10 +32,10 @@ afterEach(async () => {
   await rm(root, { recursive: true });
 });
 
-function open(host: HostPlatform = LINUX, signal = new AbortController().signal) {
+function open(host: HostPlatform = LINUX, signal = new AbortController().signal, hashes = {}) {
   const { modules } = partsStore;
   const store = new PartsStore({ root, catalogue: partsCatalogue, modules, architecture: "amd64", host });
-  const options = { env: { CASTLE_MIRROR: mirror.url }, signal, report: () => undefined };
+  const options = { env: { CASTLE_MIRROR: mirror.url }, signal, hashes, report: () => undefined };
   const downloader = new Downloader(store, options);
   const plan = async (names: readonly string[], forceBuild = false) => {
     const { downloads, builds } = await planParts(store, names, { downloader, forceBuild });
@@ -202,4 +202,13 @@ test.each(["talosctl", "pebble"])("an interrupted download of %s resumes", async
   await open().download(name);
   expect(mirror.requests.at(-1)?.range).toBe("bytes=60000-");
   expect(content.equals(await readFile(await store.resolve(name)))).toBe(true);
+});
+
+test("a hash in the source overrules the checksums of the server", async () => {
+  const url = `https://dl.k8s.io/release/${open().store.part("kubectl").version}/bin/linux/amd64/kubectl`;
+  const { download, publish } = open(LINUX, undefined, { [url]: sha256("the real one") });
+  await publish("kubectl", Buffer.from("another one"));
+  await expect(download("kubectl")).rejects.toThrow(/SHA-256|checksum/);
+  await publish("kubectl", Buffer.from("the real one"));
+  await download("kubectl");
 });

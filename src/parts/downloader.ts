@@ -3,14 +3,11 @@ import { mkdir, readFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import { isFailure } from "../errors/failure.ts";
-import { parseImageName } from "../image/image-name.ts";
 import { pullImage } from "../image/image-pull.ts";
-import { openUpstream } from "../image/open-registry.ts";
 import { registerSchematic, waitForImage } from "../infra/image-factory.ts";
 import { TALOS_FACTORY } from "../infra/schematic.ts";
 import { downloadFile, downloadText } from "../support/download.ts";
 import { formatBytes } from "../support/format.ts";
-import type { Environment } from "../support/http.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
 import { findModuleZip, readModuleZip } from "./module-zip.ts";
 import { completeOfficialRootfs } from "./node-rootfs.ts";
@@ -19,13 +16,20 @@ import type { PartsStore } from "./store.ts";
 import { readArchivedFile, readImageFile, unpackImage } from "./unpack.ts";
 import { findUpstream, type OfficialImage, type ReleaseFile, type Upstream } from "./upstream.ts";
 import { DISK_FILE } from "./vm-images.ts";
+import {
+  applyMirror,
+  nameUpstream,
+  openImageRegistry,
+  readPublishedHash,
+  type UpstreamOptions,
+} from "./published-hash.ts";
+import pinned from "./upstream-hashes.json" with { type: "json" };
 
 type ModuleFiles = Extract<Upstream, { kind: "module-files" }>;
 
-interface DownloaderOptions {
-  /** Has the proxy variables, CASTLE_MIRROR and GOPROXY. */
-  readonly env: Environment;
-  readonly signal: AbortSignal;
+interface DownloaderOptions extends UpstreamOptions {
+  /** By `nameUpstream`; those in the source by default. Other downloads are verified against their server's hash. */
+  readonly hashes?: Readonly<Record<string, string>>;
 }
 
 interface Download {
@@ -55,9 +59,9 @@ export class Downloader {
   async probe(upstream: Upstream): Promise<CastleError | undefined> {
     try {
       if (upstream.kind === "image") await this.#probeImage(upstream);
-      else if (upstream.kind === "file") await this.#readChecksum(upstream);
+      else if (upstream.kind === "file") await readPublishedHash(upstream, this.#options);
       else if (upstream.kind === "vm-image")
-        await downloadText(this.#applyMirror(`${TALOS_FACTORY}/versions`), this.#options);
+        await downloadText(applyMirror(this.#options, `${TALOS_FACTORY}/versions`), this.#options);
       else {
         const modules = await this.#listModules(upstream);
         await Promise.all(modules.map(({ url }) => downloadText(`${url}.mod`, this.#options)));
@@ -82,33 +86,30 @@ export class Downloader {
   /** The public factory has no checksums, so the image is verified only by TLS, as on a Proxmox host. */
   async #downloadDiskImage(image: VmImage, download: Download): Promise<void> {
     const { signal } = this.#options;
-    const url = this.#applyMirror(image.url);
-    await registerSchematic(image, { factory: this.#applyMirror(TALOS_FACTORY), signal });
+    const url = applyMirror(this.#options, image.url);
+    await registerSchematic(image, { factory: applyMirror(this.#options, TALOS_FACTORY), signal });
     await waitForImage(url, { signal, onProgress: download.onProgress });
     await this.#downloadFile(url, { file: join(download.folder, DISK_FILE) }, download);
   }
 
   async #probeImage(image: OfficialImage): Promise<void> {
-    const { registry, repository } = this.#openRegistry(image, 2);
+    const { registry } = openImageRegistry(image, this.#options, 2);
     const ping = this.#pings.get(registry.host) ?? registry.ping();
     this.#pings.set(registry.host, ping);
     await ping;
-    if ((await registry.digest(repository, image.tag)) !== undefined) return;
-    throw new CastleError("image/not-found", {
-      message: `${registry.host} has no ${repository}:${image.tag}`,
-    });
+    await readPublishedHash(image, this.#options);
   }
 
   async #downloadImage(image: OfficialImage, download: Download): Promise<void> {
     const { part, folder, onProgress } = download;
     const { architecture, downloads, objects } = this.#store;
     const { signal } = this.#options;
-    const { registry, repository } = this.#openRegistry(image, 5);
+    const { registry, repository } = openImageRegistry(image, this.#options, 5);
     const layout = part.source.kind === "image" ? folder : await objects.stage();
     let bytes = 0;
     await pullImage(registry, {
       repository,
-      reference: image.tag,
+      reference: this.#findHash(image) ?? image.tag,
       architecture,
       folder: layout,
       cache: downloads,
@@ -124,27 +125,20 @@ export class Downloader {
     }
   }
 
-  #openRegistry({ host, repository }: OfficialImage, attempts: number) {
-    const { env: environment, signal } = this.#options;
-    return openUpstream(parseImageName(`${host}/${repository}`), { environment, signal, attempts });
-  }
-
   async #downloadProgram(release: ReleaseFile, download: Download): Promise<void> {
     const { url, program } = release;
-    const sha256 = await this.#readChecksum(release);
+    const sha256 = this.#findHash(release) ?? (await readPublishedHash(release, this.#options));
     const file = join(this.#store.downloads, `${sha256}-${basename(url)}`);
-    await this.#downloadFile(this.#applyMirror(url), { file, sha256 }, download);
+    await this.#downloadFile(applyMirror(this.#options, url), { file, sha256 }, download);
     const content = await (program === undefined ? readFile(file) : readArchivedFile(file, program));
     await writeProgram(download, content, `${url} has no program ${program}`);
   }
 
-  async #readChecksum({ url, checksums }: ReleaseFile): Promise<string> {
-    const text = await downloadText(this.#applyMirror(checksums), this.#options);
-    const name = basename(url);
-    for (const [, sha256 = "", file = name] of text.matchAll(/^([0-9a-f]{64})(?: +\*?(\S+))?$/gm)) {
-      if (basename(file) === name) return sha256;
-    }
-    throw new CastleError("download/not-found", { message: `${checksums} does not list ${name}` });
+  #findHash(upstream: OfficialImage | ReleaseFile): string | undefined {
+    const { env, hashes = pinned } = this.#options;
+    return env["CASTLE_PART_HASHES"] === "off"
+      ? undefined
+      : new Map(Object.entries<string>(hashes)).get(nameUpstream(upstream));
   }
 
   async #downloadModuleFiles(source: ModuleFiles, download: Download): Promise<void> {
@@ -168,7 +162,7 @@ export class Downloader {
 
   #listModules(source: ModuleFiles) {
     const configured = this.#options.env["GOPROXY"]?.split(/[,|]/).find((entry) => /^https?:/.test(entry));
-    const proxy = configured?.replace(/\/+$/, "") ?? this.#applyMirror("https://proxy.golang.org");
+    const proxy = configured?.replace(/\/+$/, "") ?? applyMirror(this.#options, "https://proxy.golang.org");
     const modules = new Set(Object.values(source.files).map(({ module }) => module));
     return Promise.all(
       [...modules].map(async (module) => {
@@ -190,11 +184,6 @@ export class Downloader {
       download.onProgress(`${formatBytes(bytes)}${total === undefined ? "" : ` of ${formatBytes(total)}`}`);
     };
     return downloadFile(url, { ...target, ...this.#options, onProgress });
-  }
-
-  #applyMirror(url: string): string {
-    const mirror = this.#options.env["CASTLE_MIRROR"]?.replace(/\/+$/, "") ?? "";
-    return mirror === "" ? url : `${mirror}/${url.slice("https://".length)}`;
   }
 }
 

@@ -2,29 +2,33 @@ import { readFile } from "node:fs/promises";
 import { CastleError } from "../errors/castle-error.ts";
 import { Secret } from "../support/secret.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
+import { decodeText } from "../support/decode-text.ts";
+import { findKeys } from "./own-keys.ts";
 
 /**
- * Returns the age identity for the encrypted file, from CASTLE_AGE_IDENTITY (the identity or a path) or from the
+ * Returns the age identity for the encrypted file, from CASTLE_AGE_IDENTITY (the identity, the text of its file, or a path) or from the
  * identity file. That file is created with mode 0600 only if nothing is encrypted yet.
  * @param locked the encrypted file that the identity is to open; undefined: a new one may be made
  * @throws CastleError secrets/identity
  */
 export async function ageIdentity(file: string, given: string | undefined, locked?: string): Promise<Secret> {
-  if (given?.startsWith("AGE-SECRET-KEY-")) return assertIdentity(given.trim(), "CASTLE_AGE_IDENTITY");
+  if (given !== undefined && /AGE-SECRET-KEY-/i.test(given))
+    return parseIdentity(given, "CASTLE_AGE_IDENTITY");
   const path = given ?? file;
-  const text = await readFile(path, "utf8").catch((cause: NodeJS.ErrnoException) => {
-    if (cause.code === "ENOENT") return undefined;
+  // Errors never quote the variable: what looks like a path may be a damaged key.
+  const subject = given === undefined ? path : "The file in CASTLE_AGE_IDENTITY";
+  const bytes = await readFile(path).catch(({ code }: NodeJS.ErrnoException) => {
+    if (code === "ENOENT") return undefined;
     throw new CastleError("secrets/identity", {
-      message: `The age identity ${path} cannot be read: ${cause.message}`,
+      message: `${subject} cannot be read (${code})`,
       hint: "run castle as the user who created the cluster, or set CASTLE_AGE_IDENTITY to another identity",
-      cause,
     });
   });
-  if (text !== undefined) return parseIdentity(text, path);
+  if (bytes !== undefined) return parseIdentity(decodeText(bytes), subject);
   if (given !== undefined) {
     throw new CastleError("secrets/identity", {
-      message: `CASTLE_AGE_IDENTITY points to ${path}, which does not exist`,
-      hint: "unset CASTLE_AGE_IDENTITY to use the identity of this user, or copy the file there",
+      message: "CASTLE_AGE_IDENTITY is neither an age identity nor the path of a file that exists",
+      hint: "unset CASTLE_AGE_IDENTITY to use the identity of this user, or correct the path",
     });
   }
   if (locked !== undefined) {
@@ -43,14 +47,15 @@ export async function ageIdentity(file: string, given: string | undefined, locke
 }
 
 function parseIdentity(text: string, path: string): Promise<Secret> {
-  const line = text.split("\n").find((candidate) => candidate.startsWith("AGE-SECRET-KEY-"));
+  // An unquoted variable has lost its line ends, so that the key follows the comment.
+  const line = findKeys(text)[0]?.reveal() ?? /^.* (AGE-SECRET-KEY-\w*)\s*$/.exec(text)?.[1];
   if (line === undefined) {
     throw new CastleError("secrets/identity", {
       message: `${path} has no line that starts with AGE-SECRET-KEY-`,
       hint: "restore the identity from your backup, or set CASTLE_AGE_IDENTITY to another one",
     });
   }
-  return assertIdentity(line.trim(), path);
+  return assertIdentity(line, path);
 }
 
 async function assertIdentity(identity: string, where: string): Promise<Secret> {

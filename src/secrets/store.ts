@@ -25,11 +25,13 @@ const SINGLE_NAMES = [
   "disk-key",
   "volumes-key",
   "gitops-credentials",
+  "gitops-read-token",
   "sops-age-key",
   "sops-own-keys",
   "monitoring-webhook",
   "begun-restore",
   "backup-credentials",
+  "backup-settings",
   "external-volumes",
 ] as const;
 

@@ -1,4 +1,14 @@
-import { type Document, type ErrorCode, isAlias, isMap, isNode, isPair, isScalar, isSeq } from "yaml";
+import {
+  type Alias,
+  type Document,
+  type ErrorCode,
+  isAlias,
+  isMap,
+  isNode,
+  isPair,
+  isScalar,
+  isSeq,
+} from "yaml";
 import { LineCounter, type Node, parseDocument, visit, type YAMLError, type YAMLMap } from "yaml";
 import type { Path } from "./fault.ts";
 
@@ -52,7 +62,12 @@ export function explainYamlError(code: ErrorCode): Partial<Explanation> {
 /** Never throws. Invalid YAML is returned as faults, with an undefined `value`. */
 export function readDocument(text: string): SpecDocument {
   const lines = new LineCounter();
-  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, stringKeys: true });
+  const document = parseDocument(text, {
+    lineCounter: lines,
+    prettyErrors: false,
+    stringKeys: true,
+    uniqueKeys: false,
+  });
   const at = (offset: number): Place => {
     const { line, col } = lines.linePos(Math.min(offset, text.length));
     return { line: Math.max(line, 1), column: Math.max(col, 1) };
@@ -60,7 +75,7 @@ export function readDocument(text: string): SpecDocument {
   const place = (path: Path, part: "value" | "key" = "value") => at(offsetOf(document, path, part));
 
   // After the first syntax error the parser is guessing, so later errors are meaningless.
-  const syntax = document.errors.find((error) => error.code !== "DUPLICATE_KEY");
+  const [syntax] = document.errors;
   const unknownTag = document.warnings.find((warning) => warning.code === "TAG_RESOLVE_FAILED");
   const broken =
     syntax === undefined ? unknownTag : (findIndentationFault(syntax, document.errors) ?? syntax);
@@ -82,7 +97,12 @@ export function readDocument(text: string): SpecDocument {
     return { ...at(again), message, hint: "keep one of the two", path };
   });
   keepLabelTexts(document);
-  return { value: document.toJS({ maxAliasCount: 100 }), faults, place };
+  try {
+    return { value: document.toJS({ maxAliasCount: 100 }), faults, place };
+  } catch {
+    const message = "the file has too many aliases: an anchor can be used about 100 times";
+    return { value: undefined, faults: [{ ...at(0), message }], place };
+  }
 }
 
 const LABEL_PATH = /^nodes (?:controlPlanes|workers|(?:pools|overrides) \S+) (?:labels|taints) /;
@@ -124,14 +144,15 @@ interface Duplicate {
   readonly again: number;
 }
 
-function findDuplicates(document: Document): Duplicate[] {
+/** Replaces the parser's `uniqueKeys`, whose time grows with the square of a mapping's size. */
+export function findDuplicates(document: Document): Duplicate[] {
   const found: Duplicate[] = [];
   const walk = (node: unknown, path: Path): void => {
     if (isSeq(node)) node.items.forEach((item, index) => walk(item, [...path, index]));
     if (!isMap(node)) return;
     const seen = new Map<string, number>();
     for (const { key, value } of node.items) {
-      if (!isScalar(key)) continue;
+      if (!isScalar(key) || typeof key.value === "symbol") continue;
       const name = String(key.value);
       const offset = key.range?.[0] ?? 0;
       const first = seen.get(name);
@@ -144,21 +165,26 @@ function findDuplicates(document: Document): Duplicate[] {
   return found;
 }
 
-/** Finds an alias without an anchor, or a recursive one. */
-export function findBrokenAlias(document: Document): { name: string; offset: number } | undefined {
-  let broken: { name: string; offset: number } | undefined;
+/** The node that each alias refers to, in one pass: `resolve` visits the whole document for each alias. */
+export function resolveAliases(document: Document): ReadonlyMap<Alias, Node | undefined> {
+  const anchors = new Map<string, Node>();
+  const targets = new Map<Alias, Node | undefined>();
   visit(document, {
-    Alias(_key, alias) {
-      const offset = alias.range?.[0] ?? 0;
-      const target = alias.resolve(document);
-      if (target === undefined || (target.range?.[1] ?? 0) > offset) {
-        broken = { name: alias.source, offset };
-        return visit.BREAK;
-      }
-      return undefined;
+    Node(_key, node) {
+      if (isAlias(node)) targets.set(node, anchors.get(node.source));
+      else if (node.anchor !== undefined) anchors.set(node.anchor, node);
     },
   });
-  return broken;
+  return targets;
+}
+
+/** Finds an alias without an anchor, or a recursive one. */
+export function findBrokenAlias(document: Document): { name: string; offset: number } | undefined {
+  for (const [alias, target] of resolveAliases(document)) {
+    const offset = alias.range?.[0] ?? 0;
+    if (target === undefined || (target.range?.[1] ?? 0) > offset) return { name: alias.source, offset };
+  }
+  return undefined;
 }
 
 export function offsetOf(document: Document, path: Path, part: "value" | "key"): number {

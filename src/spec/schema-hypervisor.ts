@@ -11,7 +11,7 @@ export const bridgeName = text(/^[A-Za-z][-\w.]{0,14}$/, "the name of a network 
 
 export const driverName = z.enum(["container", "qemu"], { error: "container or qemu" });
 
-export const endpointPattern = /^https:\/\/[^\s/@:]+(?::[0-9]{1,5})?\/?$/;
+export const endpointPattern = /^https:\/\/[^\s/@:$%{}]+(?::[0-9]{1,5})?\/?$/;
 
 const proxmoxSection = section({
   endpoint: text(endpointPattern, (input) => `https://HOST:8006 ${endpointFault(input)}`.trimEnd()).describe(

@@ -1,5 +1,5 @@
 import { type Document, isMap, isPair, isScalar, LineCounter, parseAllDocuments, visit } from "yaml";
-import { explainYamlError, findBrokenAlias, offsetOf, type Place } from "./document.ts";
+import { explainYamlError, findBrokenAlias, findDuplicates, offsetOf, type Place } from "./document.ts";
 import type { FaultText } from "./draft.ts";
 import type { Path } from "./fault.ts";
 
@@ -25,7 +25,12 @@ export function readYamlDocuments(
     return { line: Math.max(line, 1), column: Math.max(col, 1) };
   };
   const documents: YamlDocument[] = [];
-  for (const document of parseAllDocuments(text, { lineCounter, prettyErrors: false, merge: true })) {
+  for (const document of parseAllDocuments(text, {
+    lineCounter,
+    prettyErrors: false,
+    merge: true,
+    uniqueKeys: false,
+  })) {
     const problem = findProblem(document, text);
     if (problem !== undefined) return { ...problem, ...at(problem.offset) };
     const place = (path: Path) => at(offsetOf(document, path, "key"));
@@ -51,7 +56,8 @@ const PASTED = [
 
 function findProblem(document: Document, text: string): Problem | undefined {
   const error = document.errors[0] ?? document.warnings.find(({ code }) => code === "TAG_RESOLVE_FAILED");
-  const offset = error?.pos[0] ?? findMappingAsKey(document);
+  const again = error === undefined ? findDuplicates(document)[0]?.again : undefined;
+  const offset = error?.pos[0] ?? again ?? findMappingAsKey(document);
   if (offset === undefined) {
     const alias = findBrokenAlias(document);
     const hint = "put quotes around a value that begins with *";
@@ -64,7 +70,7 @@ function findProblem(document: Document, text: string): Problem | undefined {
   }
   const pasted = PASTED.find(([pattern]) => pattern.test(line));
   if (pasted !== undefined) return { offset, message: `this line has ${pasted[1]}`, hint: pasted[2] };
-  const code = error?.code ?? "NON_STRING_KEY";
+  const code = error?.code ?? (again === undefined ? "NON_STRING_KEY" : "DUPLICATE_KEY");
   const { description = code.toLowerCase().replaceAll("_", " "), hint } = explainYamlError(code);
   return { offset, message: `the YAML cannot be read: ${description}`, ...(hint && { hint }) };
 }

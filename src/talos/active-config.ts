@@ -19,3 +19,11 @@ export async function activeConfig(
 ): Promise<string | undefined> {
   return (await getResource(client, machineConfigs, "v1alpha1", settings))?.spec;
 }
+
+/** The configuration for the next boot; undefined: none was saved since the last one. */
+export async function savedConfig(
+  client: TalosClient,
+  settings: CallSettings = {},
+): Promise<string | undefined> {
+  return (await getResource(client, machineConfigs, "persistent", settings))?.spec;
+}

@@ -24,6 +24,7 @@ interface ApplyConfigurationRequest {
   readonly data: Buffer;
   readonly mode: ApplyMode;
   readonly dryRun: boolean;
+  readonly tryModeTimeout?: { readonly seconds: number };
 }
 
 export interface AppliedConfiguration extends NodeResponse {

@@ -8,7 +8,7 @@ import { OWN_API_SERVER } from "./patches.ts";
 import { NOEXEC_MINOR, STORAGE_VOLUME } from "./volumes.ts";
 
 export function splitDocuments(config: string): readonly MachinePatch[] {
-  return parseAllDocuments(config)
+  return parseAllDocuments(config, { uniqueKeys: false })
     .map((document): unknown => document.toJS())
     .filter(isMapping);
 }

@@ -26,6 +26,8 @@ export async function getVersion(client: TalosClient, settings: CallSettings = {
 export interface ApplySettings extends CallSettings {
   /** AUTO by default: without a reboot where that is enough. Maintenance mode knows only AUTO, REBOOT and TRY. */
   readonly mode?: ApplyMode;
+  /** For TRY: milliseconds until Talos reverts the configuration. */
+  readonly tryTimeout?: number;
   /** Only says what would happen. */
   readonly dryRun?: boolean;
 }
@@ -45,9 +47,14 @@ export interface Applied {
 export async function applyConfig(
   client: TalosClient,
   config: Secret,
-  { mode, dryRun, ...settings }: ApplySettings = {},
+  { mode, dryRun, tryTimeout, ...settings }: ApplySettings = {},
 ): Promise<Applied> {
-  const request = { data: Buffer.from(config.reveal()), mode: mode ?? "AUTO", dryRun: dryRun ?? false };
+  const request = {
+    data: Buffer.from(config.reveal()),
+    mode: mode ?? "AUTO",
+    dryRun: dryRun ?? false,
+    ...(tryTimeout !== undefined && { tryModeTimeout: { seconds: Math.ceil(tryTimeout / 1000) } }),
+  };
   const answer = singleResponse(
     client,
     "ApplyConfiguration",

@@ -53,5 +53,11 @@ export function volumePath(claim: Claim, area: Area = "volumes"): string {
 /** A folder on the node's system disk, which a wipe empties. Its mover has it at the same path. */
 export const NODE_STATE_PATH = "/var/lib/kubelet/castle-storage";
 
-/** Exists once `castle up` has created a PersistentVolume for all data. It is not in etcd, so no backup brings it back. */
-export const ADOPTED_MARKER = `${NODE_STATE_PATH}/adopted`;
+/**
+ * A file that exists once `castle up` has created a PersistentVolume for all data in this etcd. It is not in etcd, so no
+ * backup brings it back.
+ * @param etcd the UID of the namespace kube-system, which an empty etcd gets anew
+ */
+export function adoptedMarker(etcd: string): string {
+  return `${NODE_STATE_PATH}/adopted-${etcd}`;
+}

@@ -4,7 +4,7 @@ import { sha256 } from "../support/sha256.ts";
 import { type Agent, UNPRIVILEGED } from "./agent-bundle.ts";
 import { PROVISIONER_IMAGE, RESTIC_IMAGE } from "./images.ts";
 import {
-  ADOPTED_MARKER,
+  adoptedMarker,
   areaPath,
   DISK_PATH,
   MOVER,
@@ -35,14 +35,18 @@ export const NAMESPACE_OBJECT = {
 };
 
 /** Everything that the storage class consists of, except for its namespace, which scheduled backups use too. */
-export function buildStorageObjects(nodes: StorageNodes, binder: Agent): readonly KubernetesObject[] {
+export function buildStorageObjects(
+  nodes: StorageNodes,
+  binder: Agent,
+  etcd = "UID",
+): readonly KubernetesObject[] {
   return [
     ...buildPolicies(),
     ...buildAccount(PROVISIONER, PROVISIONER_RULES),
     binder.configMap,
     PROVISIONER_CONFIG,
     buildMover(nodes),
-    buildProvisioner(nodes, binder),
+    buildProvisioner(nodes, binder, etcd),
     buildClass(nodes),
   ];
 }
@@ -164,7 +168,7 @@ const PROVISIONER_RULES = {
 /** New claims wait while the provisioner's node is down; the Kubernetes default is five minutes. */
 const FAILOVER_SECONDS = 20;
 
-function buildProvisioner(nodes: StorageNodes, binder: Agent): Manifest {
+function buildProvisioner(nodes: StorageNodes, binder: Agent, etcd: string): Manifest {
   const labels = { "app.kubernetes.io/name": PROVISIONER };
   const annotations = {
     ...binder.annotations,
@@ -173,7 +177,7 @@ function buildProvisioner(nodes: StorageNodes, binder: Agent): Manifest {
   const gate = {
     name: "wait-for-castle-up",
     image: RESTIC_IMAGE,
-    command: ["sh", "-c", `trap 'exit 1' TERM; until [ -e ${ADOPTED_MARKER} ]; do sleep 1; done`],
+    command: ["sh", "-c", `trap 'exit 1' TERM; until [ -e ${adoptedMarker(etcd)} ]; do sleep 1; done`],
     securityContext: UNPRIVILEGED,
     volumeMounts: [{ ...STATE_MOUNT, readOnly: true }],
   };

@@ -14,6 +14,8 @@ import {
 } from "./repository.ts";
 import { removePartialUploads } from "./restic-folder.ts";
 import { type ResticCommand, runRestic } from "./restic.ts";
+import { parseBackupName } from "../backup/file-name.ts";
+import { isSameOrigin, type Origin } from "../backup/origin.ts";
 
 /** A repository that no other backup is using. */
 export interface RepositorySession {
@@ -77,11 +79,15 @@ export async function prepareRepository(
 const snapshotsShape = z.array(z.object({ id: z.string(), tags: z.array(z.string()).default([]) }));
 /** The IDs are part of a URL. */
 const FORGET_BATCH = 200;
+/** Another cluster takes its snapshots before it writes the file of their backup. */
+const LONGEST_BACKUP_MS = 7 * 24 * 60 * 60 * 1000;
 
 /** The snapshots of backups that were deleted or never finished. Snapshots that castle did not take are left out. */
 export async function findUnusedSnapshots(
   { api, repository, signal }: RepositorySession,
   node: string,
+  writer: Origin,
+  now: Date,
 ): Promise<readonly string[]> {
   const backups = await readBackups(repository.storage, repository.castle);
   const used = new Set(backups.flatMap(({ volumes }) => volumes?.held ?? []).map(({ snapshot }) => snapshot));
@@ -89,7 +95,12 @@ export async function findUnusedSnapshots(
   const [listed] = await runRestic(api, { repository, node, args: ["snapshots", "--no-lock"], signal });
   // The tag decides, because the list next to a backup may be missing.
   const existing = new Set(backups.map(({ name }) => `${BACKUP_TAG}${name}`));
-  const isGone = (tag: string) => tag.startsWith(`${BACKUP_TAG}${repository.castle}-`) && !existing.has(tag);
+  const isShared = backups.some(({ origin }) => !isSameOrigin(origin, writer));
+  const isGone = (tag: string) => {
+    const { castle, taken = now } = parseBackupName(tag.slice(BACKUP_TAG.length)) ?? {};
+    const mayBeRunning = isShared && now.getTime() - taken.getTime() < LONGEST_BACKUP_MS;
+    return tag.startsWith(BACKUP_TAG) && castle === repository.castle && !existing.has(tag) && !mayBeRunning;
+  };
   return snapshotsShape
     .parse(listed)
     .flatMap(({ id, tags }) => (!used.has(id) && tags.some(isGone) ? id : []));

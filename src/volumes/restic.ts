@@ -36,8 +36,13 @@ restic --json --cleanup-cache --stuck-request-timeout 1m \\
 trap 'trap "" TERM; sleep 3; kill -KILL $!; exit 143' TERM
 wait $!`;
 
-/** How long restic may retry a request without progress. Its default is 15 minutes. */
-const RETRY_TIMEOUT_MS = 30_000;
+/**
+ * How long requests may keep failing: before restic has read any data, and afterward. Its own limit is 15 minutes.
+ * Silence proves nothing, because restic reports the bytes that it reads, and sends them much later on a slow uplink.
+ */
+const RETRY_TIMEOUTS_MS = { starting: 30_000, working: 300_000 };
+/** Longer than restic waits between two attempts, and then for a response. */
+const RECOVERY_PERIOD_MS = 180_000;
 const MAX_ERROR_LINES = 50;
 /** Errors that leave no gap in a snapshot: the application deleted a file, or data is stored again after a repair. */
 const HARMLESS = /no such file or directory|storing the file again/;
@@ -86,8 +91,6 @@ export async function runRestic(api: KubernetesApi, command: ResticCommand): Pro
   } catch (error) {
     failure.signal.throwIfAborted();
     throw error;
-  } finally {
-    output.close();
   }
 }
 
@@ -108,33 +111,35 @@ export function watchOutput(
   const errors: string[] = [];
   let hasFileErrors = false;
   let doneBytes = 0;
-  let retrying: NodeJS.Timeout | undefined;
+  let [failingSince, lastFailure] = [0, Number.NEGATIVE_INFINITY];
   const toError = (exitCode?: number) => resticError(repository, { exitCode, output: errors.join("\n") });
-  const stopTimer = () => {
-    clearTimeout(retrying);
-    retrying = undefined;
+  const noteRetry = () => {
+    const now = Date.now();
+    if (now - lastFailure > RECOVERY_PERIOD_MS) failingSince = now;
+    lastFailure = now;
+    if (now - failingSince >= RETRY_TIMEOUTS_MS[doneBytes > 0 ? "working" : "starting"])
+      failure.abort(toError());
   };
   createInterface({ input }).on("line", (line) => {
     const value = parseJson(line);
     const message = messageShape.safeParse(value).data;
     if (message?.message_type === "status") {
       const bytes = message.bytes_done ?? message.bytes_restored ?? 0;
-      if (bytes > doneBytes) retrying?.refresh();
+      if (bytes > doneBytes) lastFailure = Number.NEGATIVE_INFINITY;
       doneBytes = bytes;
       onProgress?.(bytes, message.total_bytes);
     } else if (value !== undefined && message?.message_type.endsWith("error") !== true) {
       messages.push(value);
     } else if (line.includes("operation successful after")) {
-      stopTimer();
+      lastFailure = Number.NEGATIVE_INFINITY;
     } else {
       if (errors.push(line) > MAX_ERROR_LINES) errors.shift();
       hasFileErrors ||= message?.message_type === "error" && !HARMLESS.test(line);
-      if (line.includes("retrying after"))
-        retrying ??= setTimeout(() => failure.abort(toError()), RETRY_TIMEOUT_MS);
+      if (line.includes("retrying after")) noteRetry();
     }
   });
   const write = (chunk: Buffer) => void input.write(chunk);
-  return { write, messages, toError, hasFileErrors: () => hasFileErrors, close: stopTimer };
+  return { write, messages, toError, hasFileErrors: () => hasFileErrors };
 }
 
 function folderError(folder: string, cause: Error): CastleError {

@@ -72,7 +72,7 @@ function findData(disks: readonly Disk[], source: HeldVolume): VolumeLocation | 
   if (copies.length <= 1) return copies[0];
   throw new CastleError("volume/duplicate", {
     message: `${source.claim} has data on ${copies.map(({ node }) => node).join(" and on ")}`,
-    hint: `delete the wrong copy (castle volumes delete ${source.claim} --node NODE), then run the same command again`,
+    hint: `compare the copies with castle volumes, delete the wrong one (castle volumes delete ${source.claim} --node NODE), then run the same command again`,
   });
 }
 

@@ -1,9 +1,9 @@
 import { type BackupDraft, sealBackup } from "../backup/archive.ts";
 import type { BackupVolumes } from "../backup/contents.ts";
-import { backupFileName, volumesFileName } from "../backup/file-name.ts";
-import { findExpired, findLastCopies, type Retention } from "../backup/retention.ts";
+import { backupFileName } from "../backup/file-name.ts";
+import { planRetention, type Retention } from "../backup/retention.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
-import { readBackups, removeBackup } from "../backup/stored-backups.ts";
+import { formatSidecars, readBackups, removeBackup } from "../backup/stored-backups.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { isFailure } from "../errors/failure.ts";
 import { type Report, runStep } from "../journal/step.ts";
@@ -15,12 +15,15 @@ import { listForeignVolumes } from "./foreign.ts";
 import { findUnusedSnapshots, pruneSnapshots, type RepositorySession } from "./repository-upkeep.ts";
 import { damagedRepositoryError, listIds, type VolumeRepository } from "./repository.ts";
 import { snapshotVolumes } from "./snapshot-volumes.ts";
+import type { Origin } from "../backup/origin.ts";
 
 interface BackupTarget {
   readonly storage: BackupStorage;
   readonly retention: Retention;
-  /** The age recipient that the file is encrypted for. */
+  /** The age recipients that the file is encrypted for, separated by spaces. */
   readonly recipient: string;
+  /** As in `Origin`. */
+  readonly hypervisor: string;
   readonly cluster?: Cluster | undefined;
   readonly report: Report;
   readonly now: () => Date;
@@ -66,7 +69,7 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
     const session = { api, repository, disks: locked.disks, signal };
     const { volumes } = await backUpVolumes(target.report, session, name, locked.unreachable);
     const written = await commit(target, draft, name, { ...volumes, foreign });
-    await pruneRepository(target, session);
+    await pruneRepository(target, session, draft.manifest.cluster);
     return written;
   } finally {
     locked.release();
@@ -132,25 +135,20 @@ async function commit(
   name: string,
   volumes: BackupVolumes | undefined,
 ): Promise<WrittenBackup> {
-  const { storage, report, recipient } = target;
+  const { storage, report, recipient, hypervisor } = target;
+  const origin = { cluster: draft.manifest.cluster, hypervisor };
   const { bytes } = await runStep(
     report,
     { id: "keep", title: `Backup stored in ${storage.description}` },
     async () => {
       const sealed = await sealBackup({ ...draft, manifest: { ...draft.manifest, volumes } }, recipient);
-      if (volumes !== undefined)
-        await storeVerified(storage, volumesFileName(name), formatPublicList(volumes));
+      for (const [file, content] of formatSidecars(name, origin, volumes))
+        await storeVerified(storage, file, content);
       await storeVerified(storage, name, sealed);
       return { bytes: sealed.byteLength, detail: name };
     },
   );
-  return { name, bytes, volumes, removed: await applyRetention(target, draft.manifest.castle, name) };
-}
-
-/** This list is not encrypted, and a reason may quote a pod's output or the names of its files. */
-function formatPublicList(volumes: BackupVolumes): Buffer {
-  const missing = volumes.missing.map((gap) => ({ ...gap, reason: "see backup.json in the backup" }));
-  return Buffer.from(`${JSON.stringify({ ...volumes, missing }, undefined, 2)}\n`);
+  return { name, bytes, volumes, removed: await applyRetention(target, draft.manifest.castle, origin, name) };
 }
 
 /** Reads the file back, so that broken storage is found now and not on the day of the restore. */
@@ -168,20 +166,29 @@ async function storeVerified(storage: BackupStorage, name: string, content: Uint
 async function applyRetention(
   { report, storage, retention, now }: BackupTarget,
   castle: string,
+  writer: Origin,
   written: string,
 ): Promise<readonly string[]> {
-  const backups = await readBackups(storage, castle);
-  const names: string[] = [];
-  for (const backup of findExpired(backups, retention, now()).filter(({ name }) => name !== written)) {
-    const claims = findLastCopies(backup, backups);
-    if (claims.length === 0) names.push(backup.name);
-    else {
-      report({
-        type: "warning",
-        message: `${backup.name} has expired but is kept: no newer backup has read ${claims.join(", ")} from the same disk`,
-        hint: `delete that file in ${storage.description} when you no longer need its data`,
-      });
-    }
+  const { removed, lastCopies, unjudged } = planRetention(
+    await readBackups(storage, castle),
+    writer,
+    retention,
+    now(),
+  );
+  const names = removed.filter((name) => name !== written);
+  for (const { name, claims } of lastCopies) {
+    report({
+      type: "warning",
+      message: `${name} has expired but is kept: no newer backup has read ${claims.join(", ")} from the same disk`,
+      hint: `delete that file in ${storage.description} when you no longer need its data`,
+    });
+  }
+  if (unjudged.length > 0 && (retention.count ?? retention.days) !== undefined) {
+    report({
+      type: "warning",
+      message: `Retention skips ${unjudged.length} of the backups in ${storage.description}, such as ${unjudged[0]?.name}: they are from another cluster or hypervisor, of unknown origin, or dated in the future`,
+      hint: "castle backups shows their origin",
+    });
   }
   if (names.length === 0) return names;
   await runStep(report, { id: "retention", title: "Older backups deleted" }, async () => {
@@ -193,14 +200,15 @@ async function applyRetention(
 
 /** The backup exists by now, so a failure is only a warning. */
 async function pruneRepository(
-  { report, retention }: BackupTarget,
+  { report, retention, hypervisor, now }: BackupTarget,
   session: RepositorySession,
+  cluster: string,
 ): Promise<void> {
   const node = session.disks[0]?.node;
   if (node === undefined || (retention.count ?? retention.days) === undefined) return;
   await runStep(report, { id: "prune-volumes", title: "Unused volume snapshots deleted" }, async () => {
     try {
-      const unused = await findUnusedSnapshots(session, node);
+      const unused = await findUnusedSnapshots(session, node, { cluster, hypervisor }, now());
       await pruneSnapshots(session, node, unused);
       return { detail: `${unused.length}` };
     } catch (error) {

@@ -83,6 +83,7 @@ async function backUp() {
       storage: repository.storage,
       retention: { count: 1 },
       recipient,
+      hypervisor: "lab:fort",
       cluster: { api, nodes: ["w1"], repository },
       report: () => undefined,
       now: () => new Date(),

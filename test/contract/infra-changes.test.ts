@@ -5,11 +5,7 @@ import { sample, shuffledSubarray } from "fast-check";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { describeChange } from "../../src/infra/plan-summary.ts";
 import { locateTerraform } from "../../src/infra/terraform-program.ts";
-import {
-  applyMachineChange,
-  ensureMachines,
-  planMachineChange,
-} from "../../src/lifecycle/infrastructure/machines.ts";
+import { ensureMachines, planMachineChange } from "../../src/lifecycle/infrastructure/machines.ts";
 import { getNode } from "../../src/lifecycle/nodes/replace.ts";
 import { rollChanges } from "../../src/lifecycle/up/rolling-update.ts";
 import type { Castle, CastleNode } from "../../src/spec/castle.ts";
@@ -21,6 +17,9 @@ import { TEST_SEED } from "../fixtures/test-seed.ts";
 import type { Body } from "./hypervisor/lab.ts";
 import { testCastle, withExtensions } from "./infra-castle.ts";
 import { createVolume, editMachine, type Rack, readOptions, startRack } from "./infra-hypervisor.ts";
+import { updateStoppedMachine } from "../../src/infra/machine-changes.ts";
+import { withProxmox } from "../../src/infra/proxmox-client.ts";
+import { Terraform } from "../../src/infra/terraform.ts";
 
 const initial = testCastle({ nodes: testCastle().nodes.slice(0, 4) });
 const first = getNode({ castle: initial }, "fortress-cp-1");
@@ -28,6 +27,8 @@ const raised = fakeCastles();
 let rack: Rack;
 let castle: Castle;
 let datastore: string;
+let managed: Set<number>;
+let clones: number[];
 /** The devices that were added by hand, by VM ID. */
 let foreign: Map<number, Record<string, unknown>>;
 
@@ -36,8 +37,9 @@ beforeEach(async () => {
   rack = await startRack(await part("terraform-provider-proxmox"), {
     outages: { agents },
     hasAnyHardware: true,
+    jobs: { highAvailability: (managed = new Set()), replication: new Set(), backup: new Set() },
   });
-  [castle, datastore, foreign] = [initial, rack.connection.datastore, new Map()];
+  [castle, datastore, foreign, clones] = [initial, rack.connection.datastore, new Map(), []];
   // Otherwise the hypervisor pauses between restarts, for the sake of real nodes.
   vi.spyOn(rack.lab.driver, "hasBeenReady").mockResolvedValue(false);
   await rack.terraform(castle).apply();
@@ -73,8 +75,11 @@ async function openRun() {
 const ensure = async () => ensureMachines((await openRun()).run, Promise.resolve());
 const getMachine = ({ vmid }: CastleNode) => rack.lab.driver.machines.get(vmid);
 const countStarts = () => castle.nodes.map((node) => getMachine(node)?.starts ?? 0);
-const shutDown = ({ host, vmid }: CastleNode) =>
-  rack.lab.task("POST", `nodes/${host}/qemu/${vmid}/status/shutdown`);
+
+async function shutDown({ host, vmid }: CastleNode): Promise<void> {
+  await rack.lab.task("POST", `nodes/${host}/qemu/${vmid}/status/shutdown`);
+  await expect.poll(() => rack.lab.status(vmid, host), { timeout: 10_000 }).toBe("stopped");
+}
 
 function editNodes(edit: (node: CastleNode) => Partial<CastleNode>): void {
   castle = { ...castle, nodes: castle.nodes.map((node) => ({ ...node, ...edit(node) })) };
@@ -135,6 +140,28 @@ const EDITS: readonly Edit[] = [
       }
     },
   },
+  { name: "high availability", apply: (nodes) => nodes.map(({ vmid }) => managed.add(vmid)) },
+  {
+    name: "clone",
+    apply: ([{ vmid, host, name } = first], count) => {
+      clones.push(500 + count);
+      return rack.lab.clone(vmid, host, { newid: 500 + count, name: count === 1 ? "my-copy" : name });
+    },
+  },
+  {
+    name: "a backup locks a machine that is due for a restart",
+    mayRestart: true,
+    apply: async ([node = first]) => {
+      await ensure();
+      await editMachine(rack, node, { balloon: 512 });
+      const unlock = rack.lab.lockForBackup(node.vmid);
+      const { run, clients } = await openRun();
+      const rolled = rollChanges({ run, clients, configs: new Map(), stablePeriod: 0, quietPeriod: 0 });
+      await expect(rolled).rejects.toMatchObject({ code: "infra/machine-locked" });
+      expect(getMachine(node)?.power).toBe("running");
+      unlock();
+    },
+  },
   defineHandEdit({ name: "renamed", onboot: 0 }),
   defineHandEdit({ vga: "std", machine: "q35" }),
   { ...defineHandEdit({ cores: 7, cpu: "host" }), mayRestart: true },
@@ -173,7 +200,7 @@ function sampleRounds() {
   );
 }
 
-it(`never has two control planes off, and loses no foreign device (seed ${TEST_SEED})`, async () => {
+it(`never has two control planes off, leaves none off, and loses no foreign device, volume or clone (seed ${TEST_SEED})`, async () => {
   const { driver } = rack.lab;
   const [start, powerCuts] = [driver.start.bind(driver), vi.spyOn(driver, "powerOff")];
   let mostOff = 0;
@@ -214,6 +241,11 @@ it(`never has two control planes off, and loses no foreign device (seed ${TEST_S
   expect(mostOff).toBe(1);
   expect(powerCuts).not.toHaveBeenCalled();
   expect(await ensure()).toMatchObject({ detail: "no changes" });
+  await LOSE_STATE.apply([], 0);
+  await rack.terraform(castle).destroy();
+  expect([...driver.machines.keys()]).toEqual(clones);
+  const volumes = rack.lab.hypervisor.datacenter?.file.state.volumes ?? [];
+  expect(new Set(volumes.map(({ vmid }) => vmid))).toEqual(new Set([...clones, 9999]));
 });
 
 it("defers a disruptive change, writes it only while the machine is off, and keeps the options of others", async () => {
@@ -229,10 +261,15 @@ it("defers a disruptive change, writes it only while the machine is off, and kee
     "tags castle-fortress;mine → castle;castle-fortress;controlplane;mine",
     "net0 tag none → 7, disk size 20G → 60G",
   ]);
-  await expect(applyMachineChange(run, node)).rejects.toMatchObject({ code: "infra/machine-running" });
+  const { connection } = rack;
+  const update = () =>
+    withProxmox(connection, (client) =>
+      updateStoppedMachine(client, { castle, node, connection, guestAgent: true }),
+    );
+  await expect(update()).rejects.toMatchObject({ code: "infra/machine-running" });
   expect(await readOptions(rack, node)).toMatchObject({ net0, scsi0: expect.stringContaining("size=20G") });
   await shutDown(node);
-  await applyMachineChange(run, node, { guestAgent: true });
+  await update();
   expect(getMachine(node)?.power).toBe("stopped");
   expect(await ensure()).toMatchObject({ detail: "1 started, 3 waiting for a restart" });
   expect(await readOptions(rack, node)).toMatchObject({
@@ -258,4 +295,15 @@ it("refuses a smaller disk, unless a machine has to come back, and starts none w
     incomplete: true,
   });
   expect(reports).toContainEqual({ type: "warning", message });
+});
+
+it("plans a change although Terraform warns of its configuration", async () => {
+  const { connection, directory } = rack;
+  const options = { connection, directory, program: await locateTerraform(), report: () => undefined };
+  const terraform = new Terraform({
+    ...options,
+    castle: { ...castle, nodes: [first] },
+    cliConfig: "/missing.tfrc",
+  });
+  expect((await terraform.plan()).refusal).toContain("fortress-cp-2");
 });

@@ -65,6 +65,16 @@ it("down --yes refuses to destroy a data disk that was moved in Proxmox", async 
   await editMachine(rack, machine, { delete: "unused0" });
 });
 
+it("down names the machines before it asks, and with --dry-run", async () => {
+  expect(await down()).toMatchObject({ message: expect.stringContaining(`${node}: VM 191000 on pve1`) });
+  expect(await down("--yes", "--dry-run")).toMatchObject({
+    dryRun: true,
+    machines: [node],
+    keptDisks: disks,
+  });
+  expect(await list("qemu")).toHaveLength(2);
+});
+
 it("down --yes keeps the data disks", async () => {
   expect(await down("--yes")).toMatchObject({
     machines: [node],

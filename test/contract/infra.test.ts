@@ -155,11 +155,12 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
     expect(await rack.terraform(castle).destroy()).toEqual([]);
   });
 
-  it("destroys what only the tag still tells of, named in castle.yaml or not", async () => {
+  it("destroys the nodes that the state has lost, and reports machines that only have the tag", async () => {
     await raise();
     await rm(rack.directory, { recursive: true });
     await rack.terraform({ ...castle, nodes: castle.nodes.slice(0, 3) }).destroy();
-    expect(existing()).toEqual([]);
+    expect(existing()).toEqual(ids.slice(3));
+    expect(JSON.stringify(rack.events)).toContain("VM 8104 (fortress-worker-1) on pve1 has the tag");
   });
 
   it("adopts under the right names after a destroy that was cut off", async () => {

@@ -7,6 +7,7 @@ import { assertConfigsValid } from "../../src/context/validate-configs.ts";
 import { changeCastle } from "../../src/context/change-castle.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";
+import { execa } from "execa";
 
 const talosctl = await partOrSkip("talosctl", rackPartsStore);
 const labTalosctl = await partOrSkip("talosctl");
@@ -121,6 +122,27 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
     );
     const { stderr } = await run(RACK.replace("count: 47", 'count: 2, patches: ["@p.yaml"]'), "validate");
     expect(stderr).toMatch(/p\.yaml:5:\d+: castle rejects .* for home-worker-2: the host name/);
+  });
+
+  it("render overwrites no file of the user's, and Git stages no key", async () => {
+    const spec = RACK.replace("count: 47", "count: 1");
+    await writeFile(join(cwd, "README.md"), "mine");
+    expect((await run(spec, "render", "--to", ".")).stderr).toContain("would overwrite README.md");
+    expect(await readFile(join(cwd, "README.md"), "utf8")).toBe("mine");
+    for (const time of ["first", "again"])
+      expect({ time, ...(await run(spec, "render")) }).toMatchObject({ exit: 0 });
+    await execa("git", ["init", "--quiet"], { cwd });
+    const { stdout } = await execa("git", ["add", "--dry-run", "rendered", "-A", "."], { cwd });
+    expect(stdout).toContain("home.secrets.age");
+    expect(stdout).not.toMatch(/\.castle\/|talosconfig|home-cp-1/);
+  });
+
+  it.each([
+    ["larger than 1 MiB", `${RACK}${"#".repeat(1024 ** 2)}`],
+    ["too many aliases", `${RACK}a: &a [1]\nb: [${"*a, ".repeat(5000)}]\n`],
+    ["https://HOST:8006", RACK.replace("127.0.0.1", () => "${x}")],
+  ])("refuses a castle.yaml: %s", async (reason, spec) => {
+    expect(await run(spec, "validate")).toMatchObject({ exit: 2, stderr: expect.stringContaining(reason) });
   });
 
   it("accepts deprecated keys, new documents, and a fault that a later patch corrects", async () => {

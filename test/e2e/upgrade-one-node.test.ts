@@ -50,11 +50,11 @@ async function releaseOnCordon(name: string): Promise<void> {
 
 async function removeAgentDevice(): Promise<void> {
   await castle.run("lab", "power", "off", NODE);
+  const off = { askGuest: () => Promise.resolve(), timeout: 0 };
   await inspectCastle(await loadContext(castle), {}, async (run) => {
     if (run === undefined) throw new Error("the lab is not up");
-    for (const node of run.castle.nodes) await applyMachineChange(run, node, { guestAgent: false });
+    for (const node of run.castle.nodes) await applyMachineChange(run, node, { ...off, guestAgent: false });
   });
-  await castle.run("lab", "power", "on", NODE);
 }
 
 const readCordon = () => castle.kubectl("get", `node/${NODE}`, "-o=jsonpath={.spec.unschedulable}");

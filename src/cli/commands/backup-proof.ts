@@ -33,9 +33,15 @@ export async function proveInThrowawayLab(
   { storage, name }: BackupLocation,
 ): Promise<Proof> {
   assertRoot(context);
-  const castle = createThrowawaySpec(context.castle);
   const encrypted = await readBackup({ storage, name });
   const backup = await openBackup(encrypted, await loadUserIdentity(context, name), name);
+  // An earlier backup has earlier versions.
+  const { talos, kubernetes } = context.castle;
+  const castle = createThrowawaySpec({
+    ...context.castle,
+    talos: { ...talos, version: backup.manifest.talos },
+    kubernetes: { ...kubernetes, version: backup.manifest.kubernetes },
+  });
   const options = {
     castle,
     folder: "proof",

@@ -1,8 +1,8 @@
 import type { BackupVolumes } from "../../backup/contents.ts";
-import { backupFileName } from "../../backup/file-name.ts";
+import { backupFileName, parseBackupName } from "../../backup/file-name.ts";
 import type { Retention } from "../../backup/retention.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
-import { openBackupStorage } from "../../context/backups.ts";
+import { findBackup, findBackupFile, openBackupStorage, openStorageAt } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
 import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts";
@@ -16,12 +16,18 @@ import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { formatTable } from "../table.ts";
 import { formatProof, isProved, proveInThrowawayLab, toProofData } from "./backup-proof.ts";
+import { resolve } from "node:path";
+import { CastleError } from "../../errors/castle-error.ts";
+import { exists } from "../../support/exists.ts";
+import { ignoreInGit } from "../../support/git-ignore.ts";
+import type { Context } from "../context.ts";
 
 interface BackupFlags extends FileFlags, OutputFlags {
   readonly to?: string;
   readonly keep?: number;
   readonly keepDays?: number;
   readonly prove: boolean;
+  readonly verify?: string;
   readonly dryRun: boolean;
   readonly installTools: boolean;
   /** Milliseconds. */
@@ -32,8 +38,10 @@ interface BackupFlags extends FileFlags, OutputFlags {
 export const backupCastle = createCommand(async (context, flags: BackupFlags) => {
   const castleContext = await loadCastle(context, flags.file);
   const { castle, text: spec, report, now, signal } = castleContext;
+  if (flags.verify !== undefined) return verifyBackup(castleContext, flags, flags.verify);
   const storage = openBackupStorage(castleContext, flags.to);
-  const retention = resolveRetention(castle, flags);
+  const isUsual = flags.to === undefined || describeUsualPlace(castleContext) === storage.description;
+  const retention = resolveRetention(isUsual ? castle.backup : undefined, flags);
   if (flags.dryRun) return previewBackup(castleContext, { storage, retention });
   const run: BackupRun = {
     castle,
@@ -48,6 +56,7 @@ export const backupCastle = createCommand(async (context, flags: BackupFlags) =>
     signal,
   };
   const { name, taken, bytes, objects, removed, volumes } = await createBackup(run);
+  if (isUsual && castle.backup === undefined) await ignoreInGit(storage.description);
   const held = volumes === undefined ? "" : `, and ${summarizeVolumes(volumes)}`;
   const summary = [
     `Backup ${name} of cluster ${castle.name}: ${objects} objects, ${formatBytes(bytes)}${held}, in ${storage.description}`,
@@ -68,7 +77,12 @@ export const backupCastle = createCommand(async (context, flags: BackupFlags) =>
     const next = `The backup is incomplete${flags.prove ? " and was not verified" : ""}. Fix the cause, then run the command again`;
     return { kind: "CastleBackup", data, text: `${summary}\n${next}`, exit: 3 };
   }
-  if (!flags.prove) return { kind: "CastleBackup", data, text: `${summary}\nNext: castle backup --prove` };
+  if (!flags.prove)
+    return {
+      kind: "CastleBackup",
+      data,
+      text: `${summary}\nNext: castle backup --verify ${flags.to === undefined ? "newest" : `${storage.description}/${name}`}`,
+    };
   const proof = await proveInThrowawayLab(castleContext, flags, { storage, name });
   const proved = isProved(proof);
   return {
@@ -89,18 +103,55 @@ function listOmitted(volumes: BackupVolumes | undefined): readonly string[] {
   ];
 }
 
-function resolveRetention({ backup }: Castle, { keep, keepDays }: BackupFlags): Retention {
+async function verifyBackup(
+  context: Context & CastleContext,
+  flags: BackupFlags,
+  backup: string,
+): Promise<ResultOf<"CastleBackup">> {
+  const location = (await findBackupFile(context, backup)) ?? (await findBackup(context, backup, flags.to));
+  const { name, storage } = location;
+  const data = {
+    castle: context.castle.name,
+    place: storage.description,
+    name,
+    dryRun: flags.dryRun,
+    removed: [],
+  };
+  if (flags.dryRun)
+    return { kind: "CastleBackup", data, text: `This would verify ${name} in ${storage.description}` };
+  const proof = await proveInThrowawayLab(context, flags, location);
+  const proved = isProved(proof);
+  return {
+    kind: "CastleBackup",
+    data: { ...data, proof: toProofData(proof, proved) },
+    text: [`Backup ${name} in ${storage.description}`, ...formatProof(proof, proved)].join("\n"),
+    exit: proved ? 0 : 3,
+  };
+}
+
+/** Needs no S3 key. */
+function describeUsualPlace({ castle: { backup, name }, folder }: CastleContext): string {
+  const place = backup?.to ?? `${name}.backups`;
+  return place.startsWith("s3://") ? place.replace(/\/+$/, "") : resolve(folder, place);
+}
+
+/** @param backup undefined for another location, such as an archive, where only flags delete backups */
+function resolveRetention(backup: Castle["backup"], { keep, keepDays }: BackupFlags): Retention {
   const count = keep ?? backup?.keep;
   const days = keepDays ?? backup?.keepDays;
   return { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) };
 }
 
 async function previewBackup(
-  { castle, now }: CastleContext,
+  context: CastleContext,
   { storage, retention }: Pick<BackupRun, "storage" | "retention">,
 ): Promise<ResultOf<"CastleBackup">> {
+  const { castle, now } = context;
   const name = backupFileName({ castle: castle.name, taken: now() });
-  const removed = await previewRetention({ castle, storage, retention, now });
+  const store = openSecretStore(context);
+  const removed = await previewRetention({ castle, storage, retention, now, store }, () =>
+    loadUserIdentity(context, name),
+  );
   return {
     kind: "CastleBackup",
     data: { castle: castle.name, place: storage.description, name, dryRun: true, removed },
@@ -120,28 +171,39 @@ interface BackupsFlags extends FileFlags, OutputFlags {
 
 /** @throws CastleError backup/place */
 export const listBackups = createCommand(async (context, { file, from }: BackupsFlags) => {
-  const castleContext = await loadCastle(context, file);
-  const { name: castle } = castleContext.castle;
-  const storage = openBackupStorage(castleContext, from);
+  const { castle, storage } = await openListing(context, file, from);
   const backups = await readBackups(storage, castle);
   const hasVolumes = backups.some(({ volumes }) => volumes !== undefined);
-  const header = ["BACKUP", "TAKEN", "SIZE", "VERIFIED", ...(hasVolumes ? ["VOLUMES"] : [])];
-  const rows = backups.map(({ name, taken, bytes, proof, volumes }) => [
+  const origins = backups.map(({ origin }) =>
+    origin === undefined ? "unknown" : `${origin.hypervisor} ${origin.cluster.slice(0, 8)}`,
+  );
+  const isMixed = new Set(origins).size > 1;
+  const header = [
+    "BACKUP",
+    "TAKEN",
+    "SIZE",
+    "VERIFIED",
+    ...(hasVolumes ? ["VOLUMES"] : []),
+    ...(isMixed ? ["ORIGIN"] : []),
+  ];
+  const rows = backups.map(({ name, taken, bytes, proof, volumes }, index) => [
     name,
     taken.toISOString(),
     formatBytes(bytes),
     proof?.at ?? "not verified",
     ...(hasVolumes ? [volumes === undefined ? "none" : summarizeVolumes(volumes)] : []),
+    ...(isMixed ? origins.slice(index, index + 1) : []),
   ]);
   return {
     kind: "CastleBackups",
     data: {
       castle,
       place: storage.description,
-      backups: backups.map(({ name, taken, bytes, proof, volumes }) => ({
+      backups: backups.map(({ name, taken, bytes, proof, volumes, origin }) => ({
         name,
         taken: taken.toISOString(),
         bytes,
+        ...(origin && { origin: { cluster: origin.cluster, hypervisor: origin.hypervisor } }),
         ...(proof === undefined ? {} : { proved: proof.at }),
         ...(volumes === undefined ? {} : { volumes }),
       })),
@@ -152,3 +214,19 @@ export const listBackups = createCommand(async (context, { file, from }: Backups
         : [storage.description, formatTable([header, ...rows])].join("\n"),
   };
 });
+
+/** With --from, a missing castle.yaml is no obstacle: the files have the cluster's name. */
+async function openListing(context: Context, file: string, from: string | undefined) {
+  if (from === undefined || (await exists(resolve(context.cwd, file)))) {
+    const castleContext = await loadCastle(context, file);
+    return { castle: castleContext.castle.name, storage: openBackupStorage(castleContext, from) };
+  }
+  const storage = openStorageAt(context, from, context.cwd);
+  const names = new Set((await storage.list()).flatMap(({ name }) => parseBackupName(name)?.castle ?? []));
+  const [castle] = names;
+  if (castle !== undefined && names.size === 1) return { castle, storage };
+  throw new CastleError("backup/not-found", {
+    message: `${storage.description} has ${castle === undefined ? "no backups" : `backups of several clusters: ${[...names].join(", ")}`}`,
+    hint: "check the location, or select a cluster with -f FILE",
+  });
+}

@@ -7,16 +7,21 @@ import { hasContent, readKeptDisks } from "../../lab/kept-data.ts";
 import { listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
 import { findExtraDisks } from "../../lifecycle/infrastructure/extra-disks.ts";
 import { deleteVolumes, down } from "../../lifecycle/reset/down.ts";
-import { confirmDeletion } from "../confirm-deletion.ts";
+import { confirmDeletion, describeDeletion } from "../confirm-deletion.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { addLostVolumes, findLostVolumes, findOwnVolumes } from "../lost-volumes.ts";
 import { createCommand, type ResultOf } from "../output.ts";
+import { sortTaggedMachines } from "../../infra/ownership.ts";
+import { withProxmox } from "../../infra/proxmox-client.ts";
+import { readState } from "../../infra/state-file.ts";
+import { homeOf } from "../../lifecycle/home.ts";
 
 type Disk = ResultOf<"CastleGone">["data"]["keptDisks"][number];
 
 interface DownFlags extends FileFlags, OutputFlags, YesFlags {
   readonly deleteVolumes: boolean;
+  readonly dryRun: boolean;
 }
 
 export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
@@ -32,7 +37,14 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
     if (!flags.deleteVolumes || dataDisks.length === 0)
       return formatResult(castleContext, { ...nothing, keptDisks: dataDisks }, " already");
   }
-  const { extraDisks, dataDisks } = await confirmDown({ ...context, ...castleContext }, flags, isDown);
+  const { question, ...found } = await confirmDown({ ...context, ...castleContext }, flags, isDown);
+  const { extraDisks, dataDisks } = found;
+  if (flags.dryRun) {
+    const disks = { [flags.deleteVolumes ? "deletedDisks" : "keptDisks"]: dataDisks.map(toDiskData) };
+    const machines = found.machines.map(({ name }) => name);
+    const data = { ...nothing, ...disks, machines, extraDisks, dryRun: true } as const;
+    return { kind: "CastleGone", data, text: `This would ${describeDeletion(question, extraDisks)}` };
+  }
   const deleted = await changeCastle(castleContext, { verb: "down" }, async (run) => ({
     machines: isDown ? [] : await down(run, env, { keepsVolumes: !flags.deleteVolumes }),
     deletedDisks: flags.deleteVolumes ? await deleteVolumes(run) : [],
@@ -52,20 +64,35 @@ async function listDisks(context: CastleContext) {
   const infrastructure = await findInfrastructure(context);
   if (infrastructure === undefined) {
     const lab = hypervisor.kind === "lab" ? hypervisor.lab : name;
-    return { extraDisks: [], dataDisks: await readKeptDisks(labFoldersFor(context, lab), name) };
+    const folders = labFoldersFor(context, lab);
+    return { machines: [], extraDisks: [], dataDisks: await readKeptDisks(folders, name) };
   }
   const sources = { ...context, infrastructure };
-  const [extraDisks, dataDisks] = await Promise.all([findExtraDisks(sources), listDataDisks(sources)]);
-  return { extraDisks, dataDisks };
+  const { own } = await withProxmox(infrastructure.proxmox, async (client) => {
+    const state = await readState(homeOf(context.folder, name).terraform);
+    return sortTaggedMachines(context.castle, await client.machines(context.signal), {
+      client,
+      state,
+      signal: context.signal,
+    });
+  });
+  const [extraDisks, dataDisks] = await Promise.all([findExtraDisks(sources, own), listDataDisks(sources)]);
+  return { machines: own, extraDisks, dataDisks };
 }
 
 async function confirmDown(context: Context & CastleContext, flags: DownFlags, isDown: boolean) {
   const listing = listDisks(context);
   // A missing --yes is reported before a hypervisor that does not respond. Either one ends the command.
-  const { extraDisks, dataDisks } = await listing.catch(() => ({ extraDisks: [], dataDisks: [] }));
+  const { machines, extraDisks, dataDisks } = await listing.catch(() => ({
+    machines: [],
+    extraDisks: [],
+    dataDisks: [],
+  }));
   const hasVolumes = dataDisks.length > 0;
-  const machines = `delete the machines of cluster ${context.castle.name} with all data on their ${hasVolumes ? "system " : ""}disks`;
-  const what = isDown ? [] : [machines];
+  const listed = machines.map(({ name, vmid, host }) => `${name}: VM ${vmid} on ${host}`).join(", ");
+  const deletion = `delete the machines of cluster ${context.castle.name}${listed && ` (${listed})`} with all data on their ${hasVolumes ? "system " : ""}disks`;
+  const what = isDown ? [] : [deletion];
+  const yes = flags.yes && !flags.dryRun;
   const [lost, claims = []] = await Promise.all([
     isDown ? [] : findLostVolumes(context),
     isDown || !flags.deleteVolumes ? [] : findOwnVolumes(context),
@@ -73,13 +100,12 @@ async function confirmDown(context: Context & CastleContext, flags: DownFlags, i
   if (hasVolumes) {
     const names = claims.length === 0 ? "" : ` (${claims.join(", ")})`;
     const volumes = `${flags.deleteVolumes ? "delete" : "keep"} all volumes${names} on ${describeDisks(dataDisks)}`;
-    if (flags.deleteVolumes && flags.yes)
-      context.report({ type: "warning", message: `This will ${volumes}` });
+    if (flags.deleteVolumes && yes) context.report({ type: "warning", message: `This will ${volumes}` });
     what.push(volumes);
   }
-  const question = addLostVolumes(context, flags.yes, what.join(", and "), lost);
-  await confirmDeletion(context, flags.yes, question, extraDisks);
-  return listing;
+  const question = addLostVolumes(context, yes, what.join(", and "), lost);
+  if (!flags.dryRun) await confirmDeletion(context, yes, question, extraDisks);
+  return { ...(await listing), question };
 }
 
 async function formatResult(

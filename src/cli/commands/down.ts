@@ -1,17 +1,18 @@
 import { buildCommand } from "@stricli/core";
-import { aliasesWithYes, fileFlag, outputFlag, switchFlag, yesFlag } from "../flags.ts";
+import { aliasesWithYes, fileFlag, outputFlag, switchFlag, dryRunFlag, yesFlag } from "../flags.ts";
 
 export const downCommand = buildCommand({
   docs: {
     brief: "Delete the cluster's machines",
     fullDescription:
-      "Deletes the cluster's machines and their disks. Machines without the cluster's tag are never touched. Extra disks that would be destroyed are listed first. The secrets and the data disks with their volumes are kept, so the next castle up recreates the same cluster.\n\nA lab with no machines left stops, and keeps its images and Git repositories. --delete-volumes also works on a cluster that is already down; it never deletes backups.",
+      "Deletes the cluster's machines and their disks. Clones and other machines that castle did not create are never touched. The machines and their extra disks are listed first. The secrets and the data disks with their volumes are kept, so the next castle up recreates the same cluster.\n\nA lab with no machines left stops, and keeps its images and Git repositories. --delete-volumes also works on a cluster that is already down; it never deletes backups.",
   },
   parameters: {
     flags: {
       ...fileFlag,
       ...outputFlag,
       ...yesFlag,
+      ...dryRunFlag,
       deleteVolumes: switchFlag("Also delete the data disks with all volumes"),
     },
     aliases: aliasesWithYes,

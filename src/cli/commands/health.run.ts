@@ -79,7 +79,8 @@ function describeHealth({ healthy, checks }: Health): string {
 
 const MARKS = { healthy: "✓", findings: "✗", unknown: "?" } as const;
 
-function formatCheck({ verdict, title, findings, unknown }: CheckResult): string {
+function formatCheck({ verdict, title, findings, unknown, skipped }: CheckResult): string {
+  if (skipped !== undefined) return `- ${title}: not checked, ${skipped}`;
   const head = `${MARKS[verdict]} ${title}${unknown === undefined ? "" : `: unknown, ${unknown}`}`;
   return [head, ...findings.map(formatFinding)].join("\n");
 }

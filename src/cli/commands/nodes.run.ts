@@ -5,7 +5,7 @@ import { loadCastle } from "../../context/spec-file.ts";
 import { assertConfigsValid } from "../../context/validate-configs.ts";
 import { describeExtraDisk, type ExtraDisk } from "../../infra/foreign-devices.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { findExtraDisks } from "../../lifecycle/infrastructure/extra-disks.ts";
+import { findExtraDisks, warnOfDroppedJobs } from "../../lifecycle/infrastructure/extra-disks.ts";
 import {
   assertMachinesListed,
   readUnlistedNodes,
@@ -168,6 +168,7 @@ async function changeNodes<Target extends CastleNode | SpecEdit>(
     // These commands delete every existing machine that their plan names.
     const known = [...castle.nodes, ...("pruned" in target ? (target.pruned ?? []) : [])];
     const deleted = known.filter((node) => planned.machines.some(({ name }) => name === node.name));
+    if (verb === "replace" || verb === "shift") await warnOfDroppedJobs(run, deleted);
     return { target, plan: { ...planned, extraDisks: await findExtraDisks(run, deleted) } };
   });
   if (flags.dryRun) return formatNodeChange(castle, verb, plan);

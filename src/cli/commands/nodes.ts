@@ -124,7 +124,7 @@ export const resetCommand = buildCommand({
   docs: {
     brief: "Wipe all nodes and verify that they are empty",
     fullDescription:
-      "Wipes the disks of all nodes and returns them to maintenance mode. Machines and secrets are kept, so the next castle up recreates the same cluster on empty disks. Data in etcd and on the nodes' volumes is lost.",
+      "Wipes the system disks of all nodes and returns them to maintenance mode. Machines and secrets are kept, so the next castle up recreates the same cluster on empty disks. Data in etcd and on the system disks is lost. The data disks keep their volumes.",
   },
   parameters: {
     flags: { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag, ...machineTimeoutFlag },
@@ -137,7 +137,7 @@ export const rebuildCommand = buildCommand({
   docs: {
     brief: "Wipe all nodes and recreate the cluster (reset, then up)",
     fullDescription:
-      "Wipes every node and recreates the cluster with the secrets and certificates from its store. --new-identity creates new secrets and keeps the old ones in the store under another name: every existing kubeconfig and talosconfig stops working. Data in etcd and on the nodes' volumes is lost; everything in Git is restored.",
+      "Wipes every node and recreates the cluster with the secrets and certificates from its store. --new-identity creates new secrets and keeps the old ones in the store under another name: every existing kubeconfig and talosconfig stops working. Data in etcd and on the system disks is lost. The data disks keep their volumes, and everything in Git is restored.",
   },
   parameters: {
     flags: {

@@ -112,21 +112,28 @@ export const importFromFile = createCommand(async (context, _flags: OutputFlags,
 });
 
 /** Removes the parts of other versions of castle from the store. */
-export const pruneParts = createCommand(async (context, { yes }: OutputFlags & YesFlags) => {
-  const store = openParts(context);
-  const { labs } = resolvePaths(context);
-  const find = async () => findLeftovers(store, await findObjectsInUse(labs));
-  const { objects, bytes } = await find();
-  if (objects.length === 0) return formatPruned(store, { objects: 0, bytes: 0 });
-  const count = `${objects.length} objects from other versions of castle (${formatBytes(bytes)})`;
-  await confirm(context, yes, `remove ${count} from ${store.objects.root}`);
-  return withStoreLock(store.objects.root, async () => {
-    // Search again: another process may have used some of them before it released the lock.
-    const leftovers = await find();
-    await removeLeftovers(store, leftovers);
-    return formatPruned(store, { objects: leftovers.objects.length, bytes: leftovers.bytes });
-  });
-});
+export const pruneParts = createCommand(
+  async (context, { yes, dryRun }: OutputFlags & YesFlags & { readonly dryRun: boolean }) => {
+    const store = openParts(context);
+    const { labs } = resolvePaths(context);
+    const find = async () => findLeftovers(store, await findObjectsInUse(labs));
+    const { objects, bytes } = await find();
+    if (objects.length === 0) return formatPruned(store, { objects: 0, bytes: 0 });
+    const count = `${objects.length} objects from other versions of castle (${formatBytes(bytes)})`;
+    const what = `remove ${count} from ${store.objects.root}`;
+    if (dryRun) {
+      const { kind, data } = formatPruned(store, { objects: objects.length, bytes });
+      return { kind, data: { ...data, dryRun }, text: `This would ${what}` };
+    }
+    await confirm(context, yes, what);
+    return withStoreLock(store.objects.root, async () => {
+      // Search again: another process may have used some of them before it released the lock.
+      const leftovers = await find();
+      await removeLeftovers(store, leftovers);
+      return formatPruned(store, { objects: leftovers.objects.length, bytes: leftovers.bytes });
+    });
+  },
+);
 
 function formatPruned(
   { objects: { root } }: PartsStore,

@@ -1,6 +1,6 @@
 import { buildCommand, buildRouteMap } from "@stricli/core";
 import type { CommandLine } from "../context.ts";
-import { aliases, installToolsFlag, outputFlag, switchFlag, yesFlag } from "../flags.ts";
+import { aliases, installToolsFlag, outputFlag, switchFlag, dryRunFlag, yesFlag } from "../flags.ts";
 
 const partsFlags = {
   ...outputFlag,
@@ -95,7 +95,7 @@ const pruneCommand = buildCommand({
     fullDescription:
       "Removes stored parts that this version of castle does not list, which are mostly those of earlier versions. Parts in use by labs on this machine are kept. Another castle version that shares the store has to build its parts again.",
   },
-  parameters: { flags: { ...outputFlag, ...yesFlag }, aliases: { o: "output", y: "yes" } },
+  parameters: { flags: { ...outputFlag, ...yesFlag, ...dryRunFlag }, aliases: { o: "output", y: "yes" } },
   loader: async () => (await import("./parts.run.ts")).pruneParts,
 });
 

@@ -21,12 +21,18 @@ import { createCommand, type ResultOf } from "../output.ts";
 import { ensureTerraform } from "../prerequisites.ts";
 import { labFoldersFor } from "../../context/context.ts";
 import { readKeptDisks } from "../../lab/kept-data.ts";
+import type { Context } from "../context.ts";
 
 interface PlanFlags extends FileFlags, OutputFlags, RegistryFlags {
   readonly installTools: boolean;
 }
 
-export const showPlan = createCommand(async (context, { file, installTools }: PlanFlags) => {
+export const showPlan = createCommand(describePlan);
+
+export async function describePlan(
+  context: Context,
+  { file, installTools }: PlanFlags,
+): Promise<ResultOf<"CastlePlan">> {
   const castleContext = await loadCastle(context, file);
   const { castle, report } = castleContext;
   const isLab = castle.hypervisor.kind === "lab";
@@ -49,7 +55,7 @@ export const showPlan = createCommand(async (context, { file, installTools }: Pl
     });
     return formatPlan(run.castle, plan, false, unchecked);
   });
-});
+}
 
 function formatPlan(
   castle: Castle,

@@ -1,4 +1,4 @@
-import { chmod, mkdir } from "node:fs/promises";
+import { chmod, mkdir, readdir, readFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { stringify } from "yaml";
 import type { CastleContext } from "../../context/context.ts";
@@ -27,6 +27,8 @@ import { loadAgent } from "../../volumes/agent-bundle.ts";
 import { buildStorageObjects, NAMESPACE_OBJECT } from "../../volumes/manifests.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
+import { exists } from "../../support/exists.ts";
+import { ignoreInGit } from "../../support/git-ignore.ts";
 
 interface RenderFlags extends FileFlags, OutputFlags {
   readonly to: string;
@@ -48,9 +50,6 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
     signal,
   });
   const folder = resolve(cwd, to);
-  await mkdir(folder, { recursive: true, mode: 0o700 });
-  // An existing folder keeps its mode otherwise.
-  await chmod(folder, 0o700);
   const { trust } = infrastructure.proxmox;
   const contents = new Map<string, string | Uint8Array>([
     ["main.tf.json", renderTerraform(castle, infrastructure.proxmox)],
@@ -62,6 +61,7 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
     ...(await renderStorageFiles(castle)),
     ...(await renderPlatformFiles(castleContext, infrastructure)),
   ]);
+  await prepareFolder(folder, [...contents.keys()]);
   await Promise.all([...contents].map(([name, content]) => writeFileAtomic(join(folder, name), content)));
   return {
     kind: "Rendered",
@@ -69,6 +69,27 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
     text: `Wrote ${contents.size} files to ${to}, readable only by you because they contain the cluster's secrets. ${join(to, "README.md")} explains how to use them`,
   };
 });
+
+/** Keeps the secrets out of Git. @throws CastleError command/usage if a file that castle did not write is in the way */
+async function prepareFolder(folder: string, names: readonly string[]): Promise<void> {
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  const readme = await readFile(join(folder, "README.md"), "utf8").catch(() => "");
+  const isRendered = /^# \S+ \S+, rendered\n/.test(readme);
+  const present = await Promise.all(names.map((name) => exists(join(folder, name))));
+  const taken = isRendered ? [] : names.filter((_, index) => present[index]);
+  if (taken.length > 0) {
+    throw new CastleError("command/usage", {
+      message: `castle render would overwrite ${taken.slice(0, 5).join(", ")} in ${folder}; nothing was written`,
+      hint: "choose an empty or new folder: castle render --to rendered",
+    });
+  }
+  if (isRendered || (await readdir(folder)).length === 0) await chmod(folder, 0o700);
+  const secrets = names.filter((name) => name === "talosconfig" || /^(?!gitops\/).*\.yaml$/.test(name));
+  await ignoreInGit(
+    folder,
+    secrets.map((name) => `/${name}`),
+  );
+}
 
 async function renderStorageFiles(castle: Castle): Promise<readonly (readonly [string, string])[]> {
   const nodes = listStorageNodes(castle);

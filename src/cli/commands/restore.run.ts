@@ -2,7 +2,7 @@ import type { BackupContents } from "../../backup/contents.ts";
 import { assertRestorable, checkInstalledTalos } from "../../backup/restorable.ts";
 import type { EtcdHistory } from "../../backup/snapshot/history.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
-import type { BackupLocation } from "../../context/backups.ts";
+import { type BackupLocation, selectBackups } from "../../context/backups.ts";
 import { changeCastle } from "../../context/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { findInfrastructure } from "../../context/infrastructure.ts";
@@ -161,7 +161,7 @@ async function checkBackup(
     const [bundle, stored, backups] = [
       contents.secrets.get("talos-secrets"),
       await store.get("talos-secrets"),
-      await readBackups(location.storage, castle.name, 0),
+      selectBackups(context, await readBackups(location.storage, castle.name, 0)),
     ];
     if (bundle === undefined) {
       throw new CastleError("backup/damaged", {

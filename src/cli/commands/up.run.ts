@@ -13,6 +13,8 @@ import type { BudgetFlags, FileFlags, OutputFlags, RegistryFlags, YesFlags } fro
 import { collectWarnings, createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
 import { ensurePrerequisites } from "../prerequisites.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
+import { askYesNo } from "../confirm.ts";
+import { takeRecoveryList, warnOfTrackedKeys } from "../recovery-list.ts";
 
 /** Flags of every operation that creates a cluster. */
 export interface RaiseFlags extends FileFlags, OutputFlags, RegistryFlags {
@@ -23,24 +25,34 @@ export interface RaiseFlags extends FileFlags, OutputFlags, RegistryFlags {
   readonly timeout?: number;
 }
 
-type UpFlags = Omit<RaiseFlags, "overwrite"> & YesFlags & BudgetFlags;
+type UpFlags = Omit<RaiseFlags, "overwrite"> & YesFlags & BudgetFlags & { readonly dryRun: boolean };
 
 export const raiseCastle = createCommand(async (context, { yes, ignoreBudgets, ...flags }: UpFlags) => {
+  if (flags.dryRun) return (await import("./plan.run.ts")).describePlan(context, flags);
   const castleContext = await loadCastle(context, flags.file);
   const raise = (run: CastleRun) => up({ ...run, ignoredBudgets: ignoreBudgets });
-  return formatUpResult(castleContext, await runUp(castleContext, "up", { ...flags, overwrite: yes }, raise));
+  return formatUpResult(
+    castleContext,
+    await runUp(castleContext, "up", { ...flags, overwrite: yes, agrees: yes }, raise),
+  );
 });
 
 interface RaisedCastle {
   readonly result: UpResult;
   readonly warnings: readonly Warning[];
+  readonly recovery: readonly string[];
 }
 
 /** Creates a cluster after a check of everything that the run needs. @param operation `up`, or one that ends with it */
 export async function runUp(
   context: Context & CastleContext,
   verb: string,
-  { overwrite, installTools, timeout }: Omit<RaiseFlags, "file" | "output">,
+  {
+    overwrite,
+    installTools,
+    timeout,
+    agrees = false,
+  }: Omit<RaiseFlags, "file" | "output"> & { readonly agrees?: boolean },
   operation: (run: CastleRun) => Promise<UpResult>,
 ): Promise<RaisedCastle> {
   const { report, warnings } = collectWarnings(context.report);
@@ -51,15 +63,19 @@ export async function runUp(
   for (const { message, hint } of [...specWarnings(castle), ...ended]) {
     report({ type: "warning", message, ...(hint === undefined ? {} : { hint }) });
   }
-  await assertSecretsUsable(collecting);
+  await Promise.all([assertSecretsUsable(collecting), warnOfTrackedKeys(collecting)]);
+  const confirm = (what: string) => {
+    if (agrees) report({ type: "warning", message: `This will ${what}` });
+    return agrees ? Promise.resolve(true) : askYesNo(context, `This will ${what}. Continue?`);
+  };
   const failed = new AbortController();
   const signal = AbortSignal.any([context.signal, failed.signal]);
   // The machines boot while the platform's parts are still being built.
   const { platform } = await ensurePrerequisites({ ...collecting, signal }, installTools);
   try {
-    const result = await changeCastle(collecting, { verb, overwrite, timeout }, operation);
+    const result = await changeCastle(collecting, { verb, overwrite, timeout, confirm }, operation);
     await platform;
-    return { result, warnings };
+    return { result, warnings, recovery: verb === "up" ? await takeRecoveryList(context) : [] };
   } catch (error) {
     failed.abort();
     await platform.catch(() => undefined);
@@ -69,7 +85,7 @@ export async function runUp(
 
 export function formatUpResult(
   { castle }: CastleContext,
-  { result, warnings }: RaisedCastle,
+  { result, warnings, recovery }: RaisedCastle,
 ): ResultOf<"CastleRaised"> {
   const { name, network, nodes, sites = [] } = castle;
   const { platform, ...milliseconds } = result;
@@ -91,6 +107,7 @@ export function formatUpResult(
             },
           }),
       warnings,
+      ...(recovery.length > 0 && { recovery }),
       milliseconds: { ...milliseconds, ...(platform === undefined ? {} : { pages: platform.pages }) },
     },
     text: [
@@ -101,6 +118,8 @@ export function formatUpResult(
       ...urls.map(
         (url, index) => `  ${url}${ingress === undefined ? "" : ` (${sites[index]?.host} at ${ingress})`}`,
       ),
+      ...(recovery.length === 0 ? [] : ["To recover if this machine is lost, keep these in another place:"]),
+      ...recovery.map((item) => `  - ${item}`),
       "Next: castle status, castle kubectl -- get nodes",
       ...formatWarnings(warnings),
     ].join("\n"),

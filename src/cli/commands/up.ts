@@ -20,7 +20,10 @@ export const upCommand = buildCommand({
     flags: {
       ...fileFlag,
       ...outputFlag,
-      yes: switchFlag("Overwrite manual changes in castle's folder in Git"),
+      yes: switchFlag(
+        "Agree to every change that needs confirmation, and overwrite manual changes in castle's folder in Git",
+      ),
+      dryRun: switchFlag("Only show what would be done, like castle plan"),
       ...ignoreBudgetsFlag,
       ...installToolsFlag,
       ...insecureRegistryFlag,

@@ -55,7 +55,7 @@ function findProblem({ claim, state, volumes, replaced, hold }: Volume): Warning
   if (volumes.length > 1) {
     return {
       message: `${name} has data on several nodes`,
-      hint: `castle volumes delete ${name} --node NODE`,
+      hint: `check which copy is current; castle volumes delete ${name} --node NODE deletes the other`,
     };
   }
   if (state === "missing") {

@@ -1,6 +1,5 @@
 import { openBackup } from "../../backup/archive.ts";
 import type { HeldVolume } from "../../backup/contents.ts";
-import { readBackups } from "../../backup/stored-backups.ts";
 import { type BackupLocation, findBackupFile, openBackupStorage, readBackup } from "../../context/backups.ts";
 import { changeCastle } from "../../context/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
@@ -20,6 +19,7 @@ import { findFullerCopies, openRestoreSource } from "../../volumes/restore-sourc
 import { confirm } from "../confirm.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand } from "../output.ts";
+import { listOwnBackups } from "../../context/lost-disks.ts";
 
 interface RestoreFlags extends FileFlags, OutputFlags, YesFlags {
   readonly from?: string;
@@ -123,7 +123,7 @@ async function findNewest(
   present: readonly Claim[],
 ): Promise<BackupLocation> {
   const storage = openBackupStorage(context);
-  const backups = await readBackups(storage, context.castle.name);
+  const backups = await listOwnBackups(context, storage);
   const copies = backups.flatMap((backup) =>
     (backup.volumes?.held ?? []).map((held) => ({ ...held, backup: backup.name })),
   );
@@ -148,6 +148,6 @@ function selectHeld<T extends HeldVolume>(
   const others = [...new Set(claims.map(formatClaim))].join(", ");
   throw new CastleError("volume/not-found", {
     message: `${place} contains no volume ${JSON.stringify(name)}${others === "" ? "" : `, only ${others}`}`,
-    hint: "castle backups lists the backups; --from takes a name from that list, a file or s3://BUCKET/KEY",
+    hint: "castle backups lists the backups, and those of other clusters need --from, which takes a name from that list, a file or s3://BUCKET/KEY",
   });
 }

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { volumesShape } from "../../backup/contents.ts";
+import { originShape } from "../../backup/origin.ts";
 
 /** JSON documents for backups. */
 
@@ -61,6 +62,7 @@ export const backupDocuments = {
             taken,
             bytes: z.int(),
             volumes: volumesShape.optional(),
+            origin: originShape.optional(),
             proved: z
               .string()
               .optional()

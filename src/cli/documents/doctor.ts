@@ -22,6 +22,7 @@ export const doctorDocuments = {
           verdict: z.enum(["healthy", "findings", "unknown"]),
           findings: z.array(finding),
           unknown: z.string().optional().meta({ description: "Why the result is unknown" }),
+          skipped: z.string().optional().meta({ description: "Why the check does not apply" }),
         }),
       ),
       warnings: z.array(z.object({ message: z.string(), hint: z.string() })).meta({

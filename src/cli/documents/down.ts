@@ -18,6 +18,7 @@ export const downDocuments = {
       extraDisks,
       keptDisks: storedDisks,
       deletedDisks: storedDisks,
+      dryRun: z.literal(true).optional(),
     })
     .meta({ description: "castle down: the machines that were deleted" }),
 };

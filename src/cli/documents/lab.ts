@@ -26,6 +26,7 @@ export const labDocuments = {
       lab: z.string(),
       kept: z.boolean().meta({ description: "Disks and settings were kept" }),
       keptVolumes: z.boolean().meta({ description: "Data disks were kept" }),
+      dryRun: z.literal(true).optional(),
     })
     .meta({ description: "castle lab down" }),
   LabStatus: z

@@ -21,11 +21,13 @@ interface LiveProgress {
   readonly report: Report;
   /** Removes the live lines and restores the cursor. */
   stop(): void;
+  /** Removes them for the duration of the work, and holds events back. */
+  readonly pause: <T>(work: () => Promise<T>) => Promise<T>;
 }
 
 /**
  * Progress on a terminal: running steps with their times at the bottom, each with its substeps, and finished steps
- * above. If nothing runs, the terminal stays free for questions.
+ * above.
  */
 export function createLiveProgress(output: Output, { color }: { readonly color: boolean }): LiveProgress {
   const paint = createPaint(color);
@@ -63,8 +65,23 @@ export function createLiveProgress(output: Output, { color }: { readonly color: 
     output.write(SHOW_CURSOR);
   };
 
-  return {
+  let held: StepEvent[] | undefined;
+  const progress: LiveProgress = {
+    pause: async (work) => {
+      const steps = [...running];
+      progress.stop();
+      const events: StepEvent[] = (held = []);
+      try {
+        return await work();
+      } finally {
+        held = undefined;
+        for (const [id, step] of steps) running.set(id, step);
+        if (steps.length > 0) begin();
+        for (const event of events) progress.report(event);
+      }
+    },
     report: (event) => {
+      if (held?.push(event) !== undefined) return;
       const step = "id" in event ? running.get(event.id) : undefined;
       switch (event.type) {
         case "progress":
@@ -102,6 +119,7 @@ export function createLiveProgress(output: Output, { color }: { readonly color: 
       rest();
     },
   };
+  return progress;
 }
 
 interface PlacedStep {

@@ -1,16 +1,17 @@
 import type { Check } from "../check.ts";
 
 const HOUR_MS = 60 * 60 * 1000;
+const MAX_PROOF_DAYS = 90;
 
 export const backupAge: Check = {
   id: "backup-age",
   title: "The latest backup is recent, and a backup has been verified",
+  explainSkip: ({ castle }) => castle.backup === undefined && "castle.yaml has no backup section",
   judge: ({ castle, at, backups }) => {
-    // Backups are expected only if castle.yaml has a backup section.
     if (castle.backup === undefined) return [];
     if (backups === undefined) return { unknown: "the backups were not checked" };
     if ("silent" in backups) return { unknown: backups.silent };
-    const { place, newest, lacks = [], proved } = backups;
+    const { place, newest, lacks = [], proved, provedAt = at } = backups;
     const { maxAgeHours } = castle.backup;
     const fix = "castle backup --prove";
     if (newest === undefined) {
@@ -25,15 +26,11 @@ export const backupAge: Check = {
       return [
         { severity: "warning", object: place, message: `the newest backup lacks ${lacks.join(", ")}`, fix },
       ];
-    return proved
-      ? []
-      : [
-          {
-            severity: "warning",
-            object: place,
-            message: "no backup has been verified by a test restore",
-            fix,
-          },
-        ];
+    const days = Math.floor((at.getTime() - provedAt.getTime()) / (24 * HOUR_MS));
+    if (proved && days <= MAX_PROOF_DAYS) return [];
+    const message = proved
+      ? `the last test restore was ${days} days ago; the limit is ${MAX_PROOF_DAYS}`
+      : "no backup has been verified by a test restore";
+    return [{ severity: "warning", object: place, message, fix: "castle backup --verify newest" }];
   },
 };

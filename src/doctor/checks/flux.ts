@@ -8,6 +8,7 @@ import type { Manifest } from "../manifests/manifest.ts";
 export const flux: Check = {
   id: "flux",
   title: "Flux has fetched and applied the latest commit",
+  explainSkip: ({ castle }) => castle.gitops === undefined && "castle.yaml has no gitops section",
   judge: ({ castle, objects, git }) => {
     if (castle.gitops === undefined) return [];
     if (objects.silent !== undefined) return { unknown: objects.silent };

@@ -13,6 +13,8 @@ const Pod = z.object({
 export const releases: Check = {
   id: "releases",
   title: "Every site runs the release specified in Git",
+  explainSkip: ({ castle }) =>
+    (castle.gitops === undefined || (castle.sites ?? []).length === 0) && "castle.yaml has no sites",
   judge: ({ castle, git, objects }) => {
     if (castle.gitops === undefined || git === undefined) return [];
     if (git.silent !== undefined) return { unknown: git.silent };

@@ -1,6 +1,10 @@
 import type { CatalogueEntry } from "../exit-code.ts";
 
 export const gitopsErrors = {
+  "gitops/foreign-flux": {
+    exit: 1,
+    meaning: "The cluster has Flux objects of your own with the names of castle's.",
+  },
   "gitops/unreachable": { exit: 4, meaning: "The GitOps repository's server does not respond." },
   "gitops/untrusted": {
     exit: 1,

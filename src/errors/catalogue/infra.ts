@@ -40,6 +40,14 @@ export const infraErrors = {
     meaning: "Proxmox did not finish creating a machine.",
   },
   "infra/machine-running": { exit: 1, meaning: "A machine was started while castle was changing it." },
+  "infra/machine-locked": {
+    exit: 1,
+    meaning: "A machine was not restarted or deleted, because Proxmox has locked it.",
+  },
+  "infra/start-failed": {
+    exit: 1,
+    meaning: "A machine did not start with its new settings, and runs with the old ones.",
+  },
   "infra/extra-disks": {
     exit: 1,
     meaning: "A machine was not deleted, because it has additional disks.",
@@ -51,7 +59,7 @@ export const infraErrors = {
   "infra/api-failed": { exit: 1, meaning: "The Proxmox API returned an error." },
   "infra/foreign-machine": {
     exit: 1,
-    meaning: "A machine that would be changed or deleted does not carry the cluster's tag.",
+    meaning: "A machine that would be changed or deleted lacks the cluster's tag, or is a copy of a node.",
   },
   "infra/plan-refused": {
     exit: 1,

@@ -1,5 +1,5 @@
 import { hostOf } from "../../spec/identity.ts";
-import { contentOf, FILE_STORAGES, IMAGE_SPACE } from "../preflight.ts";
+import { contentOf, FILE_STORAGES, IMAGE_SPACE } from "../datastore-faults.ts";
 import type { StorageResponse } from "../proxmox-responses.ts";
 import type { RackHost } from "./inventory.ts";
 

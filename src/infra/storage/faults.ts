@@ -19,7 +19,8 @@ interface DiskCheck extends DiskInventory {
   readonly leaving: readonly CastleNode[];
 }
 
-const RECREATE = "castle backup, castle down --delete-volumes, edit castle.yaml, then castle restore";
+const RECREATE =
+  "castle backup --prove, castle down --delete-volumes (which deletes all data disks), edit castle.yaml, then castle restore";
 
 /**
  * Finds whatever would leave a node without the data that it has.
@@ -94,7 +95,9 @@ function checkNode(check: DiskCheck, node: CastleNode): readonly PreflightFault[
   if (file !== undefined) return [explainUnreachable(check.castle, file)];
   if (disks.length > 1) {
     const message = `${node.name} has ${disks.length} data disks: ${disks.map(({ volume, host }) => `${volume} on ${host}`).join(", ")}`;
-    return [{ message, hint: "delete the outdated one, as root on its host: pvesm free VOLUME" }];
+    const hint =
+      "they may be one disk that is listed twice, so do not delete either: if two storage IDs name one pool, disable one (pvesm set ID --disable 1); if all hosts mount one directory, mark it as shared (pvesm set ID --shared 1). Otherwise, disable the storage with the outdated disk, or rename that volume";
+    return [{ message, hint }];
   }
   // Its VM ID may still be that of a node that is pruned first.
   const isReused = check.leaving.some(({ vmid, name }) => vmid === node.vmid && name !== node.name);
@@ -147,7 +150,7 @@ function explainUnlisted({ castle, attachments }: DiskCheck, disk: StoredDisk): 
   const commands = attachments
     .filter((attachment) => isAttachmentOf(disk, attachment))
     .map(({ machine: { vmid }, slot }) => `qm shutdown ${vmid} && qm set ${vmid} --delete ${slot} && `);
-  const byHand = `; to delete only this one, as root on ${disk.host}: ${commands.join("")}pvesm free ${disk.volume}`;
+  const byHand = `; to delete only this one with its volumes, as root on ${disk.host}: ${commands.join("")}pvesm free ${disk.volume}`;
   return {
     message: `${describeDisk(disk)} may hold volumes, but castle.yaml has ${isListed ? "no storage for that node" : "no such node"}`,
     hint: `put ${isListed ? "its storage" : disk.node} back; castle scale removes a node with its empty disk. castle down --delete-volumes deletes all data disks${castle.hypervisor.kind === "lab" ? "" : byHand}`,

@@ -45,7 +45,7 @@ export async function closeLab({ folders, keepDisks }: CloseOptions): Promise<vo
       onTimeout: () =>
         new CastleError("lab/leftovers", {
           message: `Lab ${lab} left behind: ${left.map((leftover) => JSON.stringify(leftover)).join(", ")}`,
-          hint: `castle lab down ${lab} --yes`,
+          hint: "run the same command again",
           details: { leftovers: left },
         }),
     },

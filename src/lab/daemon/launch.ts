@@ -158,7 +158,7 @@ function assertSameNetwork(folders: LabFolders, wanted: LabSettings, kept: LabSe
   if (same) return;
   throw new CastleError("lab/other-network", {
     message: `Lab ${folders.lab} was created for ${kept.network.cidr} with gateway ${kept.network.gateway}, not for ${wanted.network.cidr} with gateway ${wanted.network.gateway}`,
-    hint: `rename the lab in castle.yaml, or delete it: castle lab down ${folders.lab} --yes`,
+    hint: `rename the lab in castle.yaml, or delete it with its machines: castle lab down ${folders.lab}`,
   });
 }
 

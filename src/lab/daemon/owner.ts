@@ -30,7 +30,7 @@ export async function assertOwnOrAbandonedLab(folders: LabFolders): Promise<void
 function ownedElsewhereError(lab: string, states: string): CastleError {
   return new CastleError("lab/elsewhere", {
     message: `Lab ${lab} already exists on this host, with its state in ${states}`,
-    hint: `rename the lab in castle.yaml, or delete the existing one: CASTLE_LABS=${states} castle lab down ${lab} --yes`,
+    hint: `rename the lab in castle.yaml, or delete the existing one with its machines: CASTLE_LABS=${states} castle lab down ${lab}`,
     details: { lab, states },
   });
 }

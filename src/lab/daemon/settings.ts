@@ -83,7 +83,7 @@ export async function readSettings(folders: LabFolders): Promise<LabSettings | u
   } catch (cause) {
     throw new CastleError("lab/settings-broken", {
       message: `${folders.settings} is not a valid lab settings file`,
-      hint: `castle lab down ${folders.lab} --yes removes the lab and its machines' disks`,
+      hint: `castle lab down ${folders.lab} removes the lab and its machines' disks`,
       cause,
     });
   }

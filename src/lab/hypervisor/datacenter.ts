@@ -4,6 +4,7 @@ import type { Statistics } from "./inventory/statistics.ts";
 import type { Power } from "./power.ts";
 import type { HypervisorSettings } from "./settings.ts";
 import type { TaskList } from "./tasks/task-list.ts";
+import type { HighAvailability } from "./high-availability.ts";
 
 /** The state behind all routes. */
 export interface Datacenter {
@@ -12,6 +13,7 @@ export interface Datacenter {
   readonly tasks: TaskList;
   readonly fleet: Fleet;
   readonly power: Power;
+  readonly highAvailability: HighAvailability;
   readonly statistics: Statistics;
   /** SHA-256 of the server's certificate. */
   readonly fingerprint: string;

@@ -12,6 +12,8 @@ import { Power } from "./power.ts";
 import { allRoutes } from "./routes/all-routes.ts";
 import type { HypervisorSettings } from "./settings.ts";
 import { TaskList } from "./tasks/task-list.ts";
+import { HighAvailability } from "./high-availability.ts";
+import { startMachine } from "./routes/power.ts";
 
 /** The API never listens on the network: its clients can start privileged containers. */
 const LOOPBACK = "127.0.0.1";
@@ -71,7 +73,9 @@ export async function startHypervisor(options: HypervisorOptions): Promise<Hyper
       : { interval: settings.timing.statisticsInterval }),
   });
   await statistics.measure();
+  const highAvailability = new HighAvailability(settings, fleet, power, (vm) => startMachine(datacenter, vm));
   const datacenter: Datacenter = {
+    highAvailability,
     settings,
     file,
     tasks,
@@ -96,6 +100,7 @@ export async function startHypervisor(options: HypervisorOptions): Promise<Hyper
     resume: () => power.resume(),
     close: async () => {
       statistics.close();
+      highAvailability.close();
       const closed = new Promise<void>((resolve) => server.close(() => resolve()));
       server.closeIdleConnections();
       const work = tasks.drain().then(() => power.queue.drain());

@@ -25,6 +25,10 @@ export interface HypervisorSettings {
   /** Simulated outages; read at every call. */
   readonly outages?: Outages;
   readonly timing?: Timing;
+  /** What each host can give to one machine; memory in bytes. By default, there is no limit. */
+  readonly capacity?: { readonly cores: number; readonly memory: number };
+  /** The IDs of the machines in each kind of job; read at every call. Deleting a machine with `purge` removes its ID. */
+  readonly jobs?: Readonly<Record<"highAvailability" | "replication" | "backup", Set<number>>>;
 }
 
 interface Mapping {
@@ -44,7 +48,10 @@ export interface ApiToken {
 
 export interface StorageSettings {
   readonly name: string;
-  readonly type: "dir" | "lvmthin";
+  readonly type: "dir" | "lvmthin" | "zfspool";
+  /** All hosts list the same content. */
+  readonly isShared?: boolean;
+  readonly isSparse?: boolean;
   readonly content: readonly StorageContent[];
   /** The path of a `dir` storage, used only in messages. Defaults to /var/lib/vz. */
   readonly path?: string;
@@ -73,6 +80,8 @@ interface Timing {
   readonly refusalDelay?: number;
   /** Between two measurements of the machines for `cluster/resources`; 10000 by default. */
   readonly statisticsInterval?: number;
+  /** Between two rounds of the HA manager; 10000 by default. */
+  readonly managerInterval?: number;
 }
 
 export const REFUSAL_DELAY_MS = 3000;

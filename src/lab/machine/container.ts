@@ -166,7 +166,7 @@ export async function killContainer(lab: string, names: MachineNames, runc: stri
       onTimeout: () =>
         new CastleError("machine/will-not-die", {
           message: `Processes of machine ${names.container} of lab ${lab} are still running after SIGKILL: cgroup ${names.cgroup}`,
-          hint: "castle lab down",
+          hint: "castle lab down --keep-disks",
         }),
     },
   );

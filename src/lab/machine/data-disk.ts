@@ -75,7 +75,7 @@ export async function assertDiskFormat(file: string, driver: "container" | "qemu
   if (!(driver === "qemu" ? isExt4 : isPartitioned)) return;
   throw new CastleError("machine/disk-format", {
     message: `The data disk ${file} was formatted for the driver ${isExt4 ? "container" : "qemu"}, and cannot be used with ${driver}`,
-    hint: "revert the driver in castle.yaml, and run castle replace NODE; to move the data, use castle volumes move",
+    hint: "revert the driver in castle.yaml, and run castle replace NODE, which keeps the data disk; to move the data, use castle volumes move",
   });
 }
 

@@ -37,7 +37,7 @@ export async function sweep(scope: SweepScope): Promise<readonly Leftover[]> {
     onTimeout: () =>
       new CastleError("machine/will-not-die", {
         message: `Processes of lab ${lab} are still running 20 s after SIGKILL`,
-        hint: `run castle lab down, or inspect /sys/fs/cgroup/*/castle/${lab}`,
+        hint: `inspect /sys/fs/cgroup/*/castle/${lab}, or run castle lab down --keep-disks`,
       }),
   });
   await removeSharedCgroup(SHARED_CGROUP);

@@ -168,7 +168,7 @@ ${renderChart(name, chart, pin)}
   valuesFrom:
     - { kind: Secret, name: ${name}-values, optional: true }
   # The chart's settings, as in a values.yaml.
-  values:${values === undefined ? " {}" : `\n${values.replace(/^(?=.)/gm, "    ")}`}
+  values:${values === undefined ? " {}" : `\n${values.replace(/(?<=^|\n)(?=[^\n])/g, "    ")}`}
 `,
   };
 }

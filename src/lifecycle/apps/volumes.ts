@@ -57,7 +57,7 @@ export function assertClaimsKept(
   volumes: readonly AppVolume[],
 ): void {
   if (existing?.startsWith("# Created by castle") !== true) return;
-  for (const document of parseAllDocuments(existing)) {
+  for (const document of parseAllDocuments(existing, { uniqueKeys: false })) {
     const name = document.getIn(["metadata", "name"]);
     const size = document.getIn(["spec", "resources", "requests", "storage"]);
     if (typeof size !== "string" || volumes.some((one) => one.name === name && one.size === size)) continue;

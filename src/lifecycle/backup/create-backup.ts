@@ -1,9 +1,8 @@
 import type { BackupStorage } from "../../backup/storage/storage.ts";
-import { type Retention, findExpired, findLastCopies } from "../../backup/retention.ts";
+import { type Retention, planRetention } from "../../backup/retention.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { type BackupDraft, deriveRecipient } from "../../backup/archive.ts";
-import { backupFileName } from "../../backup/file-name.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
@@ -22,6 +21,11 @@ import { openVolumeRepository } from "../volumes/open-repository.ts";
 import { type EtcdReading, readEtcd } from "./read-etcd.ts";
 import { listLocked } from "../../spec/locked-files.ts";
 import { decodeText } from "../../support/decode-text.ts";
+import { completeBackups } from "../../backup/complete-backups.ts";
+import { isSameOrigin, nameHypervisor } from "../../backup/origin.ts";
+import { activeConfig } from "../../talos/active-config.ts";
+import { readComponentImages, versionOfImage } from "../../talos/component-images.ts";
+import { readSavedProtection } from "./protection.ts";
 
 /** What a backup needs. */
 export interface BackupRun
@@ -70,20 +74,32 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
     );
   const clients = new NodeClients(run, readCredentials(talosconfig));
   try {
-    const { reading, talos } = await runStep(
+    const { reading, ...versions } = await runStep(
       report,
       { id: "snapshot", title: "etcd snapshot taken" },
       async () => {
         const reading = await readEtcd(castle, clients, run.signal);
-        const { talos } = await getVersion(await clients.trusted(reading.node), { signal: run.signal });
-        return { reading, talos, detail: `${reading.history.objects} objects from ${reading.node.name}` };
+        const [client, call] = [await clients.trusted(reading.node), { signal: run.signal }];
+        const [{ talos }, config = ""] = await Promise.all([
+          getVersion(client, call),
+          activeConfig(client, call),
+        ]);
+        // castle.yaml may be out of date, or edited for an upgrade.
+        const kubernetes =
+          versionOfImage(readComponentImages(config)["kube-apiserver"] ?? "") ?? castle.kubernetes.version;
+        return {
+          reading,
+          talos,
+          kubernetes,
+          detail: `${reading.history.objects} objects from ${reading.node.name}`,
+        };
       },
     );
     const taken = run.now();
     const written = await writeWithVolumes(
       run,
       secrets,
-      buildDraft(run, { reading, talos, taken, secrets, bundle }),
+      buildDraft(run, { ...versions, reading, taken, secrets, bundle }),
     );
     return { ...written, taken, objects: reading.history.objects };
   } finally {
@@ -106,7 +122,10 @@ async function writeWithVolumes(
   secrets: ReadonlyMap<string, Secret>,
   draft: BackupDraft,
 ): Promise<WrittenBackup> {
-  const target = { ...run, recipient: await deriveRecipient(run.identity) };
+  const { castle, storage, identity, retention } = run;
+  const target = { ...run, recipient: await listRecipients(run), hypervisor: nameHypervisor(castle) };
+  if ((retention.count ?? retention.days) !== undefined)
+    await completeBackups(storage, await readBackups(storage, castle.name), { identity, saves: true });
   const [kubeconfig, key] = [secrets.get("kubeconfig"), secrets.get("volumes-key")];
   const nodes = listStorageNodes(run.castle).map(({ name }) => name);
   if (kubeconfig === undefined) {
@@ -122,18 +141,42 @@ async function writeWithVolumes(
   return writeBackup({ ...target, cluster: { api, nodes, repository } }, draft).finally(() => api.close());
 }
 
+/** Whoever can read the scheduled backups can read this one too. */
+async function listRecipients({ identity, store }: BackupRun): Promise<string> {
+  const saved = (await readSavedProtection(store))?.recipient.split(" ") ?? [];
+  return [...new Set([...saved, await deriveRecipient(identity)])].join(" ");
+}
+
 /** Names of the backups that the retention rules would delete if a backup were taken now. */
 export async function previewRetention(
-  run: Pick<BackupRun, "castle" | "storage" | "retention" | "now">,
+  {
+    castle,
+    storage,
+    retention,
+    now,
+    store,
+  }: Pick<BackupRun, "castle" | "storage" | "retention" | "now" | "store">,
+  loadIdentity: () => Promise<Secret>,
 ): Promise<readonly string[]> {
-  const taken = run.now();
-  const name = backupFileName({ castle: run.castle.name, taken });
-  const kept = await readBackups(run.storage, run.castle.name);
+  const stored = await readBackups(storage, castle.name);
+  const bundle = stored.length === 0 ? undefined : await store.get("talos-secrets");
+  if (bundle === undefined || (retention.count ?? retention.days) === undefined) return [];
+  const kept = await completeBackups(storage, stored, { identity: await loadIdentity(), saves: false });
+  const [taken, writer] = [
+    now(),
+    { cluster: clusterIdentity(bundle).id, hypervisor: nameHypervisor(castle) },
+  ];
   // Assumes that it reads the same disks as the newest one.
-  const then = [{ name, taken, bytes: 0, proof: undefined, volumes: kept[0]?.volumes }, ...kept];
-  return findExpired(then, run.retention, taken)
-    .filter((backup) => findLastCopies(backup, then).length === 0)
-    .map((backup) => backup.name);
+  const { volumes } = kept.find(({ origin }) => isSameOrigin(origin, writer)) ?? {};
+  const next = {
+    name: "",
+    taken,
+    bytes: 0,
+    proof: undefined,
+    volumes,
+    origin: { ...writer, hasVolumes: false },
+  };
+  return planRetention([next, ...kept], writer, retention, taken).removed;
 }
 
 export async function readSecrets(store: SecretStore): Promise<Map<string, Secret>> {
@@ -144,6 +187,7 @@ export async function readSecrets(store: SecretStore): Promise<Map<string, Secre
 interface ArchiveParts {
   readonly reading: EtcdReading;
   readonly talos: string;
+  readonly kubernetes: string;
   readonly taken: Date;
   readonly secrets: ReadonlyMap<string, Secret>;
   readonly bundle: Secret;
@@ -151,7 +195,7 @@ interface ArchiveParts {
 
 function buildDraft(
   { castle, spec }: BackupRun,
-  { reading, talos, taken, secrets, bundle }: ArchiveParts,
+  { reading, talos, kubernetes, taken, secrets, bundle }: ArchiveParts,
 ): BackupDraft {
   const { id, authority } = clusterIdentity(bundle);
   const { snapshot, history } = reading;
@@ -162,7 +206,7 @@ function buildDraft(
     cluster: id,
     authority,
     talos,
-    kubernetes: castle.kubernetes.version,
+    kubernetes,
     etcd: { revision: String(history.revision), objects: history.objects },
   } as const;
   const files = new Map([...(castle.files ?? [])].map(([name, { bytes }]) => [name, bytes]));

@@ -24,6 +24,8 @@ import { NAMESPACE_OBJECT } from "../../volumes/manifests.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { reachFromPods } from "../infrastructure.ts";
 import { readSecrets } from "./create-backup.ts";
+import { nameHypervisor } from "../../backup/origin.ts";
+import { type Protection, saveProtection, SECRET_PATH } from "./protection.ts";
 
 interface ScheduleInputs {
   /** The text of castle.yaml. */
@@ -38,7 +40,6 @@ const SECRET = {
   kind: "Secret",
   metadata: { name: SCHEDULE_NAME, namespace: STORAGE_NAMESPACE },
 };
-const SECRET_PATH = `/api/v1/namespaces/${STORAGE_NAMESPACE}/secrets/${SCHEDULE_NAME}`;
 const MAX_SECRET_BYTES = 1024 ** 2;
 /** Annotations of the Secret. Its content differs each time it is generated, so it is compared by its inputs. */
 const [INPUTS, MACHINES] = ["castle.dev/inputs", "castle.dev/machine-ids"];
@@ -53,8 +54,8 @@ export async function installSchedule(
   const options = { force: true, signal };
   const bundle = await store.get("talos-secrets");
   if (bundle === undefined) throw new Error("expected Talos secrets for an existing cluster");
-  await store.put({ "backup-credentials": new Secret(JSON.stringify(inputs.access)) });
   const settings = await buildSettings(run, api, inputs, bundle);
+  await saveProtection(store, settings, inputs.access);
   const installed = await readAnnotations(api, signal);
   // A restored etcd contains old Jobs, including the unfinished one that took the backup.
   if (installed !== undefined && !settings.machineIds.some((id) => installed[MACHINES]?.includes(id))) {
@@ -72,8 +73,7 @@ export async function removeSchedule(
   { castle, store, signal }: CastleRun,
   api: KubernetesApi,
 ): Promise<boolean> {
-  // Secret stores do not support deletion.
-  await store.put({ "backup-credentials": new Secret("{}") });
+  await saveProtection(store);
   await changeIfExists(api, { method: "DELETE", path: CRON_JOB_PATH, signal });
   if ((await readAnnotations(api, signal)) === undefined) return false;
   const schedule = buildSchedule(castle, await loadAgent("backup"));
@@ -89,14 +89,27 @@ async function readAnnotations(api: KubernetesApi, signal: AbortSignal) {
   return (await readIfExists(api, { path: SECRET_PATH, shape, signal }))?.metadata.annotations;
 }
 
+/** What castle.yaml and this key ask for. */
+export async function planProtection(
+  { castle, infrastructure }: Pick<CastleRun, "castle" | "infrastructure">,
+  { endpoint, region, accessKey, secretKey }: S3Access,
+): Promise<Omit<Protection, "recipient">> {
+  const { to: place = "", keep: count, keepDays: days } = castle.backup ?? {};
+  return {
+    place,
+    s3: { endpoint: await reachFromPods(infrastructure, endpoint), region, accessKey, secretKey },
+    retention: { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) },
+  };
+}
+
 async function buildSettings(
-  { castle, infrastructure, signal }: CastleRun,
+  run: CastleRun,
   api: KubernetesApi,
-  { recipient, volumesKey, access: { endpoint, region, accessKey, secretKey } }: ScheduleInputs,
+  { recipient, volumesKey, access }: ScheduleInputs,
   bundle: Secret,
 ): Promise<ScheduleSettings> {
+  const { castle, signal } = run;
   const { id: cluster, authority } = clusterIdentity(bundle);
-  const { to: place = "", keep: count, keepDays: days } = castle.backup ?? {};
   const storageNodes = listStorageNodes(castle).map(({ name }) => name);
   const nodes = await readResource(api, {
     path: "/api/v1/nodes",
@@ -105,9 +118,8 @@ async function buildSettings(
   });
   return {
     manifest: { castle: castle.name, cluster, authority, talos: castle.talos.version },
-    place,
-    s3: { endpoint: await reachFromPods(infrastructure, endpoint), region, accessKey, secretKey },
-    retention: { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) },
+    ...(await planProtection(run, access)),
+    hypervisor: nameHypervisor(castle),
     recipient,
     volumesKey: volumesKey?.reveal(),
     controlPlanes: controlPlanes(castle).map(({ name, address }) => ({ name, address })),

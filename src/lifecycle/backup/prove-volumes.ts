@@ -105,7 +105,6 @@ async function restoreLocally(
   } finally {
     child.kill("SIGKILL");
     await closed;
-    output.close();
   }
 }
 

@@ -74,7 +74,7 @@ async function deleteLostPods(api: KubernetesApi, signal: AbortSignal): Promise<
 
 async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<WrittenBackup> {
   const { api, folder, report, now, signal } = run;
-  const { retention, recipient, volumesKey, storageNodes: nodes } = settings;
+  const { retention, recipient, hypervisor, volumesKey, storageNodes: nodes } = settings;
   const { node, snapshot, history } = await runStep(
     report,
     { id: "snapshot", title: "etcd snapshot taken" },
@@ -100,7 +100,7 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
   const repository =
     volumesKey === undefined ? undefined : { storage, castle: manifest.castle, key: new Secret(volumesKey) };
   return writeBackup(
-    { storage, retention, recipient, report, now, signal, cluster: { api, nodes, repository } },
+    { storage, retention, recipient, hypervisor, report, now, signal, cluster: { api, nodes, repository } },
     { manifest, snapshot, configuration: await readFile(join(folder, FILES.configuration)) },
   );
 }

@@ -97,7 +97,7 @@ export function assertDisksOutliveMachines(run: Sources): Promise<void> {
     if (copy === undefined) return;
     throw new CastleError("infra/extra-disks", {
       message: `Nothing was deleted: the volumes of ${copy.machine.name} are on ${copy.volume}, which Proxmox would destroy with the machine`,
-      hint: "castle backup, then castle down --delete-volumes; castle restore then restores the volumes to new disks",
+      hint: "move the disk back in Proxmox; or run castle backup --prove, then castle down --delete-volumes, which deletes all data disks, and castle restore",
     });
   });
 }

@@ -4,21 +4,29 @@ import { ownershipTag } from "../../infra/ownership.ts";
 import { withProxmox } from "../../infra/proxmox-client.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { describeDroppedJobs } from "../../infra/machine-jobs.ts";
 
 type Sources = Pick<CastleRun, "castle" | "infrastructure" | "report" | "signal">;
 
-/**
- * The data disks that would be destroyed with the machines.
- * @param nodes undefined: all machines with the cluster's tag
- */
-export function findExtraDisks(run: Sources, nodes?: readonly CastleNode[]): Promise<readonly ExtraDisk[]> {
+/** The data disks that would be destroyed with the machines. */
+export function findExtraDisks(
+  run: Sources,
+  nodes: readonly Pick<CastleNode, "name" | "vmid">[],
+): Promise<readonly ExtraDisk[]> {
   const { castle, infrastructure, signal } = run;
   return withProxmox(infrastructure.proxmox, async (client) => {
     const [hosts, machines] = await Promise.all([client.hosts(signal), client.machines(signal)]);
     const listings = machines
       .filter(({ host, tags }) => hosts.get(host) === "online" && tags.includes(ownershipTag(castle.name)))
       // The spec may already have another VM ID for a node.
-      .filter(({ name, vmid }) => nodes?.some((node) => node.vmid === vmid || node.name === name) ?? true)
+      .filter(({ vmid }, _, tagged) =>
+        nodes.some(
+          (node) =>
+            vmid ===
+            (tagged.find((one) => one.vmid === node.vmid) ?? tagged.find((one) => one.name === node.name))
+              ?.vmid,
+        ),
+      )
       .sort((one, other) => one.vmid - other.vmid)
       .map((machine) => listExtraDisks(client, machine, run));
     return (await Promise.all(listings)).flat();
@@ -45,4 +53,21 @@ export async function assertNoExtraDisks(
     hint: `reassign the disks to another VM in Proxmox; or, to discard their data: ${command}`,
     details: { extraDisks },
   });
+}
+
+/** For machines that are deleted and created again. */
+export async function warnOfDroppedJobs(
+  { infrastructure, report, signal }: Sources,
+  nodes: readonly CastleNode[],
+): Promise<void> {
+  if (infrastructure.kind === "lab") return;
+  const messages = await withProxmox(infrastructure.proxmox, (client) =>
+    describeDroppedJobs(client, nodes, signal),
+  );
+  for (const message of messages)
+    report({
+      type: "warning",
+      message,
+      hint: "afterward, add the new machine to them under Datacenter in Proxmox",
+    });
 }

@@ -24,7 +24,8 @@ import type { CastleRun } from "../castle-run.ts";
 import type { MachineStartup } from "./machine-startup.ts";
 import { ensureDataDisks } from "./data-disks.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
-import { powerOn } from "../../infra/machine-power.ts";
+import { cutPower, powerOn, type ShutdownOptions } from "../../infra/machine-power.ts";
+import { assertRestartable, restartMachine } from "../../infra/machine-restart.ts";
 
 /**
  * @param step the step whose substeps Terraform's resources become
@@ -101,19 +102,29 @@ export async function planMachineChange(
   return machine === undefined ? undefined : compareMachine(spec, machine, "disruptive");
 }
 
+/** @throws CastleError infra/machine-locked, infra/preflight */
+export function assertMachineRestartable(run: CastleRun, node: CastleNode): Promise<void> {
+  const spec = specifyMachine(run, node, {});
+  return withProxmox(spec.connection, (client) => assertRestartable(client, spec, run.signal));
+}
+
 /**
- * Makes that change, and leaves the machine off.
- * @throws CastleError infra/machine-running, infra/foreign-machine
+ * Restarts the node's machine, and makes that change while it is off.
+ * @throws CastleError infra/machine-running, infra/foreign-machine, infra/start-failed
  */
-export async function applyMachineChange(
+export function applyMachineChange(
   run: CastleRun,
   node: CastleNode,
-  options: ChangeOptions = {},
+  { askGuest, timeout, ...options }: ChangeOptions & Pick<ShutdownOptions, "askGuest" | "timeout">,
 ): Promise<void> {
+  const { report, signal } = run;
   const spec = specifyMachine(run, node, options);
   // An upgrade restarts machines without `ensureMachines`.
-  await ensureDataDisks(run, run.report);
-  await withProxmox(spec.connection, (client) => updateStoppedMachine(client, spec, run.signal));
+  const prepare = () => ensureDataDisks(run, report);
+  const warn = (message: string) => report({ type: "warning", message });
+  return withProxmox(spec.connection, (client) =>
+    restartMachine(client, spec, { askGuest, timeout, prepare, warn, signal }),
+  );
 }
 
 /**
@@ -130,12 +141,12 @@ export async function updateEmptyMachine(
   const change = await planMachineChange(run, node);
   if (change?.machine === undefined || !change.attributes.includes("disk")) return;
   await machines;
-  const { castle, infrastructure, report, signal, timeout } = run;
+  const { castle, infrastructure, report, signal } = run;
   const { machine, title, address } = change;
   const spec = { castle, node, connection: infrastructure.proxmox };
   await runStep(report, { id: `restart-${address}`, title: `${title}: ${describeChange(change)}` }, () =>
     withProxmox(spec.connection, async (client) => {
-      await client.changePower(machine, "stop", { timeout, signal });
+      await cutPower(client, machine, signal);
       await updateStoppedMachine(client, spec, signal);
       await powerOn(client, machine, signal);
       return undefined;

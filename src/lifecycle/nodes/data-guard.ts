@@ -79,6 +79,6 @@ function assertNoData(data: readonly VolumeLocation[], target: string | undefine
 function unreadableError(reason: string): CastleError {
   return new CastleError("volume/unreachable", {
     message: `${reason}. It may contain volumes, so its node is not removed`,
-    hint: "bring the node back with castle up or castle replace NODE, then scale again",
+    hint: "bring the node back with castle up, then scale again",
   });
 }

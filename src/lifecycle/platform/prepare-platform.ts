@@ -42,7 +42,10 @@ export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): P
       ...buildCiliumSecrets(run),
       ...(await buildIssuerSecrets(run, inputs.environment, endpoints)),
     ];
-    const access = await ensureGitAccess(run, endpoints, { token: inputs.gitToken });
+    const access = await ensureGitAccess(run, endpoints, {
+      token: inputs.gitToken,
+      readToken: inputs.gitReadToken,
+    });
     const registry = run.ownImages?.registry ?? openLabRegistry(endpoints);
     const placeholder =
       registry === undefined ? undefined : pushPlaceholder(run, inputs.placeholder, registry);

@@ -11,7 +11,7 @@ import { shutDownStorageNodes } from "../infrastructure/shut-down.ts";
 import { saveVolumesBeforeWipe } from "../volumes/external-volumes.ts";
 
 /**
- * Deletes the cluster's machines, which are those with its tag. Secrets and data disks stay, so that the next `up`
+ * Deletes the cluster's machines. Secrets and data disks stay, so that the next `up`
  * creates the same cluster. A second run changes nothing.
  * @param environment for Git: PATH, HOME, proxies
  * @returns the names of the deleted machines

@@ -27,7 +27,8 @@ export async function rebuild(
   }
   await markRestoreFinished(run);
   if (newIdentity) await changeIdentity(run);
-  return up(run);
+  // The user has agreed to an empty cluster.
+  return up({ ...run, confirm: () => Promise.resolve(true) });
 }
 
 /**

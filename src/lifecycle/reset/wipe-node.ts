@@ -117,7 +117,7 @@ async function listPartitions(client: TalosClient, signal: AbortSignal): Promise
 function foreignNodeError(node: CastleNode): CastleError {
   return new CastleError("lifecycle/foreign-node", {
     message: `${node.name} (${node.address}) was configured with different secrets, so castle cannot reset it`,
-    hint: "castle down --yes deletes the machine with its disk, without contacting it",
+    hint: "check that no other machine has this address, and restore the secret store's file if it was lost; otherwise castle down deletes all machines with their system disks",
     details: { node: node.name, address: node.address },
   });
 }
@@ -129,7 +129,7 @@ function unreachableError(
 ): CastleError {
   return new CastleError("talos/unreachable", {
     message: `${node.name} (${node.address}) did not respond within ${timeout / 1000} s, so it could not be wiped: ${reason}`,
-    hint: `${describeConsole(castle, node)}; castle down --yes deletes it without contacting it`,
+    hint: `${describeConsole(castle, node)}; run the same command again; if the node is broken, castle down deletes all machines with their system disks`,
     details: { node: node.name, address: node.address },
   });
 }
@@ -163,7 +163,7 @@ export async function waitUntilWiped(context: WipeContext, node: CastleNode): Pr
       onTimeout: () =>
         new CastleError("lifecycle/timed-out", {
           message: `${node.name} was not empty within ${timeout / 1000} s after its reset: ${last}`,
-          hint: "castle reset continues from here; castle down --yes deletes the machine with its disk",
+          hint: "run the same command again to continue",
           details: { node: node.name },
         }),
     },

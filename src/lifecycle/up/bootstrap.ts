@@ -13,6 +13,7 @@ import { ignoreFailure } from "../../errors/failure.ts";
 import type { TalosClient } from "../../talos/client.ts";
 import { volumeStatuses } from "../../talos/kinds.ts";
 import { listResources } from "../../talos/resources.ts";
+import { confirmEmptyEtcd } from "./lost-etcd.ts";
 
 /** Errors that a node may return while it starts its services with a new configuration. */
 const STARTUP_ERRORS = new Set(["talos/not-ready", "talos/unreachable", "talos/refused"]);
@@ -59,7 +60,10 @@ export async function bootstrapOnce(
     return "already-bootstrapped";
   }
   const { signal, snapshot } = run;
-  if (snapshot === undefined) await assertNothingUnfinished(run, ({ verb }) => verb !== "restore");
+  if (snapshot === undefined) {
+    await assertNothingUnfinished(run, ({ verb }) => verb !== "restore");
+    await confirmEmptyEtcd(run);
+  }
   const client = await clients.trusted(first);
   if (snapshot !== undefined) {
     await retryWhileStarting(run, first.name, async () => {

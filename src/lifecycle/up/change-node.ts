@@ -10,13 +10,13 @@ import { listCordoned, uncordonNode } from "../drain/cordon.ts";
 import { drainAndRestart } from "../drain/node-network.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { assertInterruptible } from "../infrastructure/etcd/quorum-guard.ts";
-import { applyMachineChange } from "../infrastructure/machines.ts";
+import { applyMachineChange, assertMachineRestartable } from "../infrastructure/machines.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
-import { PowerControl } from "../infrastructure/power-control.ts";
 import { openApiWithout, openDirectApi } from "../infrastructure/direct-api.ts";
 import { compareConfigs } from "./config-diff.ts";
 import type { NodeChange } from "./node-change.ts";
 import { type NodeCheck, readPassedChecks, waitForChecks } from "./node-health.ts";
+import { tryConfig } from "./try-config.ts";
 
 /** Talos restarts services a moment after it has accepted a change. */
 const STABLE_PERIOD_MS = 4_000;
@@ -46,7 +46,10 @@ export async function changeNode(
   const before = await readPassedChecks(run, clients);
   const passed = ({ name }: CastleNode) => before.get(name) ?? [];
   const voters = controlPlanes(run.castle).filter((plane) => passed(plane).includes("etcd"));
-  const guard = () => guardQuorum(context, node, voters.length > 0);
+  const guard = async () => {
+    if (change.restarts) await assertMachineRestartable(run, node);
+    return guardQuorum(context, node, voters.length > 0);
+  };
   const outage = await guard();
   if (outage !== undefined && change.restarts)
     run.report({ type: "warning", message: `${node.name}: ${outage}` });
@@ -73,7 +76,13 @@ export async function changeNode(
     await guard();
     await sendConfig(context, node, change);
     run.report({ type: "progress", id: step, message: "restarting" });
-    await restartMachine(context, node, change);
+    // Talos shuts down first, which releases the VIP and stops etcd.
+    const askGuest = async () => shutdown(await clients.trusted(node), { signal: run.signal });
+    await applyMachineChange(run, node, {
+      guestAgent: change.guestAgent,
+      askGuest,
+      timeout: SHUTDOWN_TIMEOUT_MS,
+    });
     await verify();
   });
 }
@@ -140,35 +149,20 @@ export async function uncordonLeftovers(
  * the node has booted, so the run after an interrupted one still sees that the restart is due.
  */
 async function sendConfig(
-  { run: { report, signal }, clients }: ChangeContext,
+  context: ChangeContext,
   node: CastleNode,
   { config, restarts }: NodeChange,
 ): Promise<void> {
   if (config === undefined) return;
-  const mode = restarts ? "STAGED" : "NO_REBOOT";
-  const { warnings } = await applyConfig(await clients.trusted(node), config, { mode, signal });
+  const {
+    run: { report, signal },
+    clients,
+    stablePeriod = STABLE_PERIOD_MS,
+  } = context;
+  const { warnings } = restarts
+    ? await applyConfig(await clients.trusted(node), config, { mode: "STAGED", signal })
+    : await tryConfig(context, node, config, stablePeriod);
   for (const message of warnings) report({ type: "warning", message: `${node.name}: ${message}` });
-}
-
-/** Talos shuts down first, which releases the VIP and stops etcd. */
-async function restartMachine(
-  { run, clients }: ChangeContext,
-  node: CastleNode,
-  { guestAgent }: NodeChange,
-): Promise<void> {
-  const power = new PowerControl(run);
-  try {
-    const askGuest = async () => shutdown(await clients.trusted(node), { signal: run.signal });
-    if (!(await power.off(node, { askGuest, timeout: SHUTDOWN_TIMEOUT_MS })))
-      run.report({ type: "warning", message: `${node.name} did not shut down in time and was forced off` });
-    try {
-      await applyMachineChange(run, node, { guestAgent });
-    } finally {
-      await power.on(node);
-    }
-  } finally {
-    await power.close();
-  }
 }
 
 /**

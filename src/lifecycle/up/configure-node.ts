@@ -106,7 +106,7 @@ async function applyFirstConfig(
 function foreignNodeError(node: CastleNode): CastleError {
   return new CastleError("lifecycle/foreign-node", {
     message: `${node.name} (${node.address}) was configured with different secrets: it belongs to another cluster, or its disk is left over from an earlier one`,
-    hint: `to discard its disk: castle replace ${node.name}, or, if there is no other node, castle down --yes and castle up; if this cluster's secrets were lost, restore the secret store's file`,
+    hint: `check that no other machine has this address, and restore the secret store's file if it was lost; otherwise castle replace ${node.name} deletes the machine with its system disk, as castle down does for a single node`,
     details: { node: node.name, address: node.address },
   });
 }
@@ -119,7 +119,7 @@ function unreachableError(
   const reason = last.kind === "silent" ? `: ${last.reason}` : "";
   return new CastleError("talos/unreachable", {
     message: `${node.name} (${node.address}) did not respond within ${timeout / 1000} s${reason}`,
-    hint: `${describeConsole(castle, node)}; castle up continues from here, and castle replace ${node.name} recreates the node`,
+    hint: `${describeConsole(castle, node)}; castle up continues from here, and --timeout gives a slow machine more time`,
     details: { node: node.name, address: node.address },
   });
 }

@@ -96,7 +96,7 @@ function assertMembersKnown(
     hint:
       first === undefined
         ? "add them back to castle.yaml; or, if they are gone: castle ghosts, then castle ghosts --cure"
-        : `castle ghosts --cure; if that finds none, ${first.name} is a member under another name: castle replace ${first.name}`,
+        : `castle ghosts --cure; if that finds none, ${first.name} is a member under another name: castle replace ${first.name} recreates it with an empty system disk`,
     details: { members: members.map(({ id, name, peerUrls }) => ({ id, name, peerUrls })) },
   });
 }

@@ -5,7 +5,7 @@ import type { Step } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
 import type { Secret } from "../../support/secret.ts";
-import { activeConfig } from "../../talos/active-config.ts";
+import { activeConfig, savedConfig } from "../../talos/active-config.ts";
 import { keepComponentVersions } from "../../talos/component-images.ts";
 import { joinDocuments, splitDocuments } from "../../talos/config-text.ts";
 import { getVersion } from "../../talos/machine.ts";
@@ -63,7 +63,12 @@ export async function planNodeChange(
   const { wanted, plainVolumes = [] } = config === undefined ? {} : adaptConfig(config, active);
   const encrypted = listUserPatches(run.castle, node).filter((patch) => patch.encrypted);
   const secrets = listPatchValues(encrypted.map(({ content }) => content));
-  const differences = wanted === undefined ? [] : compareConfigs(active, wanted.reveal(), secrets);
+  const compare = (text: string) =>
+    wanted === undefined ? [] : compareConfigs(text, wanted.reveal(), secrets);
+  const inactive = compare(active);
+  // An interrupted run may have left a change that is only tried, or only staged.
+  const isActive = wanted !== undefined && inactive.length === 0;
+  const differences = isActive ? compare((await savedConfig(client, { signal })) ?? active) : inactive;
   const deferred = differences.some(({ path }) => path.startsWith("VolumeConfig"))
     ? "Talos partitions and encrypts a system volume only when creating it"
     : undefined;
@@ -80,7 +85,8 @@ export async function planNodeChange(
     config: applied.length === 0 ? undefined : wanted,
     deferred,
     plainVolumes,
-    restarts: machine !== undefined || applied.some(({ path }) => isStuck || needsReboot(path, talos)),
+    restarts:
+      machine !== undefined || (!isActive && applied.some(({ path }) => isStuck || needsReboot(path, talos))),
   };
 }
 

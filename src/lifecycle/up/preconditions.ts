@@ -95,11 +95,13 @@ export async function assertSecretsExist(
   const tag = ownershipTag(castle.name);
   const client = new ProxmoxClient(infrastructure.proxmox);
   try {
-    const ours = (await client.machines(signal)).filter(({ tags }) => tags.includes(tag));
+    const ours = (await client.machines(signal)).filter(
+      ({ tags, vmid }) => tags.includes(tag) && castle.nodes.some((node) => node.vmid === vmid),
+    );
     if (ours.length === 0) return;
     throw new CastleError("lifecycle/secrets-lost", {
       message: `${ours.map(({ name }) => name).join(", ")} exist, but ${store.description} does not contain the secrets that cluster ${castle.name} was created with`,
-      hint: `${recoveryHint(castle)}; to discard the cluster and all its data: castle down --yes, then castle up`,
+      hint: `${recoveryHint(castle)}; to discard the cluster and all its data: castle down, then castle up`,
       details: {
         machines: ours.map(({ vmid, name, host }) => ({ vmid, name, host })),
         store: store.description,

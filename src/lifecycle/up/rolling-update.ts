@@ -131,6 +131,6 @@ function warnOfDeferred({ castle, report }: CastleRun, { name }: CastleNode, cha
   report({
     type: "warning",
     message: `${name} was not reconfigured: ${deferred} (${differences.map(({ path }) => path).join(", ")})`,
-    hint: `castle replace ${name} recreates it; or revert disks.encryption or the VolumeConfig patch`,
+    hint: `revert disks.encryption or the VolumeConfig patch; or castle replace ${name}, which discards the node's system disk`,
   });
 }

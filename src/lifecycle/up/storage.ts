@@ -13,9 +13,11 @@ import type { Secret } from "../../support/secret.ts";
 import { planAdoption } from "../../volumes/adoption.ts";
 import { loadAgent } from "../../volumes/agent-bundle.ts";
 import { listHolds, releaseHolds } from "../../volumes/holds.ts";
-import { readDisks } from "../../volumes/inventory.ts";
+import { type Disk, readDisks } from "../../volumes/inventory.ts";
 import {
-  ADOPTED_MARKER,
+  adoptedMarker,
+  formatClaim,
+  parseClaim,
   MOVER,
   NODE_STATE_PATH,
   STORAGE_CLASS,
@@ -32,8 +34,19 @@ import { runInMover } from "../../volumes/mover.ts";
 import { bindVolume, listPersistentVolumes } from "../../volumes/persistent-volumes.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
+import { requireAgreement } from "../agreement.ts";
 
-type StorageRun = Pick<CastleRun, "castle" | "report" | "restoreVolumes" | "signal" | "snapshot" | "timeout">;
+type StorageRun = Pick<
+  CastleRun,
+  | "castle"
+  | "confirm"
+  | "listBackedUpVolumes"
+  | "report"
+  | "restoreVolumes"
+  | "signal"
+  | "snapshot"
+  | "timeout"
+>;
 
 const STEP = { id: "storage", title: "Storage class and volumes" };
 
@@ -52,7 +65,11 @@ export async function reconcileStorage(run: StorageRun, kubeconfig: Secret): Pro
 async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ detail: string }> {
   const { castle, report, signal } = run;
   const nodes = listStorageNodes(castle).map(({ name }) => name);
-  const objects = buildStorageObjects(listStorageNodes(castle), await loadAgent("binder"));
+  const { metadata } = await withApiRetry(run, () =>
+    readResource(api, { path: "/api/v1/namespaces/kube-system", shape: uidShape, signal }),
+  );
+  const marker = adoptedMarker(metadata.uid);
+  const objects = buildStorageObjects(listStorageNodes(castle), await loadAgent("binder"), metadata.uid);
   await withApiRetry(run, async () => {
     await applyObjects(api, [NAMESPACE_OBJECT, ...objects], { force: true, signal });
     await retryFailedPulls(api, await listUnreadyPods(api, signal, STORAGE_NAMESPACE), signal);
@@ -68,6 +85,13 @@ async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ de
     await run.restoreVolumes(api);
   }
   const disks = await waitForDisks();
+  const runOnAll = (script: string) =>
+    waitForWorkload(run, api, MOVER, () =>
+      Promise.all(nodes.map((node) => runInMover(api, { node, script, signal }))),
+    );
+  // 4bc0a5a5 names its marker without the UID.
+  const markers = await runOnAll(`ls ${marker} ${NODE_STATE_PATH}/adopted 2>/dev/null || true`);
+  if (markers.every((found) => found.trim() === "")) await reserveBackedUpVolumes(run, api, disks);
   await withApiRetry(run, async () => {
     const { unbound, warnings } = planAdoption(disks, await listPersistentVolumes(api, signal));
     for (const location of unbound) await bindVolume(api, location, signal);
@@ -75,9 +99,8 @@ async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ de
     await releaseHolds(api, await listHolds(api, signal), signal);
     for (const warning of warnings) report({ type: "warning", ...warning });
   });
-  const script = `[ -e ${ADOPTED_MARKER} ] || { : >${ADOPTED_MARKER}; sync ${ADOPTED_MARKER} ${NODE_STATE_PATH}; }`;
-  await waitForWorkload(run, api, MOVER, () =>
-    Promise.all(nodes.map((node) => runInMover(api, { node, script, signal }))),
+  await runOnAll(
+    `[ -e ${marker} ] || { : >${marker}; sync ${marker} ${NODE_STATE_PATH}; }; rm -f ${NODE_STATE_PATH}/adopted`,
   );
   await waitForWorkload(
     run,
@@ -89,6 +112,42 @@ async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ de
   return { detail: `${found} ${found === 1 ? "volume" : "volumes"}` };
 }
 
+/**
+ * In a new etcd, gives each claim whose data is only in a backup a PersistentVolume without a folder. Its pods then wait
+ * for `castle volumes restore` or `castle volumes delete`, instead of starting empty.
+ */
+async function reserveBackedUpVolumes(
+  run: StorageRun,
+  api: KubernetesApi,
+  disks: readonly Disk[],
+): Promise<void> {
+  const { report, signal } = run;
+  const backedUp = await run.listBackedUpVolumes?.().catch(async (error: unknown) => {
+    if (!isFailure(error)) throw error;
+    const what = `start applications without knowing whether their data is only in a backup: ${error.message}`;
+    report({ type: "warning", message: `The backups cannot be listed: ${error.message}` });
+    if (disks.some(({ volumes }) => volumes.length === 0))
+      await requireAgreement(run, what, error.hint ?? "castle backups");
+    return [];
+  });
+  await withApiRetry(run, async () => {
+    const locations = [
+      ...disks.flatMap((disk) => [...disk.volumes, ...disk.incoming, ...disk.replaced]),
+      ...(await listPersistentVolumes(api, signal)),
+    ];
+    const present = new Set(locations.map(({ claim }) => formatClaim(claim)));
+    for (const volume of backedUp ?? []) {
+      const [claim, disk] = [
+        parseClaim(volume.claim),
+        disks.find(({ node }) => node === volume.node) ?? disks[0],
+      ];
+      if (claim !== undefined && disk !== undefined && !present.has(volume.claim))
+        await bindVolume(api, { claim, node: disk.node }, signal);
+    }
+  });
+}
+
+const uidShape = z.object({ metadata: z.object({ uid: z.string() }) });
 const count = z.number().default(0);
 const rolloutShape = z.object({
   kind: z.string(),

@@ -130,7 +130,7 @@ export async function waitForSystem(
       onTimeout: () =>
         new CastleError("lifecycle/upgrade-failed", {
           message: `${node.name} did not come back${to === undefined ? "" : ` with Talos ${to}`} within ${timeout / 1000} s: ${last}`,
-          hint: `check its console in the hypervisor; if the machine does not come back: castle replace ${node.name}`,
+          hint: `check its console in the hypervisor; if the machine does not come back, castle replace ${node.name} recreates it with an empty system disk`,
           details: { node: node.name, silent: true },
         }),
     },

@@ -61,7 +61,7 @@ export function planMove(overview: Overview, name: string, to: string): Move {
   if (other !== undefined) {
     throw new CastleError("volume/ambiguous", {
       message: `${claim} has data on both ${source.node} and ${other.node}`,
-      hint: `delete one copy: castle volumes delete ${claim} --node NODE`,
+      hint: `compare the copies with castle volumes, then delete the wrong one: castle volumes delete ${claim} --node NODE`,
     });
   }
   const free = target.freeBytes + (volume.incoming.find(({ node }) => node === to)?.bytes ?? 0);

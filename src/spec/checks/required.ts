@@ -36,7 +36,7 @@ function checkVip(draft: Draft): void {
   if (count < 2 || !(isOff || isMissing)) return;
   draft.fault(path, {
     message: `network.vip is ${isOff ? "off" : "missing"}, expected a free address for the Kubernetes API`,
-    hint: "only a cluster with one control plane works without a VIP; to give a running one a VIP, set network.vip and run castle rebuild, which wipes its nodes",
+    hint: "set network.vip to a free address, or to the one that a running cluster has; only a cluster with one control plane works without it",
   });
 }
 

@@ -52,7 +52,7 @@ function hasValue(document: Document.Parsed, wanted: unknown): boolean {
 }
 
 function parseOrThrow(text: string): Document.Parsed {
-  return parseDocument(text, { prettyErrors: false });
+  return parseDocument(text, { prettyErrors: false, uniqueKeys: false });
 }
 
 function splicesOf(text: string, change: YamlChange): readonly Splice[] {

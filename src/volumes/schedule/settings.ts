@@ -32,7 +32,9 @@ export const settingsShape = z.object({
   place: z.string(),
   s3: accessShape.omit({ authority: true }),
   retention: z.object({ count: z.int().exactOptional(), days: z.int().exactOptional() }),
+  /** One or more, separated by spaces. */
   recipient: z.string(),
+  hypervisor: z.string().default(""),
   volumesKey: z.string().optional(),
   controlPlanes: z.array(z.object({ name: z.string(), address: z.string() })),
   storageNodes: z.array(z.string()),

@@ -48,7 +48,8 @@ export class TestLab {
       ],
       bridges: ["vmbr0"],
       talosVersions: ["v1.11.5"],
-      timing: { refusalDelay: 10, statisticsInterval: 50 },
+      capacity: { cores: 16, memory: 64 * 1024 ** 3 },
+      timing: { refusalDelay: 10, statisticsInterval: 50, managerInterval: 100 },
       ...settings,
     };
   }
@@ -189,6 +190,20 @@ export class TestLab {
     const vm = this.hypervisor.datacenter?.file.state.vms.get(vmid);
     if (vm === undefined) throw new Error(`this process has no machine ${vmid}`);
     vm.options = nextOptions({ options: vm.options, pending: changes });
+  }
+
+  /** As a backup job of Proxmox does. @returns what ends the backup */
+  lockForBackup(vmid: number): () => void {
+    const vm = this.hypervisor.datacenter?.file.state.vms.get(vmid);
+    if (vm === undefined) throw new Error(`this process has no machine ${vmid}`);
+    vm.lock = "backup";
+    return () => delete vm.lock;
+  }
+
+  /** Clones a machine whose disks the lab would not copy otherwise. */
+  async clone(vmid: number, host: string, body: Body): Promise<string> {
+    Object.assign(this.hypervisor.datacenter?.file.state.vms.get(vmid) ?? {}, { everStarted: false });
+    return this.task("POST", `nodes/${host}/qemu/${vmid}/clone`, body);
   }
 
   async status(vmid: number, host = "pve1"): Promise<unknown> {

@@ -7,7 +7,7 @@ const lineShape = z.object({
   path: z.string(),
   request: z.string(),
   status: z.number(),
-  reason: z.string(),
+  reason: z.string().nullable(),
   answer: z.string(),
   task: z.string().optional(),
   by: z.string(),
@@ -44,7 +44,7 @@ export function readRecording(name = "answers.jsonl"): readonly Recorded[] {
         request.startsWith("{") ? z.record(z.string(), z.string()).parse(JSON.parse(request)) : request,
       ),
       status,
-      reason,
+      reason: reason ?? "OK",
       answer: answer === "" ? undefined : record(JSON.parse(answer)),
       taskEnd: task?.replace(/^.*⇒ task /, ""),
     };

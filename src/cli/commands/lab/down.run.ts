@@ -9,6 +9,7 @@ import { createCommand } from "../../output.ts";
 import { resolveLabFolders } from "./labs.run.ts";
 
 interface DownFlags extends FileFlags, OutputFlags, YesFlags {
+  readonly dryRun: boolean;
   readonly keepDisks: boolean;
   readonly deleteVolumes: boolean;
 }
@@ -38,9 +39,12 @@ export const removeLab = createCommand(async (context, flags: DownFlags, name?: 
     (await hasContent(folders)) && "its images and Git repositories",
     hasVolumes && deleteVolumes && "its data disks and all their volumes",
   ].filter((loss) => loss !== false);
-  if (!keepDisks && losses.length > 0)
-    await confirm(context, yes, `remove lab ${lab} with ${losses.join(", ")}`);
+  const isLossy = !keepDisks && losses.length > 0;
+  const what = `remove lab ${lab}${isLossy ? ` with ${losses.join(", ")}` : ""}`;
   const keptVolumes = hasVolumes && !deleteVolumes;
+  const data = { lab, kept: keepDisks, keptVolumes };
+  if (flags.dryRun) return { kind: "LabDown", data: { ...data, dryRun: true }, text: `This would ${what}` };
+  if (isLossy) await confirm(context, yes, what);
   await runStep(context.report, { id: "lab", title: `Lab ${lab} removed` }, async () => {
     await closeLab({ folders, keepDisks: keepDisks || keptVolumes });
     if (keepDisks) return { detail: "disks kept" };
@@ -49,5 +53,5 @@ export const removeLab = createCommand(async (context, flags: DownFlags, name?: 
   });
   const volumes = keptVolumes ? `; castle lab down ${lab} --delete-volumes deletes its data disks` : "";
   const next = keepDisks ? `; castle lab up ${lab} starts the machines that were running` : volumes;
-  return { kind: "LabDown", data: { lab, kept: keepDisks, keptVolumes }, text: `Lab ${lab} is down${next}` };
+  return { kind: "LabDown", data, text: `Lab ${lab} is down${next}` };
 });

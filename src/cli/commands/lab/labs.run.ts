@@ -175,7 +175,7 @@ async function formatStoppedLab(context: Context, folders: LabFolders): Promise<
   const [machines, exists] = await Promise.all([listMachinesOnDisk(folders), labExists(context, lab)]);
   const left = (await hasOnlyKeptData(context, lab))
     ? `; its data is kept in ${folders.state}. Next: castle up`
-    : `; some of its files or processes are left on this host. Next: castle lab down ${lab}`;
+    : `; some of its files or processes are left on this host. Next: castle lab up ${lab} starts it again, and castle lab down ${lab} removes it`;
   const state =
     machines.length > 0
       ? `; the disks of ${machines.length} machines are kept. Next: castle lab up ${lab}`

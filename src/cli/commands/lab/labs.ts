@@ -6,6 +6,7 @@ import {
   installToolsFlag,
   outputFlag,
   switchFlag,
+  dryRunFlag,
   yesFlag,
 } from "../../flags.ts";
 
@@ -46,6 +47,7 @@ export const labDownCommand = buildCommand({
       ...fileFlag,
       ...outputFlag,
       ...yesFlag,
+      ...dryRunFlag,
       keepDisks: switchFlag("Keep disks and settings for the next lab up"),
       deleteVolumes: switchFlag("Also delete the data disks with all volumes"),
     },

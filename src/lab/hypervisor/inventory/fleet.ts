@@ -103,7 +103,7 @@ export class Fleet {
   /** After a kill, removes partly created or deleted machines so that the call can be repeated. */
   async repair(log: (line: string) => void): Promise<void> {
     for (const vm of this.all()) {
-      if (vm.lock === undefined) continue;
+      if (vm.lock === undefined || vm.lock === "backup") continue;
       try {
         await this.remove(vm);
       } catch (error) {

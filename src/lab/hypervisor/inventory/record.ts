@@ -15,8 +15,8 @@ export interface VmRecord {
   wipeWanted: boolean;
   /** Its disks may hold data, so a clone would have to copy them, which the lab cannot. */
   everStarted: boolean;
-  /** An operation in progress, which is completed or rolled back after a crash. */
-  lock?: "create" | "clone" | "destroy";
+  /** An operation in progress, which is completed or rolled back after a crash; or a backup. */
+  lock?: "create" | "clone" | "destroy" | "backup";
 }
 
 /** A record for a new, unconfigured machine. */

@@ -17,7 +17,7 @@ const vmSchema = z.object({
   onWanted: z.boolean(),
   wipeWanted: z.boolean(),
   everStarted: z.boolean(),
-  lock: z.exactOptional(z.enum(["create", "clone", "destroy"])),
+  lock: z.exactOptional(z.enum(["create", "clone", "destroy", "backup"])),
 }) satisfies z.ZodType<VmRecord>;
 
 const volumeSchema = z.object({
@@ -143,7 +143,7 @@ function parse(path: string, text: string): z.infer<typeof fileSchema> {
   } catch (cause) {
     throw new CastleError("hypervisor/state-damaged", {
       message: `${path} is not a state file of this version of castle's lab`,
-      hint: "copy what you need from the data-disks folder next to it; castle lab down LAB --yes --delete-volumes removes the lab and all its data; then run castle up",
+      hint: "copy what you need from the data-disks folder next to it; castle lab down LAB --delete-volumes removes the lab and all its data; then run castle up",
       cause,
     });
   }

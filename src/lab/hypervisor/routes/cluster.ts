@@ -44,6 +44,20 @@ export function clusterRoutes(datacenter: Datacenter): readonly Route[] {
     },
     {
       method: "GET",
+      path: "cluster/replication",
+      handle: () => [...(settings.jobs?.replication ?? [])].map((guest) => ({ id: `${guest}-0`, guest })),
+    },
+    {
+      method: "GET",
+      path: "cluster/backup",
+      handle: ({ access }) => {
+        access.assertAllows("/", "Sys.Audit");
+        const vmid = [...(settings.jobs?.backup ?? [])].join(",");
+        return vmid === "" ? [] : [{ id: "nightly", vmid }];
+      },
+    },
+    {
+      method: "GET",
       path: "cluster/status",
       handle: () => [
         {
@@ -70,7 +84,7 @@ export function clusterRoutes(datacenter: Datacenter): readonly Route[] {
 }
 
 function guestResources(
-  { fleet, statistics, settings }: Datacenter,
+  { fleet, statistics, settings, highAvailability }: Datacenter,
   access: Call["access"],
 ): readonly object[] {
   const machine = (vm: VmRecord) => ({
@@ -81,6 +95,7 @@ function guestResources(
     status: "unknown",
     ...usageFields(statistics.of(vm.vmid), vm.template),
     ...machineMarks(vm),
+    hastate: highAvailability.state(vm.vmid),
   });
   return [
     ...fleet
@@ -110,14 +125,14 @@ function storageResources({ settings }: Datacenter, access: Call["access"]): rea
       .filter(({ name }) =>
         access.allowsAny(`/storage/${name}`, "Datastore.Audit", "Datastore.AllocateSpace"),
       )
-      .map(({ name, type, content }) => ({
+      .map(({ name, type, content, isShared = false }) => ({
         id: `storage/${node}/${name}`,
         type: "storage",
         node,
         storage: name,
         plugintype: type,
         content: content.join(","),
-        shared: 0,
+        shared: Number(isShared),
         status: "available",
       })),
   );

@@ -34,6 +34,9 @@ export function configRoutes(datacenter: Datacenter): readonly Route[] {
     if (input.size === 0) throw new ApiError(500, "no options specified");
     assertConfigAccess(access, vmid, input, fleet.has(vmid) ? find(call).options : {});
     const vm = fleet.unlocked(path("host"), vmid);
+    const unused = /\bunused\d+/.exec(input.get("delete") ?? "")?.[0];
+    if (unused !== undefined && vm.options["protection"] === "1")
+      throw new ApiError(500, `can't remove unused disk '${vm.options[unused]}' - protection mode enabled`);
     try {
       wanted(vm, call);
     } catch (error) {

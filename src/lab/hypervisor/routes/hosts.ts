@@ -80,6 +80,7 @@ export function hostSummary(
   access: Call["access"],
 ): object {
   const online = settings.outages?.hosts?.has(host) !== true;
+  const { cores = availableParallelism(), memory = totalmem() } = settings.capacity ?? {};
   const audit = access.allows(`/nodes/${host}`, "Sys.Audit");
   return {
     id: `node/${host}`,
@@ -88,7 +89,7 @@ export function hostSummary(
     status: online ? "online" : "offline",
     level: "",
     ssl_fingerprint: fingerprint,
-    ...(audit ? { maxcpu: availableParallelism(), maxmem: totalmem(), maxdisk: 0 } : {}),
+    ...(audit ? { maxcpu: cores, maxmem: memory, maxdisk: 0 } : {}),
     ...(audit && online
       ? { cpu: load(), mem: totalmem() - freemem(), disk: 0, uptime: Math.floor(uptime()) }
       : {}),

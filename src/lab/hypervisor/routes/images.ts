@@ -72,7 +72,8 @@ export function imageRoutes(datacenter: Datacenter): readonly Route[] {
           if (download.compression !== undefined && content !== "iso") {
             throw new Error(`decompression not supported for ${content}`);
           }
-          if (findVolume(file.state.volumes, host, volid) !== undefined) {
+          const hosts = storage.isShared === true ? settings.hosts : [host];
+          if (hosts.some((one) => findVolume(file.state.volumes, one, volid) !== undefined)) {
             const existing = volumePath(storage, content, filename);
             throw new Error(`refusing to override existing file '${existing}'`);
           }

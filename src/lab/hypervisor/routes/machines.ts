@@ -12,7 +12,7 @@ import { assertValidVmId, assertNoPool, parseVmId } from "./parameters.ts";
 
 /** Machines as a whole: list, create, delete, migrate. */
 export function machineRoutes(datacenter: Datacenter): readonly Route[] {
-  const { fleet, tasks, power, file } = datacenter;
+  const { fleet, tasks, power, file, settings } = datacenter;
   return [
     {
       method: "GET",
@@ -35,7 +35,10 @@ export function machineRoutes(datacenter: Datacenter): readonly Route[] {
         if (vm.options["protection"] === "1") {
           throw new ApiError(500, `can't remove VM ${vm.vmid} - protection mode enabled`);
         }
+        if (vm.lock === "backup") fleet.unlocked(vm.host, vm.vmid);
         if (await power.isOn(vm.vmid)) throw new ApiError(500, `VM ${vm.vmid} is running - destroy failed`);
+        if (isTrue(input.get("purge")))
+          for (const ids of Object.values(settings.jobs ?? {})) ids.delete(vm.vmid);
         const request = { host: vm.host, type: "qmdestroy", id: String(vm.vmid), user };
         return tasks.begin(request, () =>
           power.queue.run(vm.vmid, async () => {

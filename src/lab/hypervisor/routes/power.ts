@@ -7,6 +7,8 @@ import type { Datacenter } from "../datacenter.ts";
 import { listedStatus, machineStatus } from "../inventory/machine-status.ts";
 import type { VmRecord } from "../inventory/record.ts";
 import { parseVmId } from "./parameters.ts";
+import { vmMemory } from "../config/machine-config.ts";
+import { nextOptions } from "../config/pending.ts";
 
 /** Milliseconds that a shutdown waits by default, as in Proxmox. */
 const SHUTDOWN_TIMEOUT_MS = 60_000;
@@ -14,14 +16,16 @@ const SHUTDOWN_TIMEOUT_MS = 60_000;
 interface PowerAction {
   readonly name: string;
   readonly taskType: string;
-  readonly work: (vm: VmRecord, call: Call) => Promise<void>;
+  readonly work: (vm: VmRecord, call: Call, log: (line: string) => void) => Promise<void>;
+  /** For a machine under HA, the task that only queues the request. */
+  readonly request?: "hastart" | "hastop";
   /** If the machine is off, the request itself fails rather than its task. */
   readonly needsPower?: boolean;
 }
 
 export function powerRoutes(datacenter: Datacenter): readonly Route[] {
-  const { fleet, power, tasks, file, settings } = datacenter;
-  const action = ({ name, taskType, work, needsPower = false }: PowerAction): Route => ({
+  const { fleet, power, tasks, file, highAvailability } = datacenter;
+  const action = ({ name, taskType, work, request, needsPower = false }: PowerAction): Route => ({
     method: "POST",
     path: `nodes/:host/qemu/:vmid/status/${name}`,
     permission: onMachine("VM.PowerMgmt"),
@@ -29,9 +33,13 @@ export function powerRoutes(datacenter: Datacenter): readonly Route[] {
       readTimeout(call.input);
       const [host, vmid] = [call.path("host"), parseVmId(call.path("vmid"))];
       if (needsPower && !(await power.isOn(vmid))) throw new ApiError(500, `VM ${vmid} not running`);
+      if (request !== undefined && highAvailability.manages(vmid)) {
+        const task = { host, type: request, id: String(vmid), user: call.user };
+        return tasks.begin(task, async () => highAvailability.request(vmid, request));
+      }
       // The task finds out whether there is such a machine, and whether it can do this.
-      return tasks.begin({ host, type: taskType, id: String(vmid), user: call.user }, () =>
-        power.queue.run(vmid, () => work(fleet.unlocked(host, vmid), call)),
+      return tasks.begin({ host, type: taskType, id: String(vmid), user: call.user }, (log) =>
+        power.queue.run(vmid, () => work(fleet.unlocked(host, vmid), call, log)),
       );
     },
   });
@@ -50,7 +58,7 @@ export function powerRoutes(datacenter: Datacenter): readonly Route[] {
         return {
           ...listedStatus(vm, status),
           qmpstatus: status.status,
-          ha: { managed: 0 },
+          ha: highAvailability.manages(vm.vmid) ? { managed: 1, state: null } : { managed: 0 },
           ...(status.status === "running" ? { nics: Object.fromEntries(taps) } : {}),
           ...(agentEnabled(vm) ? { agent: 1 } : {}),
         };
@@ -59,17 +67,14 @@ export function powerRoutes(datacenter: Datacenter): readonly Route[] {
     action({
       name: "start",
       taskType: "qmstart",
-      work: async (vm) => {
-        if (vm.template) throw new Error("you can't start a vm if it's a template");
-        if (vm.onWanted && (await power.isOn(vm.vmid))) throw new Error(`VM ${vm.vmid} already running`);
-        assertHardwareExists(settings, vm);
-        await power.start(vm);
-      },
+      request: "hastart",
+      work: (vm, _call, log) => startMachine(datacenter, vm, log),
     }),
-    action({ name: "stop", taskType: "qmstop", work: (vm) => power.stop(vm) }),
+    action({ name: "stop", taskType: "qmstop", request: "hastop", work: (vm) => power.stop(vm) }),
     action({
       name: "shutdown",
       taskType: "qmshutdown",
+      request: "hastop",
       work: (vm, { input }) => power.shutdown(vm, readTimeout(input), isTrue(input.get("forceStop"))),
     }),
     action({
@@ -80,6 +85,26 @@ export function powerRoutes(datacenter: Datacenter): readonly Route[] {
     }),
     action({ name: "reset", taskType: "qmreset", needsPower: true, work: (vm) => power.reset(vm) }),
   ];
+}
+
+export async function startMachine(
+  { power, settings }: Datacenter,
+  vm: VmRecord,
+  log?: (line: string) => void,
+): Promise<void> {
+  if (vm.template) throw new Error("you can't start a vm if it's a template");
+  if (vm.onWanted && (await power.isOn(vm.vmid))) throw new Error(`VM ${vm.vmid} already running`);
+  assertHardwareExists(settings, vm);
+  const { cores = Infinity, memory = Infinity } = settings.capacity ?? {};
+  const options = nextOptions(vm);
+  if (Number(options["cores"] ?? 1) > cores)
+    throw new Error(`MAX ${cores} vcpus allowed per VM on this node`);
+  if (vmMemory({ ...vm, options }) * 1024 ** 2 > memory) {
+    log?.("generating cloud-init ISO");
+    log?.("kvm: cannot set up guest memory 'pc.ram': Cannot allocate memory");
+    throw new Error("start failed: QEMU exited with code 1");
+  }
+  await power.start(vm);
 }
 
 /** Milliseconds; the parameter is in seconds. */

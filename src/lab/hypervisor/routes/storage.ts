@@ -27,6 +27,18 @@ export function storageRoutes(datacenter: Datacenter): readonly Route[] {
   return [
     {
       method: "GET",
+      path: "storage",
+      handle: ({ access }) =>
+        settings.storages
+          .filter(({ name }) => access.allowsAny(`/storage/${name}`, ...READ))
+          .map(({ name, type, isSparse }) => ({
+            storage: name,
+            type,
+            ...(isSparse === true && { sparse: 1 }),
+          })),
+    },
+    {
+      method: "GET",
       path: "nodes/:host/storage",
       handle: async ({ input, access }) => {
         const content = input.get("content")?.split(",");
@@ -56,10 +68,10 @@ export function storageRoutes(datacenter: Datacenter): readonly Route[] {
       permission: onStorage(...READ),
       handle: (call) => {
         const { path, input } = call;
-        const { name } = named(call);
+        const { name, isShared = false } = named(call);
         const content = input.get("content");
         return [...file.state.volumes, ...datacenter.fleet.all().flatMap(listCloudInitVolumes)]
-          .filter((volume) => volume.host === path("host") && storageOf(volume.volid) === name)
+          .filter((volume) => (isShared || volume.host === path("host")) && storageOf(volume.volid) === name)
           .filter((volume) => content === undefined || volume.content === content)
           .map(describeVolume);
       },
@@ -154,8 +166,8 @@ function readFormat(volid: string): VolumeRecord["format"] {
   return volid.endsWith(".qcow2") ? "qcow2" : "raw";
 }
 
-function describeStorage({ name, type, content }: StorageSettings): object {
-  return { storage: name, type, content: content.join(","), active: 1, enabled: 1, shared: 0 };
+function describeStorage({ name, type, content, isShared = false }: StorageSettings): object {
+  return { storage: name, type, content: content.join(","), active: 1, enabled: 1, shared: Number(isShared) };
 }
 
 function describeVolume({ volid, content, format, size, vmid, created }: VolumeRecord): object {

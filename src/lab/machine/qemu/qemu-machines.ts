@@ -215,7 +215,7 @@ export class QemuMachines implements MachineDriver {
     const onTimeout = () =>
       new CastleError("machine/will-not-die", {
         message: `Processes of machine ${vmid} of lab ${lab} are still running after SIGKILL: cgroup ${cgroup}`,
-        hint: "castle lab down",
+        hint: "castle lab down --keep-disks",
       });
     await poll(kill, { interval: 20, timeout: KILL_TIMEOUT_MS, onTimeout });
     await unplug(lab, vmid);

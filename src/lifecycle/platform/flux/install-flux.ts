@@ -13,6 +13,7 @@ import { ignoreFailure } from "../../../errors/failure.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
 import { tryPoll } from "../../../support/poll.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
+import { assertNoForeignFlux, findForeignFlux } from "./foreign-flux.ts";
 
 interface Bootstrap {
   /** Flux's own objects. */
@@ -88,6 +89,7 @@ async function applyMissing(
   { flux, secrets, mayLackImages = false, checkMove }: Bootstrap,
   { nodes, installed, signal, timeout }: InstallContext,
 ): Promise<void> {
+  assertNoForeignFlux(await findForeignFlux(api, flux, signal));
   const resources = new Resources(api);
   const current = await mapLimit(flux, PARALLEL_CALLS, (object) =>
     readObject(api, resources, object, signal),

@@ -45,6 +45,8 @@ export interface GitAccess {
 /** Credentials from the user for this run; later runs find them in the secret store. */
 interface ProvidedCredentials {
   readonly token?: Secret | undefined;
+  /** For Flux, which only reads. */
+  readonly readToken?: Secret | undefined;
 }
 
 type AccessRun = Pick<CastleRun, "store"> & Partial<Pick<CastleRun, "signal">>;
@@ -65,7 +67,37 @@ export async function ensureGitAccess(
   if (found !== undefined) {
     await run.store.put({ "gitops-credentials": new Secret(JSON.stringify(found)) });
   }
-  return toGitAccess(found, endpoints.repository.authority);
+  const reader = await findReader(run, url, provided);
+  if (reader !== undefined) await run.store.put({ "gitops-read-token": new Secret(JSON.stringify(reader)) });
+  return combineAccess(found, reader, endpoints.repository.authority);
+}
+
+/** @throws CastleError command/usage */
+async function findReader(
+  { store }: AccessRun,
+  url: string,
+  { readToken }: ProvidedCredentials,
+): Promise<SavedCredentials | undefined> {
+  if (readToken === undefined) {
+    const saved = savedShape.safeParse(
+      parseJson((await store.get("gitops-read-token"))?.reveal() ?? ""),
+    ).data;
+    return saved?.address === credentialScope(url) ? saved : undefined;
+  }
+  if (url.startsWith("https://")) return parseToken(url, readToken.reveal());
+  throw new CastleError("command/usage", {
+    message: "CASTLE_GIT_READ_TOKEN is set, but gitops.repository is not an HTTPS address",
+    hint: "use the repository's HTTPS address, or unset CASTLE_GIT_READ_TOKEN",
+  });
+}
+
+/** The credentials that can write stay out of the cluster if there are others. */
+function combineAccess(
+  writer: SavedCredentials | undefined,
+  reader: SavedCredentials | undefined,
+  authority?: string,
+): GitAccess {
+  return { ...toGitAccess(writer, authority), secret: toGitAccess(reader ?? writer, authority).secret };
 }
 
 /** The same without creating or saving anything. */
@@ -78,7 +110,12 @@ export async function readGitAccess(
     const { username, token } = login;
     return toGitAccess({ kind: "password", address: "", username, password: token.reveal() });
   }
-  return toGitAccess(await findCredentials(run, repository.outside, provided), repository.authority);
+  const { outside, authority } = repository;
+  return combineAccess(
+    await findCredentials(run, outside, provided),
+    await findReader(run, outside, provided),
+    authority,
+  );
 }
 
 async function findCredentials(

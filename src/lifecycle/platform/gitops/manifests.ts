@@ -23,6 +23,8 @@ import { findOwnControllers, type OwnController } from "../flux/kept-controllers
 import { isAppsFolderTaken } from "./apps-folder.ts";
 import { GIT_SECRET, type GitAccess } from "./git-access.ts";
 import { packChart } from "./pack-chart.ts";
+import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
+import { assertNoForeignFlux, findForeignFlux } from "../flux/foreign-flux.ts";
 
 /** The platform for this spec and infrastructure. */
 export interface PlatformManifests {
@@ -57,11 +59,12 @@ export async function renderForRepository(
   const own = await findOwnControllers({ ...run, castle }, repository, entries);
   const keptControllers = Object.fromEntries(own.map(({ name, deployment }) => [name, deployment]));
   const place = { ...endpoints, keptControllers };
-  return {
-    ...(await renderManifests(castle, manifests, place, access.secret !== undefined)),
-    own,
-    isAppsTaken,
-  };
+  const rendered = await renderManifests(castle, manifests, place, access.secret !== undefined);
+  // Before anything is pushed, because that Flux may follow the same folder.
+  assertNoForeignFlux(
+    await queryRunningCluster(run, (api, signal) => findForeignFlux(api, rendered.flux, signal)),
+  );
+  return { ...rendered, own, isAppsTaken };
 }
 
 type Surroundings = PlatformEndpoints & Pick<PlatformContext, "keptControllers">;

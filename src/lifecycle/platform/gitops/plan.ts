@@ -46,7 +46,10 @@ export async function planPlatform(run: PlanRun, inputs: PlatformInputs): Promis
     throw error;
   });
   if (endpoints === undefined) return planNewPlatform(run.castle);
-  const access = await readGitAccess(run, endpoints, { token: inputs.gitToken });
+  const access = await readGitAccess(run, endpoints, {
+    token: inputs.gitToken,
+    readToken: inputs.gitReadToken,
+  });
   const repository = await openRepository(run, inputs.environment, endpoints, access);
   const tip = await repository.fetchTip();
   const { folder } = await renderForRepository(run, { ...inputs, endpoints, access, repository, tip });

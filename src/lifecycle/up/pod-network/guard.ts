@@ -33,7 +33,7 @@ export function assertBackupCni({ network }: Castle, backup: string, keys: Keys)
   if (saved === undefined || saved === network.cni) return;
   throw new CastleError("lifecycle/cni-change", {
     message: `${backup} was taken with network.cni: ${saved}, but castle.yaml specifies ${network.cni}: a backup contains its pod network`,
-    hint: `revert to ${saved} to restore it; castle rebuild starts an empty cluster with the new network`,
+    hint: `revert to ${saved} to restore it; castle rebuild wipes the nodes and starts an empty cluster with the new network`,
   });
 }
 

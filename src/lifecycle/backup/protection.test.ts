@@ -1,0 +1,19 @@
+import { expect, it } from "vitest";
+import { describeWeakening } from "./protection.ts";
+
+const s3 = { endpoint: "https://nas", region: "here", accessKey: "KEY-1111", secretKey: "hidden" };
+const before = { place: "s3://backups", s3, retention: { count: 14 }, recipient: "age1" };
+
+it.each([
+  [{}, []],
+  [{ retention: { count: 20, days: 3 } }, []],
+  [{ retention: {} }, []],
+  [{ retention: { days: 30 } }, ["keep backups for 30 days instead of the last 14 backups"]],
+  [
+    { place: "s3://old" },
+    ["send scheduled backups to s3://old at https://nas instead of s3://backups at https://nas"],
+  ],
+  [{ s3: { ...s3, accessKey: "KEY-2222" } }, ["give the cluster the S3 key …2222 instead of …1111"]],
+])("the change %j needs agreement to %j", (change, expected) => {
+  expect(describeWeakening(before, { ...before, ...change })).toEqual(expected);
+});

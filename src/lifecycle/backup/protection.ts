@@ -1,0 +1,81 @@
+import { z } from "zod";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { readIfExists } from "../../kubernetes/read-resource.ts";
+import type { SecretStore } from "../../secrets/store.ts";
+import { parseJson } from "../../support/json.ts";
+import { Secret } from "../../support/secret.ts";
+import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
+import { FILES, type S3Access, settingsShape } from "../../volumes/schedule/settings.ts";
+import { SCHEDULE_NAME } from "../../volumes/schedule/status.ts";
+
+export const SECRET_PATH = `/api/v1/namespaces/${STORAGE_NAMESPACE}/secrets/${SCHEDULE_NAME}`;
+
+const protectionShape = settingsShape.pick({ place: true, s3: true, retention: true, recipient: true });
+
+/** The settings of a schedule that decide who can read its backups, where they go, and how long they are kept. */
+export type Protection = z.infer<typeof protectionShape>;
+
+/** Those in the cluster, because this machine's store may be out of date. The store's survive a rebuild. */
+export async function readProtection(
+  store: Pick<SecretStore, "get">,
+  api: Pick<KubernetesApi, "call">,
+  signal: AbortSignal,
+): Promise<Protection | undefined> {
+  const shape = z.object({ data: z.record(z.string(), z.string()) });
+  const installed = (await readIfExists(api, { path: SECRET_PATH, shape, signal }))?.data[FILES.settings];
+  return installed === undefined
+    ? readSavedProtection(store)
+    : parseProtection(Buffer.from(installed, "base64").toString());
+}
+
+export async function readSavedProtection(store: Pick<SecretStore, "get">): Promise<Protection | undefined> {
+  return parseProtection((await store.get("backup-settings"))?.reveal() ?? "");
+}
+
+function parseProtection(text: string): Protection | undefined {
+  return protectionShape.safeParse(parseJson(text)).data;
+}
+
+/** Secret stores do not support deletion, so a removed schedule is stored as empty values. */
+export function saveProtection(
+  store: Pick<SecretStore, "put">,
+  protection?: Protection,
+  access?: S3Access,
+): Promise<void> {
+  return store.put({
+    "backup-credentials": new Secret(JSON.stringify(access ?? {})),
+    "backup-settings": new Secret(
+      JSON.stringify(protection === undefined ? {} : protectionShape.parse(protection)),
+    ),
+  });
+}
+
+/** The changes that need the user's agreement. Each completes "This will …". */
+export function describeWeakening(
+  before: Protection,
+  after: Omit<Protection, "recipient">,
+): readonly string[] {
+  const [from, to] = [before, after].map(({ place, s3 }) => `${place} at ${s3.endpoint}`);
+  const isShorter = (key: "count" | "days") => (after.retention[key] ?? 0) < (before.retention[key] ?? 0);
+  const keepsAll = ({ retention }: typeof after) => (retention.count ?? retention.days) === undefined;
+  return [
+    from !== to && `send scheduled backups to ${to} instead of ${from}`,
+    (before.s3.accessKey !== after.s3.accessKey || before.s3.secretKey !== after.s3.secretKey) &&
+      `give the cluster the S3 key ${abbreviate(after)} instead of ${abbreviate(before)}`,
+    !keepsAll(after) &&
+      (keepsAll(before) || isShorter("count") || isShorter("days")) &&
+      `keep ${describeRetention(after)} instead of ${describeRetention(before)}`,
+  ].filter((change) => change !== false);
+}
+
+function abbreviate({ s3 }: { readonly s3: Pick<S3Access, "accessKey"> }): string {
+  return `…${s3.accessKey.slice(-4)}`;
+}
+
+function describeRetention({ retention: { count, days } }: Pick<Protection, "retention">): string {
+  const rules = [
+    count !== undefined && `the last ${count} backups`,
+    days !== undefined && `backups for ${days} days`,
+  ];
+  return rules.filter((rule) => rule !== false).join(" and ") || "all backups";
+}

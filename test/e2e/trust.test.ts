@@ -1,0 +1,107 @@
+import { cp, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { documents } from "../../src/cli/documents.ts";
+import { canRunLab } from "../fixtures/parts.ts";
+import { type S3Server, startS3Server } from "../fixtures/s3-server.ts";
+import { CastleCommand } from "./castle-command.ts";
+import { stopAfterFailure } from "./one-castle.ts";
+import { createClaim, runOnVolume } from "./volumes/small-volume.ts";
+
+const NODES = "nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }\nstorage: { size: 1GiB }\n";
+const BACKUP = 'backup: { to: s3://backups/trust, schedule: "0 3 * * *", keep: 5 }\n';
+const FIREWALL =
+  "talos: { patches: [{ apiVersion: v1alpha1, kind: NetworkDefaultActionConfig, ingress: block }] }\n";
+
+describe.skipIf(!canRunLab)("a cluster with data that matters", () => {
+  let castle: CastleCommand;
+  let s3: S3Server;
+
+  async function expectRefusal(code: string, text: string): Promise<void> {
+    const { stdout } = await castle.try("up", "-o", "json");
+    expect(JSON.parse(stdout)).toMatchObject({ code, message: expect.stringContaining(text) });
+  }
+
+  beforeAll(async () => {
+    castle = await CastleCommand.prepare("t-trust");
+    s3 = await startS3Server();
+    Object.assign(castle.env, s3.environment);
+    await castle.spec(NODES + BACKUP);
+  });
+  afterAll(() => Promise.all([castle.remove(), s3.stop()]));
+
+  stopAfterFailure();
+
+  it("is managed from another machine with what castle has said once to keep", async () => {
+    const { recovery = [] } = await castle.ask(documents.CastleRaised, "up", "--install-tools");
+    const kept = [join("config", "castle", "identity"), "castle.yaml", "t-trust.secrets.age"];
+    expect(recovery).toEqual([...kept, "s3://backups/trust"].map((item) => expect.stringContaining(item)));
+    expect(await castle.run("up")).not.toContain("To recover");
+    await createClaim(castle);
+    await runOnVolume(castle, "echo photo >file");
+    const other = await castle.elsewhere();
+    onTestFinished(() => rm(other.folder, { recursive: true }));
+    for (const file of kept) await cp(join(castle.folder, file), join(other.folder, file));
+    Object.assign(other.env, s3.environment);
+    await other.run("up");
+    await other.run("backup");
+    expect(await runOnVolume(other, "cat file")).toBe("photo");
+  });
+
+  it("is not deleted by a dry run from the environment", async () => {
+    Object.assign(castle.env, { CASTLE_DRY_RUN: "1", CASTLE_YES: "1" });
+    const { stdout, stderr } = await castle.try("down");
+    Object.assign(castle.env, { CASTLE_DRY_RUN: "", CASTLE_YES: "" });
+    expect(stderr).toContain("CASTLE_YES (--yes), CASTLE_DRY_RUN (--dry-run)");
+    expect(stdout).toMatch(/^This would delete .*t-trust-worker-1: VM \d+ on pve/);
+    await castle.run("status");
+  });
+
+  it("keeps its schedule when a stale checkout is applied", async () => {
+    await castle.spec(NODES);
+    await expectRefusal("lifecycle/needs-yes", "stop the scheduled backups to s3://backups/trust");
+    await castle.spec(NODES + BACKUP.replace("/trust", "/old"));
+    await expectRefusal("lifecycle/needs-yes", "send scheduled backups to s3://backups/old");
+    await castle.spec(NODES + BACKUP);
+    expect(await castle.try("plan")).toMatchObject({ exitCode: 0 });
+  });
+
+  it("reverts a firewall that blocks the Talos API", async () => {
+    await castle.spec(NODES + BACKUP + FIREWALL);
+    await expectRefusal("lifecycle/not-applied", "runs its previous configuration again");
+    await castle.spec(NODES + BACKUP);
+    expect(await castle.try("plan")).toMatchObject({ exitCode: 0 });
+  });
+
+  it("asks before it replaces a lost etcd, and finds the volume again", async () => {
+    const wipe = ["--graceful=false", "--reboot", "--wait=false", "--system-labels-to-wipe=STATE,EPHEMERAL"];
+    await castle.talosctl("-n", "192.168.1.211", "reset", ...wipe);
+    await expect
+      .poll(() => castle.try("kubectl", "--", "get", "nodes", "--request-timeout=2s"))
+      .toMatchObject({ exitCode: 1 });
+    await expect
+      .poll(async () => (await castle.try("status")).stdout, { interval: 2_000 })
+      .toContain("maintenance");
+    await expectRefusal("lifecycle/needs-yes", "t-trust-worker-1 had joined the cluster");
+    await castle.run("up", "--yes");
+    await createClaim(castle);
+    expect(await runOnVolume(castle, "cat file")).toBe("photo");
+  });
+
+  it("keeps pods waiting while their data is only in a backup", async () => {
+    await castle.run("down", "--yes", "--delete-volumes");
+    expect(await castle.run("up")).toContain("No data disk holds notes/data");
+    await createClaim(castle);
+    await castle.kubectl("-n", "notes", "wait", "pvc/data", "--for=jsonpath={.status.phase}=Bound");
+    await castle.run("volumes", "restore", "notes/data");
+    expect(await runOnVolume(castle, "cat file")).toBe("photo");
+  });
+
+  it("verifies an existing backup without taking another", async () => {
+    await castle.run("down", "--yes");
+    await castle.run("backup", "--verify", "newest");
+    expect((await castle.ask(documents.CastleBackups, "backups")).backups).toMatchObject([
+      { proved: expect.any(String) },
+    ]);
+  });
+});
