@@ -43,9 +43,11 @@ export function addEnvironmentFlags(root: Target, argv: readonly string[], env: 
     return [{ ...flag, word }];
   });
   const words = [...own, ...added.map(({ word }) => word), ...passedOn];
-  const { name = "castle" } = listCommands(root).find((listed) => listed.command === command) ?? {};
+  // Hidden commands are started by castle itself.
+  const { name } = listCommands(root).find((listed) => listed.command === command) ?? {};
   if (
     !OFF.test(env[DRY_RUN] ?? "") &&
+    name !== undefined &&
     !READ_ONLY.test(name) &&
     flags.every(({ variable }) => variable !== DRY_RUN)
   ) {

@@ -79,7 +79,12 @@ export async function findBackup(
     argument: from === undefined ? name : `${name} --from ${from}`,
   });
   if (backup !== "newest") return found(backup);
-  const [newest] = selectBackups(context, await readBackups(storage, castle.name, 0));
+  const stored = await readBackups(storage, castle.name, 0);
+  const [newest] = selectBackups(context, stored);
+  if (stored[0] !== newest) {
+    const message = `${stored[0]?.name} does not count as the newest backup: it is from a lab, or dated in the future`;
+    context.report({ type: "warning", message, hint: "to use it, specify its name" });
+  }
   if (newest !== undefined) return found(newest.name);
   throw new CastleError("backup/not-found", {
     message: `${storage.description} has no backup of cluster ${castle.name}`,
@@ -97,7 +102,10 @@ export function selectBackups(
   cluster?: string,
 ): readonly StoredBackup[] {
   const reader = { hypervisor: nameHypervisor(castle), cluster };
-  return backups.filter((backup) => isSelectable(backup.origin, reader) && !isFromFuture(backup, now()));
+  const selectable = backups.filter(({ origin }) => isSelectable(origin, reader));
+  // Then it is this machine's clock that is wrong.
+  if (selectable.every((backup) => isFromFuture(backup, now()))) return selectable;
+  return selectable.filter((backup) => !isFromFuture(backup, now()));
 }
 
 /** @throws CastleError backup/not-found */

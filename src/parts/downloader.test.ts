@@ -35,7 +35,15 @@ afterEach(async () => {
 function open(host: HostPlatform = LINUX, signal = new AbortController().signal, hashes = {}) {
   const { modules } = partsStore;
   const store = new PartsStore({ root, catalogue: partsCatalogue, modules, architecture: "amd64", host });
-  const options = { env: { CASTLE_MIRROR: mirror.url }, signal, hashes, report: () => undefined };
+  const options = {
+    env: {
+      CASTLE_MIRROR: mirror.url,
+      ...(Object.keys(hashes).length === 0 && { CASTLE_PART_HASHES: "off" }),
+    },
+    signal,
+    hashes,
+    report: () => undefined,
+  };
   const downloader = new Downloader(store, options);
   const plan = async (names: readonly string[], forceBuild = false) => {
     const { downloads, builds } = await planParts(store, names, { downloader, forceBuild });
@@ -45,7 +53,7 @@ function open(host: HostPlatform = LINUX, signal = new AbortController().signal,
     applyPlan(store, { ...(await planParts(store, names, { downloader })), builds: [] }, options);
   const publish = (name: string, content: Uint8Array = Buffer.from(name)) =>
     mirror.addProgram(name, store.part(name).version, content, host);
-  return { store, plan, download, publish };
+  return { store, plan, download, publish, downloader };
 }
 
 test.each([
@@ -206,9 +214,12 @@ test.each(["talosctl", "pebble"])("an interrupted download of %s resumes", async
 
 test("a hash in the source overrules the checksums of the server", async () => {
   const url = `https://dl.k8s.io/release/${open().store.part("kubectl").version}/bin/linux/amd64/kubectl`;
-  const { download, publish } = open(LINUX, undefined, { [url]: sha256("the real one") });
+  const { store, publish, downloader } = open(LINUX, undefined, { [url]: sha256("the real one") });
+  const download = () =>
+    downloader.download({ part: store.part("kubectl"), folder: root, onProgress: () => undefined });
   await publish("kubectl", Buffer.from("another one"));
-  await expect(download("kubectl")).rejects.toThrow(/SHA-256|checksum/);
+  await expect(download()).rejects.toThrow(/SHA-256|checksum/);
   await publish("kubectl", Buffer.from("the real one"));
-  await download("kubectl");
+  await download();
+  expect(await readFile(join(root, "kubectl"), "utf8")).toBe("the real one");
 });

@@ -32,7 +32,7 @@ const podShape = z.object({
     annotations: z.record(z.string(), z.string()).default({}),
   }),
   spec: z.object({
-    containers: z.array(z.object({ name: z.string() })),
+    containers: z.array(z.object({ name: z.string(), image: z.string().default("") })),
     volumes: z
       .array(z.object({ persistentVolumeClaim: z.object({ claimName: z.string() }).optional() }))
       .default([]),
@@ -44,11 +44,18 @@ const podShape = z.object({
   }),
 });
 
-/** The hooks of the pods on a node. A container that does not run writes nothing, and needs none. */
+const DATABASE_IMAGE =
+  /(?:^|\/)(?:postgres(?:ql)?|postgis|pgvector|pgvecto-rs|timescaledb|mysql|mariadb|mongo(?:db)?)(?:[:@]|$)/;
+
+/**
+ * The hooks of the pods on a node. A container that does not run writes nothing, and needs none.
+ * @param onDatabase receives each pod that runs a known database without a hook, as NAMESPACE/NAME
+ */
 export async function listHooks(
   api: KubernetesApi,
   node: string,
   signal: AbortSignal,
+  onDatabase?: (pod: string, claims: readonly string[]) => void,
 ): Promise<readonly Hook[]> {
   const path = `/api/v1/pods?fieldSelector=${encodeURIComponent(`spec.nodeName=${node},status.phase=Running`)}`;
   const { items } = await readResource(api, { path, shape: z.object({ items: z.array(podShape) }), signal });
@@ -62,10 +69,12 @@ export async function listHooks(
     const isStopped = status.containerStatuses.some(
       ({ name, state }) => name === container && state.running === undefined,
     );
-    if (before + after === "" || isStopped) return [];
     const claims = spec.volumes.flatMap(({ persistentVolumeClaim: used }) =>
       used === undefined ? [] : `${namespace}/${used.claimName}`,
     );
+    if (before + after === "" && spec.containers.some(({ image }) => DATABASE_IMAGE.test(image)))
+      onDatabase?.(`${namespace}/${pod}`, claims);
+    if (before + after === "" || isStopped) return [];
     return [
       {
         namespace,

@@ -7,12 +7,14 @@ import { type Inventory, readInventory, type VolumeFolder } from "./inventory.ts
 import { formatClaim, type VolumeLocation, volumePath } from "./layout.ts";
 import { listPersistentVolumes } from "./persistent-volumes.ts";
 import { BACKUP_TAG, prepareRepository, type RepositorySession, runLocking } from "./repository-upkeep.ts";
+import type { Report } from "../journal/step.ts";
 
 interface SnapshotRun extends RepositorySession {
   /** The name of the backup's file. */
   readonly backup: string;
   readonly unreachable: Readonly<BackupVolumes["missing"]>;
   readonly onProgress: (message: string) => void;
+  readonly report: Report;
 }
 
 type Snapshots = Pick<BackupVolumes, "held" | "missing">;
@@ -93,7 +95,15 @@ async function snapshotDisk(
 ): Promise<void> {
   const { api, signal } = run;
   const names = sources.map(({ claim }) => formatClaim(claim));
-  for (const { claims, hooks } of groupByHooks(names, await listHooks(api, node, signal))) {
+  const warn = (pod: string, claims: readonly string[]) => {
+    if (!claims.some((claim) => names.includes(claim))) return;
+    run.report({
+      type: "warning",
+      message: `The database in pod ${pod} is copied while it runs, so the copy may not be consistent`,
+      hint: 'add a backup command: see "Back up databases consistently" in docs/storage.md',
+    });
+  };
+  for (const { claims, hooks } of groupByHooks(names, await listHooks(api, node, signal, warn))) {
     const snapshotGroup = async () => {
       const taken = [];
       for (const source of sources.filter(({ claim }) => claims.includes(formatClaim(claim)))) {

@@ -104,7 +104,7 @@ function backUpVolumes(
   const id = "backup-volumes";
   const onProgress = (message: string) => report({ type: "progress", id, message });
   return runStep(report, { id, title: "Volumes backed up" }, async () => {
-    const { held, missing } = await snapshotVolumes({ ...session, backup, unreachable, onProgress });
+    const { held, missing } = await snapshotVolumes({ ...session, backup, unreachable, onProgress, report });
     const stored = await listIds(session.repository, "snapshots");
     const lost = held.find(({ snapshot }) => !stored.includes(snapshot));
     if (lost !== undefined)

@@ -109,7 +109,9 @@ describe("a data disk, step by step", () => {
   it("is one disk on shared storage, and ambiguous on local storage", async () => {
     await createVolume(rack, "pve3", HOLDER, `data-${worker.name}`);
     expect(await listFaults()).toContain("has 2 data disks");
-    const shared = (await client.storages("pve2")).map((storage) => Object.assign(storage, { shared: true }));
+    const shared = (await client.storages("pve2")).map((storage) =>
+      Object.assign(storage, { shared: storage.storage === "local-lvm" }),
+    );
     vi.spyOn(client, "storages").mockResolvedValue(shared);
     expect(await listFaults(specify({ host: "pve3" }), [worker])).toBe("");
     await removeVolume("pve3");

@@ -56,7 +56,7 @@ export const backupCastle = createCommand(async (context, flags: BackupFlags) =>
     signal,
   };
   const { name, taken, bytes, objects, removed, volumes } = await createBackup(run);
-  if (isUsual && castle.backup === undefined) await ignoreInGit(storage.description);
+  if (isUsual && castle.backup?.to === undefined) await ignoreInGit(storage.description);
   const held = volumes === undefined ? "" : `, and ${summarizeVolumes(volumes)}`;
   const summary = [
     `Backup ${name} of cluster ${castle.name}: ${objects} objects, ${formatBytes(bytes)}${held}, in ${storage.description}`,

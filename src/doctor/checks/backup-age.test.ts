@@ -2,6 +2,7 @@ import { expect, it } from "vitest";
 import { AT, healthyExamination } from "../../../test/fixtures/examination/healthy.ts";
 import type { BackupsExamination, Examination } from "../examination.ts";
 import { backupAge } from "./backup-age.ts";
+import { judgeHealth } from "../health.ts";
 
 const hoursAgo = (hours: number) => new Date(AT.getTime() - hours * 3_600_000);
 
@@ -28,6 +29,11 @@ it.each<[string, BackupsExamination, string | undefined]>([
     "warning: the newest backup lacks shop/db",
   ],
   [
+    "proved long ago",
+    { place: "s3://b", newest: hoursAgo(1), proved: true, provedAt: hoursAgo(24 * 91) },
+    "warning: the last test restore was 91 days ago; the limit is 90",
+  ],
+  [
     "never proved",
     { place: "s3://b", newest: hoursAgo(1), proved: false },
     "warning: no backup has been verified by a test restore",
@@ -43,4 +49,10 @@ it.each<[string, BackupsExamination, string | undefined]>([
 it("says nothing of a castle whose spec has no backups, and that it does not know where the place is silent", () => {
   expect(backupAge.judge(healthyExamination())).toEqual([]);
   expect(backupAge.judge(examined({ silent: "no answer" }))).toEqual({ unknown: "no answer" });
+});
+
+it("is skipped, not passed, without a backup section", () => {
+  const { checks, healthy } = judgeHealth(healthyExamination());
+  expect(checks.find(({ id }) => id === backupAge.id)?.skipped).toBe("castle.yaml has no backup section");
+  expect(healthy).toBe(true);
 });

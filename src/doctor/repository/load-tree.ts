@@ -51,7 +51,9 @@ class TreeLoader implements KustomizationTree {
     this.#overlay = overlay;
     const folder = source.resolveLinks(path);
     if (overlay === undefined) this.unseen.push(...listFleetCharts(source, folder));
-    this.root = this.#load({ folder, chain: [folder], omittedBefore: 0, namespace: "" }, overlay);
+    const root = this.#load({ folder, chain: [folder], omittedBefore: 0, namespace: "" }, overlay);
+    // kustomize would need half a minute for a result that is incomplete anyway.
+    this.root = this.#count < MAX_ENTRIES ? root : { ...root, entries: [] };
   }
 
   #load(outer: Scope, overlay?: Overlay): Kustomization {
@@ -77,6 +79,7 @@ class TreeLoader implements KustomizationTree {
       const message = `cannot be built: the kustomization and its bases exceed ${MAX_ENTRIES} entries`;
       this.faults.push({ place: this.#source.placeOf(entry.at), message, unread: true });
       this.isUncertain = true;
+      this.#omit(entry, "a kustomization that is too large");
     }
     if (this.#count >= MAX_ENTRIES) return [];
     if (isItem && /^helmChart(?:s|InflationGenerator)$/.test(field)) {

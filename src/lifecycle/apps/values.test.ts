@@ -64,3 +64,17 @@ it("accepts references to secrets", async () => {
   );
   expect(maskSecrets(release)).toBe(release);
 });
+
+it.each(["SECRET_KEY_BASE: abc", "signingKey: abc", "secrets: { db: abc }", "args: [--token=abc]"])(
+  "refuses the secret in %s",
+  async (text) => {
+    await expect(renderRelease(text)).rejects.toMatchObject({ code: "app/plain-secret" });
+  },
+);
+
+it.each(["secrets: { name: db, create: true }", "secrets: [{ key: db }]", 'a: "x\u2028y"'])(
+  "keeps %j as it is",
+  async (text) => {
+    expect(parse(await renderRelease(text)).spec.values).toEqual(parse(text));
+  },
+);

@@ -36,6 +36,14 @@ describe("access to the GitOps repository", () => {
     expect((await readGitAccess(run, https)).secret).toEqual({ username: "git", password: "two" });
   });
 
+  it("gives Flux only the token that reads, also in later runs", async () => {
+    const run = runOn(memoryStore());
+    await ensureGitAccess(run, https, { token: new Secret("bot:write"), readToken: new Secret("flux:read") });
+    const { credentials, secret } = await ensureGitAccess(run, https, {});
+    expect(secret).toEqual({ username: "flux", password: "read" });
+    expect(credentials).toMatchObject({ username: "bot" });
+  });
+
   it("gives Flux a private authority, with or without a login", async () => {
     const run = runOn(memoryStore());
     const repository = { ...https.repository, authority: "PEM" };
