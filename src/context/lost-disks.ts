@@ -57,8 +57,9 @@ export async function listBackedUpVolumes(
   context: CastleContext,
   store: SecretStore,
 ): Promise<readonly HeldVolume[]> {
-  // It is created with the first backup of volumes, or with their schedule.
-  if ((await store.get("volumes-key")) === undefined && context.castle.backup === undefined) return [];
+  // The key is created with the first backup of volumes. Without it, a new cluster need not reach the location.
+  const isExpected = (await store.get("volumes-key")) !== undefined;
+  if (!isExpected && "silent" in (await listWithinTimeout(context, 0))) return [];
   const backups = await listOwnBackups(context, openBackupStorage(await addStoredAccess(context, store)));
   const held = backups.flatMap((backup) => {
     const claims = findLastCopies(backup, backups);

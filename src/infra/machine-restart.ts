@@ -53,7 +53,10 @@ export async function restartMachine(
   const before = await readMachine(client, node.vmid, signal);
   if (before === undefined) return;
   const persist = <T>(work: () => Promise<T>) => outlastObstacles(work, { warn, signal });
-  if (!(await persist(() => shutDown(client, node, options))))
+  // A guest that is already shutting down refuses a second request, and its power would be cut.
+  let request: Promise<unknown> | undefined;
+  const askGuest = () => (request ??= options.askGuest());
+  if (!(await persist(() => shutDown(client, node, { ...options, askGuest }))))
     warn(`${node.name} did not shut down in time and was forced off`);
   try {
     await persist(async () => {
