@@ -14,8 +14,8 @@ const WORKER = "192.168.1.212";
 const TEST_TIMEOUT_MS = 3_600_000;
 
 describe.skipIf(!canRunLab).each([
-  { firmware: "BIOS", key: "static" },
   { firmware: "secure boot", key: "tpm" },
+  { firmware: "BIOS", key: "static" },
 ])("a cluster whose worker is a virtual machine with $firmware", { timeout: TEST_TIMEOUT_MS }, ({ key }) => {
   let castle: CastleCommand;
   let patch: Awaited<ReturnType<typeof prepareNextPatch>>;
@@ -33,7 +33,7 @@ describe.skipIf(!canRunLab).each([
   controlPlanes: { count: 1 }
   workers: { count: 1, from: ${WORKER}, driver: qemu }
 storage: { size: 2GiB }
-disks: { encryption: { key: ${key} } }
+disks: { encryption: { key: ${key}, state: ${key === "tpm"} } }
 talos: { kernelArgs: [castle.test=1] }
 `);
   });
@@ -57,7 +57,9 @@ talos: { kernelArgs: [castle.test=1] }
     const released = "{ machine: { install: { disk: /dev/sda, grubUseUKICmdline: false } } }";
     await talosctl("patch", "machineconfig", "--mode=no-reboot", `--patch=${released}`);
     await castle.run("up");
-    const config = await talosctl("get", "machineconfig", "v1alpha1", "-o", "jsonpath={.spec}");
+    // Not recorded with castle's other output, because it has secrets.
+    const read = ["get", "machineconfig", "v1alpha1", "-o", "jsonpath={.spec}"];
+    const { stdout: config } = await castle.start("talosctl", "--", "-n", WORKER, ...read);
     expect(config.match(/(?:disk: \/dev|grubUseUKICmdline).*/g)).toEqual([
       `disk: ${SYSTEM_DISK_LINK}`,
       "grubUseUKICmdline: true",
