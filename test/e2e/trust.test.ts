@@ -74,7 +74,7 @@ describe.skipIf(!canRunLab)("a cluster with data that matters", () => {
   });
 
   it("asks before it replaces a lost etcd, and finds the volume again", async () => {
-    const wipe = ["--graceful=false", "--reboot", "--wait=false", "--system-labels-to-wipe=STATE,EPHEMERAL"];
+    const wipe = ["--graceful=false", "--reboot", "--wait=false"];
     await castle.talosctl("-n", "192.168.1.211", "reset", ...wipe);
     await expect
       .poll(() => castle.try("kubectl", "--", "get", "nodes", "--request-timeout=2s"))
