@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vites
 import { documents } from "../../src/cli/documents.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { type S3Server, startS3Server } from "../fixtures/s3-server.ts";
-import { CastleCommand } from "./castle-command.ts";
+import { CastleCommand, EVENTUALLY } from "./castle-command.ts";
 import { stopAfterFailure } from "./one-castle.ts";
 import { createClaim, runOnVolume } from "./volumes/small-volume.ts";
 
@@ -74,14 +74,8 @@ describe.skipIf(!canRunLab)("a cluster with data that matters", () => {
   });
 
   it("asks before it replaces a lost etcd, and finds the volume again", async () => {
-    const wipe = ["--graceful=false", "--reboot", "--wait=false"];
-    await castle.talosctl("-n", "192.168.1.211", "reset", ...wipe);
-    await expect
-      .poll(() => castle.try("kubectl", "--", "get", "nodes", "--request-timeout=2s"))
-      .toMatchObject({ exitCode: 1 });
-    await expect
-      .poll(async () => (await castle.try("status")).stdout, { interval: 2_000 })
-      .toContain("maintenance");
+    await castle.talosctl("-n", "192.168.1.211", "reset", "--graceful=false", "--wait=false");
+    await expect.poll(() => castle.run("lab", "status"), EVENTUALLY).toContain("stopped");
     await expectRefusal("lifecycle/needs-yes", "t-trust-worker-1 had joined the cluster");
     await castle.run("up", "--yes");
     await createClaim(castle);
