@@ -5,6 +5,11 @@ import { requireAgreement } from "../agreement.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { readLedger } from "../infrastructure/ledger/ledger.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
+import { runStep } from "../../journal/step.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { runsGuestAgent } from "../../talos/guest-agent.ts";
+import { shutdown } from "../../talos/machine.ts";
+import { applyMachineChange } from "../infrastructure/machines.ts";
 
 const QUERY_TIMEOUT_MS = 3_000;
 
@@ -31,14 +36,54 @@ async function findEarlierLife(run: CastleRun): Promise<string | undefined> {
     return "the cluster was running and has not been reset or deleted from this folder";
   // Separate clients, because a failed connection to a node that is booting would delay the next one.
   const clients = new NodeClients(run, readCredentials(talosconfig));
-  const joined = castle.nodes.map(async (node) => {
-    const client = await clients.trusted(node);
-    const files = await listNodeFolder(client, "/var/lib/kubelet/pki", {
-      signal,
-      deadline: QUERY_TIMEOUT_MS,
-    }).catch(ignoreFailure);
-    return files?.includes("kubelet-client-current.pem") === true ? [node.name] : [];
+  const joined = await listJoined(clients, castle.nodes, signal).finally(() => clients.close());
+  return joined.length === 0
+    ? undefined
+    : `${joined.map(({ name }) => name).join(", ")} had joined the cluster`;
+}
+
+async function listJoined(
+  clients: NodeClients,
+  nodes: readonly CastleNode[],
+  signal: AbortSignal,
+): Promise<readonly CastleNode[]> {
+  const joined = nodes.map(async (node) => {
+    const call = { signal, deadline: QUERY_TIMEOUT_MS };
+    const files = await listNodeFolder(await clients.trusted(node), "/var/lib/kubelet/pki", call).catch(
+      ignoreFailure,
+    );
+    return files?.includes("kubelet-client-current.pem") === true ? [node] : [];
   });
-  const names = (await Promise.all(joined).finally(() => clients.close())).flat();
-  return names.length === 0 ? undefined : `${names.join(", ")} had joined the cluster`;
+  return (await Promise.all(joined)).flat();
+}
+
+/**
+ * Restarts the workers that have outlived etcd. Their bridge still has the old pod subnet, so no new pod would start.
+ * @param added the nodes that got their first configuration in this run
+ */
+export async function restartSurvivors(
+  run: CastleRun,
+  clients: NodeClients,
+  added: readonly CastleNode[],
+): Promise<void> {
+  const { castle, report, signal, timeout } = run;
+  const workers = castle.nodes.filter(
+    ({ name, role }) => role === "worker" && added.every((node) => node.name !== name),
+  );
+  const restarts = (await listJoined(clients, workers, signal)).map((node) =>
+    runStep(
+      report,
+      { id: `survivor-${node.name}`, title: `${node.name}: restart for the new etcd` },
+      async () => {
+        const askGuest = async () => shutdown(await clients.trusted(node), { signal });
+        await applyMachineChange(run, node, {
+          askGuest,
+          timeout,
+          guestAgent: (await runsGuestAgent(await clients.trusted(node), { signal })) || undefined,
+        });
+        return undefined;
+      },
+    ),
+  );
+  await Promise.all(restarts);
 }

@@ -42,6 +42,7 @@ import { watchConsoles } from "./watch-consoles.ts";
 import { pushImages } from "./own-images.ts";
 import { describeApiAddress } from "../../spec/control-planes.ts";
 import { restoreExternalVolumes, saveExternalVolumes } from "../volumes/external-volumes.ts";
+import { restartSurvivors } from "./lost-etcd.ts";
 
 /** Milliseconds from the start of `up` to each milestone. */
 export interface UpResult {
@@ -128,6 +129,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
     await all(machines, configured, bootstrapped, talosconfig, pushImages(run));
     const isEmpty = (await bootstrapped) === "bootstrapped" && run.snapshot === undefined;
     const nodeClients = await clients;
+    if (isEmpty) await restartSurvivors(run, nodeClients, await added);
     let [apiAt, readyAt] = [0, 0];
     const access = saveKubeconfig(run, nodeClients);
     const arrival = access.then((kubeconfig) => watchNodes(run, nodeClients, kubeconfig));
