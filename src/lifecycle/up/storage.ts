@@ -122,14 +122,14 @@ async function reserveBackedUpVolumes(
   disks: readonly Disk[],
 ): Promise<void> {
   const { report, signal } = run;
+  // A disk gets its ID in its first backup.
+  const isNew = async ({ node, volumes }: Disk) =>
+    volumes.length === 0 &&
+    (await runInMover(api, { node, script: "readlink disk-id || true", signal })).trim() === "";
   const backedUp = await run.listBackedUpVolumes?.().catch(async (error: unknown) => {
     if (!isFailure(error)) throw error;
     const what = `start applications without knowing whether their data is only in a backup: ${error.message}`;
     report({ type: "warning", message: `The backups cannot be listed: ${error.message}` });
-    // A disk gets its ID in its first backup.
-    const isNew = async ({ node, volumes }: Disk) =>
-      volumes.length === 0 &&
-      (await runInMover(api, { node, script: "readlink disk-id || true", signal })).trim() === "";
     if ((await Promise.all(disks.map(isNew))).includes(true))
       await requireAgreement(run, what, error.hint ?? "castle backups");
     return [];
