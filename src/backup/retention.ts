@@ -10,6 +10,10 @@ export interface Retention {
   readonly days?: number;
 }
 
+export function keepsAll({ count, days }: Retention): boolean {
+  return count === undefined && days === undefined;
+}
+
 const DAY_MS = 24 * 60 * 60 * 1000;
 
 /**
@@ -19,10 +23,11 @@ const DAY_MS = 24 * 60 * 60 * 1000;
  */
 export function findExpired(
   backups: readonly StoredBackup[],
-  { count, days }: Retention,
+  retention: Retention,
   now: Date,
 ): readonly StoredBackup[] {
-  if (count === undefined && days === undefined) return [];
+  if (keepsAll(retention)) return [];
+  const { count, days } = retention;
   const newestFirst = backups.toSorted((one, other) => other.taken.getTime() - one.taken.getTime());
   const newestProved = newestFirst.find(({ proof }) => proof !== undefined);
   return newestFirst.filter((backup, index) => {

@@ -43,14 +43,12 @@ export function addEnvironmentFlags(root: Target, argv: readonly string[], env: 
     return [{ ...flag, word }];
   });
   const words = [...own, ...added.map(({ word }) => word), ...passedOn];
+  const lacksDryRun = !OFF.test(env[DRY_RUN] ?? "") && flags.every(({ variable }) => variable !== DRY_RUN);
   // Hidden commands are started by castle itself.
-  const { name } = listCommands(root).find((listed) => listed.command === command) ?? {};
-  if (
-    !OFF.test(env[DRY_RUN] ?? "") &&
-    name !== undefined &&
-    !READ_ONLY.test(name) &&
-    flags.every(({ variable }) => variable !== DRY_RUN)
-  ) {
+  const name = lacksDryRun
+    ? listCommands(root).find((listed) => listed.command === command)?.name
+    : undefined;
+  if (name !== undefined && !READ_ONLY.test(name)) {
     const refusal = new CastleError("command/usage", {
       message: `${DRY_RUN} is set, but ${name} has no dry run; nothing was changed`,
       hint: `to run it, unset ${DRY_RUN}`,

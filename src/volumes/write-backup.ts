@@ -1,7 +1,7 @@
 import { type BackupDraft, sealBackup } from "../backup/archive.ts";
 import type { BackupVolumes } from "../backup/contents.ts";
 import { backupFileName } from "../backup/file-name.ts";
-import { planRetention, type Retention } from "../backup/retention.ts";
+import { keepsAll, planRetention, type Retention } from "../backup/retention.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
 import { formatSidecars, readBackups, removeBackup } from "../backup/stored-backups.ts";
 import { CastleError } from "../errors/castle-error.ts";
@@ -183,7 +183,7 @@ async function applyRetention(
       hint: `delete that file in ${storage.description} when you no longer need its data`,
     });
   }
-  if (unjudged.length > 0 && (retention.count ?? retention.days) !== undefined) {
+  if (unjudged.length > 0 && !keepsAll(retention)) {
     report({
       type: "warning",
       message: `Retention skips ${unjudged.length} of the backups in ${storage.description}, such as ${unjudged[0]?.name}: they are from another cluster or hypervisor, of unknown origin, or dated in the future`,
@@ -205,7 +205,7 @@ async function pruneRepository(
   cluster: string,
 ): Promise<void> {
   const node = session.disks[0]?.node;
-  if (node === undefined || (retention.count ?? retention.days) === undefined) return;
+  if (node === undefined || keepsAll(retention)) return;
   await runStep(report, { id: "prune-volumes", title: "Unused volume snapshots deleted" }, async () => {
     try {
       const unused = await findUnusedSnapshots(session, node, { cluster, hypervisor }, now());

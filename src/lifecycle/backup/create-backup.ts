@@ -1,5 +1,5 @@
 import type { BackupStorage } from "../../backup/storage/storage.ts";
-import { type Retention, planRetention } from "../../backup/retention.ts";
+import { type Retention, keepsAll, planRetention } from "../../backup/retention.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { type BackupDraft, deriveRecipient } from "../../backup/archive.ts";
@@ -124,7 +124,7 @@ async function writeWithVolumes(
 ): Promise<WrittenBackup> {
   const { castle, storage, identity, retention } = run;
   const target = { ...run, recipient: await listRecipients(run), hypervisor: nameHypervisor(castle) };
-  if ((retention.count ?? retention.days) !== undefined)
+  if (!keepsAll(retention))
     await completeBackups(storage, await readBackups(storage, castle.name), { identity, saves: true });
   const [kubeconfig, key] = [secrets.get("kubeconfig"), secrets.get("volumes-key")];
   const nodes = listStorageNodes(run.castle).map(({ name }) => name);
@@ -160,7 +160,7 @@ export async function previewRetention(
 ): Promise<readonly string[]> {
   const stored = await readBackups(storage, castle.name);
   const bundle = stored.length === 0 ? undefined : await store.get("talos-secrets");
-  if (bundle === undefined || (retention.count ?? retention.days) === undefined) return [];
+  if (bundle === undefined || keepsAll(retention)) return [];
   const kept = await completeBackups(storage, stored, { identity: await loadIdentity(), saves: false });
   const [taken, writer] = [
     now(),

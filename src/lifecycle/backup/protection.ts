@@ -1,3 +1,4 @@
+import { keepsAll } from "../../backup/retention.ts";
 import { z } from "zod";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { readIfExists } from "../../kubernetes/read-resource.ts";
@@ -57,13 +58,12 @@ export function describeWeakening(
 ): readonly string[] {
   const [from, to] = [before, after].map(({ place, s3 }) => `${place} at ${s3.endpoint}`);
   const isShorter = (key: "count" | "days") => (after.retention[key] ?? 0) < (before.retention[key] ?? 0);
-  const keepsAll = ({ retention }: typeof after) => (retention.count ?? retention.days) === undefined;
   return [
     from !== to && `send scheduled backups to ${to} instead of ${from}`,
     (before.s3.accessKey !== after.s3.accessKey || before.s3.secretKey !== after.s3.secretKey) &&
       `give the cluster the S3 key ${abbreviate(after)} instead of ${abbreviate(before)}`,
-    !keepsAll(after) &&
-      (keepsAll(before) || isShorter("count") || isShorter("days")) &&
+    !keepsAll(after.retention) &&
+      (keepsAll(before.retention) || isShorter("count") || isShorter("days")) &&
       `keep ${describeRetention(after)} instead of ${describeRetention(before)}`,
   ].filter((change) => change !== false);
 }

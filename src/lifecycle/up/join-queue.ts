@@ -119,11 +119,11 @@ export class JoinQueue {
   async #waitForVote(name: string, stale: ReadonlySet<string>): Promise<void> {
     const { timeout, report } = this.#run;
     let last = "it is not a member yet";
-    const revival = this.#revival;
     const onLook = async (own: EtcdMember | undefined) => {
-      await revival.check(true);
+      await this.#revival.check(true);
       last =
-        revival.problems.join("; ") || (own === undefined ? "it is not a member yet" : "it is a learner");
+        this.#revival.problems.join("; ") ||
+        (own === undefined ? "it is not a member yet" : "it is a learner");
       report({ type: "progress", id: `join-${name}`, message: last });
     };
     if (await this.#tryVote(name, { stale, timeout, onLook })) return;
