@@ -35,7 +35,7 @@ const regularSuites: readonly Suite[] = [
     name: "infra",
     tests: ["test/contract/{infra*,roll,hypervisor,hypervisor-clone}"],
     covers: [
-      "src/{infra,lab/hypervisor}/**",
+      "src/{machines,lab/hypervisor}/**",
       "src/lifecycle/up/{rolling-update,change-node,node-*}.ts",
       "{parts/proxmox-provider,test/fixtures/proxmox}/**",
       "examples/*/castle.yaml",
@@ -126,7 +126,7 @@ const regularSuites: readonly Suite[] = [
   {
     name: "changes",
     tests: ["test/e2e/changes"],
-    covers: ["src/lifecycle/{up,drain}/**", "src/infra/{machine-*,*setting*}"],
+    covers: ["src/lifecycle/{up,drain}/**", "src/machines/proxmox/{machine-*,*setting*}"],
     sets: BARE,
   },
   {

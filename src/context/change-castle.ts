@@ -1,4 +1,4 @@
-import { prefetchProvider } from "../infra/provider-install.ts";
+import { prefetchProvider } from "../machines/proxmox/provider-install.ts";
 import { hasKvm } from "../lab/machine/qemu/host.ts";
 import type { CastleRun } from "../lifecycle/castle-run.ts";
 import { type CastleHome, castleHome, withScratchHome } from "../lifecycle/home.ts";

@@ -6,7 +6,7 @@ import { backupSchedule } from "../doctor/checks/backup-schedule.ts";
 import { type Examination, reachableNodes } from "../doctor/examination.ts";
 import { judgeHealth } from "../doctor/health.ts";
 import { ignoreFailure } from "../errors/failure.ts";
-import { ProxmoxClient } from "../infra/proxmox-client.ts";
+import { ProxmoxClient } from "../machines/proxmox/proxmox-client.ts";
 import { NodeClients } from "../lifecycle/infrastructure/node-clients.ts";
 import { nodeEvents } from "../lifecycle/nodes/events.ts";
 import { readCastleStatus } from "../lifecycle/nodes/status.ts";

@@ -1,8 +1,8 @@
 import type { Examination } from "../doctor/examination.ts";
 import type { PowerStates } from "../doctor/powered-off.ts";
 import { ignoreFailure } from "../errors/failure.ts";
-import { machinePowers } from "../infra/machine-power.ts";
-import { type ApiAccess, ProxmoxClient } from "../infra/proxmox-client.ts";
+import { machinePowers } from "../machines/proxmox/machine-power.ts";
+import { type ApiAccess, ProxmoxClient } from "../machines/proxmox/proxmox-client.ts";
 import { homeOf } from "../lifecycle/home.ts";
 import { localKubeconfig } from "../lifecycle/infrastructure/client-config.ts";
 import { NodeClients } from "../lifecycle/infrastructure/node-clients.ts";

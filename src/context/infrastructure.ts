@@ -1,5 +1,5 @@
 import { CastleError } from "../errors/castle-error.ts";
-import { OWN_TOKEN_LINES, OWN_USER_LINES } from "../infra/privileges.ts";
+import { OWN_TOKEN_LINES, OWN_USER_LINES } from "../machines/proxmox/privileges.ts";
 import { findLab } from "../lab/daemon/launch.ts";
 import type { Infrastructure } from "../lifecycle/infrastructure.ts";
 import { createLabInfrastructure } from "../lifecycle/infrastructure/lab.ts";

@@ -1,5 +1,5 @@
 import { ignoreFailure } from "../errors/failure.ts";
-import { listNodesWithoutDisk } from "../infra/storage/faults.ts";
+import { listNodesWithoutDisk } from "../machines/proxmox/storage/faults.ts";
 import type { CastleRun } from "../lifecycle/castle-run.ts";
 import { listDataDisks } from "../lifecycle/infrastructure/data-disks.ts";
 import { listStorageNodes } from "../spec/workload-nodes.ts";

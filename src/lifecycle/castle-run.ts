@@ -1,4 +1,4 @@
-import type { TerraformProgram } from "../infra/terraform-program.ts";
+import type { TerraformProgram } from "../machines/proxmox/terraform-program.ts";
 import type { Report } from "../journal/step.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import type { SecretStore } from "../secrets/store.ts";

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { ProxmoxConnection } from "../infra/connection.ts";
+import type { ProxmoxConnection } from "../machines/proxmox/connection.ts";
 import type { LabControl } from "../lab/daemon/control-client.ts";
 import type { Secret } from "../support/secret.ts";
 import type { Castle, Site } from "../spec/castle.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { writeImageLayout } from "../image/image-layout.ts";
 import { writeLayer } from "../image/layer-writer.ts";
 import { treeEntries } from "../image/tree-entries.ts";
-import { schematicId } from "../infra/schematic.ts";
+import { schematicId } from "../talos/schematic.ts";
 import { run } from "../support/run.ts";
 import { type DebianBase, vmInstallerBase, vmKernelBase, vmNodeBase } from "./debian-base.ts";
 import { type DebianTreeOptions, makeFolders, unpackDebian } from "./debian-tree.ts";

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { installerRepository, talosImage } from "../infra/image.ts";
+import { installerRepository, talosImage } from "../machines/proxmox/image.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import { listLabVms } from "../spec/driver.ts";
 import { minorOf } from "../spec/versions.ts";

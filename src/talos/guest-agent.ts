@@ -1,5 +1,5 @@
 import type { CallSettings, TalosClient } from "./client.ts";
-import { hasExtension } from "./schematic.ts";
+import { hasExtension } from "./extensions.ts";
 import { isPending, listServices } from "./services.ts";
 import { machineState } from "./stage.ts";
 

@@ -1,4 +1,4 @@
-import { installerRepository } from "../infra/image.ts";
+import { installerRepository } from "../machines/proxmox/image.ts";
 import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
 import { getAt, getList, omitAt, setAt } from "../spec/config-tree.ts";
 import { isContainer } from "../spec/driver.ts";

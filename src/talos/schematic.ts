@@ -1,48 +1,48 @@
-import { z } from "zod";
-import type { CallSettings, TalosClient } from "./client.ts";
-import { type Kind, listResources } from "./resources.ts";
+import { stringify } from "yaml";
+import type { Castle, CastleNode } from "../spec/castle.ts";
+import { sha256 } from "../support/sha256.ts";
 
-/** The system extensions of a node's image; the id is a number. */
-const extensionStatuses: Kind<{ metadata: { name: string; version: string } }> = {
-  namespace: "runtime",
-  type: "ExtensionStatuses.runtime.talos.dev",
-  spec: z.object({ metadata: z.object({ name: z.string(), version: z.string() }) }),
-};
+export const TALOS_FACTORY = "https://factory.talos.dev";
 
 /**
- * The schematic that a node's running system was built from: the Image Factory adds its id as an extension of that name.
- * @returns undefined: the system is not from the factory
+ * The customization of a Talos image in the factory's canonical form. The factory names a schematic by the digest of
+ * this very text, so indentation and order matter. Extensions are sorted; kernel arguments keep their order.
  */
-export async function readSchematic(
-  client: TalosClient,
-  settings: CallSettings = {},
-): Promise<string | undefined> {
-  const extensions = await listResources(client, extensionStatuses, settings);
-  return extensions.find(({ spec }) => spec.metadata.name === "schematic")?.spec.metadata.version;
+export function schematic(extensions: readonly string[], kernelArgs: readonly string[] = []): string {
+  const args = kernelArgs.map((argument) => `        - ${formatScalar(argument)}`).join("");
+  const items = [...new Set(extensions)]
+    .sort()
+    .map((extension) => `            - ${extension}\n`)
+    .join("");
+  const body =
+    (args && `    extraKernelArgs:\n${args}`) +
+    (items && `    systemExtensions:\n        officialExtensions:\n${items}`);
+  return body === "" ? "customization: {}\n" : `customization:\n${body}`;
 }
 
-/** Whether the running system has an extension. @param name without its vendor, such as qemu-guest-agent */
-export async function hasExtension(
-  client: TalosClient,
-  name: string,
-  settings: CallSettings,
-): Promise<boolean> {
-  const extensions = await listResources(client, extensionStatuses, settings);
-  return extensions.some(({ spec }) => spec.metadata.name === name);
+/** Go's YAML library uses double quotes for words that look like another type, and single quotes for syntax. */
+function formatScalar(text: string): string {
+  return stringify(text, { version: "1.1", lineWidth: 0, singleQuote: !/^[\w.+-]+$/.test(text) });
 }
 
-/** Undefined: the image is not from the factory. */
-export function schematicOfImage(image: string): string | undefined {
-  return /\/([0-9a-f]{64})[:@]/.exec(image)?.[1];
+/** The id that the factory gives the schematic: 64 hexadecimal digits. */
+export function schematicId(extensions: readonly string[], kernelArgs: readonly string[] = []): string {
+  return sha256(schematic(extensions, kernelArgs));
 }
 
-const securityStates: Kind<{ secureBoot: boolean }> = {
-  namespace: "runtime",
-  type: "SecurityStates.talos.dev",
-  spec: z.object({ secureBoot: z.boolean().default(false) }),
-};
+export function nodeSchematicId(
+  { talos }: Pick<Castle, "talos">,
+  { extensions }: Pick<CastleNode, "extensions">,
+): string {
+  return schematicId(extensions, talos.kernelArgs);
+}
 
-/** Whether the firmware verified the running system. */
-export async function hasSecureBoot(client: TalosClient, settings: CallSettings): Promise<boolean> {
-  return (await listResources(client, securityStates, settings)).some(({ spec }) => spec.secureBoot);
+/** Changes whenever a node's schematic does. If no node has extensions of its own, it is the id of their schematic. */
+export function digestSchematics(castle: Castle): string {
+  const common = nodeSchematicId(castle, castle.talos);
+  const others = castle.nodes.flatMap((node) => {
+    const id = nodeSchematicId(castle, node);
+    return id === common ? [] : [`${node.name}=${id}`];
+  });
+  return others.length === 0 ? common : sha256([common, ...others.sort()].join());
 }

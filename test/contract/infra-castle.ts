@@ -1,4 +1,4 @@
-import { imageVolumes, talosImage } from "../../src/infra/image.ts";
+import { imageVolumes, talosImage } from "../../src/machines/proxmox/image.ts";
 import type { Castle, CastleNode } from "../../src/spec/castle.ts";
 
 function node(role: CastleNode["role"], index: number): CastleNode {

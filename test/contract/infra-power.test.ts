@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { CastleError } from "../../src/errors/castle-error.ts";
-import { describeDroppedJobs } from "../../src/infra/machine-jobs.ts";
-import { assertRestartable, restartMachine } from "../../src/infra/machine-restart.ts";
-import { sortTaggedMachines } from "../../src/infra/ownership.ts";
-import { preflight } from "../../src/infra/preflight.ts";
-import { ProxmoxClient } from "../../src/infra/proxmox-client.ts";
+import { describeDroppedJobs } from "../../src/machines/proxmox/machine-jobs.ts";
+import { assertRestartable, restartMachine } from "../../src/machines/proxmox/machine-restart.ts";
+import { sortTaggedMachines } from "../../src/machines/proxmox/ownership.ts";
+import { preflight } from "../../src/machines/proxmox/preflight.ts";
+import { ProxmoxClient } from "../../src/machines/proxmox/proxmox-client.ts";
 import type { CastleNode } from "../../src/spec/castle.ts";
 import { deriveMac } from "../../src/spec/identity.ts";
 import { known } from "../../src/spec/known.ts";

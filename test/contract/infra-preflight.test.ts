@@ -1,9 +1,9 @@
 import { getGlobalDispatcher, MockAgent, setGlobalDispatcher } from "undici";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
-import { preflight } from "../../src/infra/preflight.ts";
-import { ROLE_PRIVILEGES } from "../../src/infra/privileges.ts";
-import { withProxmox } from "../../src/infra/proxmox-client.ts";
-import { schematicId, TALOS_FACTORY } from "../../src/infra/schematic.ts";
+import { preflight } from "../../src/machines/proxmox/preflight.ts";
+import { ROLE_PRIVILEGES } from "../../src/machines/proxmox/privileges.ts";
+import { withProxmox } from "../../src/machines/proxmox/proxmox-client.ts";
+import { schematicId, TALOS_FACTORY } from "../../src/talos/schematic.ts";
 import { assertHypervisorReady } from "../../src/lifecycle/up/preconditions.ts";
 import type { CastleNode } from "../../src/spec/castle.ts";
 import { fakeCastles } from "../fixtures/talos/fake-castle.ts";

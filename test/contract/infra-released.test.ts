@@ -1,8 +1,8 @@
 import { mkdir, rm, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { locateTerraform } from "../../src/infra/terraform-program.ts";
-import type { Terraform } from "../../src/infra/terraform.ts";
+import { locateTerraform } from "../../src/machines/proxmox/terraform-program.ts";
+import type { Terraform } from "../../src/machines/proxmox/terraform.ts";
 import { getNode } from "../../src/lifecycle/nodes/replace.ts";
 import type { Castle } from "../../src/spec/castle.ts";
 import { run } from "../../src/support/run.ts";

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from "vitest";
-import { ProxmoxClient } from "../../src/infra/proxmox-client.ts";
-import { preflight } from "../../src/infra/preflight.ts";
+import { ProxmoxClient } from "../../src/machines/proxmox/proxmox-client.ts";
+import { preflight } from "../../src/machines/proxmox/preflight.ts";
 import { createHypervisorBackend } from "../../src/lifecycle/lock/lock-backends.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
 import { testCastle, withExtensions } from "./infra-castle.ts";

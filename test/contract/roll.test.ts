@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { locateTerraform } from "../../src/infra/terraform-program.ts";
+import { locateTerraform } from "../../src/machines/proxmox/terraform-program.ts";
 import { ensureMachines } from "../../src/lifecycle/infrastructure/machines.ts";
 import { planNodeChange } from "../../src/lifecycle/up/node-change.ts";
 import { rollChanges, syncGuestAgent } from "../../src/lifecycle/up/rolling-update.ts";

@@ -1,6 +1,6 @@
 import { execa } from "execa";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ProxmoxClient } from "../../src/infra/proxmox-client.ts";
+import { ProxmoxClient } from "../../src/machines/proxmox/proxmox-client.ts";
 import { enterNamespace } from "../../src/lab/lan/namespace.ts";
 import { lanNamespace } from "../../src/lab/namespaces.ts";
 import { tryPoll } from "../../src/support/poll.ts";

@@ -12,9 +12,9 @@ import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { addLostVolumes, findLostVolumes, findOwnVolumes } from "../lost-volumes.ts";
 import { createCommand, type ResultOf } from "../output.ts";
-import { sortTaggedMachines } from "../../infra/ownership.ts";
-import { withProxmox } from "../../infra/proxmox-client.ts";
-import { readState } from "../../infra/state-file.ts";
+import { sortTaggedMachines } from "../../machines/proxmox/ownership.ts";
+import { withProxmox } from "../../machines/proxmox/proxmox-client.ts";
+import { readState } from "../../machines/proxmox/state-file.ts";
 import { homeOf } from "../../lifecycle/home.ts";
 
 type Disk = ResultOf<"CastleGone">["data"]["keptDisks"][number];

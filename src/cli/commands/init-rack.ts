@@ -1,15 +1,15 @@
 import { readProxmoxToken } from "../../context/infrastructure.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { fitRack } from "../../infra/fit/fit-rack.ts";
-import { readInventory } from "../../infra/fit/inventory.ts";
+import { fitRack } from "../../machines/proxmox/fit/fit-rack.ts";
+import { readInventory } from "../../machines/proxmox/fit/inventory.ts";
 import {
   assertNoFaults,
   describeMissingPrivileges,
   preflight,
   preflightError,
-} from "../../infra/preflight.ts";
-import { missingPrivileges } from "../../infra/privileges.ts";
-import { type ApiAccess, ProxmoxClient } from "../../infra/proxmox-client.ts";
+} from "../../machines/proxmox/preflight.ts";
+import { missingPrivileges } from "../../machines/proxmox/privileges.ts";
+import { type ApiAccess, ProxmoxClient } from "../../machines/proxmox/proxmox-client.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { parseSpec } from "../../spec/parse.ts";
 import { formatSize } from "../../spec/size.ts";

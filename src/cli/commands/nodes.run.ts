@@ -3,7 +3,7 @@ import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { assertConfigsValid } from "../../context/validate-configs.ts";
-import { describeExtraDisk, type ExtraDisk } from "../../infra/foreign-devices.ts";
+import { describeExtraDisk, type ExtraDisk } from "../../machines/proxmox/foreign-devices.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { findExtraDisks, warnOfDroppedJobs } from "../../lifecycle/infrastructure/extra-disks.ts";
 import {

@@ -1,7 +1,11 @@
 import { inspectCastle } from "../../context/change-castle.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { assertConfigsValid, validateConfigsIfPossible } from "../../context/validate-configs.ts";
-import { describeChange, type PlanSummary, type ResourceChange } from "../../infra/plan-summary.ts";
+import {
+  describeChange,
+  type PlanSummary,
+  type ResourceChange,
+} from "../../machines/proxmox/plan-summary.ts";
 import { runStep } from "../../journal/step.ts";
 import { listLabDifferences } from "../../lifecycle/infrastructure/lab.ts";
 import type { PlatformPlan } from "../../lifecycle/platform/gitops/plan.ts";

@@ -10,7 +10,7 @@ import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { assertConfigsValid } from "../../context/validate-configs.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { render as renderTerraform } from "../../infra/render.ts";
+import { render as renderTerraform } from "../../machines/proxmox/render.ts";
 import { castleHome } from "../../lifecycle/home.ts";
 import type { Infrastructure } from "../../lifecycle/infrastructure.ts";
 import { lanTalosconfig } from "../../lifecycle/infrastructure/client-config.ts";

@@ -1,7 +1,7 @@
 import type { CastleContext } from "../../context/context.ts";
 import { loadPlatformInputs } from "../../context/platform-inputs.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
-import { registerSchematics } from "../../infra/image-factory.ts";
+import { registerSchematics } from "../../talos/image-factory.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { assertNoExtraDisks } from "../../lifecycle/infrastructure/extra-disks.ts";
 import { updateImage } from "../../lifecycle/infrastructure/machines.ts";

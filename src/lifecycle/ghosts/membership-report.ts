@@ -7,8 +7,8 @@ import type {
   EtcdReport,
   Member,
 } from "../../ghosts/membership-report.ts";
-import { type MachinePower, machinePowers } from "../../infra/machine-power.ts";
-import { ProxmoxClient } from "../../infra/proxmox-client.ts";
+import { type MachinePower, machinePowers } from "../../machines/proxmox/machine-power.ts";
+import { ProxmoxClient } from "../../machines/proxmox/proxmox-client.ts";
 import { connectCluster } from "../../kubernetes/cluster.ts";
 import { kubeletTrusts } from "../../kubernetes/kubelet-trust.ts";
 import type { CastleNode } from "../../spec/castle.ts";

@@ -1,17 +1,17 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { ownershipTag } from "../../infra/ownership.ts";
-import type { PlanSummary } from "../../infra/plan-summary.ts";
-import { withProxmox } from "../../infra/proxmox-client.ts";
-import { createDisks, deleteDisks, listDiskWarnings } from "../../infra/storage/changes.ts";
-import { encryptsDisk, specifyHolder } from "../../infra/storage/disk.ts";
-import { findStorageFaults, listNodesWithoutDisk } from "../../infra/storage/faults.ts";
+import { ownershipTag } from "../../machines/proxmox/ownership.ts";
+import type { PlanSummary } from "../../machines/proxmox/plan-summary.ts";
+import { withProxmox } from "../../machines/proxmox/proxmox-client.ts";
+import { createDisks, deleteDisks, listDiskWarnings } from "../../machines/proxmox/storage/changes.ts";
+import { encryptsDisk, specifyHolder } from "../../machines/proxmox/storage/disk.ts";
+import { findStorageFaults, listNodesWithoutDisk } from "../../machines/proxmox/storage/faults.ts";
 import {
   describeDisk,
   type DiskQuery,
   readAttachments,
   readDiskInventory,
   type StoredDisk,
-} from "../../infra/storage/inventory.ts";
+} from "../../machines/proxmox/storage/inventory.ts";
 import type { Report } from "../../journal/step.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";

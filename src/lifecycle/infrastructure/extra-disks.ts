@@ -1,10 +1,10 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { describeExtraDisk, type ExtraDisk, listExtraDisks } from "../../infra/foreign-devices.ts";
-import { ownershipTag } from "../../infra/ownership.ts";
-import { withProxmox } from "../../infra/proxmox-client.ts";
+import { describeExtraDisk, type ExtraDisk, listExtraDisks } from "../../machines/proxmox/foreign-devices.ts";
+import { ownershipTag } from "../../machines/proxmox/ownership.ts";
+import { withProxmox } from "../../machines/proxmox/proxmox-client.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { describeDroppedJobs } from "../../infra/machine-jobs.ts";
+import { describeDroppedJobs } from "../../machines/proxmox/machine-jobs.ts";
 
 type Sources = Pick<CastleRun, "castle" | "infrastructure" | "report" | "signal">;
 

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { fortressNode } from "../../../test/fixtures/talos/castle.ts";
-import { machineAddress } from "../../infra/address.ts";
+import { machineAddress } from "../../machines/proxmox/address.ts";
 import type { StepEvent } from "../../journal/step.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { MachineStartup } from "./machine-startup.ts";

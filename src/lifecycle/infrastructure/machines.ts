@@ -1,31 +1,31 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
-import { IMAGE_TYPE, machineAddress } from "../../infra/address.ts";
-import { compareMachine, readMachine, updateStoppedMachine } from "../../infra/machine-changes.ts";
-import type { MachineSpec } from "../../infra/setting.ts";
-import { ownershipTag } from "../../infra/ownership.ts";
-import { assertNoFaults, preflight } from "../../infra/preflight.ts";
-import { type Machine, withProxmox } from "../../infra/proxmox-client.ts";
+import { IMAGE_TYPE, machineAddress } from "../../machines/proxmox/address.ts";
+import { compareMachine, readMachine, updateStoppedMachine } from "../../machines/proxmox/machine-changes.ts";
+import type { MachineSpec } from "../../machines/proxmox/setting.ts";
+import { ownershipTag } from "../../machines/proxmox/ownership.ts";
+import { assertNoFaults, preflight } from "../../machines/proxmox/preflight.ts";
+import { type Machine, withProxmox } from "../../machines/proxmox/proxmox-client.ts";
 import {
   describeChange,
   describePlan,
   type PlanSummary,
   type ResourceChange,
-} from "../../infra/plan-summary.ts";
-import { registerSchematics, waitForImage } from "../../infra/image-factory.ts";
-import { listImages, type TalosImage } from "../../infra/image.ts";
-import { TALOS_FACTORY } from "../../infra/schematic.ts";
-import { readState } from "../../infra/state-file.ts";
-import { Terraform } from "../../infra/terraform.ts";
-import { hasGuestAgent } from "../../infra/virtual-machine.ts";
+} from "../../machines/proxmox/plan-summary.ts";
+import { registerSchematics, waitForImage } from "../../talos/image-factory.ts";
+import { listImages, type TalosImage } from "../../machines/proxmox/image.ts";
+import { TALOS_FACTORY } from "../../talos/schematic.ts";
+import { readState } from "../../machines/proxmox/state-file.ts";
+import { Terraform } from "../../machines/proxmox/terraform.ts";
+import { hasGuestAgent } from "../../machines/proxmox/virtual-machine.ts";
 import { asSubsteps, runStep, type StepResult } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { MachineStartup } from "./machine-startup.ts";
 import { ensureDataDisks } from "./data-disks.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
-import { cutPower, powerOn, type ShutdownOptions } from "../../infra/machine-power.ts";
-import { assertRestartable, restartMachine } from "../../infra/machine-restart.ts";
+import { cutPower, powerOn, type ShutdownOptions } from "../../machines/proxmox/machine-power.ts";
+import { assertRestartable, restartMachine } from "../../machines/proxmox/machine-restart.ts";
 
 /**
  * @param step the step whose substeps Terraform's resources become

@@ -5,8 +5,8 @@ import {
   powerOn,
   type ShutdownOptions,
   shutDown,
-} from "../../infra/machine-power.ts";
-import { ProxmoxClient } from "../../infra/proxmox-client.ts";
+} from "../../machines/proxmox/machine-power.ts";
+import { ProxmoxClient } from "../../machines/proxmox/proxmox-client.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
 

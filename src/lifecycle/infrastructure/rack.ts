@@ -1,4 +1,4 @@
-import type { EndpointTrust } from "../../infra/connection.ts";
+import type { EndpointTrust } from "../../machines/proxmox/connection.ts";
 import { API_PORT, listApiAddresses } from "../../spec/control-planes.ts";
 import type { Castle, ProxmoxHypervisor } from "../../spec/castle.ts";
 import type { Secret } from "../../support/secret.ts";

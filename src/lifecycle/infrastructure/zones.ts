@@ -1,5 +1,5 @@
 import { ignoreFailure } from "../../errors/failure.ts";
-import { withProxmox } from "../../infra/proxmox-client.ts";
+import { withProxmox } from "../../machines/proxmox/proxmox-client.ts";
 import { ZONE_LABEL } from "../../spec/node-labels.ts";
 import type { CastleRun } from "../castle-run.ts";
 

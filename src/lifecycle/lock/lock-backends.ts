@@ -1,6 +1,6 @@
 import { NamedRef, type NamedRefOptions } from "../../gitops/named-ref.ts";
-import type { ProxmoxConnection } from "../../infra/connection.ts";
-import { ProxmoxClient } from "../../infra/proxmox-client.ts";
+import type { ProxmoxConnection } from "../../machines/proxmox/connection.ts";
+import { ProxmoxClient } from "../../machines/proxmox/proxmox-client.ts";
 
 /** A lock in a place that all operators of a cluster can reach. */
 export interface HeldLock {

@@ -1,8 +1,8 @@
 import { controlPlanes, apiAddress } from "../../spec/control-planes.ts";
 import { needsAgent } from "../../doctor/pod-network.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { type MachinePower, machinePowers } from "../../infra/machine-power.ts";
-import { ProxmoxClient } from "../../infra/proxmox-client.ts";
+import { type MachinePower, machinePowers } from "../../machines/proxmox/machine-power.ts";
+import { ProxmoxClient } from "../../machines/proxmox/proxmox-client.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { type AgentCount, readNetworkAgents } from "../../kubernetes/network-agents.ts";
 import { type ClusterNode, connectCluster } from "../../kubernetes/cluster.ts";

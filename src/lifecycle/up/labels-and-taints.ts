@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { ValueChange } from "../../infra/plan-summary.ts";
+import type { ValueChange } from "../../machines/proxmox/plan-summary.ts";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { readResource, unexpectedResponseError } from "../../kubernetes/read-resource.ts";

@@ -1,6 +1,6 @@
-import { machineAddress } from "../../infra/address.ts";
-import { type ResourceChange, describeChange } from "../../infra/plan-summary.ts";
-import { hasGuestAgent } from "../../infra/virtual-machine.ts";
+import { machineAddress } from "../../machines/proxmox/address.ts";
+import { type ResourceChange, describeChange } from "../../machines/proxmox/plan-summary.ts";
+import { hasGuestAgent } from "../../machines/proxmox/virtual-machine.ts";
 import type { Step } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";

@@ -1,6 +1,6 @@
 import type { ScheduleChange } from "../../volumes/schedule/status.ts";
-import { machineAddress } from "../../infra/address.ts";
-import { listImages } from "../../infra/image.ts";
+import { machineAddress } from "../../machines/proxmox/address.ts";
+import { listImages } from "../../machines/proxmox/image.ts";
 import {
   EMPTY_PLAN,
   listResources,
@@ -8,9 +8,9 @@ import {
   type PlanSummary,
   type ResourceChange,
   type ValueChange,
-} from "../../infra/plan-summary.ts";
-import { assertNoFaults, type PreflightFault, preflight } from "../../infra/preflight.ts";
-import { ProxmoxClient } from "../../infra/proxmox-client.ts";
+} from "../../machines/proxmox/plan-summary.ts";
+import { assertNoFaults, type PreflightFault, preflight } from "../../machines/proxmox/preflight.ts";
+import { ProxmoxClient } from "../../machines/proxmox/proxmox-client.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { Secret } from "../../support/secret.ts";
 import { activeConfig } from "../../talos/active-config.ts";

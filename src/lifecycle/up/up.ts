@@ -1,4 +1,4 @@
-import { machineAddress } from "../../infra/address.ts";
+import { machineAddress } from "../../machines/proxmox/address.ts";
 import { runStep, warnOnFailure } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleNode } from "../../spec/castle.ts";

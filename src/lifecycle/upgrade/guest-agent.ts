@@ -1,5 +1,5 @@
 import { ignoreFailure } from "../../errors/failure.ts";
-import { hasGuestAgent } from "../../infra/virtual-machine.ts";
+import { hasGuestAgent } from "../../machines/proxmox/virtual-machine.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { runsGuestAgent, waitsForAgentDevice } from "../../talos/guest-agent.ts";
 import type { CastleRun } from "../castle-run.ts";

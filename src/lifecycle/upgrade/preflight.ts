@@ -11,7 +11,7 @@ import { ignoresKernelArgs } from "../../talos/config-text.ts";
 import { readDiskSpace } from "../../talos/free-space.ts";
 import { kubeletSpecs, staticPods } from "../../talos/kubernetes-components.ts";
 import { getResource } from "../../talos/resources.ts";
-import { hasSecureBoot } from "../../talos/schematic.ts";
+import { hasSecureBoot } from "../../talos/extensions.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { findMember, readEtcdMembership } from "../infrastructure/etcd/membership.ts";

@@ -7,7 +7,7 @@ import {
 } from "../../talos/component-images.ts";
 import { Secret } from "../../support/secret.ts";
 import { type CastleConfigs, renderConfigs } from "../../talos/config.ts";
-import { nodeSchematicId, schematicId } from "../../infra/schematic.ts";
+import { nodeSchematicId, schematicId } from "../../talos/schematic.ts";
 import { GUEST_AGENT_SCHEMATIC } from "../../lab/machine/guest-agent.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { getNodeConfig } from "../up/identity.ts";

@@ -1,11 +1,11 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { schematicId } from "../../infra/schematic.ts";
+import { schematicId } from "../../talos/schematic.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { isContainer } from "../../spec/driver.ts";
 import { minorOf } from "../../spec/versions.ts";
 import { readNodeFile } from "../../talos/files.ts";
 import { findMissingArgs } from "../../talos/install-config.ts";
-import { readSchematic, schematicOfImage } from "../../talos/schematic.ts";
+import { readSchematic, schematicOfImage } from "../../talos/extensions.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import type { RunningNode } from "./components.ts";

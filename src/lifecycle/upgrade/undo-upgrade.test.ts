@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { withExtensions } from "../../../test/contract/infra-castle.ts";
 import { upgradableCastles } from "../../../test/fixtures/talos/upgradable-castle.ts";
-import { nodeSchematicId, schematicId } from "../../infra/schematic.ts";
+import { nodeSchematicId, schematicId } from "../../talos/schematic.ts";
 import { undoUpgrade } from "./undo-upgrade.ts";
 import { upgradeCastle } from "./upgrade.ts";
 

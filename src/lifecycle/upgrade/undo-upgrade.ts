@@ -1,5 +1,5 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { nodeSchematicId } from "../../infra/schematic.ts";
+import { nodeSchematicId } from "../../talos/schematic.ts";
 import { runStep } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { runsKubernetes } from "../../spec/versions.ts";

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { CastleError } from "../../errors/castle-error.ts";
-import { digestSchematics } from "../../infra/schematic.ts";
-import { hasGuestAgent } from "../../infra/virtual-machine.ts";
+import { digestSchematics } from "../../talos/schematic.ts";
+import { hasGuestAgent } from "../../machines/proxmox/virtual-machine.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleNode, MachinePatch } from "../../spec/castle.ts";

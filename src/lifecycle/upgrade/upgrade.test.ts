@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { rackSpec, upgradableCastles } from "../../../test/fixtures/talos/upgradable-castle.ts";
 import { configOf } from "../../../test/fixtures/talos/upgradable-nodes.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { schematicId } from "../../infra/schematic.ts";
+import { schematicId } from "../../talos/schematic.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { undoUpgrade } from "./undo-upgrade.ts";
 import { type UpgradeOptions, upgradeCastle } from "./upgrade.ts";

@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { ownershipTag } from "../../infra/ownership.ts";
-import { withProxmox } from "../../infra/proxmox-client.ts";
+import { ownershipTag } from "../../machines/proxmox/ownership.ts";
+import { withProxmox } from "../../machines/proxmox/proxmox-client.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { readResource, changeIfExists } from "../../kubernetes/read-resource.ts";

@@ -8,7 +8,7 @@ import { type Hypervisor, startHypervisor } from "../../../src/lab/hypervisor/hy
 import type { HypervisorSettings } from "../../../src/lab/hypervisor/settings.ts";
 import { Secret } from "../../../src/support/secret.ts";
 import { MemoryMachines } from "./memory-machines.ts";
-import type { ProxmoxConnection } from "../../../src/infra/connection.ts";
+import type { ProxmoxConnection } from "../../../src/machines/proxmox/connection.ts";
 
 export interface Reply {
   readonly status: number;

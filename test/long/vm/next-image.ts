@@ -1,7 +1,7 @@
 import { cp, mkdir, readFile, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { openCastleParts } from "../../../src/context/parts.ts";
-import { installerRepository, talosImage } from "../../../src/infra/image.ts";
+import { installerRepository, talosImage } from "../../../src/machines/proxmox/image.ts";
 import type { CastleRun } from "../../../src/lifecycle/castle-run.ts";
 import type { Infrastructure } from "../../../src/lifecycle/infrastructure.ts";
 import { resolveImagerPieces } from "../../../src/parts/make-part.ts";

@@ -1,9 +1,9 @@
 import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
 import { ignoreFailure } from "../../../errors/failure.ts";
-import { ownershipTag } from "../../../infra/ownership.ts";
-import { type Machine, withProxmox } from "../../../infra/proxmox-client.ts";
-import { readState } from "../../../infra/state-file.ts";
+import { ownershipTag } from "../../../machines/proxmox/ownership.ts";
+import { type Machine, withProxmox } from "../../../machines/proxmox/proxmox-client.ts";
+import { readState } from "../../../machines/proxmox/state-file.ts";
 import { readResource } from "../../../kubernetes/read-resource.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { controlPlanes } from "../../../spec/control-planes.ts";

@@ -1,0 +1,170 @@
+import type { CastleNode } from "../../spec/castle.ts";
+import { parseParts, readDiskSize } from "./option-parts.ts";
+import type { MachineOptions } from "./proxmox-client.ts";
+import { defineOption, definePart, type MachineSpec, setOption, type Setting } from "./setting.ts";
+import {
+  CLOUD_INIT_SLOT,
+  DATA_SERIAL,
+  type Disk,
+  EFI_DISK,
+  listDisks,
+  SYSTEM_DISK,
+  TPM_DISK,
+} from "./virtual-machine.ts";
+import { findStorageSlot, specifyStorageDisk } from "./storage/disk.ts";
+import { STORAGE_WWN } from "../../spec/identity.ts";
+import { known } from "../../spec/known.ts";
+
+const DATA_SLOTS = Array.from({ length: 30 }, (_, index) => `scsi${index + 1}`);
+
+export function defineDisks({ node, connection }: MachineSpec, options: MachineOptions): readonly Setting[] {
+  const [system, ...data] = listDisks(node, connection);
+  const free = DATA_SLOTS.filter((slot) => options[slot] === undefined);
+  const attached = findDataDisks(options);
+  const settings = [
+    ...defineCloudInitDrive(system.datastore, options),
+    ...(options[SYSTEM_DISK] === undefined ? [] : defineSystemDisk(system, options)),
+    ...(node.firmware === "uefi" && EFI_DISK in options ? [defineStorage("EFI disk", EFI_DISK, system)] : []),
+    ...(node.secureBoot && TPM_DISK in options ? [defineStorage("TPM", TPM_DISK, system)] : []),
+    ...data.flatMap((disk, index) => {
+      const name = `data disk ${index + 1}`;
+      const key = attached.get(index + 1);
+      if (key !== undefined) return [defineStorage(name, key, disk), defineSize(name, key, disk, options)];
+      return free.splice(0, 1).map((slot) => defineNewDisk(name, slot, disk));
+    }),
+  ];
+  const needsHost = [system, ...data].some(({ datastore }) => datastore !== connection.datastore);
+  return settings.map((setting) => ({ ...setting, needsHost }));
+}
+
+/** The disk of `storage` takes the last free slot. It is never moved, because the copy would belong to the machine. */
+export function defineStorageDisk(
+  { node, connection, storageVolume }: MachineSpec,
+  options: MachineOptions,
+): readonly Setting[] {
+  const disk = specifyStorageDisk(node, connection);
+  const key = findStorageSlot(options) ?? DATA_SLOTS.findLast((slot) => options[slot] === undefined);
+  if (disk === undefined || key === undefined) return [];
+  if (key in options) return [defineSize("data disk", key, disk, options)];
+  const write = () =>
+    setOption(key, `${known(storageVolume)},discard=on,serial=${disk.serial},ssd=1,wwn=0x${STORAGE_WWN}`);
+  return [{ ...defineOption("disk", key, `${disk.size}G`), name: "data disk", write }];
+}
+
+/** The reasons why the machine's disks cannot be changed to match castle.yaml. */
+export function findDiskConflicts(
+  { name, disk, disks, storage }: CastleNode,
+  options: MachineOptions,
+): readonly string[] {
+  if (options[SYSTEM_DISK] === undefined) return [`${name} has no system disk at ${SYSTEM_DISK}`];
+  const attached = findDataDisks(options);
+  const isFull = DATA_SLOTS.every((slot) => slot in options);
+  if (isFull && storage !== undefined && findStorageSlot(options) === undefined)
+    return [`${name} has no free SCSI slot for its data disk`];
+  return [disk, ...disks.map(({ size }) => size)].flatMap((wanted, position) => {
+    const [title, key] =
+      position === 0 ? ["the system disk", SYSTEM_DISK] : [`data disk ${position}`, attached.get(position)];
+    if (key === undefined) return isFull ? [`${name} has no free SCSI slot for ${title}`] : [];
+    const size = readDiskSize(options[key] ?? "");
+    return size <= wanted ? [] : [`${title} of ${name} cannot shrink from ${size}G to ${wanted}G`];
+  });
+}
+
+/**
+ * The slots of castle's data disks, by their position in the spec, from 1. The serial number identifies them, because a
+ * CSI driver may take any slot.
+ */
+export function findDataDisks(options: MachineOptions): ReadonlyMap<number, string> {
+  return new Map(
+    DATA_SLOTS.toReversed().flatMap((slot) => {
+      const serial = parseParts(options[slot] ?? "").get("serial") ?? "";
+      return serial.startsWith(DATA_SERIAL)
+        ? [[Number(serial.slice(DATA_SERIAL.length)), slot] as const]
+        : [];
+    }),
+  );
+}
+
+export function isCloudInitDrive(option: string): boolean {
+  return /[:/]vm-\d+-cloudinit(\.\w+)?(,|$)/.test(option);
+}
+
+/** Proxmox cannot move this drive, and generates its content at each start. */
+function defineCloudInitDrive(storage: string, options: MachineOptions): readonly Setting[] {
+  const key =
+    Object.keys(options).find(
+      (slot) => /^(ide|sata|scsi)\d/.test(slot) && isCloudInitDrive(options[slot] ?? ""),
+    ) ?? [CLOUD_INIT_SLOT, "ide0", "ide1", "ide3"].find((slot) => options[slot] === undefined);
+  if (key === undefined) return [];
+  const write = (option: string) => [
+    ...(option === "" ? [] : setOption("delete", key)),
+    ...setOption(key, `${storage}:cloudinit`),
+  ];
+  return [
+    {
+      name: "cloud-init storage",
+      key,
+      attribute: "initialization",
+      wanted: storage,
+      read: readStorage,
+      write,
+    },
+  ];
+}
+
+function defineSystemDisk(system: Disk, options: MachineOptions): readonly Setting[] {
+  const disk = SYSTEM_DISK;
+  const order =
+    parseParts(options["boot"] ?? "", "legacy")
+      .get("order")
+      ?.split(";") ?? [];
+  return [
+    {
+      ...defineOption("boot_order", "boot", `order=${[...new Set([disk, ...order])].join(";")}`),
+      name: "first boot device",
+      wanted: disk,
+      read: (option) => /order=([^;,]+)/.exec(option)?.[1],
+    },
+    definePart("disk", disk, "discard", "on"),
+    definePart("disk", disk, "ssd", "1"),
+    defineStorage("disk", disk, system),
+    defineSize("disk", disk, system, options),
+  ];
+}
+
+function defineNewDisk(name: string, key: string, { datastore, size, serial }: Disk): Setting {
+  const form = { [key]: `${datastore}:${size},discard=on,serial=${serial},ssd=1` };
+  return {
+    ...defineOption("disk", key, `${size}G on ${datastore}`),
+    name,
+    write: () => [{ action: "config", form, isSlow: true }],
+  };
+}
+
+function defineStorage(name: string, disk: string, { datastore }: Disk): Setting {
+  return {
+    name: `${name} storage`,
+    key: disk,
+    attribute: "disk",
+    wanted: datastore,
+    read: readStorage,
+    write: () => [{ action: "move_disk", form: { disk, storage: datastore, delete: "1" }, isSlow: true }],
+  };
+}
+
+/** Proxmox could grow a disk while the machine runs, but Talos uses the new space only after a boot. */
+function defineSize(name: string, disk: string, wanted: Disk, options: MachineOptions): Setting {
+  const size = `${Math.max(wanted.size, readDiskSize(options[disk] ?? ""))}G`;
+  return {
+    name: `${name} size`,
+    key: disk,
+    attribute: "disk",
+    wanted: size,
+    read: (option) => `${readDiskSize(option)}G`,
+    write: () => [{ action: "resize", form: { disk, size } }],
+  };
+}
+
+function readStorage(option: string): string | undefined {
+  return /^([^:,]+):/.exec(option)?.[1];
+}

@@ -1,0 +1,90 @@
+import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { sha256 } from "../../support/sha256.ts";
+import { IMAGE_TYPE, imageKey } from "./address.ts";
+import type { ProxmoxClient } from "./proxmox-client.ts";
+import { nodeSchematicId, TALOS_FACTORY } from "../../talos/schematic.ts";
+
+/** A disk image on one host, used to create the machines there. */
+export interface TalosImage {
+  readonly host: string;
+  /** 12 hexadecimal digits that differ for each schematic, and with secure boot. */
+  readonly id: string;
+  /** The resource's name in Terraform. */
+  readonly key: string;
+  readonly address: string;
+  readonly url: string;
+  /** Includes the cluster name, so deleting one cluster never deletes another cluster's image. */
+  readonly baseName: string;
+}
+
+/** Long enough for three hosts to download 400 MB each over a shared 1 Mbit/s link. */
+export const IMAGE_DOWNLOAD_TIMEOUT_S = 3 * 3600;
+
+/** Proxmox infers the format from the file extension, and does not decompress imports. */
+const FORMAT = "qcow2";
+/** The file extension that earlier versions of castle used. */
+const EARLIER_FORMAT = "raw";
+
+type ImageNode = Pick<CastleNode, "extensions" | "secureBoot">;
+
+export function talosImage(castle: Castle, node: ImageNode & Pick<CastleNode, "host">): TalosImage {
+  const { name, talos } = castle;
+  const [schematic, variant] = [nodeSchematicId(castle, node), nameVariant(node)];
+  const fullId = variant === "" ? schematic : sha256(schematic + variant);
+  const id = fullId.slice(0, 12);
+  const key = imageKey(node.host, fullId === nodeSchematicId(castle, talos) ? undefined : id);
+  return {
+    host: node.host,
+    id,
+    key,
+    address: `${IMAGE_TYPE}.${key}`,
+    url: `${TALOS_FACTORY}/image/${schematic}/${talos.version}/nocloud-amd64${variant}.${FORMAT}`,
+    baseName: `talos-${talos.version}-${id}-${name}`,
+  };
+}
+
+/** The installers for the same image, whose tags are the Talos versions. */
+export function installerRepository(castle: Pick<Castle, "talos">, node: ImageNode): string {
+  return `${new URL(TALOS_FACTORY).host}/nocloud-installer${nameVariant(node)}/${nodeSchematicId(castle, node)}`;
+}
+
+function nameVariant({ secureBoot }: ImageNode): string {
+  return secureBoot ? "-secureboot" : "";
+}
+
+/** One for each host and each schematic of the nodes there. */
+export function listImages(castle: Castle): readonly TalosImage[] {
+  const images = castle.nodes.map((node) => talosImage(castle, node));
+  return [...new Map(images.map((image) => [image.key, image])).values()];
+}
+
+/** The possible volume IDs of the image, with the current format first. */
+export function imageVolumes({ baseName }: TalosImage, imageDatastore: string): readonly [string, string] {
+  const volume = `${imageDatastore}:import/${baseName}`;
+  return [`${volume}.${FORMAT}`, `${volume}.${EARLIER_FORMAT}`];
+}
+
+/** The images that their hosts still have to download. */
+export async function findMissingImages(
+  client: ProxmoxClient,
+  images: readonly TalosImage[],
+  imageDatastore: string,
+  signal?: AbortSignal,
+): Promise<readonly TalosImage[]> {
+  const missing = [...new Set(images.map(({ host }) => host))].map(async (host) => {
+    const stored = await client.images(host, imageDatastore, signal);
+    return images.filter(
+      (image) =>
+        image.host === host && !imageVolumes(image, imageDatastore).some((id) => stored.includes(id)),
+    );
+  });
+  return (await Promise.all(missing)).flat();
+}
+
+/** Whether a volume is one of this cluster's images, of any version. */
+export function isImageOf(castle: string, volume: string): boolean {
+  const match = /:import\/talos-v\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?-[0-9a-f]{12}-(.+)\.(?:qcow2|raw)$/.exec(
+    volume,
+  );
+  return match?.[1] === castle;
+}

@@ -1,0 +1,94 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { isFailure } from "../../errors/failure.ts";
+import { poll } from "../../support/poll.ts";
+import { findSizeFaults } from "./capacity.ts";
+import { readMachine, startOrRevert, updateStoppedMachine } from "./machine-changes.ts";
+import { shutDown, type ShutdownOptions } from "./machine-power.ts";
+import { assertNoFaults } from "./preflight.ts";
+import type { ProxmoxClient } from "./proxmox-client.ts";
+import type { MachineSpec } from "./setting.ts";
+
+/** A backup job of Proxmox may lock the machine while it is off. */
+const OBSTACLE_TIMEOUT_MS = 3_600_000;
+
+/**
+ * Checks that the machine could be started again with its spec.
+ * @throws CastleError infra/machine-locked, infra/preflight
+ */
+export async function assertRestartable(
+  client: ProxmoxClient,
+  { castle, node }: MachineSpec,
+  signal?: AbortSignal,
+): Promise<void> {
+  const machine = await readMachine(client, node.vmid, signal);
+  if (machine === undefined) return;
+  const { vmid, host, next } = machine;
+  if (next["lock"] !== undefined) {
+    throw new CastleError("infra/machine-locked", {
+      message: `${node.name} was not restarted: Proxmox has locked VM ${vmid} on ${host} (${next["lock"]})`,
+      hint: "wait until that task has ended in Proxmox, then run the same command again",
+      details: { vmid, host, lock: next["lock"] },
+    });
+  }
+  assertNoFaults(await findSizeFaults(client, castle, [{ ...node, host }], signal));
+}
+
+interface RestartOptions extends ShutdownOptions {
+  /** Runs while the machine is off, before its settings are written. */
+  readonly prepare: () => Promise<void>;
+  readonly warn: (message: string) => void;
+}
+
+/**
+ * Shuts the machine down, writes its settings, and starts it, whatever fails in between.
+ * @throws CastleError infra/start-failed, infra/machine-running, infra/api-failed
+ */
+export async function restartMachine(
+  client: ProxmoxClient,
+  spec: MachineSpec,
+  { prepare, warn, ...options }: RestartOptions,
+): Promise<void> {
+  const { node } = spec;
+  const { signal } = options;
+  const before = await readMachine(client, node.vmid, signal);
+  if (before === undefined) return;
+  const persist = <T>(work: () => Promise<T>) => outlastObstacles(work, { warn, signal });
+  // A guest that is already shutting down refuses a second request, and its power would be cut.
+  let request: Promise<unknown> | undefined;
+  const askGuest = () => (request ??= options.askGuest());
+  if (!(await persist(() => shutDown(client, node, { ...options, askGuest }))))
+    warn(`${node.name} did not shut down in time and was forced off`);
+  try {
+    await persist(async () => {
+      await prepare();
+      await updateStoppedMachine(client, spec, signal);
+    });
+  } finally {
+    await persist(() => startOrRevert(client, before, signal));
+  }
+}
+
+/** Repeats idempotent work while the API does not respond or the machine is locked, because giving up leaves it off. */
+async function outlastObstacles<T>(
+  work: () => Promise<T>,
+  { warn, signal }: Pick<RestartOptions, "warn" | "signal">,
+): Promise<T> {
+  let obstacle: CastleError | undefined;
+  const attempt = async () => {
+    try {
+      return { result: await work() };
+    } catch (error) {
+      if (
+        !isFailure(error) ||
+        (error.code !== "infra/endpoint-unreachable" && !/VM is locked/.test(error.message))
+      )
+        throw error;
+      if (obstacle === undefined) warn(`${error.message}. Waiting, so that the machine is not left off`);
+      obstacle = error;
+      return undefined;
+    }
+  };
+  const onTimeout = () => obstacle ?? new Error("expected an obstacle");
+  const waiting = { interval: 250, maxInterval: 10_000, timeout: OBSTACLE_TIMEOUT_MS, signal, onTimeout };
+  return (await poll(attempt, waiting)).result;
+}

@@ -1,0 +1,90 @@
+import type { CastleNode } from "../../spec/castle.ts";
+import { defineDevices, dropStaleTags } from "./device-settings.ts";
+import { defineDisks, defineStorageDisk, findDiskConflicts } from "./disk-settings.ts";
+import { machineTags, parseTags } from "./ownership.ts";
+import type { MachineOptions } from "./proxmox-client.ts";
+import { defineOption, definePart, type MachineSpec, setOption, type Setting } from "./setting.ts";
+import { CPU_TYPE, MACHINE_TYPES, QEMU_TAG, SCSI_CONTROLLER, TPM_DISK } from "./virtual-machine.ts";
+
+/** Everything that castle keeps in line with the spec after `virtualMachine` has created the machine. */
+export function listSettings(spec: MachineSpec, options: MachineOptions): readonly Setting[] {
+  const { castle, node, connection, guestAgent } = spec;
+  const { network } = castle;
+  return [
+    { ...defineOption("name", "name", node.name), isHarmless: true },
+    { ...defineOption("on_boot", "onboot", "1"), isHarmless: true },
+    { ...defineTags(spec, options), isHarmless: true },
+    { ...defineOption("cpu", "cores", String(node.cores)), read: (option) => option || "1" },
+    { ...defineOption("cpu", "sockets", "1"), read: (option) => option || "1" },
+    { ...definePart("cpu", "cpu", "cputype", node.cpuType ?? CPU_TYPE), name: "CPU type" },
+    ...(node.machine === undefined ? [] : [defineMachineType(node.machine)]),
+    { ...defineOption("memory", "memory", String(node.memory)), read: (option) => /\d+/.exec(option)?.[0] },
+    defineOption("memory", "balloon", "0"),
+    defineOption("operating_system", "ostype", "l26"),
+    defineOption("scsi_hardware", "scsihw", SCSI_CONTROLLER),
+    ...(guestAgent === undefined ? [] : [defineAgent(guestAgent)]),
+    defineCard("net0", node.mac, connection.bridge),
+    definePart("network_device", "net0", "bridge", connection.bridge),
+    definePart("network_device", "net0", "tag", network.vlan?.toString()),
+    ...(network.mtu === undefined ? [] : [definePart("network_device", "net0", "mtu", String(network.mtu))]),
+    definePart("initialization", "ipconfig0", "ip", `${node.address}/${network.prefix}`),
+    definePart("initialization", "ipconfig0", "gw", network.gateway),
+    defineOption("initialization", "nameserver", network.dns.join(" ")),
+    ...defineDisks(spec, options),
+    ...defineStorageDisk(spec, options),
+    ...defineDevices(node, options),
+  ];
+}
+
+/** Differences from the spec that only a new machine removes. */
+export function findConflicts(node: CastleNode, options: MachineOptions): readonly string[] {
+  const { name, secureBoot, driver = "container" } = node;
+  const firmware = options["bios"] === "ovmf" ? "uefi" : "bios";
+  const running = parseTags(options["tags"]).includes(QEMU_TAG) ? "qemu" : "container";
+  const changes = [
+    // Talos may have only the boot loader for the firmware that it has run on.
+    (node.firmware ?? firmware) !== firmware &&
+      `changing the firmware of ${name} from ${firmware} to ${node.firmware}`,
+    secureBoot === true && !(TPM_DISK in options) && `turning on secure boot for ${name}`,
+    driver !== running && `changing the driver of ${name} from ${running} to ${driver}`,
+  ].filter((change) => change !== false);
+  return [
+    ...findDiskConflicts(node, options),
+    ...changes.map((change) => `${change} requires castle replace ${name}`),
+  ];
+}
+
+/** A pinned version, such as pc-q35-9.0, stays. */
+function defineMachineType(wanted: keyof typeof MACHINE_TYPES): Setting {
+  return {
+    ...defineOption("machine", "machine", MACHINE_TYPES[wanted]),
+    name: "machine type",
+    wanted,
+    read: (option) => (option.includes("q35") ? "q35" : "i440fx"),
+  };
+}
+
+function defineTags({ castle, node }: MachineSpec, options: MachineOptions): Setting {
+  const wanted = joinTags([...dropStaleTags(options), ...machineTags(castle.name, node)]);
+  return { ...defineOption("tags", "tags", wanted), read: (option) => joinTags(parseTags(option)) };
+}
+
+function joinTags(tags: readonly string[]): string {
+  return [...new Set(tags)].sort().join(";");
+}
+
+function defineAgent(isEnabled: boolean): Setting {
+  const part = definePart("agent", "agent", "enabled", isEnabled ? "1" : "0");
+  const read = (option: string) => (/^(1|on|yes|true)$/i.test(part.read(option) ?? "") ? "on" : "off");
+  return { ...part, name: "guest agent", wanted: isEnabled ? "on" : "off", read };
+}
+
+/** Proxmox writes a card's model and address first, as one part. */
+function defineCard(key: string, mac: string, bridge: string): Setting {
+  const wanted = `virtio=${mac}`;
+  return {
+    ...defineOption("network_device", key, wanted),
+    read: (option) => /^[^,]+/.exec(option)?.[0].replace(/=.*/, (address) => address.toUpperCase()),
+    write: (option) => setOption(key, (option || `,bridge=${bridge}`).replace(/^[^,]*/, wanted)),
+  };
+}

@@ -1,0 +1,86 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { deriveMac, derivePoolVmId, vmId } from "../../spec/identity.ts";
+import type { Machine, ProxmoxClient } from "./proxmox-client.ts";
+import type { StateResource } from "./state-file.ts";
+
+/** The tag that marks a machine as part of a cluster. castle never changes or deletes a machine without it. */
+export function ownershipTag(castle: string): string {
+  return `castle-${castle}`;
+}
+
+/** Sorted, because Proxmox sorts them and Terraform would see a difference otherwise. */
+export function machineTags(castle: string, node: CastleNode): readonly string[] {
+  return ["castle", ownershipTag(castle), node.role].sort();
+}
+
+/** Proxmox hands tags out as one string, separated by semicolons (and takes commas and spaces too). */
+export function parseTags(tags: string | undefined): readonly string[] {
+  return (tags ?? "").split(/[;, ]+/).filter((tag) => tag !== "");
+}
+
+/** @throws CastleError infra/foreign-machine */
+export function assertOwned(
+  castle: string,
+  {
+    vmid,
+    name,
+    host,
+    tags,
+  }: Pick<CastleNode, "vmid" | "name" | "host"> & { readonly tags: readonly string[] },
+): void {
+  const tag = ownershipTag(castle);
+  if (tags.includes(tag)) return;
+  throw new CastleError("infra/foreign-machine", {
+    message: `VM ${vmid} (${name}) on ${host} does not have the tag ${tag}, so castle does not change it`,
+    hint: `if it belongs to this cluster, add the tag: qm set ${vmid} --tags ${tag}`,
+    details: { vmid, name, host, tags },
+  });
+}
+
+interface OwnershipQuery {
+  readonly client: ProxmoxClient;
+  readonly state: readonly StateResource[];
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Tells the cluster's machines from copies of them, which have the tag too. A clone has another ID and MAC address, and a
+ * restored backup has another ID. Machines on hosts that are offline are in neither list.
+ */
+export async function sortTaggedMachines(
+  castle: Castle,
+  machines: readonly Machine[],
+  { client, state, signal }: OwnershipQuery,
+): Promise<{ readonly own: readonly Machine[]; readonly copies: readonly Machine[] }> {
+  const hosts = await client.hosts(signal);
+  const tagged = machines
+    .filter(({ tags, host }) => tags.includes(ownershipTag(castle.name)) && hosts.get(host) === "online")
+    .sort((one, other) => one.vmid - other.vmid);
+  const isOwn = async (machine: Machine) => {
+    const { vmid, name } = machine;
+    const node = castle.nodes.find((listed) => listed.vmid === vmid);
+    if (node?.name === name || state.some((resource) => resource.machine?.vmid === vmid)) return true;
+    // A node that castle.yaml no longer lists still has the ID that its name stands for.
+    if (node === undefined && !hasDerivedId(castle, machine)) return false;
+    const { net0 = "" } = await client.options(machine, "next", signal);
+    return net0.toUpperCase().includes((node?.mac ?? deriveMac(castle.name, name)).toUpperCase());
+  };
+  const verdicts = await Promise.all(tagged.map(isOwn));
+  return {
+    own: tagged.filter((_, index) => verdicts[index]),
+    copies: tagged.filter((_, index) => !verdicts[index]),
+  };
+}
+
+function hasDerivedId({ name: castle, nodes }: Castle, { name, vmid }: Machine): boolean {
+  const [, pool = "", number] =
+    /^(.+)-(\d+)$/.exec(name.startsWith(`${castle}-`) ? name.slice(castle.length + 1) : "") ?? [];
+  const index = Number(number) - 1;
+  if (pool !== "cp" && pool !== "worker") return vmid === derivePoolVmId(castle, pool) + index;
+  return vmid === vmId(castle, { role: pool === "cp" ? "controlplane" : "worker", index }, nodes[0]?.vmid);
+}
+
+export function describeCopy(castle: string, { vmid, name, host }: Machine): string {
+  return `VM ${vmid} (${name}) on ${host} has the tag ${ownershipTag(castle)}, but its ID, name, and MAC address are not those of a node`;
+}

@@ -1,0 +1,95 @@
+import { readFile } from "node:fs/promises";
+import { execa } from "execa";
+import { describe, expect, it } from "vitest";
+import { missingPrivileges, OWN_USER_LINES, pveumLines, ROLE_PRIVILEGES } from "./privileges.ts";
+
+const required = [{ path: "/storage/local", privileges: ["Datastore.Audit", "Datastore.AllocateTemplate"] }];
+
+describe("missingPrivileges", () => {
+  it("finds what a parent path passes on", () => {
+    const permissions = { "/": { "Datastore.Audit": 1, "Datastore.AllocateTemplate": 1 } };
+    expect(missingPrivileges(permissions, required)).toEqual([]);
+  });
+
+  it("does not count what a parent path keeps to itself", () => {
+    const permissions = { "/storage": { "Datastore.Audit": 1, "Datastore.AllocateTemplate": 0 } };
+    expect(missingPrivileges(permissions, required)).toEqual([
+      { path: "/storage/local", privileges: ["Datastore.AllocateTemplate"] },
+    ]);
+  });
+
+  it("lets the nearer path decide, as Proxmox does", () => {
+    const permissions = {
+      "/": { "Datastore.Audit": 1, "Datastore.AllocateTemplate": 1 },
+      "/storage/local": { "Datastore.Audit": 0 },
+    };
+    expect(missingPrivileges(permissions, required)[0]?.privileges).toEqual(["Datastore.AllocateTemplate"]);
+  });
+
+  it("takes an alternative for the real thing", () => {
+    const alternative = { path: "/", privileges: ["Sys.Modify"] };
+    const either = [{ path: "/nodes/pve1", privileges: ["Sys.AccessNetwork"], alternative }];
+    expect(missingPrivileges({ "/": { "Sys.Modify": 1 } }, either)).toEqual([]);
+    expect(missingPrivileges({ "/": {} }, either)[0]?.privileges).toEqual(["Sys.AccessNetwork"]);
+  });
+});
+
+/**
+ * What `pveum` does with roles, users and grants, as a shell function over files in a folder of its own: it refuses what
+ * exists already, and privileges that this version of Proxmox does not know.
+ */
+const PVEUM = `
+cd "$(mktemp -d)"; trap 'rm -r "$PWD"' EXIT
+pveum() {
+  case "$1 $2" in
+    "user add") [ ! -e "user $3" ] && touch "user $3";;
+    "user token") [ "$3" = list ] || { [ ! -e "token $4!$5" ] && touch "token $4!$5"; };;
+    "role add") [ ! -e "role $3" ] && touch "role $3";;
+    "role modify") case " $5 " in *"$UNKNOWN"*) return 1;; esac; printf '%s\\n' $5 >> "role $3";;
+    "acl modify") [ -e "role \${@: -1}" ] && echo "$3 \${*:4}" >> grants;;
+    *) return 64;;
+  esac
+}`;
+
+async function paste(lines: readonly string[], unknown: string): Promise<readonly string[]> {
+  const twice = [...lines, ...lines].join("\n");
+  const script = `${PVEUM}\nset -e\n${twice}\nsort -u "role Castle" grants`;
+  const { stdout } = await execa("bash", ["-c", script], { env: { UNKNOWN: unknown } });
+  return stdout.split("\n");
+}
+
+describe("the lines for pveum", () => {
+  it.each([
+    ["9", "VM.Monitor", "VM.GuestAgent.Audit"],
+    ["8.4", "VM.GuestAgent", "VM.Monitor"],
+  ])(
+    "give the whole role on / to Proxmox VE %s, also when pasted twice",
+    async (_version, unknown, agent) => {
+      const made = await paste(pveumLines("castle@pve!t", {}, required), unknown);
+      expect(made).toEqual(
+        [...ROLE_PRIVILEGES, agent, "/ --users castle@pve --tokens castle@pve!t --roles Castle"].sort(),
+      );
+      expect(await paste(OWN_USER_LINES, unknown)).toContain("/ --users castle@pve --roles Castle");
+    },
+  );
+
+  it("stand in docs/first-cluster.md as they are printed", async () => {
+    const page = await readFile(new URL("../../../docs/first-cluster.md", import.meta.url), "utf8");
+    expect(page).toContain(`\n${OWN_USER_LINES.join("\n")}\n`);
+  });
+
+  it("grant the role where an earlier grant hides that on / as well", () => {
+    const permissions = {
+      "/": { "VM.Audit": 1 },
+      "/storage": { "VM.Audit": 1 },
+      "/storage/local": { "Datastore.Audit": 1 },
+    };
+    const grants = pveumLines("castle@pve!t", permissions, required).filter((line) => line.includes("acl"));
+    expect(grants.map((line) => line.split(" ")[3])).toEqual(["/", "/storage/local"]);
+  });
+
+  it("take nothing from a person whose groups give rights on /", () => {
+    expect(pveumLines("max@pam!t", {}, required).join("\n")).not.toContain("max@pam");
+    expect(pveumLines("root@pam!t", {}, required).join("\n")).not.toContain("--users");
+  });
+});
