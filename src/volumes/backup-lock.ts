@@ -6,6 +6,8 @@ import type { KubernetesApi } from "../kubernetes/api.ts";
 import type { Exec } from "../kubernetes/pod-exec.ts";
 import { STORAGE_NAMESPACE } from "./layout.ts";
 import { assertSucceeded, openInMover, runInMover } from "./mover.ts";
+import { abortAfter } from "../support/abort-after.ts";
+import { tryPoll } from "../support/poll.ts";
 
 export interface LockedDisks {
   readonly disks: readonly {
@@ -34,6 +36,19 @@ export async function markRestored(
 ): Promise<void> {
   const script = 'mkdir -p restored; : >"restored/$1"';
   await runInMover(api, { node, script, args: [snapshot], signal }).catch(ignoreFailure);
+}
+
+/** Waits until each node's mover runs a command, because a pod's status is stale after a restart. A timeout is no error. */
+export async function waitForMovers(
+  api: KubernetesApi,
+  nodes: readonly string[],
+  { timeout, signal }: { readonly timeout: number; readonly signal: AbortSignal },
+): Promise<void> {
+  const until = abortAfter(signal, timeout);
+  const check = (node: string) =>
+    runInMover(api, { node, script: "true", signal: until }).catch(ignoreFailure);
+  const waiting = { interval: 1_000, timeout, signal: until };
+  await Promise.allSettled(nodes.map((node) => tryPoll(() => check(node), waiting)));
 }
 
 /**

@@ -17,6 +17,7 @@ import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { readEtcdFrom } from "./read-etcd.ts";
+import { waitForMovers } from "../../volumes/backup-lock.ts";
 
 interface ScheduledRun extends Pick<CastleRun, "report" | "now" | "signal"> {
   readonly api: KubernetesApi;
@@ -29,13 +30,13 @@ interface ScheduledRun extends Pick<CastleRun, "report" | "now" | "signal"> {
 /** The wait for a backup that someone else is taking. */
 const LOCK_WAIT = { interval: 15_000, maxInterval: 300_000, timeout: 3_600_000 };
 /** A missed backup starts while the cluster is still booting. */
-const API_TIMEOUT_MS = 60_000;
+const BOOT_TIMEOUT_MS = 60_000;
 
 /** Takes a backup from inside the cluster. @throws CastleError lifecycle/unfinished, talos/…, backup/… */
 export async function takeScheduledBackup(run: ScheduledRun): Promise<WrittenBackup> {
   const { api, folder, node, report, signal } = run;
   const settings = settingsShape.parse(parseJson(await readFile(join(folder, FILES.settings), "utf8")));
-  const { machineID } = await withApiRetry({ signal, timeout: API_TIMEOUT_MS }, () =>
+  const { machineID } = await withApiRetry({ signal, timeout: BOOT_TIMEOUT_MS }, () =>
     readNodeInfo(run, node),
   );
   if (!settings.machineIds.includes(machineID)) {
@@ -45,6 +46,7 @@ export async function takeScheduledBackup(run: ScheduledRun): Promise<WrittenBac
     });
   }
   await deleteLostPods(api, signal);
+  await waitForMovers(api, settings.storageNodes, { signal, timeout: BOOT_TIMEOUT_MS });
   const attempt = () =>
     backUp(run, settings).catch((error: unknown) => {
       if (!isFailure(error) || error.code !== "backup/locked") throw error;
