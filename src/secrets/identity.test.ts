@@ -1,6 +1,9 @@
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { inspect } from "node:util";
 import { generateIdentity } from "age-encryption";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { ageIdentity } from "./identity.ts";
 
 const key = await generateIdentity();
@@ -24,4 +27,11 @@ it.each([
   const error: unknown = await ageIdentity("/missing", given).catch((thrown: unknown) => thrown);
   expect(error).toMatchObject({ code: "secrets/identity" });
   expect(inspect(error).toUpperCase()).not.toContain(key.slice(20, 40));
+});
+
+it("CASTLE_AGE_IDENTITY may be a path that contains age-secret-key-", async () => {
+  const folder = await mkdtemp(join(tmpdir(), "age-secret-key-"));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  await writeFile(join(folder, "identity"), `${key}\n`);
+  expect((await ageIdentity("/missing", join(folder, "identity"))).reveal()).toBe(key);
 });

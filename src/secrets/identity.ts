@@ -4,6 +4,7 @@ import { Secret } from "../support/secret.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
 import { decodeText } from "../support/decode-text.ts";
 import { findKeys } from "./own-keys.ts";
+import { exists } from "../support/exists.ts";
 
 /**
  * Returns the age identity for the encrypted file, from CASTLE_AGE_IDENTITY (the identity, the text of its file, or a path) or from the
@@ -12,7 +13,7 @@ import { findKeys } from "./own-keys.ts";
  * @throws CastleError secrets/identity
  */
 export async function ageIdentity(file: string, given: string | undefined, locked?: string): Promise<Secret> {
-  if (given !== undefined && /AGE-SECRET-KEY-/i.test(given))
+  if (given !== undefined && /AGE-SECRET-KEY-/i.test(given) && !(await exists(given)))
     return parseIdentity(given, "CASTLE_AGE_IDENTITY");
   const path = given ?? file;
   // Errors never quote the variable: what looks like a path may be a damaged key.

@@ -1,7 +1,13 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { IMAGE_TYPE, machineAddress } from "../../machines/proxmox/address.ts";
-import { compareMachine, readMachine, updateStoppedMachine } from "../../machines/proxmox/machine-changes.ts";
+import {
+  compareMachine,
+  readMachine,
+  readOwnMachine,
+  startOrRevert,
+  updateStoppedMachine,
+} from "../../machines/proxmox/machine-changes.ts";
 import type { MachineSpec } from "../../machines/proxmox/setting.ts";
 import { ownershipTag } from "../../machines/proxmox/ownership.ts";
 import { assertNoFaults, preflight } from "../../machines/proxmox/preflight.ts";
@@ -24,7 +30,7 @@ import type { CastleRun } from "../castle-run.ts";
 import type { MachineStartup } from "./machine-startup.ts";
 import { ensureDataDisks } from "./data-disks.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
-import { cutPower, powerOn, type ShutdownOptions } from "../../machines/proxmox/machine-power.ts";
+import { cutPower, type ShutdownOptions } from "../../machines/proxmox/machine-power.ts";
 import { assertRestartable, restartMachine } from "../../machines/proxmox/machine-restart.ts";
 
 /**
@@ -146,9 +152,10 @@ export async function updateEmptyMachine(
   const spec = { castle, node, connection: infrastructure.proxmox };
   await runStep(report, { id: `restart-${address}`, title: `${title}: ${describeChange(change)}` }, () =>
     withProxmox(spec.connection, async (client) => {
+      const before = await readOwnMachine(client, spec, signal);
       await cutPower(client, machine, signal);
       await updateStoppedMachine(client, spec, signal);
-      await powerOn(client, machine, signal);
+      await startOrRevert(client, before, signal);
       return undefined;
     }),
   );

@@ -96,7 +96,8 @@ export async function assertSecretsExist(
   const client = new ProxmoxClient(infrastructure.proxmox);
   try {
     const ours = (await client.machines(signal)).filter(
-      ({ tags, vmid }) => tags.includes(tag) && castle.nodes.some((node) => node.vmid === vmid),
+      ({ tags, vmid, name }) =>
+        tags.includes(tag) && castle.nodes.some((node) => node.vmid === vmid || node.name === name),
     );
     if (ours.length === 0) return;
     throw new CastleError("lifecycle/secrets-lost", {

@@ -163,7 +163,8 @@ async function writeSettings(
   }
 }
 
-async function readOwnMachine(
+/** @throws CastleError infra/api-failed if it does not exist, infra/foreign-machine */
+export async function readOwnMachine(
   client: ProxmoxClient,
   { castle, node }: MachineSpec,
   signal?: AbortSignal,

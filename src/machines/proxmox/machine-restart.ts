@@ -2,7 +2,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { poll } from "../../support/poll.ts";
 import { findSizeFaults } from "./capacity.ts";
-import { readMachine, startOrRevert, updateStoppedMachine } from "./machine-changes.ts";
+import { readMachine, readOwnMachine, startOrRevert, updateStoppedMachine } from "./machine-changes.ts";
 import { shutDown, type ShutdownOptions } from "./machine-power.ts";
 import { assertNoFaults } from "./preflight.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
@@ -50,8 +50,7 @@ export async function restartMachine(
 ): Promise<void> {
   const { node } = spec;
   const { signal } = options;
-  const before = await readMachine(client, node.vmid, signal);
-  if (before === undefined) return;
+  const before = await readOwnMachine(client, spec, signal);
   const persist = <T>(work: () => Promise<T>) => outlastObstacles(work, { warn, signal });
   // A guest that is already shutting down refuses a second request, and its power would be cut.
   let request: Promise<unknown> | undefined;
