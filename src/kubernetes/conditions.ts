@@ -2,17 +2,11 @@ import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { poll } from "../support/poll.ts";
 import type { KubernetesApi } from "./api.ts";
+import { type Condition, conditionShape } from "./model/meta.ts";
 import { type KubernetesObject, objectName } from "./object.ts";
 import { Resources } from "./resources.ts";
 
-export const conditionShape = z.object({
-  type: z.string(),
-  status: z.enum(["True", "False", "Unknown"]),
-  reason: z.string().optional(),
-  message: z.string().optional(),
-  observedGeneration: z.number().optional(),
-});
-export type Condition = z.infer<typeof conditionShape>;
+export { type Condition, conditionShape };
 
 /** Whether a Node or a Pod reports that it is Ready. */
 export function reportsReady(
@@ -101,10 +95,11 @@ export async function waitForCondition(
       }
       failingSince ??= performance.now();
       if (!verdict.final && performance.now() - failingSince < gracePeriod) return undefined;
+      const { lastTransitionTime: _changed, lastUpdateTime: _updated, ...condition } = verdict.condition;
       throw new CastleError("kubernetes/not-ready", {
         message: `${name} is not ${type}: ${verdict.words}`,
         hint: describeCommand(object),
-        details: { object: name, condition: verdict.condition },
+        details: { object: name, condition },
       });
     },
     {

@@ -6,6 +6,9 @@ export interface KubernetesObject {
 }
 
 /** A display name, such as Deployment traefik/traefik. */
-export function objectName({ kind, metadata }: KubernetesObject): string {
-  return `${kind} ${metadata.namespace === undefined ? "" : `${metadata.namespace}/`}${metadata.name}`;
+export function objectName({
+  kind,
+  metadata,
+}: Partial<KubernetesObject> & Omit<KubernetesObject, "apiVersion">): string {
+  return `${kind} ${metadata.namespace ? `${metadata.namespace}/` : ""}${metadata.name}`;
 }

@@ -36,7 +36,7 @@ const Flux = z.object({
       lastAttemptedRevision: z.string().optional(),
       helmChart: z.string().optional(),
       history: lenientList(Attempt),
-      conditions: lenientList(conditionShape.extend({ lastTransitionTime: z.coerce.date().optional() })),
+      conditions: lenientList(conditionShape),
     })
     .prefault({}),
 });
@@ -77,6 +77,7 @@ export function fluxObjects(
     if (spec.type === "oci") return [];
     const verdict = assessFluxObject(found);
     const deployed = status.history.find((one) => one.status === "deployed");
+    const since = status.conditions.find(({ type }) => type === "Ready")?.lastTransitionTime;
     return [
       {
         manifest,
@@ -85,7 +86,7 @@ export function fluxObjects(
         created: metadata.creationTimestamp === undefined ? undefined : new Date(metadata.creationTimestamp),
         seen: (status.observedGeneration ?? -1) >= 0 || status.conditions.length > 0,
         verdict,
-        since: status.conditions.find(({ type }) => type === "Ready")?.lastTransitionTime,
+        since: since === undefined ? undefined : new Date(since),
         releaseError: findReleaseError(found, verdict),
         revision: status.artifact?.revision ?? status.lastAppliedRevision ?? deployed?.chartVersion,
         branch: spec.ref?.branch,

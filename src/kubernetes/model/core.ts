@@ -1,0 +1,101 @@
+import { z } from "zod";
+import { CLUSTER_WIDE, defineKind, type ObjectOf } from "./kind.ts";
+import {
+  conditions,
+  count,
+  flag,
+  listOf,
+  optionalText,
+  selectorShape,
+  strings,
+  text,
+  timestamp,
+} from "./meta.ts";
+
+const conditioned = { status: z.object({ conditions }).prefault({}) };
+
+export const Namespaces = defineKind("v1", "Namespace", conditioned, CLUSTER_WIDE);
+
+export const Nodes = defineKind(
+  "v1",
+  "Node",
+  {
+    spec: z
+      .object({
+        unschedulable: flag,
+        /** With all their fields, because a patch replaces the whole list. */
+        taints: listOf(z.looseObject({ key: text, value: optionalText, effect: text })),
+      })
+      .prefault({}),
+    status: z
+      .object({
+        conditions,
+        addresses: listOf(z.object({ type: text, address: text })),
+        nodeInfo: z
+          .object({ kubeletVersion: text, architecture: text, machineID: text, osImage: text })
+          .prefault({}),
+      })
+      .prefault({}),
+  },
+  CLUSTER_WIDE,
+);
+export type Node = ObjectOf<typeof Nodes>;
+
+export const Leases = defineKind("coordination.k8s.io/v1", "Lease", {
+  spec: z.object({ holderIdentity: text, renewTime: timestamp }).prefault({}),
+});
+
+/** The values are base64. */
+export const Secrets = defineKind("v1", "Secret", { data: strings });
+export const ConfigMaps = defineKind("v1", "ConfigMap", { data: strings, binaryData: strings });
+
+/** The entries of a Secret as text. */
+export function decodeSecret({ data }: ObjectOf<typeof Secrets>): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    Object.entries(data).map(([key, value]) => [key, Buffer.from(value, "base64").toString("utf8")]),
+  );
+}
+
+export const ServiceAccounts = defineKind("v1", "ServiceAccount", {
+  imagePullSecrets: listOf(z.object({ name: text })),
+});
+
+export const Events = defineKind("v1", "Event", {
+  type: text,
+  reason: text,
+  message: text,
+  /** The number of occurrences. */
+  count: z.number().default(1).catch(1),
+  lastTimestamp: timestamp,
+  involvedObject: z
+    .object({ kind: text, namespace: text, name: text, uid: optionalText, fieldPath: optionalText })
+    .prefault({}),
+});
+export type Event = ObjectOf<typeof Events>;
+
+/** Selects the events of one object, for `list` and its variants. */
+export function selectEvents(kind: string, { namespace, name }: { namespace: string; name: string }) {
+  return { namespace, fieldSelector: `involvedObject.kind=${kind},involvedObject.name=${name}` };
+}
+
+export const PodDisruptionBudgets = defineKind("policy/v1", "PodDisruptionBudget", {
+  /** Without a selector, a budget covers no pods. */
+  spec: z.object({ selector: selectorShape.optional() }).prefault({}),
+  status: z.object({ currentHealthy: count, desiredHealthy: count, expectedPods: count }).prefault({}),
+});
+
+export const CustomResourceDefinitions = defineKind(
+  "apiextensions.k8s.io/v1",
+  "CustomResourceDefinition",
+  {
+    spec: z
+      .object({
+        group: text,
+        names: z.object({ plural: text }).prefault({}),
+        versions: listOf(z.object({ name: text, served: flag, storage: flag })),
+        conversion: z.object({ strategy: text }).prefault({}),
+      })
+      .prefault({}),
+  },
+  CLUSTER_WIDE,
+);

@@ -1,0 +1,106 @@
+import { z } from "zod";
+import { defineKind, type ObjectOf } from "./kind.ts";
+import { conditions, count, flag, listOf, optionalText, strings, text, timestamp } from "./meta.ts";
+
+const containerShape = z.object({
+  name: text,
+  image: text,
+  args: listOf(z.string()),
+  ports: listOf(z.object({ name: optionalText, containerPort: count })),
+  /** `Always` on an init container marks a sidecar. */
+  restartPolicy: optionalText,
+  resources: z.object({ limits: z.object({ memory: optionalText }).optional() }).optional(),
+  readinessProbe: z.object({ periodSeconds: z.number().optional() }).optional(),
+});
+export type Container = z.infer<typeof containerShape>;
+
+export const podSpecShape = z
+  .object({
+    nodeName: optionalText,
+    nodeSelector: strings,
+    /** An empty key or effect matches any. */
+    tolerations: listOf(
+      z.object({ key: text, operator: z.string().default("Equal"), value: text, effect: text }),
+    ),
+    hostNetwork: flag,
+    restartPolicy: z.string().default("Always"),
+    terminationGracePeriodSeconds: z.number().default(30),
+    serviceAccountName: optionalText,
+    imagePullSecrets: listOf(z.object({ name: text })),
+    initContainers: listOf(containerShape),
+    containers: listOf(containerShape),
+    volumes: listOf(
+      z.object({
+        name: text,
+        persistentVolumeClaim: z.object({ claimName: text }).optional(),
+        ephemeral: z.object({}).optional(),
+        hostPath: z.object({ path: text }).optional(),
+      }),
+    ),
+  })
+  .prefault({});
+export type PodSpec = z.infer<typeof podSpecShape>;
+
+const stateShape = z
+  .object({
+    waiting: z.object({ reason: text, message: text }).optional(),
+    running: z.object({ startedAt: timestamp }).optional(),
+    terminated: z
+      .object({ exitCode: count, reason: text, message: text, startedAt: timestamp, finishedAt: timestamp })
+      .optional(),
+  })
+  .prefault({});
+
+const containerStatusShape = z.object({
+  name: text,
+  image: text,
+  /** Empty until the image is pulled. */
+  imageID: text,
+  containerID: optionalText,
+  ready: flag,
+  restartCount: count,
+  state: stateShape,
+  lastState: stateShape,
+});
+export type ContainerStatus = z.infer<typeof containerStatusShape>;
+
+export const Pods = defineKind("v1", "Pod", {
+  spec: podSpecShape,
+  status: z
+    .object({
+      phase: text,
+      conditions,
+      initContainerStatuses: listOf(containerStatusShape),
+      containerStatuses: listOf(containerStatusShape),
+    })
+    .prefault({}),
+});
+export type Pod = ObjectOf<typeof Pods>;
+
+/** The field selector for the pods that have not finished. */
+export const UNFINISHED = "status.phase!=Succeeded,status.phase!=Failed";
+
+export function hasFinished({ status: { phase } }: Pod): boolean {
+  return phase === "Succeeded" || phase === "Failed";
+}
+
+/** Init containers come first. */
+export function listContainerStatuses({ status }: Pod): readonly ContainerStatus[] {
+  return [...status.initContainerStatuses, ...status.containerStatuses];
+}
+
+/** The names of the claims that the volumes name. Ephemeral volumes name none. */
+export function listClaimNames({ volumes }: PodSpec): readonly string[] {
+  return volumes.flatMap(({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName ?? []);
+}
+
+/** The object that created the pod. A ReplicaSet that a Deployment made is replaced by that Deployment. */
+export function findOwner({
+  metadata: { ownerReferences, labels },
+}: Pick<Pod, "metadata">): { readonly kind: string; readonly name: string } | undefined {
+  const owner = ownerReferences.find(({ controller }) => controller) ?? ownerReferences[0];
+  if (owner === undefined) return undefined;
+  const suffix = `-${labels["pod-template-hash"]}`;
+  if (owner.name.endsWith(suffix)) return { kind: "Deployment", name: owner.name.slice(0, -suffix.length) };
+  return { kind: owner.kind, name: owner.name };
+}

@@ -1,0 +1,55 @@
+import { z } from "zod";
+import { CLUSTER_WIDE, defineKind, type ObjectOf } from "./kind.ts";
+import { listOf, optionalText, text } from "./meta.ts";
+
+export const PersistentVolumeClaims = defineKind("v1", "PersistentVolumeClaim", {
+  spec: z
+    .object({
+      storageClassName: optionalText,
+      volumeName: optionalText,
+      volumeMode: optionalText,
+      accessModes: listOf(z.string()),
+      resources: z.object({ requests: z.object({ storage: text }).prefault({}) }).prefault({}),
+    })
+    .prefault({}),
+  status: z.object({ capacity: z.object({ storage: optionalText }).optional() }).prefault({}),
+});
+export type PersistentVolumeClaim = ObjectOf<typeof PersistentVolumeClaims>;
+
+const termShape = z.looseObject({
+  matchExpressions: z.array(z.looseObject({ values: z.array(z.string()).optional() })).optional(),
+});
+
+/** Keeps every field and adds none, because castle saves the spec of a volume to create it in another cluster. */
+export const volumeSpecShape = z
+  .looseObject({
+    storageClassName: z.string(),
+    persistentVolumeReclaimPolicy: z.string(),
+    claimRef: z.object({ namespace: z.string(), name: z.string(), uid: z.string() }).partial(),
+    nodeAffinity: z.object({ required: z.object({ nodeSelectorTerms: z.array(termShape) }) }),
+    csi: z.looseObject({
+      driver: z.string(),
+      volumeHandle: z.string(),
+      volumeAttributes: z.record(z.string(), z.string()).optional(),
+    }),
+    nfs: z.looseObject({ server: z.string() }),
+    iscsi: z.looseObject({ targetPortal: z.string() }),
+    local: z.looseObject({ path: z.string() }),
+  })
+  .partial();
+
+export const PersistentVolumes = defineKind(
+  "v1",
+  "PersistentVolume",
+  { spec: volumeSpecShape.prefault({}), status: z.object({ phase: text }).prefault({}) },
+  CLUSTER_WIDE,
+);
+
+const STORAGE = "storage.k8s.io/v1";
+export const StorageClasses = defineKind(STORAGE, "StorageClass", { provisioner: text }, CLUSTER_WIDE);
+export const VolumeAttachments = defineKind(
+  STORAGE,
+  "VolumeAttachment",
+  { spec: z.object({ attacher: text }).prefault({}) },
+  CLUSTER_WIDE,
+);
