@@ -1,4 +1,4 @@
-import { describeExtraDisk, type ExtraDisk } from "../machines/proxmox/foreign-devices.ts";
+import { describeExtraDisk, type ExtraDisk } from "../machines/disks.ts";
 import { confirm } from "./confirm.ts";
 import type { Context } from "./context.ts";
 

@@ -1,14 +1,15 @@
 import { totalmem } from "node:os";
 import { constrainedMemory } from "node:process";
 import { type CastleContext, labFoldersFor } from "../context/context.ts";
-import { readProxmoxToken } from "../context/infrastructure.ts";
 import { assertConfinedMachines, assertLabVersions, assertRoot } from "../context/lab.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { isFailure } from "../errors/failure.ts";
 import { assertDiskSpace } from "../lab/daemon/disk-space.ts";
 import { assertRunsCilium, findKernelProblems, selectLabVersions } from "../lab/host-kernel.ts";
+import { readProxmoxToken } from "../machines/providers.ts";
 import type { Castle } from "../spec/castle.ts";
 import { listContainers, listLabVms } from "../spec/driver.ts";
+import { getLab } from "../spec/lab.ts";
 import { machineArchitecture } from "../support/architecture.ts";
 import { exists } from "../support/exists.ts";
 import { formatBytes } from "../support/format.ts";
@@ -28,8 +29,9 @@ const MEMORY = {
 /** Why this machine cannot create the cluster, apart from tools and parts. */
 export async function findHostProblems(context: CastleContext): Promise<readonly CastleError[]> {
   const { castle } = context;
-  if (castle.hypervisor.kind !== "lab") return collectProblems(() => readProxmoxToken(context));
-  const folders = labFoldersFor(context, castle.hypervisor.lab);
+  const lab = getLab(castle)?.lab;
+  if (lab === undefined) return collectProblems(() => readProxmoxToken(context));
+  const folders = labFoldersFor(context, lab);
   const isNew = context.uid === 0 && !(await exists(folders.settings));
   const hasContainers = listContainers(castle).length > 0;
   return [

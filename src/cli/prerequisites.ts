@@ -30,6 +30,7 @@ import {
   unpackTools,
 } from "../parts/tool-requirements.ts";
 import { isContainer, listLabVms } from "../spec/driver.ts";
+import { getLab } from "../spec/lab.ts";
 import { listStorageNodes } from "../spec/workload-nodes.ts";
 import { askYesNo } from "./confirm.ts";
 import type { Context } from "./context.ts";
@@ -45,7 +46,7 @@ export async function ensurePrerequisites(
   installTools: boolean,
 ): Promise<{ readonly platform: Promise<void> }> {
   const { castle } = context;
-  const isLab = castle.hypervisor.kind === "lab";
+  const isLab = getLab(castle) !== undefined;
   const programs = isLab || (await hasTalosctl(context, castle)) ? [] : ["talosctl"];
   if (needsHelm(castle) && !(await hasHelm(context))) programs.push("helm");
   const diskTools = listStorageNodes(castle).some((node) => isContainer(castle, node)) ? dataDiskTools : [];

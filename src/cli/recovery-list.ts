@@ -3,6 +3,7 @@ import { basename, dirname, join } from "node:path";
 import { type CastleContext, resolvePaths } from "../context/context.ts";
 import { ignoreFailure } from "../errors/failure.ts";
 import { homeOf } from "../lifecycle/home.ts";
+import { getLab } from "../spec/lab.ts";
 import { run } from "../support/run.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
 
@@ -10,7 +11,7 @@ import { writeFileAtomic } from "../support/write-file.ts";
 export async function takeRecoveryList(context: CastleContext): Promise<readonly string[]> {
   const { castle, env, folder, path } = context;
   const { backup, files, name, secrets } = castle;
-  if (castle.hypervisor.kind === "lab" && backup === undefined) return [];
+  if (getLab(castle) !== undefined && backup === undefined) return [];
   const items = [
     `the age identity in ${env["CASTLE_AGE_IDENTITY"] === undefined ? resolvePaths(context).identity : "CASTLE_AGE_IDENTITY"}: nothing else decrypts the secrets and backups`,
     `${basename(path)}${(files?.size ?? 0) > 0 ? " and the files that it refers to" : ""}`,

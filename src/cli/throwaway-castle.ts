@@ -1,5 +1,5 @@
-import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { rm } from "node:fs/promises";
 import { changeCastle } from "../context/change-castle.ts";
 import { type CastleContext, labFoldersFor } from "../context/context.ts";
 import { labExists } from "../context/lab.ts";
@@ -10,6 +10,7 @@ import type { CastleRun } from "../lifecycle/castle-run.ts";
 import { castleHome } from "../lifecycle/home.ts";
 import { withLocalLock } from "../lifecycle/lock/local-lock.ts";
 import type { Castle } from "../spec/castle.ts";
+import { getLab } from "../spec/lab.ts";
 import type { Context } from "./context.ts";
 import { ensureCastleParts } from "./prerequisites.ts";
 
@@ -56,9 +57,9 @@ export async function withThrowawayCastle<T>(
 
 async function removeThrowaway(context: CastleContext): Promise<void> {
   const { castle, folder } = context;
-  const { hypervisor } = castle;
-  if (hypervisor.kind === "lab" && (await labExists(context, hypervisor.lab))) {
-    await closeLab({ folders: labFoldersFor(context, hypervisor.lab), keepDisks: false });
+  const lab = getLab(castle)?.lab;
+  if (lab !== undefined && (await labExists(context, lab))) {
+    await closeLab({ folders: labFoldersFor(context, lab), keepDisks: false });
   }
   await rm(folder, { recursive: true, force: true });
 }

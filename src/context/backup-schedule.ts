@@ -1,30 +1,31 @@
 import { readFile } from "node:fs/promises";
 import { deriveRecipient } from "../backup/archive.ts";
-import { readStoredAccess, type S3Access } from "../volumes/schedule/settings.ts";
-import { CastleError } from "../errors/castle-error.ts";
-import { ignoreFailure, isFailure } from "../errors/failure.ts";
-import { runStep, warnOnFailure } from "../journal/step.ts";
-import { installSchedule, planProtection, removeSchedule } from "../lifecycle/backup/install-schedule.ts";
-import type { CastleRun } from "../lifecycle/castle-run.ts";
-import { withApiRetry, withClusterAccess } from "../lifecycle/infrastructure/cluster-access.ts";
-import { assertNothingUnfinished } from "../lifecycle/infrastructure/ledger/unfinished.ts";
-import { requireApi } from "../lifecycle/upgrade/running-versions.ts";
-import type { SecretStore } from "../secrets/store.ts";
-import { listStorageNodes } from "../spec/workload-nodes.ts";
-import { ensureVolumesKey } from "../volumes/repository.ts";
-import { addAccess, listWithinTimeout, openBackupStorage } from "./backups.ts";
-import type { CastleContext, SpecFile } from "./context.ts";
-import { loadUserIdentity, openSecretStore } from "./secret-store.ts";
-import { parseSpecFile, readSpecText } from "./spec-file.ts";
 import { completeBackups } from "../backup/complete-backups.ts";
+import { CastleError } from "../errors/castle-error.ts";
 import { requireAgreement } from "../lifecycle/agreement.ts";
+import { installSchedule, planProtection, removeSchedule } from "../lifecycle/backup/install-schedule.ts";
 import {
   describeWeakening,
   type Protection,
   readProtection,
   readSavedProtection,
 } from "../lifecycle/backup/protection.ts";
+import { withApiRetry, withClusterAccess } from "../lifecycle/infrastructure/cluster-access.ts";
+import { assertNothingUnfinished } from "../lifecycle/infrastructure/ledger/unfinished.ts";
+import { requireApi } from "../lifecycle/upgrade/running-versions.ts";
+import type { SecretStore } from "../secrets/store.ts";
+import { hasLabServices } from "../spec/lab.ts";
+import { listStorageNodes } from "../spec/workload-nodes.ts";
 import type { Secret } from "../support/secret.ts";
+import { ensureVolumesKey } from "../volumes/repository.ts";
+import { readStoredAccess, type S3Access } from "../volumes/schedule/settings.ts";
+import { ignoreFailure, isFailure } from "../errors/failure.ts";
+import { runStep, warnOnFailure } from "../journal/step.ts";
+import type { CastleRun } from "../lifecycle/castle-run.ts";
+import { addAccess, listWithinTimeout, openBackupStorage } from "./backups.ts";
+import type { CastleContext, SpecFile } from "./context.ts";
+import { loadUserIdentity, openSecretStore } from "./secret-store.ts";
+import { parseSpecFile, readSpecText } from "./spec-file.ts";
 
 const SPEC_EDITORS: ReadonlySet<string> = new Set(["scale", "shift", "upgrade"]);
 /** Commands that may change a running cluster's nodes, spec or secrets. A throwaway cluster has another verb. */
@@ -204,7 +205,7 @@ async function readGivenAccess(context: CastleContext, stored: S3Access | undefi
     );
   }
   if (
-    context.castle.hypervisor.kind !== "lab" &&
+    !hasLabServices(context.castle) &&
     /^https?:\/\/(?:localhost|127\.[\d.]+|\[::1\])(?:[:/]|$)/.test(endpoint)
   ) {
     throw scheduleError(`The cluster cannot reach ${endpoint}`);

@@ -1,20 +1,22 @@
-import { prefetchProvider } from "../machines/proxmox/provider-install.ts";
 import { hasKvm } from "../lab/machine/qemu/host.ts";
 import type { CastleRun } from "../lifecycle/castle-run.ts";
-import { type CastleHome, castleHome, withScratchHome } from "../lifecycle/home.ts";
+import { castleHome, type CastleHome, withScratchHome } from "../lifecycle/home.ts";
 import type { Infrastructure } from "../lifecycle/infrastructure.ts";
 import { createLabInfrastructure } from "../lifecycle/infrastructure/lab.ts";
-import { createRackInfrastructure } from "../lifecycle/infrastructure/rack.ts";
 import { assertMachinesListed } from "../lifecycle/infrastructure/ledger/unlisted-machines.ts";
+import { createRackInfrastructure } from "../lifecycle/infrastructure/rack.ts";
 import { withCastleLock } from "../lifecycle/lock/castle-lock.ts";
 import { withLocalLock } from "../lifecycle/lock/local-lock.ts";
 import { saveOwnKeys } from "../lifecycle/platform/sops-secret.ts";
+import { prefetchTerraform, readProxmoxToken } from "../machines/providers.ts";
+import type { TerraformProgram } from "../machines/terraform-program.ts";
 import { CILIUM_CHART_PART } from "../platform/cilium.ts";
 import { readGivenKeys } from "../secrets/own-keys.ts";
 import { listLabVms } from "../spec/driver.ts";
+import { getLab } from "../spec/lab.ts";
 import { addScheduleUpdate } from "./backup-schedule.ts";
 import type { CastleContext } from "./context.ts";
-import { findInfrastructure, readProxmoxToken } from "./infrastructure.ts";
+import { findInfrastructure } from "./infrastructure.ts";
 import { openLab } from "./lab.ts";
 import { listBackedUpVolumes, warnOfLostDisks } from "./lost-disks.ts";
 import { openCastleParts, provideManifests, provideProgram, provideVmImages } from "./parts.ts";
@@ -102,11 +104,13 @@ export async function inspectCastle<T>(
   if (infrastructure === undefined) return operation(undefined);
   return withScratchHome(home, async (scratch) => {
     const platform = await loadPlatform(context, overwrite);
-    const terraformConfig = await writeTerraformConfig(context, scratch);
     const run = createRun(context, {
       home: scratch,
-      infrastructure: { ...infrastructure, ...(terraformConfig === undefined ? {} : { terraformConfig }) },
-      programs: await findPrograms(context),
+      infrastructure,
+      programs: {
+        ...(await findPrograms(context)),
+        terraformConfig: await writeTerraformConfig(context, scratch),
+      },
       store: openSecretStore(context, context.report),
     });
     return operation({ ...run, platform });
@@ -170,13 +174,18 @@ async function openRun(
   ]);
   // Terraform downloads its provider while the lab starts. Even after an error, a lab that is starting is waited for.
   const [opened, provider] = await Promise.allSettled([
-    openInfrastructure(context, home, { isRaising }),
-    fetchLabProvider(context, home, programs.terraform),
+    openInfrastructure(context, { isRaising }),
+    prepareTerraform(context, home, programs.terraform),
   ]);
   if (opened.status === "rejected") throw opened.reason;
   if (provider.status === "rejected") throw provider.reason;
   const infrastructure = opened.value;
-  const run = createRun(context, { home, infrastructure, programs, store });
+  const run = createRun(context, {
+    home,
+    infrastructure,
+    programs: { ...programs, terraformConfig: provider.value },
+    store,
+  });
   if (!isRaising) return run;
   return {
     ...run,
@@ -189,21 +198,22 @@ async function openRun(
   };
 }
 
-/** A rack has no start to wait for, so there is nothing to gain. */
-async function fetchLabProvider(
+/** @returns the path of Terraform's CLI configuration, if it needs one */
+async function prepareTerraform(
   context: CastleContext,
   home: CastleHome,
-  program: CastleRun["programs"]["terraform"],
-): Promise<void> {
+  program: TerraformProgram,
+): Promise<string | undefined> {
   const { castle, report, signal } = context;
-  if (castle.hypervisor.kind !== "lab") return;
   const cliConfig = await writeTerraformConfig(context, home);
-  await prefetchProvider({ directory: home.terraform, program, cliConfig, report }, signal);
+  // A rack has no start to wait for, so there is nothing to gain.
+  if (getLab(castle) !== undefined)
+    await prefetchTerraform({ directory: home.terraform, program, cliConfig, report }, signal);
+  return cliConfig;
 }
 
 async function openInfrastructure(
   context: CastleContext,
-  home: CastleHome,
   { isRaising }: OpenRunOptions,
 ): Promise<Infrastructure> {
   const { castle } = context;
@@ -213,7 +223,6 @@ async function openInfrastructure(
       const parts = openCastleParts(context, context.castle);
       const lab = await openLab(context, hypervisor, parts);
       return createLabInfrastructure(castle, hypervisor, lab, {
-        terraformConfig: await writeTerraformConfig(context, home),
         vmImages: (edited) => provideVmImages(context, edited),
         ...(isRaising ? { platform: () => resolveLabPlatformParts(castle, parts) } : {}),
       });
@@ -221,9 +230,7 @@ async function openInfrastructure(
     case "proxmox": {
       // Read first, so that a missing token is reported before anything changes.
       const token = readProxmoxToken(context);
-      const terraformConfig = await writeTerraformConfig(context, home);
-      const rack = createRackInfrastructure(castle, hypervisor, () => token);
-      return terraformConfig === undefined ? rack : { ...rack, terraformConfig };
+      return createRackInfrastructure(castle, hypervisor, () => token);
     }
     default:
       return hypervisor satisfies never;

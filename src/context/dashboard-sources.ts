@@ -1,16 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
-import type { MachineReading } from "../dashboard/readings.ts";
 import type { DashboardBackups } from "../dashboard/document.ts";
 import type { DashboardSources } from "../dashboard/watcher.ts";
 import { backupSchedule } from "../doctor/checks/backup-schedule.ts";
 import { type Examination, reachableNodes } from "../doctor/examination.ts";
 import { judgeHealth } from "../doctor/health.ts";
-import { ignoreFailure } from "../errors/failure.ts";
-import { ProxmoxClient } from "../machines/proxmox/proxmox-client.ts";
+import type { Infrastructure } from "../lifecycle/infrastructure.ts";
 import { NodeClients } from "../lifecycle/infrastructure/node-clients.ts";
 import { nodeEvents } from "../lifecycle/nodes/events.ts";
 import { readCastleStatus } from "../lifecycle/nodes/status.ts";
-import type { CastleNode } from "../spec/castle.ts";
 import { readLinkedApps } from "./apps.ts";
 import type { CastleContext } from "./context.ts";
 import { createMetricsReader } from "./dashboard-metrics.ts";
@@ -23,20 +20,19 @@ import { loadCastle } from "./spec-file.ts";
 const DAY_MS = 86_400_000;
 
 /** Opens the data sources of a cluster. Its spec may be edited while they are in use. */
-export function openDashboardSources(first: CastleContext): DashboardSources & { close(): Promise<void> } {
+export function openDashboardSources(first: CastleContext): DashboardSources {
   let context = first;
-  let hypervisor: Promise<ProxmoxClient> | undefined;
-  const openHypervisor = async () => new ProxmoxClient((await requireInfrastructure(context)).proxmox);
-  const forget = async () => {
-    const client = await hypervisor?.catch(ignoreFailure);
-    hypervisor = undefined;
-    await client?.close();
-  };
+  let infrastructure: Promise<Infrastructure> | undefined;
   const readMachines = async (signal: AbortSignal) => {
-    hypervisor ??= openHypervisor();
-    const client = await hypervisor;
-    const { nodes } = context.castle;
-    return new Map(await Promise.all(nodes.map((node) => readMachine(client, node, signal))));
+    const { provider } = await (infrastructure ??= requireInfrastructure(context));
+    const readings = context.castle.nodes.map(async (node) => {
+      const own = await provider(node.pool);
+      return [
+        node.name,
+        (await own.readUsage?.(node, signal)) ?? { power: await own.readPower(node, signal) },
+      ] as const;
+    });
+    return new Map(await Promise.all(readings));
   };
   const readRuns = createRunReader();
   const visitSites = createVisitor();
@@ -46,15 +42,15 @@ export function openDashboardSources(first: CastleContext): DashboardSources & {
       const edited = await loadCastle(context, first.path);
       const isElsewhere = !isDeepStrictEqual(edited.castle.hypervisor, context.castle.hypervisor);
       context = edited;
-      if (isElsewhere) await forget();
+      if (isElsewhere) infrastructure = undefined;
       return context.castle;
     },
     machines: async (signal) => {
-      const isKnown = hypervisor !== undefined;
+      const isKnown = infrastructure !== undefined;
       try {
         return await readMachines(signal);
       } catch (error) {
-        await forget();
+        infrastructure = undefined;
         if (!isKnown || signal.aborted) throw error;
         // Reconnect: a restarted lab has a new address, and a stopped lab produces a clearer error.
         return readMachines(signal);
@@ -81,19 +77,7 @@ export function openDashboardSources(first: CastleContext): DashboardSources & {
     metrics: (signal) => readMetrics(context, signal),
     boots: (signal) => readBoots(context, signal),
     runs: () => readRuns(context),
-    close: forget,
   };
-}
-
-async function readMachine(
-  client: ProxmoxClient,
-  { name, host, vmid }: CastleNode,
-  signal: AbortSignal,
-): Promise<readonly [string, MachineReading]> {
-  const found = await client.load(host, vmid, signal);
-  if (found === undefined) return [name, { power: "missing" }];
-  const { status: power, cpu: processors, mem: memory, maxmem: totalMemory } = found;
-  return [name, { power, load: { processors, memory, totalMemory } }];
 }
 
 /** Reads each node's boot time from its events. Unreachable nodes are omitted. */

@@ -4,6 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { healthyExamination } from "../../test/fixtures/examination/healthy.ts";
 import { judgeHealth } from "../doctor/health.ts";
+import { selectProviders } from "../machines/providers.ts";
 import { Secret } from "../support/secret.ts";
 import { readPowerStates } from "./examination.ts";
 
@@ -20,7 +21,17 @@ async function findProblems(hypervisor: RequestListener, unreachable?: string) {
   );
   const powers = await readPowerStates(
     { ...healthy, nodes },
-    { endpoint: `http://127.0.0.1:${port}`, token: new Secret("a@pve!b=c"), trust: { kind: "insecure" } },
+    {
+      provider: selectProviders({
+        endpoint: `http://127.0.0.1:${port}`,
+        token: new Secret("a@pve!b=c"),
+        trust: { kind: "insecure" },
+        hosts: [],
+        datastore: "",
+        imageDatastore: "",
+        bridge: "",
+      }),
+    },
     new AbortController().signal,
   );
   return judgeHealth({ ...healthy, nodes, powers }).checks.flatMap(({ findings }) => findings);

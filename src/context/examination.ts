@@ -1,11 +1,10 @@
 import type { Examination } from "../doctor/examination.ts";
 import type { PowerStates } from "../doctor/powered-off.ts";
-import { ignoreFailure } from "../errors/failure.ts";
-import { machinePowers } from "../machines/proxmox/machine-power.ts";
-import { type ApiAccess, ProxmoxClient } from "../machines/proxmox/proxmox-client.ts";
 import { homeOf } from "../lifecycle/home.ts";
+import type { Infrastructure } from "../lifecycle/infrastructure.ts";
 import { localKubeconfig } from "../lifecycle/infrastructure/client-config.ts";
 import { NodeClients } from "../lifecycle/infrastructure/node-clients.ts";
+import { readPowers } from "../lifecycle/infrastructure/power-control.ts";
 import type { StatusSources } from "../lifecycle/nodes/status.ts";
 import { examineCastle as examine } from "../lifecycle/up/examine-castle.ts";
 import { readCredentials } from "../talos/talosconfig.ts";
@@ -63,7 +62,7 @@ export async function examineCastle(
     return {
       ...examination,
       backups,
-      powers: await readPowerStates(examination, infrastructure.proxmox, signal),
+      powers: await readPowerStates(examination, infrastructure, signal),
     };
   } finally {
     clients?.close();
@@ -73,20 +72,16 @@ export async function examineCastle(
 /** Queries the hypervisor about the nodes that did not respond. Best effort: it may be down too. */
 export async function readPowerStates(
   { nodes }: Examination,
-  proxmox: ApiAccess,
+  infrastructure: Pick<Infrastructure, "provider">,
   signal: AbortSignal,
 ): Promise<PowerStates | undefined> {
   const unreachable = nodes.flatMap(({ node, silent }) => (silent === undefined ? [] : [node]));
   if (unreachable.length === 0) return undefined;
-  const client = new ProxmoxClient(proxmox);
   const timeout = AbortSignal.timeout(POWER_TIMEOUT_MS);
-  try {
-    const powers = await machinePowers(client, unreachable, AbortSignal.any([signal, timeout]));
-    return new Map(unreachable.map(({ name, vmid }) => [name, powers.get(vmid) ?? "unknown"]));
-  } catch (error) {
-    return timeout.aborted ? undefined : ignoreFailure(error);
-  } finally {
-    // Not awaited: closing waits for connection attempts that are still pending.
-    void client.close();
-  }
+  return readPowers({ infrastructure, signal: AbortSignal.any([signal, timeout]) }, unreachable).catch(
+    (error: unknown) => {
+      if (!timeout.aborted) throw error;
+      return undefined;
+    },
+  );
 }

@@ -19,6 +19,7 @@ import { findReleases, talosReleases } from "../parts/releases.ts";
 import type { PartsStore } from "../parts/store.ts";
 import type { Castle, LabHypervisor } from "../spec/castle.ts";
 import { listContainers, listLabVms } from "../spec/driver.ts";
+import { getLab } from "../spec/lab.ts";
 import { exists } from "../support/exists.ts";
 import { findLockHolder } from "../support/process-lock.ts";
 import { kubernetesReleases } from "../versions.ts";
@@ -227,8 +228,8 @@ export async function closeEmptyLab(context: HostContext, lab: string): Promise<
  * stopped with its disks kept, its state may be in another folder, or it may never have existed.
  */
 export async function labNotRunningError(context: CastleContext): Promise<CastleError> {
-  const { name, hypervisor } = context.castle;
-  const lab = hypervisor.kind === "lab" ? hypervisor.lab : name;
+  const { name } = context.castle;
+  const lab = getLab(context.castle)?.lab ?? name;
   const folders = labFoldersFor(context, lab);
   const owner = await readOwner(folders);
   if (owner !== undefined && owner !== folders.states) {

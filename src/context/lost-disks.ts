@@ -1,13 +1,13 @@
+import { findLastCopies } from "../backup/retention.ts";
 import { ignoreFailure } from "../errors/failure.ts";
-import { listNodesWithoutDisk } from "../machines/proxmox/storage/faults.ts";
 import type { CastleRun } from "../lifecycle/castle-run.ts";
 import { listDataDisks } from "../lifecycle/infrastructure/data-disks.ts";
+import { listNodesWithoutDisk } from "../machines/disks.ts";
 import { listStorageNodes } from "../spec/workload-nodes.ts";
 import { addStoredAccess, listWithinTimeout, openBackupStorage, selectBackups } from "./backups.ts";
 import type { CastleContext } from "./context.ts";
 import { completeBackups } from "../backup/complete-backups.ts";
 import type { HeldVolume } from "../backup/contents.ts";
-import { findLastCopies } from "../backup/retention.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
 import { readBackups, type StoredBackup } from "../backup/stored-backups.ts";
 import type { SecretStore } from "../secrets/store.ts";

@@ -11,6 +11,7 @@ import { findReleases, listReleases } from "../parts/releases.ts";
 import { PartsStore } from "../parts/store.ts";
 import { listVmImageParts, resolveVmImages } from "../parts/vm-images.ts";
 import type { Castle } from "../spec/castle.ts";
+import { getLab } from "../spec/lab.ts";
 import { detectHostPlatform, machineArchitecture } from "../support/architecture.ts";
 import { exists } from "../support/exists.ts";
 import type { Versions } from "../spec/versions.ts";
@@ -109,7 +110,7 @@ export function listRequiredParts(
 ): readonly string[] {
   const store = openCastleParts(context, castle);
   const releases = listReleaseParts(castle).map(({ name }) => name);
-  if (castle.hypervisor.kind === "lab") {
+  if (getLab(castle) !== undefined) {
     const hasSites = (castle.sites ?? []).length > 0;
     const parts = store
       .defaultParts(partSets(castle))
@@ -121,8 +122,8 @@ export function listRequiredParts(
 }
 
 /** For a rack, Terraform gets the provider from its own registry, unless downloads go through a mirror. */
-export function needsProviderPart({ env }: Pick<HostContext, "env">, { hypervisor }: Castle): boolean {
-  return hypervisor.kind === "lab" || (env["CASTLE_MIRROR"] ?? "") !== "";
+export function needsProviderPart({ env }: Pick<HostContext, "env">, castle: Castle): boolean {
+  return getLab(castle) !== undefined || (env["CASTLE_MIRROR"] ?? "") !== "";
 }
 
 /** The folder for Go's caches from CASTLE_GO_CACHES; castle never deletes it. */

@@ -13,6 +13,7 @@ import { type LabPlatformParts, REGISTRY_PORT } from "../lifecycle/infrastructur
 import { pullOfficialBase } from "../publish/pack/official-base.ts";
 import type { Castle } from "../spec/castle.ts";
 import { ownImage } from "../spec/defaults.ts";
+import { hasLabServices } from "../spec/lab.ts";
 import { Secret } from "../support/secret.ts";
 import { type CastleContext, type HostContext, publishCacheFolder, resolvePaths } from "./context.ts";
 import { nodeArchitecture } from "./node-architecture.ts";
@@ -46,7 +47,7 @@ export function describePlaceholder(
 ): PlatformInputs["placeholder"] {
   const folder = join(resolvePaths(context).installation, "parts");
   const pages = join(folder, "placeholder");
-  if (castle.hypervisor.kind === "lab") return { pages, provideBase: () => parts.resolve("nginx-base") };
+  if (hasLabServices(castle)) return { pages, provideBase: () => parts.resolve("nginx-base") };
   const host = { cache: publishCacheFolder(context), environment: context.env, signal: context.signal };
   return {
     pages,
@@ -119,10 +120,11 @@ function castleImageName(registry: string, { repository, tags: [tag = ""] }: Ima
 
 async function openCastleRegistry(
   { env, insecureRegistries: insecure = [], signal }: HostContext,
-  { network, registry }: Castle,
+  castle: Castle,
   infrastructure: Infrastructure,
 ): Promise<RegistryClient> {
-  if (infrastructure.kind === "rack") {
+  const { network, registry } = castle;
+  if (!hasLabServices(castle)) {
     return openRegistry(parseImageName(`${registry}/placeholder`), { environment: env, insecure, signal });
   }
   return openLabRegistry(infrastructure, network, signal);

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../errors/failure.ts";
-import { locateTerraform, type TerraformProgram } from "../machines/proxmox/terraform-program.ts";
+import { locateTerraform, type TerraformProgram } from "../machines/terraform-program.ts";
 import type { CastleHome } from "../lifecycle/home.ts";
 import type { Castle } from "../spec/castle.ts";
 import { minorOf } from "../spec/versions.ts";

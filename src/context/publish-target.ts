@@ -1,5 +1,5 @@
-import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
+import { readFile } from "node:fs/promises";
 import { CastleError } from "../errors/castle-error.ts";
 import { type ImageName, parseImageName, registryEndpoint } from "../image/image-name.ts";
 import { openRegistry } from "../image/open-registry.ts";
@@ -19,6 +19,7 @@ import type { PullAccess } from "../publish/delivery/pull-access.ts";
 import { createWebEndpoint } from "../publish/delivery/site-endpoint.ts";
 import type { PublishHost, PublishTarget, SiteSource } from "../publish/publish-site.ts";
 import type { Castle, Site } from "../spec/castle.ts";
+import { hasLabServices } from "../spec/lab.ts";
 import type { Publication } from "../spec/publication.ts";
 import { decodeText } from "../support/decode-text.ts";
 import { Secret } from "../support/secret.ts";
@@ -254,7 +255,7 @@ export function createPublishHost(context: HostContext, castle: Castle | undefin
     nodes:
       castle === undefined
         ? undefined
-        : { architecture: nodeArchitecture(castle), isLab: castle.hypervisor.kind === "lab" },
+        : { architecture: nodeArchitecture(castle), isLab: hasLabServices(castle) },
     provideHugo: async () => (await import("./parts.ts")).provideProgram(context, "hugo"),
     resolvePart: async (name) => {
       const { openCastleParts, openParts } = await import("./parts.ts");

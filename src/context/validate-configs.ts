@@ -6,6 +6,8 @@ import type { Castle } from "../spec/castle.ts";
 import { readDocument } from "../spec/document.ts";
 import { formatFaults } from "../spec/fault-text.ts";
 import { type Fault, formatPath, withoutCredentials } from "../spec/fault.ts";
+import { hasLabServices } from "../spec/lab.ts";
+import { explainPlaceholder } from "../spec/patch-leftovers.ts";
 import { placePatch } from "../spec/user-patches.ts";
 import type { SpecWarning } from "../spec/warnings.ts";
 import { openScratch } from "../support/scratch-folder.ts";
@@ -17,7 +19,6 @@ import { type ConfigFault, findConfigFaults, listDistinctConfigs } from "../talo
 import type { CastleContext } from "./context.ts";
 import { findInstalledTalosctl, findTalosctl } from "./programs.ts";
 import { assertUnlocked, listLocked } from "../spec/locked-files.ts";
-import { explainPlaceholder } from "../spec/patch-leftovers.ts";
 
 /**
  * Validates the machine configurations with talosctl, unless it has accepted the same ones before.
@@ -86,9 +87,9 @@ function assertNoFaults(context: CastleContext, found: readonly ConfigFault[]): 
 }
 
 /** The check runs before a lab starts, and does not depend on the ports of its services. */
-function predictEnvironment({ hypervisor, network }: Castle): NodeEnvironment {
-  const gateway = `http://${network.gateway}`;
-  return hypervisor.kind === "lab"
+function predictEnvironment(castle: Castle): NodeEnvironment {
+  const gateway = `http://${castle.network.gateway}`;
+  return hasLabServices(castle)
     ? labEnvironment({ registry: gateway, discovery: gateway })
     : RACK_ENVIRONMENT;
 }

@@ -1,6 +1,6 @@
-import type { TerraformProgram } from "../machines/proxmox/terraform-program.ts";
 import type { Report } from "../journal/step.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
+import type { MachineRun } from "../machines/provider.ts";
 import type { SecretStore } from "../secrets/store.ts";
 import type { Castle } from "../spec/castle.ts";
 import type { RegistryClient } from "../image/registry-client.ts";
@@ -14,8 +14,7 @@ export interface CastleRun {
   readonly home: CastleHome;
   readonly infrastructure: Infrastructure;
   readonly store: SecretStore;
-  readonly programs: {
-    readonly terraform: TerraformProgram;
+  readonly programs: MachineRun["programs"] & {
     /** Path of the talosctl that generates secrets and configurations. */
     readonly talosctl: string;
   };

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
-import type { ProxmoxConnection } from "../machines/proxmox/connection.ts";
 import type { LabControl } from "../lab/daemon/control-client.ts";
+import type { SelectProvider } from "../machines/provider.ts";
 import type { Secret } from "../support/secret.ts";
 import type { Castle, Site } from "../spec/castle.ts";
 import type { Endpoint } from "../talos/client.ts";
@@ -34,14 +34,12 @@ export interface PlatformEndpoints {
   };
 }
 
-/** What a cluster runs on: a rack of Proxmox hosts or a lab. This is the only place where the two differ. */
+/** What a cluster runs on: the providers of its machines, its network, and the services there. */
 export interface Infrastructure {
   readonly kind: "lab" | "rack";
-  readonly proxmox: ProxmoxConnection;
+  readonly provider: SelectProvider;
   /** The lab's daemon, for operations that the Proxmox API lacks; undefined on a rack. */
   readonly lab?: LabControl;
-  /** Path of a Terraform CLI configuration; in a lab, it specifies a mirror with the provider. */
-  readonly terraformConfig?: string;
   /** What the nodes' configurations need to know about it. */
   readonly nodes: NodeEnvironment;
   /** The endpoint on this machine for an address and port in the cluster's network. */

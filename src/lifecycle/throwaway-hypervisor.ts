@@ -1,4 +1,5 @@
 import type { Castle, LabHypervisor } from "../spec/castle.ts";
+import { getLab } from "../spec/lab.ts";
 
 /** A lab's name is used in kernel names that have a length limit. */
 const MAX_NAME_LENGTH = 24;
@@ -14,7 +15,7 @@ export function throwawayHypervisor(
   { name, hypervisor }: Pick<Castle, "name" | "hypervisor">,
   { purpose, hosts }: Throwaway,
 ): LabHypervisor {
-  const original = hypervisor.kind === "lab" ? hypervisor : undefined;
+  const original = getLab({ hypervisor });
   return {
     kind: "lab",
     lab: `${name.slice(0, MAX_NAME_LENGTH).replace(/-+$/, "")}-${purpose}`,

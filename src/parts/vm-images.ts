@@ -1,9 +1,9 @@
 import { join } from "node:path";
-import { installerRepository, talosImage } from "../machines/proxmox/image.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import { listLabVms } from "../spec/driver.ts";
 import { minorOf } from "../spec/versions.ts";
 import { exists } from "../support/exists.ts";
+import { installerRepository, locateDiskImage } from "../talos/schematic.ts";
 import type { Part } from "./part.ts";
 import { talosReleases } from "./releases.ts";
 import type { PartsStore, StoreImage } from "./store.ts";
@@ -25,7 +25,7 @@ export function listVmImageParts(castle: Castle): readonly Part[] {
 function describeImage(castle: Castle, node: CastleNode): Part {
   const { version, kernelArgs } = castle.talos;
   const { extensions, secureBoot = false } = node;
-  const { url, id } = talosImage(castle, node);
+  const { url, id } = locateDiskImage(castle, node);
   // Only the factory has the extensions.
   const canBuild =
     extensions.length === 0 &&
@@ -54,7 +54,7 @@ export async function resolveVmImages(store: PartsStore, castle: Castle) {
   for (const node of listLabVms(castle)) {
     const { name, version } = describeImage(castle, node);
     const folder = await store.resolve(name);
-    disks.set(name, { name: talosImage(castle, node).baseName, version, file: join(folder, DISK_FILE) });
+    disks.set(name, { name: locateDiskImage(castle, node).baseName, version, file: join(folder, DISK_FILE) });
     const layout = join(folder, INSTALLER_FOLDER);
     if (await exists(layout))
       installers.set(name, { repository: installerRepository(castle, node), tag: version, layout });

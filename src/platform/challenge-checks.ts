@@ -1,4 +1,5 @@
 import type { Castle } from "../spec/castle.ts";
+import { hasLabServices } from "../spec/lab.ts";
 import { type Issuer, listIssuers } from "./issuers.ts";
 import { ingressAddress } from "./pool.ts";
 
@@ -11,7 +12,7 @@ const PUBLIC_NAME_SERVERS = ["https://1.1.1.1/dns-query"];
  */
 export function selectNameServers(castle: Castle): object {
   const withDns = listIssuers(castle, undefined).filter(({ dns }) => dns !== undefined);
-  const isPublic = castle.hypervisor.kind !== "lab" && withDns.length > 0 && withDns.every(hasPublicZone);
+  const isPublic = !hasLabServices(castle) && withDns.length > 0 && withDns.every(hasPublicZone);
   const {
     recursiveNameservers = isPublic ? PUBLIC_NAME_SERVERS : [],
     recursiveNameserversOnly = recursiveNameservers.length > 0,

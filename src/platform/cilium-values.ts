@@ -1,4 +1,5 @@
 import type { Castle } from "../spec/castle.ts";
+import { getLab } from "../spec/lab.ts";
 import { isUntainted } from "../spec/workload-nodes.ts";
 import { type Fields, isFields } from "./manifest.ts";
 
@@ -52,7 +53,7 @@ export function buildCiliumValues({ network, nodes, hypervisor, loadBalancer }: 
     { kubeProxyReplacement: true, operator: { replicas: nodes.filter(isUntainted).length > 2 ? 2 : 1 } },
     needsLegacyRouting ? { bpf: { hostLegacyRouting: true } } : {},
     loadBalancer?.provider === "cilium" ? LOAD_BALANCER : {},
-    hypervisor.kind === "lab" ? LAB : {},
+    getLab({ hypervisor }) === undefined ? {} : LAB,
     own,
   ];
   return layers.reduce((base, top) => mergeValues(base, top));

@@ -16,3 +16,13 @@ export function listContainers(castle: Pick<Castle, "hypervisor" | "nodes">): re
 export function listLabVms({ nodes }: Pick<Castle, "nodes">): readonly CastleNode[] {
   return nodes.filter(({ driver }) => driver === "qemu");
 }
+
+export function hasGuestAgent(node: CastleNode): boolean {
+  return node.extensions.includes("siderolabs/qemu-guest-agent");
+}
+
+/** @param name of a node */
+export function encryptsDisk(castle: Castle, name: string): boolean {
+  const node = castle.nodes.find((one) => one.name === name) ?? {};
+  return castle.disks?.encryption !== undefined && !isContainer(castle, node);
+}

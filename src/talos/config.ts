@@ -8,6 +8,9 @@ import { mapLimit } from "../support/map-limit.ts";
 import { Secret } from "../support/secret.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
 import { patchRole } from "./apply-patches.ts";
+import { splitDocuments } from "./config-text.ts";
+import { encryptSeparateVolume } from "./disk-encryption.ts";
+import { pinInstallDisk, selectImageArgs } from "./install-config.ts";
 import type { NodeEnvironment } from "./node-environment.ts";
 import { buildPatches } from "./patches.ts";
 import { hidePatchValues } from "./rejections.ts";
@@ -16,9 +19,6 @@ import { API_PORT, apiAddress } from "../spec/control-planes.ts";
 import { minorOf } from "../spec/versions.ts";
 import { assertUnlocked } from "../spec/locked-files.ts";
 import { isContainer } from "../spec/driver.ts";
-import { splitDocuments } from "./config-text.ts";
-import { pinInstallDisk, selectImageArgs } from "./install-config.ts";
-import { encryptSeparateVolume } from "./volumes.ts";
 
 /** Inputs of the configurations that must not change between runs. */
 export interface ConfigSecrets {

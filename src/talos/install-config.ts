@@ -1,9 +1,9 @@
-import { installerRepository } from "../machines/proxmox/image.ts";
 import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
 import { getAt, getList, omitAt, setAt } from "../spec/config-tree.ts";
 import { isContainer } from "../spec/driver.ts";
 import { SYSTEM_DISK_LINK } from "../spec/identity.ts";
 import { minorOf } from "../spec/versions.ts";
+import { installerRepository } from "./schematic.ts";
 
 const DISK = "machine.install.disk";
 const EXTRA_ARGS = "machine.install.extraKernelArgs";

@@ -1,17 +1,18 @@
 import type { Castle, CastleNode, MachinePatch, NetworkCard, UserPatch } from "../spec/castle.ts";
 import { getAt, getList, mergeTrees, nestAt, setAt } from "../spec/config-tree.ts";
+import { API_PORT, apiAddress } from "../spec/control-planes.ts";
 import { isContainer } from "../spec/driver.ts";
 import { canTalosSetLabel } from "../spec/node-labels.ts";
 import { translatePatches } from "../spec/patch-translation.ts";
 import { choosesKubeletAddress, KUBELET_SUBNETS } from "../spec/patched-subnets.ts";
-import { API_PORT, apiAddress } from "../spec/control-planes.ts";
 import type { Secret } from "../support/secret.ts";
+import { buildVolumePatches } from "./disk-encryption.ts";
 import { isForControlPlanes } from "./document-kinds.ts";
 import { buildInstall } from "./install-config.ts";
-import type { NodeEnvironment } from "./node-environment.ts";
 import { monitoringAccess, monitoringArgs } from "./monitoring.ts";
-import { buildStoragePatches, buildVolumePatches } from "./volumes.ts";
+import type { NodeEnvironment } from "./node-environment.ts";
 import { vipWarden } from "./vip-warden.ts";
+import { buildStoragePatches } from "./volumes.ts";
 
 /**
  * The patches that turn a role's generated configuration into this node's, in order, so the user's come last and win.

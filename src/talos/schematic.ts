@@ -46,3 +46,31 @@ export function digestSchematics(castle: Castle): string {
   });
   return others.length === 0 ? common : sha256([common, ...others.sort()].join());
 }
+
+type ImageNode = Pick<CastleNode, "extensions" | "secureBoot">;
+
+/** The factory's disk image for a node. */
+export function locateDiskImage(castle: Pick<Castle, "name" | "talos">, node: ImageNode) {
+  const { name, talos } = castle;
+  const [schematic, variant] = [nodeSchematicId(castle, node), nameVariant(node)];
+  const fullId = variant === "" ? schematic : sha256(schematic + variant);
+  const id = fullId.slice(0, 12);
+  return {
+    /** 12 hexadecimal digits that differ for each schematic, and with secure boot. */
+    id,
+    /** The node has neither extensions of its own nor secure boot. */
+    isCommon: fullId === nodeSchematicId(castle, talos),
+    url: `${TALOS_FACTORY}/image/${schematic}/${talos.version}/nocloud-amd64${variant}.qcow2`,
+    /** Includes the cluster name, so deleting one cluster never deletes another cluster's image. */
+    baseName: `talos-${talos.version}-${id}-${name}`,
+  };
+}
+
+/** The installers for the same image, whose tags are the Talos versions. */
+export function installerRepository(castle: Pick<Castle, "talos">, node: ImageNode): string {
+  return `${new URL(TALOS_FACTORY).host}/nocloud-installer${nameVariant(node)}/${nodeSchematicId(castle, node)}`;
+}
+
+function nameVariant({ secureBoot }: ImageNode): string {
+  return secureBoot ? "-secureboot" : "";
+}

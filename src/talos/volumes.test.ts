@@ -3,12 +3,12 @@ import { fortress, fortressNode, fortressOnRack } from "../../test/fixtures/talo
 import type { DiskEncryption, MachinePatch } from "../spec/castle.ts";
 import { Secret } from "../support/secret.ts";
 import {
-  buildStoragePatches,
   buildVolumePatches,
   encryptSeparateVolume,
   keepPlainVolumes,
   needsDiskKey,
-} from "./volumes.ts";
+} from "./disk-encryption.ts";
+import { buildStoragePatches } from "./volumes.ts";
 
 const container = {};
 const vm = { driver: "qemu" } as const;

@@ -1,13 +1,17 @@
-import { setMaxListeners } from "node:events";
-import { rm } from "node:fs/promises";
-import { join } from "node:path";
-import { sample, shuffledSubarray } from "fast-check";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { describeChange } from "../../src/machines/proxmox/plan-summary.ts";
-import { locateTerraform } from "../../src/machines/proxmox/terraform-program.ts";
+import { join } from "node:path";
+import { rm } from "node:fs/promises";
+import { sample, shuffledSubarray } from "fast-check";
+import { setMaxListeners } from "node:events";
 import { ensureMachines, planMachineChange } from "../../src/lifecycle/infrastructure/machines.ts";
 import { getNode } from "../../src/lifecycle/nodes/replace.ts";
 import { rollChanges } from "../../src/lifecycle/up/rolling-update.ts";
+import { describeChange } from "../../src/machines/plan.ts";
+import { selectProviders } from "../../src/machines/providers.ts";
+import { updateStoppedMachine } from "../../src/machines/proxmox/machine-changes.ts";
+import { withProxmox } from "../../src/machines/proxmox/proxmox-client.ts";
+import { Terraform } from "../../src/machines/proxmox/terraform.ts";
+import { locateTerraform } from "../../src/machines/terraform-program.ts";
 import type { Castle, CastleNode } from "../../src/spec/castle.ts";
 import { controlPlanes } from "../../src/spec/control-planes.ts";
 import { part } from "../fixtures/parts.ts";
@@ -17,9 +21,6 @@ import { TEST_SEED } from "../fixtures/test-seed.ts";
 import type { Body } from "./hypervisor/lab.ts";
 import { testCastle, withExtensions } from "./infra-castle.ts";
 import { createVolume, editMachine, type Rack, readOptions, startRack } from "./infra-hypervisor.ts";
-import { updateStoppedMachine } from "../../src/machines/proxmox/machine-changes.ts";
-import { withProxmox } from "../../src/machines/proxmox/proxmox-client.ts";
-import { Terraform } from "../../src/machines/proxmox/terraform.ts";
 
 const initial = testCastle({ nodes: testCastle().nodes.slice(0, 4) });
 const first = getNode({ castle: initial }, "fortress-cp-1");
@@ -59,12 +60,11 @@ async function openRun() {
   setMaxListeners(0, run.signal);
   const infrastructure = {
     ...run.infrastructure,
-    kind: "lab" as const,
-    proxmox: { ...rack.connection, datastore },
-    terraformConfig: rack.cliConfig,
+    provider: selectProviders({ ...rack.connection, datastore }),
+    provideImages: () => Promise.resolve(),
     occupant: () => Promise.resolve(undefined),
   };
-  const programs = { ...run.programs, terraform: await locateTerraform() };
+  const programs = { ...run.programs, terraform: await locateTerraform(), terraformConfig: rack.cliConfig };
   return {
     run: { ...run, infrastructure, programs, home: { ...run.home, terraform: rack.directory } },
     clients,

@@ -1,10 +1,9 @@
-import { writeFile } from "node:fs/promises";
-import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
-import { assertNoExtraDisks } from "../../src/lifecycle/infrastructure/extra-disks.ts";
+import { join } from "node:path";
+import { writeFile } from "node:fs/promises";
 import { requireInfrastructure } from "../../src/context/infrastructure.ts";
 import { loadCastle } from "../../src/context/spec-file.ts";
-import { detachCsiDisks } from "../../src/lifecycle/volumes/proxmox-csi.ts";
+import { assertNoExtraDisks } from "../../src/lifecycle/infrastructure/data-disks.ts";
 import { getNode } from "../../src/lifecycle/nodes/replace.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { part, partsStore } from "../fixtures/parts.ts";
@@ -105,7 +104,8 @@ it("only the disks of proxmox-csi are detached after a wipe", async () => {
   const machine = getNode(context, node);
   const before = Object.keys(await readOptions(rack, machine)).sort();
   await editMachine(rack, machine, { scsi9: "local-lvm:vm-9999-pvc,backup=0,wwn=0x5056432d49443039" });
-  await detachCsiDisks({ ...context, infrastructure: await requireInfrastructure(context) });
+  const { disks } = await (await requireInfrastructure(context)).provider();
+  await disks?.detachCsi(context, context.report);
   expect(Object.keys(await readOptions(rack, machine)).sort()).toEqual(before);
 });
 

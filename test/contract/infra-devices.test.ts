@@ -1,7 +1,7 @@
 import { rm } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { describeChange } from "../../src/machines/plan.ts";
 import { listExtraDisks } from "../../src/machines/proxmox/foreign-devices.ts";
-import { describeChange } from "../../src/machines/proxmox/plan-summary.ts";
 import { withProxmox } from "../../src/machines/proxmox/proxmox-client.ts";
 import type { CastleNode } from "../../src/spec/castle.ts";
 import { part } from "../fixtures/parts.ts";

@@ -1,16 +1,18 @@
-import { writeFile } from "node:fs/promises";
-import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { join } from "node:path";
+import { writeFile } from "node:fs/promises";
 import { backupFileName, volumesFileName } from "../../src/backup/file-name.ts";
 import { openBackupStorage } from "../../src/context/backups.ts";
 import { requireInfrastructure } from "../../src/context/infrastructure.ts";
 import { warnOfLostDisks } from "../../src/context/lost-disks.ts";
 import { loadCastle } from "../../src/context/spec-file.ts";
 import { createBackup } from "../../src/lifecycle/backup/create-backup.ts";
-import { ensureDataDisks } from "../../src/lifecycle/infrastructure/data-disks.ts";
+import { markRestoreStarted } from "../../src/lifecycle/infrastructure/ledger/unfinished.ts";
+import { withProxmox } from "../../src/machines/proxmox/proxmox-client.ts";
+import { ensureDataDisks } from "../../src/machines/proxmox/storage/data-disks.ts";
+import type { Castle } from "../../src/spec/castle.ts";
 import { STORAGE_WWN } from "../../src/spec/identity.ts";
 import { known } from "../../src/spec/known.ts";
-import { markRestoreStarted } from "../../src/lifecycle/infrastructure/ledger/unfinished.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
@@ -47,7 +49,7 @@ storage: { size: 10GiB }
   );
   const context = await loadCastle(fakeTerminal(describeTerminal()).context, "castle.yaml");
   talosVersions.push(context.castle.talos.version);
-  await ensureDataDisks({ ...context, infrastructure: await requireInfrastructure(context) }, context.report);
+  await createDataDisks(context.castle);
   await rack.terraform(context.castle).apply();
 });
 afterAll(async () => {
@@ -113,7 +115,7 @@ it("a warning then names the volumes that only backups have, until there are new
   await run.storage.write(name, Buffer.of());
   await run.storage.write(volumesFileName(name), Buffer.from(JSON.stringify(volumes)));
   await warnOfLostDisks(run, run);
-  await ensureDataDisks(run, () => undefined);
+  await createDataDisks(run.castle);
   await warnOfLostDisks(run, run);
   expect(run.report.mock.calls).toMatchObject([[{ message: expect.stringContaining("shop/db") }]]);
 });
@@ -123,3 +125,10 @@ it("no backup is taken until a restore has filled the new disks", async () => {
   await markRestoreStarted(run, "newest", { volumes: true });
   await expect(createBackup(run)).rejects.toMatchObject({ code: "lifecycle/unfinished" });
 });
+
+function createDataDisks(spec: Castle): Promise<void> {
+  const { connection } = rack;
+  return withProxmox(connection, (client) =>
+    ensureDataDisks({ castle: spec, connection, client }, () => undefined),
+  );
+}

@@ -1,10 +1,11 @@
 import { getGlobalDispatcher, MockAgent, setGlobalDispatcher } from "undici";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { assertHypervisorReady } from "../../src/lifecycle/infrastructure/machines.ts";
+import { selectProviders } from "../../src/machines/providers.ts";
 import { preflight } from "../../src/machines/proxmox/preflight.ts";
 import { ROLE_PRIVILEGES } from "../../src/machines/proxmox/privileges.ts";
 import { withProxmox } from "../../src/machines/proxmox/proxmox-client.ts";
 import { schematicId, TALOS_FACTORY } from "../../src/talos/schematic.ts";
-import { assertHypervisorReady } from "../../src/lifecycle/up/preconditions.ts";
 import type { CastleNode } from "../../src/spec/castle.ts";
 import { fakeCastles } from "../fixtures/talos/fake-castle.ts";
 import { TestLab } from "./hypervisor/lab.ts";
@@ -130,7 +131,10 @@ it("refuses to replace a machine until the Image Factory has its image", async (
 
   const nodes = testCastle().nodes.map((node) => ({ ...node, disk: 1, extensions }));
   const { run } = await raise(() => undefined, testCastle({ nodes }));
-  const onRack = { ...run, infrastructure: { ...run.infrastructure, proxmox: lab.connection } };
+  const onRack = {
+    ...run,
+    infrastructure: { ...run.infrastructure, provider: selectProviders(lab.connection) },
+  };
   const replace = () => assertHypervisorReady(onRack, nodes.slice(4), nodes);
   await expect(replace()).rejects.toThrow("the factory has no such Talos image");
   await replace();

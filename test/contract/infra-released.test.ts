@@ -1,7 +1,7 @@
 import { mkdir, rm, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { locateTerraform } from "../../src/machines/proxmox/terraform-program.ts";
+import { locateTerraform } from "../../src/machines/terraform-program.ts";
 import type { Terraform } from "../../src/machines/proxmox/terraform.ts";
 import { getNode } from "../../src/lifecycle/nodes/replace.ts";
 import type { Castle } from "../../src/spec/castle.ts";

@@ -1,6 +1,6 @@
 import { rm } from "node:fs/promises";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
-import { describeChange } from "../../src/machines/proxmox/plan-summary.ts";
+import { describeChange } from "../../src/machines/plan.ts";
 import { preflight } from "../../src/machines/proxmox/preflight.ts";
 import { ProxmoxClient } from "../../src/machines/proxmox/proxmox-client.ts";
 import { createDisks, deleteDisks } from "../../src/machines/proxmox/storage/changes.ts";

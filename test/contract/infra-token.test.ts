@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from "vitest";
+import { createPoolLock } from "../../src/machines/proxmox/pool-lock.ts";
 import { ProxmoxClient } from "../../src/machines/proxmox/proxmox-client.ts";
 import { preflight } from "../../src/machines/proxmox/preflight.ts";
-import { createHypervisorBackend } from "../../src/lifecycle/lock/lock-backends.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
 import { testCastle, withExtensions } from "./infra-castle.ts";
 import { type Rack, startRack } from "./infra-hypervisor.ts";
@@ -51,7 +51,10 @@ describe.skipIf(provider === undefined)("a token of the hypervisor", () => {
     const rack = await start({ "/": granted });
     expect(await faultsOf(rack)).toEqual([]);
 
-    const lock = createHypervisorBackend(castle.name, rack.connection, new AbortController().signal);
+    const lock = createPoolLock(castle.name, {
+      connection: rack.connection,
+      client: new ProxmoxClient(rack.connection),
+    });
     const version = await lock.take("held", undefined);
     expect(version).toBeDefined();
     await rack.terraform(castle).apply();
@@ -64,7 +67,6 @@ describe.skipIf(provider === undefined)("a token of the hypervisor", () => {
     expect(await rack.terraform(changed).destroy()).toHaveLength(5);
     await lock.release({ text: "held", version: version ?? "" });
     expect(await lock.read()).toBeUndefined();
-    await lock.close();
   });
 
   it("whose grant on a deeper path hides the role gets the line that extends that grant", async () => {

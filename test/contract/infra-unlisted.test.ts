@@ -11,6 +11,7 @@ import { getNode } from "../../src/lifecycle/nodes/replace.ts";
 import { describeScale } from "../../src/lifecycle/nodes/scale.ts";
 import { shiftCastle } from "../../src/lifecycle/nodes/shift.ts";
 import { rebuild } from "../../src/lifecycle/reset/rebuild.ts";
+import { selectProviders } from "../../src/machines/providers.ts";
 import { parseOrThrow } from "../../src/spec/edit/spec-edit.ts";
 import { ZONE_LABEL } from "../../src/spec/node-labels.ts";
 import { part } from "../fixtures/parts.ts";
@@ -34,7 +35,7 @@ afterAll(() => rack.lab.remove());
 
 async function edit(from: string, to: string): Promise<CastleRun> {
   const { run } = await raised(() => undefined, parse(SPEC.replace(from, to)));
-  const infrastructure = { ...run.infrastructure, proxmox: rack.connection };
+  const infrastructure = { ...run.infrastructure, provider: selectProviders(rack.connection) };
   return { ...run, infrastructure, home: { ...run.home, terraform: rack.directory } };
 }
 

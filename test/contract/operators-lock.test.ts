@@ -1,21 +1,22 @@
 import { once } from "node:events";
-import { fileURLToPath } from "node:url";
 import { setTimeout as delay } from "node:timers/promises";
-import { execa } from "execa";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { execa } from "execa";
+import { fileURLToPath } from "node:url";
 import type { StepEvent } from "../../src/journal/step.ts";
-import { type LockBackend, createHypervisorBackend } from "../../src/lifecycle/lock/lock-backends.ts";
 import type { LockRecord } from "../../src/lifecycle/lock/lock-record.ts";
 import { withOperatorsLock } from "../../src/lifecycle/lock/operators-lock.ts";
+import type { ProxmoxConnection } from "../../src/machines/providers.ts";
+import { createPoolLock } from "../../src/machines/proxmox/pool-lock.ts";
+import { ProxmoxClient } from "../../src/machines/proxmox/proxmox-client.ts";
+import type { LockBackend } from "../../src/support/lock-backend.ts";
 import { poll } from "../../src/support/poll.ts";
-import { Secret } from "../../src/support/secret.ts";
 import { GitRemote } from "../fixtures/git-remote.ts";
 import { HEARTBEAT_MS, gitLock, operator } from "./backup/lock-holder.ts";
 import { TestLab } from "./hypervisor/lab.ts";
 
 let git: GitRemote;
 let lab: TestLab;
-const opened: LockBackend[] = [];
 const never = new AbortController().signal;
 
 beforeAll(async () => {
@@ -24,7 +25,6 @@ beforeAll(async () => {
   lab = await TestLab.start();
 });
 afterAll(async () => {
-  for (const backend of opened) await backend.close();
   await git.remove();
   await lab.remove();
 });
@@ -33,9 +33,11 @@ async function gitPlace(): Promise<LockBackend> {
   return gitLock(git.url, git.folder);
 }
 
+const createLock = (connection: ProxmoxConnection) =>
+  createPoolLock("fortress", { connection, client: new ProxmoxClient(connection), signal: never });
+
 async function hypervisorPlace(): Promise<LockBackend> {
-  const backend = createHypervisorBackend("fortress", lab.connection, never);
-  opened.push(backend);
+  const backend = createLock(lab.connection);
   return backend;
 }
 
@@ -210,19 +212,7 @@ describe("a place that takes no lock", () => {
 
   it("blocks no command where the token may not make pools, and says so", async () => {
     const poor = await TestLab.start({ grants: { "/": ["VM.Audit", "Pool.Audit"] } });
-    const backend = createHypervisorBackend(
-      "fortress",
-      {
-        endpoint: poor.hypervisor.endpoint,
-        token: new Secret(poor.token),
-        trust: { kind: "certificate", pem: poor.hypervisor.certificate },
-        hosts: [],
-        datastore: "a",
-        imageDatastore: "b",
-        bridge: "c",
-      },
-      never,
-    );
+    const backend = createLock(poor.connection);
     const events: StepEvent[] = [];
     expect(await take({ backends: [backend], record: await operator("up"), events }, async () => "in")).toBe(
       "in",
@@ -230,7 +220,6 @@ describe("a place that takes no lock", () => {
     expect(events).toEqual([
       expect.objectContaining({ message: expect.stringContaining("are not locked out") }),
     ]);
-    await backend.close();
     await poor.remove();
   });
 });

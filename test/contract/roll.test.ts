@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { locateTerraform } from "../../src/machines/proxmox/terraform-program.ts";
+import { selectProviders } from "../../src/machines/providers.ts";
+import { locateTerraform } from "../../src/machines/terraform-program.ts";
 import { ensureMachines } from "../../src/lifecycle/infrastructure/machines.ts";
 import { planNodeChange } from "../../src/lifecycle/up/node-change.ts";
 import { rollChanges, syncGuestAgent } from "../../src/lifecycle/up/rolling-update.ts";
@@ -30,13 +31,12 @@ describe.skipIf(provider === undefined)("machines of an edited spec", () => {
     const { run, clients, reports } = await raised((node) => nodes.answersOf(node), edited);
     const infrastructure = {
       ...run.infrastructure,
-      kind: "lab" as const,
-      proxmox: rack.connection,
-      terraformConfig: rack.cliConfig,
+      provider: selectProviders(rack.connection),
+      provideImages: () => Promise.resolve(),
       occupant: () => Promise.resolve(undefined),
     };
     const home = { ...run.home, terraform: rack.directory };
-    const programs = { ...run.programs, terraform: await locateTerraform() };
+    const programs = { ...run.programs, terraform: await locateTerraform(), terraformConfig: rack.cliConfig };
     return { run: { ...run, infrastructure, home, programs }, clients, reports, nodes };
   }
 

@@ -14,6 +14,7 @@ import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { RESERVED_FOLDERS } from "../../platform/app-names.ts";
 import { ingressAddress } from "../../platform/pool.ts";
+import { hasLabServices } from "../../spec/lab.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { confirm } from "../confirm.ts";
@@ -112,7 +113,7 @@ function formatAdded(
   { url, localUrl, services = [] }: AddedApp,
   time: string,
 ): string {
-  const isLab = castle.hypervisor.kind === "lab";
+  const isLab = hasLabServices(castle);
   const lines =
     url === undefined
       ? [

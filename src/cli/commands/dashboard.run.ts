@@ -31,16 +31,12 @@ export const showDashboard = createCommand(
       const isDefault = path === resolve(context.cwd, fileFlag.file.default);
       return new DashboardWatcher(castle, { sources, history, now, ...(isDefault ? {} : { file: path }) });
     });
-    try {
-      if (output === "json") {
-        const documents = await Promise.all(watchers.map((watcher) => watcher.look(signal)));
-        return { kind: "Dashboard", data: { castles: documents }, text: "" };
-      }
-      await serveUntilInterrupted(context, { watchers, port, open });
-      return { kind: "Passed" };
-    } finally {
-      await Promise.all(opened.map(({ sources }) => sources.close()));
+    if (output === "json") {
+      const documents = await Promise.all(watchers.map((watcher) => watcher.look(signal)));
+      return { kind: "Dashboard", data: { castles: documents }, text: "" };
     }
+    await serveUntilInterrupted(context, { watchers, port, open });
+    return { kind: "Passed" };
   },
 );
 

@@ -4,17 +4,15 @@ import { findInfrastructure } from "../../context/infrastructure.ts";
 import { closeEmptyLab, hasOnlyKeptData, labExists } from "../../context/lab.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { hasContent, readKeptDisks } from "../../lab/kept-data.ts";
-import { listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
-import { findExtraDisks } from "../../lifecycle/infrastructure/extra-disks.ts";
+import { findExtraDisks, listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
+import { askProviders } from "../../lifecycle/infrastructure/providers.ts";
 import { deleteVolumes, down } from "../../lifecycle/reset/down.ts";
+import { getLab } from "../../spec/lab.ts";
 import { confirmDeletion, describeDeletion } from "../confirm-deletion.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { addLostVolumes, findLostVolumes, findOwnVolumes } from "../lost-volumes.ts";
 import { createCommand, type ResultOf } from "../output.ts";
-import { sortTaggedMachines } from "../../machines/proxmox/ownership.ts";
-import { withProxmox } from "../../machines/proxmox/proxmox-client.ts";
-import { readState } from "../../machines/proxmox/state-file.ts";
 import { homeOf } from "../../lifecycle/home.ts";
 
 type Disk = ResultOf<"CastleGone">["data"]["keptDisks"][number];
@@ -27,7 +25,7 @@ interface DownFlags extends FileFlags, OutputFlags, YesFlags {
 export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
   const castleContext = await loadCastle(context, flags.file);
   const { castle, env } = castleContext;
-  const lab = castle.hypervisor.kind === "lab" ? castle.hypervisor.lab : undefined;
+  const lab = getLab(castle)?.lab;
   const nothing = { castle: castle.name, machines: [], extraDisks: [], keptDisks: [], deletedDisks: [] };
   if (lab !== undefined && !(await labExists(context, lab)))
     return formatResult(castleContext, nothing, " already");
@@ -60,22 +58,16 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
 
 /** Starts no lab. */
 async function listDisks(context: CastleContext) {
-  const { name, hypervisor } = context.castle;
+  const { name } = context.castle;
   const infrastructure = await findInfrastructure(context);
   if (infrastructure === undefined) {
-    const lab = hypervisor.kind === "lab" ? hypervisor.lab : name;
+    const lab = getLab(context.castle)?.lab ?? name;
     const folders = labFoldersFor(context, lab);
     return { machines: [], extraDisks: [], dataDisks: await readKeptDisks(folders, name) };
   }
   const sources = { ...context, infrastructure };
-  const { own } = await withProxmox(infrastructure.proxmox, async (client) => {
-    const state = await readState(homeOf(context.folder, name).terraform);
-    return sortTaggedMachines(context.castle, await client.machines(context.signal), {
-      client,
-      state,
-      signal: context.signal,
-    });
-  });
+  const home = homeOf(context.folder, name);
+  const own = await askProviders(sources, ({ manager }, query) => manager?.listOwn(query, home));
   const [extraDisks, dataDisks] = await Promise.all([findExtraDisks(sources, own), listDataDisks(sources)]);
   return { machines: own, extraDisks, dataDisks };
 }
@@ -114,15 +106,13 @@ async function formatResult(
   outcome: string,
 ): Promise<ResultOf<"CastleGone">> {
   const { castle, keptDisks, deletedDisks } = data;
-  const { hypervisor } = context.castle;
+  const lab = getLab(context.castle)?.lab;
   const lines = [`Cluster ${castle} is down${outcome}`];
   if (deletedDisks.length > 0) lines.push(`Deleted: ${describeDisks(deletedDisks)}`);
   if (keptDisks.length > 0)
     lines.push(`Kept: ${describeDisks(keptDisks)}. To delete all volumes: castle down --delete-volumes`);
-  if (hypervisor.kind === "lab" && (await hasContent(labFoldersFor(context, hypervisor.lab))))
-    lines.push(
-      `Kept: the lab's images and Git repositories. To delete them: castle lab down ${hypervisor.lab}`,
-    );
+  if (lab !== undefined && (await hasContent(labFoldersFor(context, lab))))
+    lines.push(`Kept: the lab's images and Git repositories. To delete them: castle lab down ${lab}`);
   return {
     kind: "CastleGone",
     data: { ...data, keptDisks: keptDisks.map(toDiskData), deletedDisks: deletedDisks.map(toDiskData) },

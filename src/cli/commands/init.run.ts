@@ -3,6 +3,7 @@ import { dirname, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { resolvePaths } from "../../context/context.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { draftSpec, readProxmoxToken } from "../../machines/providers.ts";
 import { formatFaults } from "../../spec/fault-text.ts";
 import { SCHEMA_FILE } from "../../spec/json-schema.ts";
 import { parseSpec } from "../../spec/parse.ts";
@@ -10,7 +11,8 @@ import { renderTemplate } from "../../spec/template.ts";
 import { exists } from "../../support/exists.ts";
 import { createCommand } from "../output.ts";
 import type { InitFlags } from "./init-flags.ts";
-import { draftRackSpec } from "./init-rack.ts";
+import type { Context } from "../context.ts";
+import { parseEndpoint, parseGateway, readTrust } from "./init-flags.ts";
 
 /** @throws CastleError spec/exists, spec/invalid, command/usage, infra/… */
 export const writeSpec = createCommand(async (context, flags: InitFlags) => {
@@ -35,7 +37,7 @@ export const writeSpec = createCommand(async (context, flags: InitFlags) => {
   const { text, summary } =
     endpoint === undefined
       ? { text: template, summary: [] }
-      : await draftRackSpec(context, { ...flags, name: parsed.castle.name }, endpoint);
+      : await readRack(context, { ...flags, name: parsed.castle.name }, endpoint);
   const schema = pathToFileURL(join(resolvePaths(context).installation, SCHEMA_FILE)).href;
   await mkdir(dirname(path), { recursive: true });
   await writeFile(path, `# yaml-language-server: $schema=${schema}\n${text}`, { flag: "wx" }).catch(
@@ -58,4 +60,16 @@ function existsError(file: string): CastleError {
     message: `${file} already exists and was not overwritten`,
     hint: "castle validate checks it; use -f FILE to write a different file",
   });
+}
+
+async function readRack(context: Context, flags: InitFlags, endpoint: string) {
+  const { cwd, signal, report } = context;
+  const { name, bridge, file } = flags;
+  const gateway = flags.gateway === undefined ? undefined : parseGateway(flags.gateway);
+  const access = {
+    endpoint: parseEndpoint(endpoint),
+    trust: await readTrust(cwd, flags),
+    token: readProxmoxToken(context),
+  };
+  return draftSpec(access, { name, file, bridge, gateway, report, signal });
 }

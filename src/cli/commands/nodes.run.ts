@@ -3,13 +3,13 @@ import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { assertConfigsValid } from "../../context/validate-configs.ts";
-import { describeExtraDisk, type ExtraDisk } from "../../machines/proxmox/foreign-devices.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { findExtraDisks, warnOfDroppedJobs } from "../../lifecycle/infrastructure/extra-disks.ts";
+import { findExtraDisks } from "../../lifecycle/infrastructure/data-disks.ts";
 import {
   assertMachinesListed,
   readUnlistedNodes,
 } from "../../lifecycle/infrastructure/ledger/unlisted-machines.ts";
+import { askProviders } from "../../lifecycle/infrastructure/providers.ts";
 import {
   assertAllowed,
   type NodeChangePlan,
@@ -33,11 +33,12 @@ import { rebuild } from "../../lifecycle/reset/rebuild.ts";
 import { reset } from "../../lifecycle/reset/reset.ts";
 import type { UpResult } from "../../lifecycle/up/up.ts";
 import { forgetRemovedSpare } from "../../lifecycle/upgrade/spare-worker.ts";
+import { describeExtraDisk, type ExtraDisk } from "../../machines/disks.ts";
 import { formatQuorum } from "../../quorum/quorum-status.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
-import { confirm } from "../confirm.ts";
 import { confirmDeletion } from "../confirm-deletion.ts";
+import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import type { YesFlags } from "../flags.ts";
 import { addLostVolumes, findLostVolumes } from "../lost-volumes.ts";
@@ -168,7 +169,8 @@ async function changeNodes<Target extends CastleNode | SpecEdit>(
     // These commands delete every existing machine that their plan names.
     const known = [...castle.nodes, ...("pruned" in target ? (target.pruned ?? []) : [])];
     const deleted = known.filter((node) => planned.machines.some(({ name }) => name === node.name));
-    if (verb === "replace" || verb === "shift") await warnOfDroppedJobs(run, deleted);
+    if (verb === "replace" || verb === "shift")
+      await askProviders(run, ({ manager }, own) => manager?.warnOfDroppedJobs(own, deleted, run.report));
     return { target, plan: { ...planned, extraDisks: await findExtraDisks(run, deleted) } };
   });
   if (flags.dryRun) return formatNodeChange(castle, verb, plan);

@@ -1,12 +1,9 @@
 import { inspectCastle } from "../../context/change-castle.ts";
+import { labFoldersFor } from "../../context/context.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { assertConfigsValid, validateConfigsIfPossible } from "../../context/validate-configs.ts";
-import {
-  describeChange,
-  type PlanSummary,
-  type ResourceChange,
-} from "../../machines/proxmox/plan-summary.ts";
 import { runStep } from "../../journal/step.ts";
+import { readKeptDisks } from "../../lab/kept-data.ts";
 import { listLabDifferences } from "../../lifecycle/infrastructure/lab.ts";
 import type { PlatformPlan } from "../../lifecycle/platform/gitops/plan.ts";
 import { omitMissingImages } from "../../lifecycle/platform/missing-images.ts";
@@ -17,15 +14,15 @@ import {
   planCastle,
   planNewCastle,
 } from "../../lifecycle/up/plan.ts";
+import { describeChange, type PlanSummary, type ResourceChange } from "../../machines/plan.ts";
 import type { Castle } from "../../spec/castle.ts";
+import { getLab } from "../../spec/lab.ts";
 import { notes } from "../../spec/notes.ts";
 import { type SpecWarning, warnings } from "../../spec/warnings.ts";
 import type { FileFlags, OutputFlags, RegistryFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
-import { ensureTerraform } from "../prerequisites.ts";
-import { labFoldersFor } from "../../context/context.ts";
-import { readKeptDisks } from "../../lab/kept-data.ts";
 import type { Context } from "../context.ts";
+import { ensureTerraform } from "../prerequisites.ts";
 
 interface PlanFlags extends FileFlags, OutputFlags, RegistryFlags {
   readonly installTools: boolean;
@@ -39,16 +36,14 @@ export async function describePlan(
 ): Promise<ResultOf<"CastlePlan">> {
   const castleContext = await loadCastle(context, file);
   const { castle, report } = castleContext;
-  const isLab = castle.hypervisor.kind === "lab";
+  const lab = getLab(castle)?.lab;
   // A lab that is not up is planned without Terraform.
-  if (installTools || !isLab) await ensureTerraform(context, installTools);
-  if (!isLab) await assertConfigsValid(castleContext);
-  const unchecked = isLab ? await validateConfigsIfPossible(castleContext) : [];
+  if (installTools || lab === undefined) await ensureTerraform(context, installTools);
+  if (lab === undefined) await assertConfigsValid(castleContext);
+  const unchecked = lab === undefined ? [] : await validateConfigsIfPossible(castleContext);
   return inspectCastle(castleContext, { overwrite: false }, async (opened) => {
     if (opened === undefined) {
-      const { hypervisor, name } = castle;
-      const kept =
-        hypervisor.kind === "lab" ? await readKeptDisks(labFoldersFor(context, hypervisor.lab), name) : [];
+      const kept = lab === undefined ? [] : await readKeptDisks(labFoldersFor(context, lab), castle.name);
       return formatPlan(castle, planNewCastle(castle, kept), true, unchecked);
     }
     const run = await omitMissingImages(opened);
@@ -69,7 +64,7 @@ function formatPlan(
 ): ResultOf<"CastlePlan"> {
   const { machines, faults, nodes, platform, backupSchedule, podNetwork = [] } = plan;
   const { creates, updates, replaces, destroys, adopts, refusal, foreignDevices = [] } = machines;
-  const lab = castle.hypervisor.kind === "lab" ? castle.hypervisor.lab : undefined;
+  const lab = getLab(castle)?.lab;
   const standIns = lab === undefined ? [] : listLabDifferences(castle);
   const specWarnings = [...warnings(castle), ...unchecked];
   const specNotes = [...(machines.notes ?? []), ...notes(castle)];

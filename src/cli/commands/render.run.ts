@@ -10,10 +10,10 @@ import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { assertConfigsValid } from "../../context/validate-configs.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { render as renderTerraform } from "../../machines/proxmox/render.ts";
 import { castleHome } from "../../lifecycle/home.ts";
 import type { Infrastructure } from "../../lifecycle/infrastructure.ts";
 import { lanTalosconfig } from "../../lifecycle/infrastructure/client-config.ts";
+import { askProviders } from "../../lifecycle/infrastructure/providers.ts";
 import { createRackInfrastructure } from "../../lifecycle/infrastructure/rack.ts";
 import { readGitAccess } from "../../lifecycle/platform/gitops/git-access.ts";
 import { renderManifests } from "../../lifecycle/platform/gitops/manifests.ts";
@@ -50,13 +50,16 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
     signal,
   });
   const folder = resolve(cwd, to);
-  const { trust } = infrastructure.proxmox;
+  const machineFiles = new Map(
+    await askProviders({ castle, infrastructure, signal }, async ({ manager }, own) => [
+      ...(manager?.render(own.castle) ?? []),
+    ]),
+  );
   const contents = new Map<string, string | Uint8Array>([
-    ["main.tf.json", renderTerraform(castle, infrastructure.proxmox)],
-    ...(trust.kind === "certificate" ? [["endpoint.pem", trust.pem] as const] : []),
+    ...machineFiles,
     ...[...configs.nodes].map(([name, config]) => [`${name}.yaml`, config.reveal()] as const),
     ["talosconfig", lanTalosconfig(castle, configs.talosconfig).reveal()],
-    ["README.md", renderReadme(castle, trust.kind === "certificate")],
+    ["README.md", renderReadme(castle, machineFiles.has("endpoint.pem"))],
     ...renderBootstrap(castle).files,
     ...(await renderStorageFiles(castle)),
     ...(await renderPlatformFiles(castleContext, infrastructure)),

@@ -18,6 +18,7 @@ import type { UpgradePlan } from "../../lifecycle/upgrade/plan.ts";
 import { requireApi } from "../../lifecycle/upgrade/running-versions.ts";
 import { runWithVersions } from "../../lifecycle/upgrade/versions-edit.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { hasLabServices } from "../../spec/lab.ts";
 import type { Context } from "../context.ts";
 import { withThrowawayCastle } from "../throwaway-castle.ts";
 import { takeBackup } from "./upgrade-backup.ts";
@@ -110,7 +111,7 @@ function chooseSource(
   { castle, env: environment, signal }: CastleContext,
   infrastructure: Infrastructure,
 ): OpenRegistry {
-  if (infrastructure.kind === "rack") return async (image) => openRegistry(image, { environment });
+  if (!hasLabServices(castle)) return async (image) => openRegistry(image, { environment });
   const registry = openLabRegistry(infrastructure, castle.network, signal);
   return async (image) => (await registry).asMirrorOf(image.registry);
 }

@@ -1,9 +1,9 @@
 import type { CastleContext } from "../../context/context.ts";
 import { loadPlatformInputs } from "../../context/platform-inputs.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
+import { assertNoExtraDisks } from "../../lifecycle/infrastructure/data-disks.ts";
 import { registerSchematics } from "../../talos/image-factory.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { assertNoExtraDisks } from "../../lifecycle/infrastructure/extra-disks.ts";
 import { updateImage } from "../../lifecycle/infrastructure/machines.ts";
 import { replaceNode } from "../../lifecycle/nodes/replace.ts";
 import { resumeCommand } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
@@ -26,7 +26,7 @@ export function createUpgradeTools(
     renderImages,
     renderInstallers,
     registerExtensions: async ({ castle, infrastructure, signal }) => {
-      if (infrastructure.kind === "rack") await registerSchematics(castle, { signal });
+      if (infrastructure.provideImages === undefined) await registerSchematics(castle, { signal });
     },
     updateImage,
     syncGuestAgent,

@@ -65,6 +65,10 @@ export const infraErrors = {
     exit: 1,
     meaning: "The plan would destroy or recreate a machine, or shrink its disk.",
   },
+  "infra/unmanaged-machine": {
+    exit: 1,
+    meaning: "The provider of a pool cannot create, delete, or power its machines.",
+  },
   "infra/preflight": {
     exit: 1,
     meaning: "The hypervisor failed the preflight checks.",

@@ -1,5 +1,5 @@
-import { readFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
+import { readFile } from "node:fs/promises";
 import { z } from "zod";
 import { splitReference } from "../../gitops/edit/reference-parts.ts";
 import { isSameImage } from "../../image/image-name.ts";
@@ -9,6 +9,7 @@ import type { UnreadyWorkload } from "../../kubernetes/unready-workloads.ts";
 import { platformImages } from "../../platform/components.ts";
 import { SITE, siteNamespace } from "../../platform/site-names.ts";
 import type { Castle, Site } from "../../spec/castle.ts";
+import { hasLabServices } from "../../spec/lab.ts";
 import { exists } from "../../support/exists.ts";
 
 /** A workload that a restore did not bring back. */
@@ -116,7 +117,7 @@ async function advisePublishing(
     message: `Site ${name} ${problem}. ${advice}`,
     command: `${from === undefined ? "" : `castle lab source ${name} --from ${from} && `}castle publish ${name}`,
   });
-  const isLab = castle.hypervisor.kind === "lab";
+  const isLab = hasLabServices(castle);
   if (!(await exists(workTree))) {
     return isLab
       ? advise("With the site's source in FOLDER, run", "FOLDER")

@@ -1,30 +1,29 @@
 import { secondsSinceAdded } from "../../ghosts/complaints.ts";
 import type {
   Affiliate,
-  NodeReport,
-  RegisteredNode,
-  MembershipReport,
   EtcdReport,
   Member,
+  MembershipReport,
+  NodeReport,
+  RegisteredNode,
 } from "../../ghosts/membership-report.ts";
-import { type MachinePower, machinePowers } from "../../machines/proxmox/machine-power.ts";
-import { ProxmoxClient } from "../../machines/proxmox/proxmox-client.ts";
 import { connectCluster } from "../../kubernetes/cluster.ts";
 import { kubeletTrusts } from "../../kubernetes/kubelet-trust.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { parseVersion } from "../../support/version.ts";
 import { getNodeTime } from "../../talos/clock.ts";
 import type { EtcdMember } from "../../talos/etcd.ts";
 import {
-  UNKNOWN_MEMBER_TIMEOUT_MS,
-  listPeerHosts,
-  isVoting,
   findUnknownMembers,
+  isVoting,
+  listPeerHosts,
+  UNKNOWN_MEMBER_TIMEOUT_MS,
 } from "../infrastructure/etcd/membership.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
+import { readPowers } from "../infrastructure/power-control.ts";
 import type { StatusSources } from "../nodes/status.ts";
 import { type NodeAnswers, queryNode, readLog } from "./query-node.ts";
 import { TimeBudget } from "./time-budget.ts";
-import { parseVersion } from "../../support/version.ts";
 
 /** What a report is collected from. */
 export interface ReportSources
@@ -41,16 +40,16 @@ export async function collectReport(sources: ReportSources): Promise<MembershipR
   const { castle, signal } = sources;
   const budget = new TimeBudget(signal);
   const [machines, nodeAnswers, kubernetes] = await Promise.all([
-    budget.waitFor(queryHypervisor(sources, budget)),
+    budget.waitFor(readPowers({ ...sources, signal: budget.signalFor() }, castle.nodes)),
     queryNodes(sources, budget),
     budget.waitFor(queryKubernetes(sources, budget)),
   ]);
   const nodes = castle.nodes.map(
-    ({ name, vmid }): NodeReport => ({
+    ({ name }): NodeReport => ({
       answer: "silent",
       ...nodeAnswers.nodes.get(name)?.report,
       name,
-      machine: machines === undefined ? "unknown" : (machines.get(vmid) ?? "missing"),
+      machine: machines?.get(name) ?? "unknown",
     }),
   );
   return {
@@ -84,18 +83,6 @@ async function queryNodes({ castle, infrastructure, credentials }: ReportSources
 function commonAffiliates(answers: readonly NodeAnswers[]): readonly Affiliate[] | undefined {
   const [first, ...others] = answers.flatMap(({ discovery }) => (discovery === undefined ? [] : [discovery]));
   return first?.filter(({ name }) => others.every((list) => list.some((one) => one.name === name)));
-}
-
-async function queryHypervisor(
-  { castle, infrastructure }: ReportSources,
-  budget: TimeBudget,
-): Promise<ReadonlyMap<number, MachinePower>> {
-  const client = new ProxmoxClient(infrastructure.proxmox);
-  try {
-    return await machinePowers(client, castle.nodes, budget.signalFor());
-  } finally {
-    await client.close();
-  }
 }
 
 async function queryKubernetes(

@@ -43,7 +43,7 @@ export async function localTalosconfig(
   const endpoints = await Promise.all(
     controlPlanes(castle).map(async ({ address }) => {
       const { host, port } = await infrastructure.reach(address, APID_PORT);
-      return infrastructure.kind === "rack" ? host : `${host}:${port}`;
+      return port === APID_PORT ? host : `${host}:${port}`;
     }),
   );
   const nodes = controlPlanes(castle).map(({ address }) => address);

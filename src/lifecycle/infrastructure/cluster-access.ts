@@ -39,7 +39,6 @@ export async function withClusterAccess<T>(
   } finally {
     clients.close();
     api?.close();
-    await power.close();
   }
 }
 

@@ -24,7 +24,7 @@ it("no message that a rack can reach suggests castle lab", () => {
   const files = readdirSync(root, { recursive: true, encoding: "utf8" }).filter(
     (file) => /(?<!\.test)\.ts$/.test(file) && !LAB_ONLY.some((pattern) => pattern.test(file)),
   );
-  expect(files).toContain("infra/proxmox-failure.ts");
+  expect(files).toContain("machines/proxmox/proxmox-failure.ts");
   const outsideComment = /^(?! *(?:\/?\*|\/\/)).*castle lab /m;
   expect(files.filter((file) => outsideComment.test(readFileSync(new URL(file, root), "utf8")))).toEqual([]);
 });

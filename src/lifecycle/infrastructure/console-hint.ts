@@ -1,8 +1,9 @@
 import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { getLab } from "../../spec/lab.ts";
 
 /** Where to read a node's console, for a hint. */
-export function describeConsole({ hypervisor }: Pick<Castle, "hypervisor">, node: CastleNode): string {
-  return hypervisor.kind === "lab"
+export function describeConsole(castle: Pick<Castle, "hypervisor">, node: CastleNode): string {
+  return getLab(castle) !== undefined
     ? `castle lab logs ${node.name} shows its console`
     : `open the console of ${node.name} in Proxmox`;
 }

@@ -1,20 +1,19 @@
+import { NAME_UPDATES_PORT } from "../../lab/lan/zone.ts";
+import { selectProviders } from "../../machines/providers.ts";
+import type { StoreImage } from "../../parts/store.ts";
 import { API_PORT, controlPlanes, listApiAddresses } from "../../spec/control-planes.ts";
 import type { RunningLab } from "../../lab/daemon/launch.ts";
 import { dialMachine, findHoldersOnLan } from "../../lab/lan/dial.ts";
 import type { Castle, LabHypervisor } from "../../spec/castle.ts";
+import { listContainers, listLabVms } from "../../spec/driver.ts";
 import { Secret } from "../../support/secret.ts";
 import { labEnvironment } from "../../talos/node-environment.ts";
 import { type Infrastructure, type PlatformEndpoints, repositoryFromSpec } from "../infrastructure.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { NAME_UPDATES_PORT } from "../../lab/lan/zone.ts";
-import type { StoreImage } from "../../parts/store.ts";
 import type { resolveVmImages } from "../../parts/vm-images.ts";
-import { listContainers, listLabVms } from "../../spec/driver.ts";
 
 /** Parts on this machine that the lab needs to change a cluster rather than just inspect it. */
 export interface LabInfrastructureParts {
-  /** Path of a Terraform CLI configuration that names a mirror with the provider. */
-  readonly terraformConfig?: string | undefined;
   /** Resolved together with the platform, because other commands do not need them. */
   readonly platform?: () => Promise<LabPlatformParts>;
   /** For the cluster's versions and nodes, which an upgrade or `scale` changes. */
@@ -28,14 +27,14 @@ export function createLabInfrastructure(
   lab: RunningLab,
   parts: LabInfrastructureParts = {},
 ): Infrastructure {
-  const { terraformConfig, platform, vmImages } = parts;
+  const { platform, vmImages } = parts;
   const { descriptor, control } = lab;
   const planes = controlPlanes(castle);
   const reach = (address: string, port: number) =>
     control.call("forward", { name: `${address}:${port}`, targets: [{ address, port }] });
   return {
     kind: "lab",
-    proxmox: {
+    provider: selectProviders({
       endpoint: descriptor.api.endpoint,
       token: new Secret(descriptor.api.token),
       trust: { kind: "certificate", pem: descriptor.api.certificate },
@@ -43,9 +42,8 @@ export function createLabInfrastructure(
       datastore: hypervisor.datastore,
       imageDatastore: hypervisor.imageDatastore,
       bridge: hypervisor.bridge,
-    },
+    }),
     lab: control,
-    ...(terraformConfig === undefined ? {} : { terraformConfig }),
     nodes: labEnvironment({ registry: descriptor.lan.registry, discovery: descriptor.lan.discovery }),
     reach,
     dial: (address, port, signal) => dialMachine(descriptor.lan.socket, { address, port }, { signal }),

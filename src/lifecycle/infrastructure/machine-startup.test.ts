@@ -1,7 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { fortressNode } from "../../../test/fixtures/talos/castle.ts";
-import { machineAddress } from "../../machines/proxmox/address.ts";
 import type { StepEvent } from "../../journal/step.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { MachineStartup } from "./machine-startup.ts";
@@ -19,10 +18,10 @@ test("a node is late only after its machine has run for the whole timeout", asyn
   void waiting.then(() => (late = true));
   await delay(60);
   expect(late).toBe(false);
-  startup.onApplied(machineAddress("worker-1"));
+  startup.markRunning(["worker-1"]);
   await delay(60);
   expect(late).toBe(false);
-  startup.onApplied(machineAddress("cp-1"));
+  startup.markRunning(["cp-1"]);
   expect(await waiting).toBeUndefined();
 });
 
@@ -37,6 +36,6 @@ test("reports which nodes it waits for, and why", () => {
     total: 2,
   });
   startup.markConfigured("cp-1");
-  startup.markRunning();
+  startup.markRunning(["cp-1", "worker-1"]);
   expect(events.at(-1)).toMatchObject({ message: "waiting for worker-1 to respond", done: 1 });
 });

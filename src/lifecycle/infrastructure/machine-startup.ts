@@ -1,4 +1,3 @@
-import { machineAddress } from "../../machines/proxmox/address.ts";
 import type { Report } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 
@@ -27,14 +26,8 @@ export class MachineStartup {
     return this.#running.get(node) ?? Promise.resolve();
   }
 
-  /** @param address of a machine that Terraform has created and started, or of any other resource */
-  onApplied(address: string): void {
-    const node = [...this.#states.keys()].find((name) => machineAddress(name) === address);
-    if (node !== undefined) this.markRunning([node]);
-  }
-
   /** Records that these machines are running. */
-  markRunning(nodes: Iterable<string> = this.#states.keys()): void {
+  markRunning(nodes: readonly string[]): void {
     for (const node of nodes) {
       if (this.#states.get(node) === "made") this.#states.set(node, "booting");
       this.#starts.get(node)?.();

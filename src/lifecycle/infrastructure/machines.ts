@@ -1,100 +1,122 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
-import { IMAGE_TYPE, machineAddress } from "../../machines/proxmox/address.ts";
-import {
-  compareMachine,
-  readMachine,
-  readOwnMachine,
-  startOrRevert,
-  updateStoppedMachine,
-} from "../../machines/proxmox/machine-changes.ts";
-import type { MachineSpec } from "../../machines/proxmox/setting.ts";
-import { ownershipTag } from "../../machines/proxmox/ownership.ts";
-import { assertNoFaults, preflight } from "../../machines/proxmox/preflight.ts";
-import { type Machine, withProxmox } from "../../machines/proxmox/proxmox-client.ts";
+import { runStep, type StepResult } from "../../journal/step.ts";
 import {
   describeChange,
   describePlan,
+  EMPTY_PLAN,
+  mergePlans,
   type PlanSummary,
   type ResourceChange,
-} from "../../machines/proxmox/plan-summary.ts";
-import { registerSchematics, waitForImage } from "../../talos/image-factory.ts";
-import { listImages, type TalosImage } from "../../machines/proxmox/image.ts";
-import { TALOS_FACTORY } from "../../talos/schematic.ts";
-import { readState } from "../../machines/proxmox/state-file.ts";
-import { Terraform } from "../../machines/proxmox/terraform.ts";
-import { hasGuestAgent } from "../../machines/proxmox/virtual-machine.ts";
-import { asSubsteps, runStep, type StepResult } from "../../journal/step.ts";
+} from "../../machines/plan.ts";
+import type {
+  ApplyHooks,
+  ChangeOptions,
+  Machine,
+  MachinePlan,
+  MachineProvider,
+  MachineQuery,
+  ShutdownOptions,
+} from "../../machines/provider.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
-import type { MachineStartup } from "./machine-startup.ts";
-import { ensureDataDisks } from "./data-disks.ts";
-import { listStorageNodes } from "../../spec/workload-nodes.ts";
-import { cutPower, type ShutdownOptions } from "../../machines/proxmox/machine-power.ts";
-import { assertRestartable, restartMachine } from "../../machines/proxmox/machine-restart.ts";
+import { askProviders, getShare, type MachineSources, selectNodes, unmanagedError } from "./providers.ts";
 
-/**
- * @param step the step whose substeps Terraform's resources become
- * @param onApplied receives the address of each resource that was created or changed
- */
-export function createTerraform(
-  { castle, home, infrastructure, programs, report }: CastleRun,
-  step = "machines",
-  onApplied?: (address: string) => void,
-): Terraform {
-  return new Terraform({
-    castle,
-    connection: infrastructure.proxmox,
-    directory: home.terraform,
-    program: programs.terraform,
-    ...(infrastructure.terraformConfig === undefined ? {} : { cliConfig: infrastructure.terraformConfig }),
-    report: asSubsteps(step, report),
-    ...(onApplied === undefined ? {} : { onApplied }),
+/** The machines that are marked as the cluster's, and copies of them. */
+export function listMachines(run: MachineSources): Promise<readonly Machine[]> {
+  return askProviders(run, (provider, own) => provider.list(own));
+}
+
+/** The changes that `ensureMachines` would make. */
+export async function planMachines(run: CastleRun): Promise<MachinePlan> {
+  const plans = await askProviders(run, async (provider, own) => {
+    if (provider.manager !== undefined) return [await provider.manager.plan(own)];
+    const missing = await findMissingNodes(provider, own);
+    const faults = missing
+      .map((node) => unmanagedError("create", node))
+      .map(({ message, hint = "" }) => ({ message, hint }));
+    return [{ machines: { ...EMPTY_PLAN, clean: faults.length === 0 }, faults }];
   });
+  return {
+    machines: plans.map(({ machines }) => machines).reduce(mergePlans),
+    faults: plans.flatMap(({ faults }) => faults),
+  };
 }
 
 /**
  * Creates missing machines, starts stopped ones, and makes the changes that interrupt no running machine. Obstacles are
  * found first. `rollChanges` applies the rest, one node at a time.
  * @param secrets resolves once the cluster's secrets are saved: nothing is created or changed before
- * @param startup records which machines run; undefined: no other step waits for them
+ * @param onRunning receives the names of nodes as soon as their machines run
  */
 export async function ensureMachines(
   run: CastleRun,
   secrets: Promise<unknown>,
-  startup?: MachineStartup,
+  onRunning: ApplyHooks["onRunning"] = () => undefined,
 ): Promise<StepResult & { plan: PlanSummary }> {
-  const { castle, signal } = run;
-  // These machines start only after Terraform has ended.
-  const late = new Set(listStorageNodes(castle).map(({ name }) => machineAddress(name)));
-  const terraform = createTerraform(run, "machines", (address) => {
-    if (!late.has(address)) startup?.onApplied(address);
+  const plans = await askProviders(run, async (provider, own) => {
+    const check = () => assertAddressesFree(run, own.castle.nodes);
+    if (provider.manager !== undefined)
+      return [await provider.manager.apply(own, { check, after: secrets, onRunning })];
+    const [missing] = await findMissingNodes(provider, own);
+    if (missing !== undefined) throw unmanagedError("create", missing);
+    onRunning(own.castle.nodes.map(({ name }) => name));
+    return [EMPTY_PLAN];
   });
-  const checks = checkHypervisor(run);
-  // Both are slow and independent. A preflight error explains why Terraform cannot plan.
-  const planned = terraform.plan({ signal }).catch(async (error: unknown) => {
-    await checks;
-    throw error;
-  });
-  const [plan] = await Promise.all([planned, checks]);
-  const missing = new Set(plan.creates.map(({ address }) => address));
-  startup?.markRunning(
-    castle.nodes.map(({ name }) => name).filter((name) => !missing.has(machineAddress(name))),
-  );
-  await secrets;
-  if (plan.refusal === undefined) {
-    await ensureDataDisks(run, asSubsteps("machines", run.report));
-    await prepareImage(run, plan);
-  }
-  await terraform.apply(signal);
-  startup?.markRunning();
+  const plan = plans.reduce(mergePlans);
   const incomplete = plan.updates.some(({ restarts }) => restarts) || (plan.conflicts ?? []).length > 0;
   return { detail: describePlan(plan), incomplete, plan };
 }
 
-interface ChangeOptions {
-  /** Whether the machine should have the guest agent device; defaults to the spec. */
-  readonly guestAgent?: boolean | undefined;
+async function findMissingNodes(
+  provider: MachineProvider,
+  query: MachineQuery,
+): Promise<readonly CastleNode[]> {
+  const machines = await provider.list(query);
+  return query.castle.nodes.filter((node) => machines.every(({ vmid }) => vmid !== node.vmid));
+}
+
+/**
+ * Checks that the providers can delete these machines, and create those that the cluster needs afterward.
+ * @throws CastleError infra/host-offline, infra/preflight, infra/image-factory, infra/unmanaged-machine
+ */
+export async function assertHypervisorReady(
+  run: CastleRun,
+  leaving: readonly CastleNode[],
+  raised: readonly CastleNode[],
+): Promise<void> {
+  const affected = { ...run, castle: { ...run.castle, nodes: [...run.castle.nodes, ...raised] } };
+  await askProviders(affected, async (provider, own) => {
+    const [deleted, nodes] = await Promise.all([
+      selectNodes(run, provider, leaving),
+      selectNodes(run, provider, raised),
+    ]);
+    if (provider.manager === undefined && deleted[0] !== undefined)
+      throw unmanagedError("delete", deleted[0]);
+    await provider.manager?.assertReady({ ...own, castle: { ...run.castle, nodes } }, deleted);
+  });
+}
+
+/**
+ * Deletes the machines of these nodes, which must have left etcd.
+ * @param step the step that reports the progress
+ * @returns the names of those that existed
+ */
+export function deleteMachines(
+  run: CastleRun,
+  step: string,
+  nodes: readonly CastleNode[],
+): Promise<readonly string[]> {
+  return askProviders(run, async (provider, own) => {
+    const deleted = await selectNodes(run, provider, nodes);
+    if (deleted[0] === undefined) return [];
+    if (provider.manager === undefined) throw unmanagedError("delete", deleted[0]);
+    return provider.manager.remove(
+      own,
+      step,
+      deleted.map(({ name }) => name),
+    );
+  });
 }
 
 /** The pending change that requires the node's machine to be powered off. */
@@ -103,34 +125,27 @@ export async function planMachineChange(
   node: CastleNode,
   options: ChangeOptions = {},
 ): Promise<ResourceChange | undefined> {
-  const spec = specifyMachine(run, node, options);
-  const machine = await withProxmox(spec.connection, (client) => readMachine(client, node.vmid, run.signal));
-  return machine === undefined ? undefined : compareMachine(spec, machine, "disruptive");
+  const { provider, run: own } = await getShare(run, node);
+  return provider.manager?.planChange(own, node, options);
 }
 
-/** @throws CastleError infra/machine-locked, infra/preflight */
-export function assertMachineRestartable(run: CastleRun, node: CastleNode): Promise<void> {
-  const spec = specifyMachine(run, node, {});
-  return withProxmox(spec.connection, (client) => assertRestartable(client, spec, run.signal));
+/** @throws CastleError infra/machine-locked, infra/preflight, infra/unmanaged-machine */
+export async function assertMachineRestartable(run: CastleRun, node: CastleNode): Promise<void> {
+  const { manager, own } = await getManager(run, node);
+  await manager.assertRestartable(own, node);
 }
 
 /**
  * Restarts the node's machine, and makes that change while it is off.
- * @throws CastleError infra/machine-running, infra/foreign-machine, infra/start-failed
+ * @throws CastleError infra/machine-running, infra/foreign-machine, infra/start-failed, infra/unmanaged-machine
  */
-export function applyMachineChange(
+export async function applyMachineChange(
   run: CastleRun,
   node: CastleNode,
-  { askGuest, timeout, ...options }: ChangeOptions & Pick<ShutdownOptions, "askGuest" | "timeout">,
+  options: ChangeOptions & Omit<ShutdownOptions, "signal">,
 ): Promise<void> {
-  const { report, signal } = run;
-  const spec = specifyMachine(run, node, options);
-  // An upgrade restarts machines without `ensureMachines`.
-  const prepare = () => ensureDataDisks(run, report);
-  const warn = (message: string) => report({ type: "warning", message });
-  return withProxmox(spec.connection, (client) =>
-    restartMachine(client, spec, { askGuest, timeout, prepare, warn, signal }),
-  );
+  const { manager, own } = await getManager(run, node);
+  await manager.restart(own, node, { ...options, signal: run.signal });
 }
 
 /**
@@ -147,26 +162,15 @@ export async function updateEmptyMachine(
   const change = await planMachineChange(run, node);
   if (change?.machine === undefined || !change.attributes.includes("disk")) return;
   await machines;
-  const { castle, infrastructure, report, signal } = run;
-  const { machine, title, address } = change;
-  const spec = { castle, node, connection: infrastructure.proxmox };
-  await runStep(report, { id: `restart-${address}`, title: `${title}: ${describeChange(change)}` }, () =>
-    withProxmox(spec.connection, async (client) => {
-      const before = await readOwnMachine(client, spec, signal);
-      await cutPower(client, machine, signal);
-      await updateStoppedMachine(client, spec, signal);
-      await startOrRevert(client, before, signal);
-      return undefined;
-    }),
-  );
+  const { manager, own } = await getManager(run, node);
+  const step = { id: `restart-${change.address}`, title: `${change.title}: ${describeChange(change)}` };
+  await runStep(run.report, step, () => manager.reset(own, node).then(() => undefined));
 }
 
-function specifyMachine(
-  { castle, infrastructure }: CastleRun,
-  node: CastleNode,
-  { guestAgent = hasGuestAgent(node) }: ChangeOptions,
-): MachineSpec {
-  return { castle, node, connection: infrastructure.proxmox, guestAgent };
+async function getManager(run: CastleRun, node: CastleNode) {
+  const { provider, run: own } = await getShare(run, node);
+  if (provider.manager === undefined) throw unmanagedError("restart", node);
+  return { manager: provider.manager, own };
 }
 
 /**
@@ -177,14 +181,7 @@ export async function updateImage(run: CastleRun): Promise<void> {
   const { castle, report, signal } = run;
   try {
     await runStep(report, { id: "machines", title: "Talos image for new machines" }, async () => {
-      // The state may have images of schematics that no node has anymore.
-      const addresses = [...listImages(castle), ...(await readState(run.home.terraform))].map(
-        ({ address }) => address,
-      );
-      const targets = [...new Set(addresses)].filter((address) => address.startsWith(`${IMAGE_TYPE}.`));
-      const terraform = createTerraform(run);
-      await prepareImage(run, await terraform.plan({ targets, signal }));
-      await terraform.apply(signal);
+      await askProviders(run, ({ manager }, own) => manager?.updateImage(own));
       return { detail: castle.talos.version };
     });
   } catch (error) {
@@ -194,59 +191,14 @@ export async function updateImage(run: CastleRun): Promise<void> {
   }
 }
 
-async function prepareImage(run: CastleRun, plan: PlanSummary): Promise<void> {
-  const made = new Set([...plan.creates, ...plan.replaces].map(({ address }) => address));
-  const images = listImages(run.castle).filter(({ address }) => made.has(address));
-  await waitForImages({ ...run, report: asSubsteps("machines", run.report) }, images);
-}
-
-/**
- * Waits for the image factory if hosts have to download an image: their download fails while the image is still being
- * built.
- * @throws CastleError infra/image-factory
- */
-export async function waitForImages(
-  { castle, infrastructure, report, signal }: CastleRun,
-  images: readonly TalosImage[],
-): Promise<void> {
-  const urls = new Set(images.map(({ url }) => url));
-  if (infrastructure.kind === "lab") return infrastructure.provideImages?.();
-  if (urls.size === 0) return;
-  const id = "infra-image-factory";
-  const onProgress = (message: string) => report({ type: "progress", id, message });
-  const step = { id, title: `Talos image: built by ${new URL(TALOS_FACTORY).host}` };
-  await runStep(report, step, async () => {
-    await registerSchematics(castle, { signal });
-    let built = true;
-    for (const url of urls) built &&= await waitForImage(url, { signal, onProgress });
-    return {
-      detail: built ? "available" : "unreachable from this machine; the hosts will request it",
-      incomplete: !built,
-    };
-  });
-}
-
-async function checkHypervisor(run: CastleRun): Promise<void> {
-  const { castle, infrastructure, report, signal } = run;
-  const onWait = (message: string) => report({ type: "progress", id: "machines", message });
-  await withProxmox(infrastructure.proxmox, async (client) => {
-    assertNoFaults(await preflight(castle, infrastructure.proxmox, { client, signal, onWait }));
-    // Not earlier: the preflight waits for machines that Proxmox is still creating for an earlier run.
-    await assertAddressesFree(run, await client.machines(signal));
-  });
-}
-
 /**
  * Checks that no host responds at the addresses of missing machines, or at the VIP of a cluster without control planes.
  */
-async function assertAddressesFree(
-  { castle, infrastructure }: CastleRun,
-  machines: readonly Machine[],
-): Promise<void> {
-  const tag = ownershipTag(castle.name);
-  const exists = (vmid: number) =>
-    machines.some((machine) => machine.vmid === vmid && machine.tags.includes(tag));
-  const missing = castle.nodes.filter(({ vmid }) => !exists(vmid));
+async function assertAddressesFree(run: CastleRun, nodes: readonly CastleNode[]): Promise<void> {
+  const { castle, infrastructure } = run;
+  const machines = await listMachines(run);
+  const exists = (vmid: number) => machines.some((machine) => machine.vmid === vmid);
+  const missing = nodes.filter(({ vmid }) => !exists(vmid));
   const anyControlPlane = castle.nodes.some(({ role, vmid }) => role === "controlplane" && exists(vmid));
   const wanted = [
     ...missing.map(({ name, address }) => ({ who: name, address })),

@@ -1,40 +1,56 @@
-import {
-  type MachinePlace,
-  type MachinePower,
-  machinePower,
-  powerOn,
-  type ShutdownOptions,
-  shutDown,
-} from "../../machines/proxmox/machine-power.ts";
-import { ProxmoxClient } from "../../machines/proxmox/proxmox-client.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import type { MachinePlace, MachinePower, PowerSwitch, ShutdownOptions } from "../../machines/provider.ts";
 import type { CastleNode } from "../../spec/castle.ts";
-import type { CastleRun } from "../castle-run.ts";
+import type { Infrastructure } from "../infrastructure.ts";
+import { unmanagedError } from "./providers.ts";
 
-/** Switches the machines on and off through the hypervisor. */
+interface Sources {
+  readonly infrastructure: Pick<Infrastructure, "provider">;
+  readonly signal: AbortSignal;
+}
+
+/** Switches the machines on and off through their providers. */
 export class PowerControl {
-  readonly #run: Pick<CastleRun, "signal">;
-  readonly #client: ProxmoxClient;
+  readonly #run: Sources;
 
-  constructor(run: Pick<CastleRun, "infrastructure" | "signal">) {
+  constructor(run: Sources) {
     this.#run = run;
-    this.#client = new ProxmoxClient(run.infrastructure.proxmox);
   }
 
-  async state(machine: MachinePlace): Promise<MachinePower> {
-    return await machinePower(this.#client, machine, this.#run.signal);
+  async state(machine: MachinePlace & { readonly pool?: string | undefined }): Promise<MachinePower> {
+    return (await this.#run.infrastructure.provider(machine.pool)).readPower(machine, this.#run.signal);
   }
 
   /** Powers a machine on, if it is off. */
   async on(node: CastleNode): Promise<void> {
-    await powerOn(this.#client, node, this.#run.signal);
+    await (await this.#getSwitch("power on", node)).on(node, this.#run.signal);
   }
 
   /** Shuts a machine down gracefully. @returns false if its power had to be cut */
   async off(node: CastleNode, options: Omit<ShutdownOptions, "signal">): Promise<boolean> {
-    return await shutDown(this.#client, node, { ...options, signal: this.#run.signal });
+    return (await this.#getSwitch("power off", node)).off(node, { ...options, signal: this.#run.signal });
   }
 
-  async close(): Promise<void> {
-    await this.#client.close();
+  async #getSwitch(action: string, node: CastleNode): Promise<PowerSwitch> {
+    const { power } = await this.#run.infrastructure.provider(node.pool);
+    if (power === undefined) throw unmanagedError(action, node);
+    return power;
   }
+}
+
+/**
+ * The power of these nodes' machines, by node name; undefined: a provider does not respond.
+ * @throws CastleError infra/token-missing
+ */
+export async function readPowers(
+  { infrastructure, signal }: Sources,
+  nodes: readonly CastleNode[],
+): Promise<ReadonlyMap<string, MachinePower> | undefined> {
+  const pairs = await Promise.all(
+    nodes.map(async (node) => [node, await infrastructure.provider(node.pool)] as const),
+  );
+  const powers = pairs.map(
+    async ([node, provider]) => [node.name, await provider.readPower(node, signal)] as const,
+  );
+  return Promise.all(powers).then((found) => new Map(found), ignoreFailure);
 }

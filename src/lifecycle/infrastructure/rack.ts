@@ -1,3 +1,4 @@
+import { selectProviders } from "../../machines/providers.ts";
 import type { EndpointTrust } from "../../machines/proxmox/connection.ts";
 import { API_PORT, listApiAddresses } from "../../spec/control-planes.ts";
 import type { Castle, ProxmoxHypervisor } from "../../spec/castle.ts";
@@ -26,7 +27,7 @@ export function createRackInfrastructure(
   const { endpoint, hosts, datastore, imageDatastore, bridge } = hypervisor;
   return {
     kind: "rack",
-    proxmox: {
+    provider: selectProviders({
       endpoint,
       get token() {
         return token();
@@ -36,7 +37,7 @@ export function createRackInfrastructure(
       datastore,
       imageDatastore,
       bridge,
-    },
+    }),
     nodes: RACK_ENVIRONMENT,
     reach: (host, port) => Promise.resolve({ host, port }),
     dial,

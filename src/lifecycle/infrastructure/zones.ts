@@ -1,7 +1,7 @@
 import { ignoreFailure } from "../../errors/failure.ts";
-import { withProxmox } from "../../machines/proxmox/proxmox-client.ts";
 import { ZONE_LABEL } from "../../spec/node-labels.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { listMachines } from "./machines.ts";
 
 /**
  * The run with each node's zone set to the host that has its machine. That differs from the spec after a migration or
@@ -9,11 +9,9 @@ import type { CastleRun } from "../castle-run.ts";
  * by the user and is not changed.
  */
 export async function resolveZones(run: CastleRun): Promise<CastleRun> {
-  const { castle, infrastructure, signal } = run;
+  const { castle } = run;
   // The operation itself reports a hypervisor that does not respond.
-  const machines = await withProxmox(infrastructure.proxmox, (client) => client.machines(signal)).catch(
-    ignoreFailure,
-  );
+  const machines = await listMachines(run).catch(ignoreFailure);
   const nodes = castle.nodes.map((node) => {
     const host = machines?.find(({ vmid }) => vmid === node.vmid)?.host;
     if (host === undefined || node.labels[ZONE_LABEL] !== node.host) return node;

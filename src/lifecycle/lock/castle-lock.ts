@@ -2,14 +2,14 @@ import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { pid } from "node:process";
-import { assertPrivileges } from "../../machines/proxmox/preflight.ts";
-import { ProxmoxClient } from "../../machines/proxmox/proxmox-client.ts";
+import type { LockBackend } from "../../support/lock-backend.ts";
 import { identify } from "../../support/process-identity.ts";
 import { userName } from "../../support/process-lock.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { askProviders, listShares } from "../infrastructure/providers.ts";
 import { readGitAccess } from "../platform/gitops/git-access.ts";
 import { repositoryFromSpec } from "../infrastructure.ts";
-import { type LockBackend, openGitBackend, createHypervisorBackend } from "./lock-backends.ts";
+import { openGitBackend } from "./lock-backends.ts";
 import type { LockRecord } from "./lock-record.ts";
 import { withOperatorsLock } from "./operators-lock.ts";
 
@@ -32,16 +32,12 @@ export async function withCastleLock<T>(
   work: (run: CastleRun) => Promise<T>,
 ): Promise<T> {
   const { report, now, signal } = run;
-  if (MACHINE_VERBS.has(verb)) await assertToken(run);
+  if (MACHINE_VERBS.has(verb)) await askProviders(run, ({ manager }, own) => manager?.assertAccess(own));
   const backends = await openBackends(run, environment);
-  try {
-    const record = await createLockRecord(run, verb);
-    return await withOperatorsLock({ backends, record, report, now, signal }, (locked) =>
-      work({ ...run, signal: locked }),
-    );
-  } finally {
-    for (const backend of backends) await backend.close();
-  }
+  const record = await createLockRecord(run, verb);
+  return withOperatorsLock({ backends, record, report, now, signal }, (locked) =>
+    work({ ...run, signal: locked }),
+  );
 }
 
 /** The commands that create or delete machines. */
@@ -55,30 +51,21 @@ const MACHINE_VERBS: ReadonlySet<string> = new Set([
   "prove",
 ]);
 
-/** Reports all missing privileges of a new token at once, instead of one failed call after the other. */
-async function assertToken({ castle, infrastructure, signal }: CastleRun): Promise<void> {
-  // A lab creates its token itself.
-  if (infrastructure.kind === "lab") return;
-  const client = new ProxmoxClient(infrastructure.proxmox);
-  try {
-    await assertPrivileges(castle, infrastructure.proxmox, { client, signal });
-  } finally {
-    await client.close();
-  }
-}
-
 async function openBackends(
-  { castle, infrastructure: { proxmox }, home, platform, store, signal }: CastleRun,
+  run: CastleRun,
   environment: LockedRun["environment"],
 ): Promise<readonly LockBackend[]> {
-  const hypervisor = createHypervisorBackend(castle.name, proxmox, signal);
+  const { castle, home, platform, store, signal } = run;
+  const hypervisors = (await listShares(run)).flatMap(
+    ({ provider, run: own }) => provider.createLock?.(own) ?? [],
+  );
   const url = castle.gitops?.repository;
-  if (url === undefined) return [hypervisor];
+  if (url === undefined) return hypervisors;
   const endpoints = { repository: repositoryFromSpec(castle.gitops) };
   const { credentials } = await readGitAccess({ store, signal }, endpoints, { token: platform?.gitToken });
   const folder = join(home.folder, "operators-lock");
   const git = await openGitBackend(castle.name, { url, folder, environment, credentials, signal });
-  return [git, hypervisor];
+  return [git, ...hypervisors];
 }
 
 async function createLockRecord({ castle, now }: CastleRun, work: string): Promise<LockRecord> {

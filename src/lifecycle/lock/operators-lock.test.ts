@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { operator } from "../../../test/contract/backup/lock-holder.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { StepEvent } from "../../journal/step.ts";
-import type { LockBackend, HeldLock } from "./lock-backends.ts";
+import type { HeldLock, LockBackend } from "../../support/lock-backend.ts";
 import { withOperatorsLock } from "./operators-lock.ts";
 
 /** A backend that several operators share. */
@@ -23,7 +23,6 @@ function place(description: string): LockBackend {
     release: async (own) => {
       if (held?.version === own.version) held = undefined;
     },
-    close: async () => undefined,
   };
 }
 

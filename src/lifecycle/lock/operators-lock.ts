@@ -1,12 +1,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { Report } from "../../journal/step.ts";
+import type { HeldLock, LockBackend } from "../../support/lock-backend.ts";
 import { tryPoll } from "../../support/poll.ts";
-import type { LockBackend, HeldLock } from "./lock-backends.ts";
 import {
-  type LockRecord,
   HEARTBEAT_MS,
   lockedError,
+  type LockRecord,
   parseLockRecord,
   readHolderState,
 } from "./lock-record.ts";

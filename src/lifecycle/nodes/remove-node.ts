@@ -1,4 +1,5 @@
 import { CastleError } from "../../errors/castle-error.ts";
+import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import { cordon, deleteNode } from "../../kubernetes/node-removal.ts";
 import type { Step } from "../../quorum/step.ts";
@@ -7,16 +8,15 @@ import { controlPlanes } from "../../spec/control-planes.ts";
 import { etcdLeave } from "../../talos/etcd.ts";
 import { type NodeOwnership, queryOwnership } from "../../talos/node-ownership.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { type EtcdMembership, findMember } from "../infrastructure/etcd/membership.ts";
-import { handOverVip } from "../infrastructure/vip-holder.ts";
-import { waitUntilRemoved } from "../infrastructure/etcd/remove-member.ts";
-import { assertQuorumSafe } from "../infrastructure/etcd/quorum-guard.ts";
-import { createTerraform } from "../infrastructure/machines.ts";
+import { drainIngressFirst } from "../drain/ingress-first.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { forgetInDiscovery } from "../infrastructure/discovery.ts";
+import { type EtcdMembership, findMember } from "../infrastructure/etcd/membership.ts";
+import { assertQuorumSafe } from "../infrastructure/etcd/quorum-guard.ts";
+import { waitUntilRemoved } from "../infrastructure/etcd/remove-member.ts";
+import { deleteMachines } from "../infrastructure/machines.ts";
 import { shutDownStorageNodes } from "../infrastructure/shut-down.ts";
-import { drainIngressFirst } from "../drain/ingress-first.ts";
-import { isFailure } from "../../errors/failure.ts";
+import { handOverVip } from "../infrastructure/vip-holder.ts";
 
 /** Milliseconds for the ingress, and then for the other pods, to move before their node is removed anyway. */
 const DRAIN_TIMEOUT_MS = 20_000;
@@ -57,7 +57,7 @@ export async function removeNode(run: CastleRun, access: ClusterAccess, node: Ca
     deleteKubernetesNode(run, access, name),
   );
   await runStep(run.report, { id: `machine-${name}`, title: `${name}: machine deleted` }, async () => {
-    const gone = await createTerraform(run, `machine-${name}`).remove([name], run.signal);
+    const gone = await deleteMachines(run, `machine-${name}`, [node]);
     const detail = node.storage === undefined ? "with its disk" : "with its system disk";
     return { detail: gone.length === 0 ? "not found" : detail };
   });

@@ -4,24 +4,25 @@ import { countNodes } from "../../spec/edit/layout.ts";
 import { BUILT_IN_POOLS } from "../../spec/edit/pool-section.ts";
 import { isSameMachine } from "../infrastructure/ledger/unlisted-machines.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { type UpResult, up } from "../up/up.ts";
+import { assertHypervisorReady } from "../infrastructure/machines.ts";
+import { up, type UpResult } from "../up/up.ts";
 import { withClusterAccess } from "../infrastructure/cluster-access.ts";
 import {
-  type UnfinishedOperation,
+  changeLedger,
+  quarantineNodes,
   releaseLeases,
   setUnfinished,
-  quarantineNodes,
-  changeLedger,
+  type UnfinishedOperation,
 } from "../infrastructure/ledger/ledger.ts";
 import {
   resumeCommand,
   trackOperation,
   assertNothingUnfinished,
 } from "../infrastructure/ledger/unfinished.ts";
-import { assertHypervisorReady, assertUpWillSucceed } from "../up/preconditions.ts";
+import { assertUpWillSucceed } from "../up/preconditions.ts";
 import { checkLeavingDisks, deleteEmptyDisk } from "./data-guard.ts";
 import { removeNode } from "./remove-node.ts";
-import { type SpecEdit, runForCastle, writeSpec } from "./spec-edit.ts";
+import { runForCastle, type SpecEdit, writeSpec } from "./spec-edit.ts";
 
 /** The nodes that the edited spec no longer has, the last one first. */
 export function findRemovedNodes(

@@ -2,16 +2,15 @@ import { isDeepStrictEqual } from "node:util";
 import { runStep } from "../../journal/step.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { changeLedger, releaseLeases } from "../infrastructure/ledger/ledger.ts";
+import { assertHypervisorReady, deleteMachines } from "../infrastructure/machines.ts";
 import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
 import { saveClusterKeys } from "../platform/sops-secret.ts";
-import { createTerraform } from "../infrastructure/machines.ts";
 import { reset } from "../reset/reset.ts";
-import { assertHypervisorReady } from "../up/preconditions.ts";
-import { type UpResult, up } from "../up/up.ts";
-import { releaseLeases, changeLedger } from "../infrastructure/ledger/ledger.ts";
+import { up, type UpResult } from "../up/up.ts";
 import { assertNothingUnfinished } from "../infrastructure/ledger/unfinished.ts";
 import { assertAddressesFree } from "./occupied-addresses.ts";
-import { type SpecEdit, runForCastle, writeSpec } from "./spec-edit.ts";
+import { runForCastle, type SpecEdit, writeSpec } from "./spec-edit.ts";
 
 /**
  * Moves the cluster to other addresses: every node is wiped at its old address and verified to be empty, its machine is
@@ -32,10 +31,7 @@ export async function shiftCastle(run: CastleRun, edit: SpecEdit): Promise<UpRes
     }
     const step = { id: "machines-gone", title: "Machines deleted at the old addresses" };
     await runStep(run.report, step, async () => {
-      const gone = await createTerraform(run, step.id).remove(
-        run.castle.nodes.map(({ name }) => name),
-        run.signal,
-      );
+      const gone = await deleteMachines(run, step.id, run.castle.nodes);
       return { detail: gone.length === 0 ? "none" : gone.join(", ") };
     });
     await changeLedger(run.home, (ledger) => releaseLeases(ledger, ledger.leases));

@@ -1,8 +1,6 @@
 import { controlPlanes, apiAddress } from "../../spec/control-planes.ts";
 import { needsAgent } from "../../doctor/pod-network.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { type MachinePower, machinePowers } from "../../machines/proxmox/machine-power.ts";
-import { ProxmoxClient } from "../../machines/proxmox/proxmox-client.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { type AgentCount, readNetworkAgents } from "../../kubernetes/network-agents.ts";
 import { type ClusterNode, connectCluster } from "../../kubernetes/cluster.ts";
@@ -13,6 +11,7 @@ import { getVersion } from "../../talos/machine.ts";
 import { machineState } from "../../talos/stage.ts";
 import { holdsAddress } from "../../talos/vip.ts";
 import type { Infrastructure } from "../infrastructure.ts";
+import { readPowers } from "../infrastructure/power-control.ts";
 import { type PlatformStatus, readPlatformStatus } from "../platform/status.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import type { Credentials } from "../../talos/talosconfig.ts";
@@ -66,7 +65,7 @@ export interface StatusSources {
 export async function readCastleStatus(sources: StatusSources): Promise<CastleStatus> {
   const { castle } = sources;
   const [machines, talos, cluster, podNetwork, platform] = await Promise.all([
-    readMachines(sources),
+    readPowers(sources, castle.nodes),
     readTalos(sources),
     readCluster(sources),
     readPodNetwork(sources),
@@ -82,7 +81,7 @@ export async function readCastleStatus(sources: StatusSources): Promise<CastleSt
       pool: node.pool,
       address: node.address,
       host: node.host,
-      machine: machines === undefined ? "unknown" : (machines.get(node.vmid) ?? "missing"),
+      machine: machines?.get(node.name) ?? "unknown",
       talos: state?.stage ?? "unknown",
       talosVersion: state?.version,
       etcd: member,
@@ -128,21 +127,6 @@ async function readPodNetwork({ castle, kubeconfig, signal }: StatusSources) {
 async function readPlatform({ castle, kubeconfig, now, signal }: StatusSources) {
   if (castle.gitops === undefined || kubeconfig === undefined) return undefined;
   return readPlatformStatus(castle, kubeconfig, { now, signal }).catch(ignoreFailure);
-}
-
-async function readMachines({
-  castle,
-  infrastructure,
-  signal,
-}: StatusSources): Promise<ReadonlyMap<number, MachinePower> | undefined> {
-  const client = new ProxmoxClient(infrastructure.proxmox);
-  try {
-    return await machinePowers(client, castle.nodes, signal);
-  } catch (error) {
-    return ignoreFailure(error);
-  } finally {
-    await client.close();
-  }
 }
 
 interface TalosState {

@@ -1,12 +1,12 @@
 import { rm } from "node:fs/promises";
 import { runStep } from "../../journal/step.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { askProviders } from "../infrastructure/providers.ts";
 import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
 import { saveClusterKeys } from "../platform/sops-secret.ts";
 import { saveManifests } from "../platform/gitops/saved-manifests.ts";
-import { assertDisksOutliveMachines, deleteDataDisks } from "../infrastructure/data-disks.ts";
+import { deleteDataDisks } from "../infrastructure/data-disks.ts";
 import { forgetCastle } from "../infrastructure/discovery.ts";
-import { createTerraform } from "../infrastructure/machines.ts";
 import { shutDownStorageNodes } from "../infrastructure/shut-down.ts";
 import { saveVolumesBeforeWipe } from "../volumes/external-volumes.ts";
 
@@ -21,8 +21,8 @@ export async function down(
   environment: Readonly<Record<string, string | undefined>>,
   { keepsVolumes }: { readonly keepsVolumes: boolean },
 ): Promise<readonly string[]> {
-  const { home, report, signal } = run;
-  if (keepsVolumes) await assertDisksOutliveMachines(run);
+  const { home, report } = run;
+  if (keepsVolumes) await askProviders(run, ({ disks }, own) => disks?.assertOutliveMachines(own));
   await Promise.all([
     saveCertificates(run),
     saveClusterKeys(run),
@@ -31,7 +31,7 @@ export async function down(
   ]);
   if (keepsVolumes) await shutDownStorageNodes(run, run.castle.nodes);
   const { deleted } = await runStep(report, { id: "machines", title: "Machines deleted" }, async () => {
-    const deleted = await createTerraform(run).destroy(signal);
+    const deleted = await askProviders(run, ({ manager }, own) => manager?.remove(own, "machines"));
     return { deleted, detail: deleted.length === 0 ? "none" : deleted.join(", ") };
   });
   if (deleted.length > 0) {

@@ -1,5 +1,6 @@
 import { runStep } from "../../journal/step.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
+import { askProviders } from "../infrastructure/providers.ts";
 import { failFast } from "../up/fail-fast.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
 import { CastleError } from "../../errors/castle-error.ts";
@@ -11,7 +12,6 @@ import { readEtcdMembership } from "../infrastructure/etcd/membership.ts";
 import { waitUntilWiped, type NodeContent, waitForNode, wipeNode } from "./wipe-node.ts";
 import { PowerControl } from "../infrastructure/power-control.ts";
 import { saveVolumesBeforeWipe } from "../volumes/external-volumes.ts";
-import { detachCsiDisks } from "../volumes/proxmox-csi.ts";
 
 /** The outcome for each node, by its name. */
 export type ResetOutcome = Readonly<Record<string, (typeof OUTCOMES)[NodeContent]>>;
@@ -65,11 +65,10 @@ export async function reset(original: CastleRun): Promise<ResetOutcome> {
       await all(...machines.map((node) => waitUntilWiped({ run, clients, power }, node)));
       return { detail: "maintenance mode, no configuration" };
     });
-    await detachCsiDisks(run);
+    await askProviders(run, ({ disks }, own) => disks?.detachCsi(own, report));
     await runStep(report, { id: "forget", title: "Nodes removed from discovery" }, () => forgetCastle(run));
   } finally {
     clients.close();
-    await power.close();
   }
   await changeLedger(original.home, clearLedger);
   return Object.fromEntries([...found].map(([name, content]) => [name, OUTCOMES[content]]));

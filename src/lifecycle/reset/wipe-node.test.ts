@@ -1,4 +1,4 @@
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
 import { stringify } from "yaml";
 import { fortressOnRack } from "../../../test/fixtures/talos/castle.ts";
 import { fakeCastles, respondWith, streamMessages } from "../../../test/fixtures/talos/fake-castle.ts";
@@ -56,7 +56,6 @@ it.each([
     fortressOnRack,
   );
   const power = new PowerControl(run);
-  onTestFinished(() => power.close());
   for (const node of run.castle.nodes.slice(0, 1)) await wipeNode({ run, clients, power }, node);
   const systemPartitionsToWipe = [...labels, "STATE"].map((label) => ({ label, wipe: true }));
   expect(requests).toMatchObject([{ systemPartitionsToWipe }]);

@@ -2,8 +2,8 @@ import { randomBytes } from "node:crypto";
 import type { CastleNode } from "../../spec/castle.ts";
 import { Secret } from "../../support/secret.ts";
 import { type CastleConfigs, configContract, renderConfigs, writeConfigs } from "../../talos/config.ts";
+import { needsDiskKey } from "../../talos/disk-encryption.ts";
 import { generateSecrets } from "../../talos/secrets.ts";
-import { needsDiskKey } from "../../talos/volumes.ts";
 import { type Credentials, readCredentials } from "../../talos/talosconfig.ts";
 import type { CastleRun } from "../castle-run.ts";
 

@@ -1,11 +1,11 @@
 import { z } from "zod";
-import type { ValueChange } from "../../machines/proxmox/plan-summary.ts";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { readResource, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+import type { ValueChange } from "../../machines/plan.ts";
 import type { CastleNode } from "../../spec/castle.ts";
-import type { Secret } from "../../support/secret.ts";
 import { canTalosSetLabel } from "../../spec/node-labels.ts";
+import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 

@@ -32,7 +32,7 @@ async function findEarlierLife(run: CastleRun): Promise<string | undefined> {
   const [talosconfig, kubeconfig] = await Promise.all([store.get("talosconfig"), store.get("kubeconfig")]);
   if (talosconfig === undefined || kubeconfig === undefined) return undefined;
   // `castle lab down` removes the machines without updating the ledger.
-  if (infrastructure.kind !== "lab" && (await readLedger(home)).vip !== undefined)
+  if (infrastructure.lab === undefined && (await readLedger(home)).vip !== undefined)
     return "the cluster was running and has not been reset or deleted from this folder";
   // Separate clients, because a failed connection to a node that is booting would delay the next one.
   const clients = new NodeClients(run, readCredentials(talosconfig));

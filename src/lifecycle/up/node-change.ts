@@ -1,22 +1,22 @@
-import { machineAddress } from "../../machines/proxmox/address.ts";
-import { type ResourceChange, describeChange } from "../../machines/proxmox/plan-summary.ts";
-import { hasGuestAgent } from "../../machines/proxmox/virtual-machine.ts";
 import type { Step } from "../../journal/step.ts";
+import { machineAddress } from "../../machines/address.ts";
+import { describeChange, type ResourceChange } from "../../machines/plan.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { hasGuestAgent } from "../../spec/driver.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
 import type { Secret } from "../../support/secret.ts";
 import { activeConfig, savedConfig } from "../../talos/active-config.ts";
 import { keepComponentVersions } from "../../talos/component-images.ts";
 import { joinDocuments, splitDocuments } from "../../talos/config-text.ts";
+import { keepPlainVolumes } from "../../talos/disk-encryption.ts";
 import { getVersion } from "../../talos/machine.ts";
 import { runsGuestAgent } from "../../talos/guest-agent.ts";
 import { listPatchValues } from "../../talos/rejections.ts";
 import { machineState } from "../../talos/stage.ts";
-import { keepPlainVolumes } from "../../talos/volumes.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { planMachineChange } from "../infrastructure/machines.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
-import { type ConfigDifference, compareConfigs, needsReboot } from "./config-diff.ts";
+import { compareConfigs, type ConfigDifference, needsReboot } from "./config-diff.ts";
 
 /** The difference between a configured node and the spec. `plan` prints it, and `up` applies it. */
 export interface NodeChange {

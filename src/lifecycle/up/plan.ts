@@ -1,16 +1,7 @@
-import type { ScheduleChange } from "../../volumes/schedule/status.ts";
-import { machineAddress } from "../../machines/proxmox/address.ts";
-import { listImages } from "../../machines/proxmox/image.ts";
-import {
-  EMPTY_PLAN,
-  listResources,
-  summarizeCreation,
-  type PlanSummary,
-  type ResourceChange,
-  type ValueChange,
-} from "../../machines/proxmox/plan-summary.ts";
-import { assertNoFaults, type PreflightFault, preflight } from "../../machines/proxmox/preflight.ts";
-import { ProxmoxClient } from "../../machines/proxmox/proxmox-client.ts";
+import { machineAddress } from "../../machines/address.ts";
+import { EMPTY_PLAN, listResources, type ResourceChange, type ValueChange } from "../../machines/plan.ts";
+import type { MachinePlan } from "../../machines/provider.ts";
+import { planNewMachines } from "../../machines/providers.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { Secret } from "../../support/secret.ts";
 import { activeConfig } from "../../talos/active-config.ts";
@@ -18,22 +9,22 @@ import { readComponentImages, versionOfImage } from "../../talos/component-image
 import { renderConfigs } from "../../talos/config.ts";
 import { queryOwnershipWithRetry } from "../../talos/node-ownership.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
+import type { ScheduleChange } from "../../volumes/schedule/status.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { planMachines } from "../infrastructure/machines.ts";
+import { NodeClients } from "../infrastructure/node-clients.ts";
 import { resolveZones } from "../infrastructure/zones.ts";
 import { getNodeConfig } from "./identity.ts";
+import { planLabelsAndTaints } from "./labels-and-taints.ts";
+import { planNodeChange } from "./node-change.ts";
 import { findCniChange } from "./pod-network/guard.ts";
 import { describeNetworkPlan, planBootstrap } from "./pod-network/plan.ts";
 import { readRunningConfigs } from "./preconditions.ts";
-import { planLabelsAndTaints } from "./labels-and-taints.ts";
 import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
 import { planSchedule } from "./plan-schedule.ts";
-import { planNodeChange } from "./node-change.ts";
-import { type PlatformPlan, planPlatform, planNewPlatform } from "../platform/gitops/plan.ts";
-import { createTerraform } from "../infrastructure/machines.ts";
+import { planNewPlatform, planPlatform, type PlatformPlan } from "../platform/gitops/plan.ts";
 import { explainUnlisted, findUnlistedMachines } from "../infrastructure/ledger/unlisted-machines.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
-import { NodeClients } from "../infrastructure/node-clients.ts";
-import { addNewDisks, planDataDisks } from "../infrastructure/data-disks.ts";
 
 /** Milliseconds for which an unresponsive node is queried again before its state counts as unknown. */
 const SILENCE_TIMEOUT_MS = 6_000;
@@ -68,10 +59,7 @@ export interface NodePlan {
 /** Whether the guest agent device can be removed is known only for a node that responds. */
 type ExaminedNode = NodePlan & { readonly machine?: ResourceChange | undefined };
 
-export interface CastlePlan {
-  readonly machines: PlanSummary;
-  /** Hypervisor problems that would stop `up`. */
-  readonly faults: readonly PreflightFault[];
+export interface CastlePlan extends MachinePlan {
   /** Empty if the spec no longer lists a node that exists. */
   readonly nodes: readonly NodePlan[];
   /** What would be installed, as text. */
@@ -84,7 +72,7 @@ export interface CastlePlan {
 /** The changes that `up` would make. Queries the hypervisor and the nodes, and changes neither. */
 export async function planCastle(run: CastleRun): Promise<CastlePlan> {
   const [plan, platform, backupSchedule] = await Promise.all([
-    planMachines(run),
+    planMachinesAndNodes(run),
     run.platform === undefined ? undefined : planPlatform(run, run.platform),
     planSchedule(run),
   ]);
@@ -105,8 +93,8 @@ async function planPodNetwork(run: CastleRun, { nodes, faults }: CastlePlan): Pr
   return due === undefined ? {} : { podNetwork: describeNetworkPlan(castle, due) };
 }
 
-async function planMachines(run: CastleRun): Promise<CastlePlan> {
-  const { castle, signal } = run;
+async function planMachinesAndNodes(run: CastleRun): Promise<CastlePlan> {
+  const { castle } = run;
   const unlisted = (await findUnlistedMachines(run).catch(ignoreFailure)) ?? [];
   // Any further comparison could mistake one node for another.
   if (unlisted.length > 0) {
@@ -115,18 +103,7 @@ async function planMachines(run: CastleRun): Promise<CastlePlan> {
     const refusal = `${message}; ${hint}`;
     return { machines: { ...EMPTY_PLAN, destroys, refusal, clean: false }, faults: [], nodes: [] };
   }
-  // A missing token ends the command here. If only this check fails, the plan itself is still useful.
-  const client = new ProxmoxClient(run.infrastructure.proxmox);
-  const checked = checkHypervisor(run, client).catch(() => []);
-  // A preflight error explains why Terraform cannot plan.
-  const planned = createTerraform(run, "plan")
-    .plan({ signal })
-    .then((plan) => planDataDisks(run, plan))
-    .catch(async (error: unknown) => {
-      assertNoFaults(await checked);
-      throw error;
-    });
-  const [machines, faults] = await Promise.all([planned, checked]);
+  const { machines, faults } = await planMachines(run);
   const created = new Set([...machines.creates, ...machines.replaces].map(({ address }) => address));
   const isNew = (node: CastleNode) => created.has(machineAddress(node.name));
   if (castle.nodes.every(isNew)) return { machines, faults, nodes: castle.nodes.map(planConfigure) };
@@ -153,25 +130,10 @@ async function planMachines(run: CastleRun): Promise<CastlePlan> {
   };
 }
 
-async function checkHypervisor(
-  { castle, infrastructure, signal }: CastleRun,
-  client: ProxmoxClient,
-): Promise<readonly PreflightFault[]> {
-  try {
-    return await preflight(castle, infrastructure.proxmox, { client, signal });
-  } finally {
-    await client.close();
-  }
-}
-
 /** The plan for a cluster without infrastructure: everything is created but the data disks that a lab has kept. */
 export function planNewCastle(castle: Castle, disks: readonly { readonly node: string }[] = []): CastlePlan {
-  const addresses = [
-    ...listImages(castle).map(({ address }) => address),
-    ...castle.nodes.map(({ name }) => machineAddress(name)),
-  ];
   return {
-    machines: addNewDisks(castle, summarizeCreation(addresses), disks),
+    machines: planNewMachines(castle, disks),
     faults: [],
     nodes: castle.nodes.map(planConfigure),
     podNetwork: describeNetworkPlan(castle),

@@ -1,25 +1,19 @@
-import { findMissingImages, listImages } from "../../machines/proxmox/image.ts";
-import { readMachine } from "../../machines/proxmox/machine-changes.ts";
-import { findConflicts } from "../../machines/proxmox/machine-settings.ts";
-import { assertHostsOnline } from "../../machines/proxmox/offline-hosts.ts";
-import { assertNoFaults, preflight } from "../../machines/proxmox/preflight.ts";
-import { ProxmoxClient, withProxmox } from "../../machines/proxmox/proxmox-client.ts";
-import type { CastleNode } from "../../spec/castle.ts";
-import type { CastleRun } from "../castle-run.ts";
-import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
-import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { ownershipTag } from "../../machines/proxmox/ownership.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
+import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { readComponentImages, versionOfImage } from "../../talos/component-images.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
-import { waitForImages } from "../infrastructure/machines.ts";
+import type { CastleRun } from "../castle-run.ts";
+import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
+import { assertDiskKeyExists } from "../infrastructure/data-disks.ts";
+import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
+import { assertHypervisorReady, listMachines } from "../infrastructure/machines.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
+import { askProviders } from "../infrastructure/providers.ts";
 import { assertVotersKnown } from "./etcd-voters.ts";
 import { findCniChange } from "./pod-network/guard.ts";
-import { assertDiskKeyExists } from "../infrastructure/data-disks.ts";
 
 /**
  * Checks everything that `up` would refuse, while the nodes to be removed still exist.
@@ -42,38 +36,12 @@ export async function assertUpWillSucceed(
 }
 
 /**
- * Checks that the hypervisor can delete these machines, and create those that the cluster needs afterward.
- * @throws CastleError infra/host-offline, infra/preflight, infra/image-factory
- */
-export async function assertHypervisorReady(
-  run: CastleRun,
-  leaving: readonly CastleNode[],
-  raised: readonly CastleNode[],
-): Promise<void> {
-  const { castle, infrastructure, signal } = run;
-  const wanted = { ...castle, nodes: raised };
-  const images = await withProxmox(infrastructure.proxmox, async (client) => {
-    await assertHostsOnline(client, wanted, { leaving, signal });
-    assertNoFaults(await preflight(wanted, infrastructure.proxmox, { client, signal, leaving }));
-    return findMissingImages(client, listImages(wanted), infrastructure.proxmox.imageDatastore, signal);
-  });
-  await waitForImages({ ...run, castle: wanted }, images);
-}
-
-/**
  * Checks, before the nodes are wiped, that `up` will accept their machines.
  * @throws CastleError infra/host-offline, infra/preflight, infra/plan-refused
  */
 export async function assertMachinesReusable(run: CastleRun): Promise<void> {
-  const { castle, infrastructure, signal } = run;
-  await assertHypervisorReady(run, [], castle.nodes);
-  const conflicts: string[] = [];
-  await withProxmox(infrastructure.proxmox, async (client) => {
-    for (const node of castle.nodes) {
-      const machine = await readMachine(client, node.vmid, signal);
-      if (machine !== undefined) conflicts.push(...findConflicts(node, machine.next));
-    }
-  });
+  await assertHypervisorReady(run, [], run.castle.nodes);
+  const conflicts = await askProviders(run, ({ manager }, own) => manager?.findConflicts(own));
   if (conflicts.length === 0) return;
   throw new CastleError("infra/plan-refused", {
     message: conflicts.join("; "),
@@ -89,28 +57,21 @@ export async function assertMachinesReusable(run: CastleRun): Promise<void> {
 export async function assertSecretsExist(
   run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
 ): Promise<void> {
-  const { castle, infrastructure, store, signal } = run;
+  const { castle, store } = run;
   await assertDiskKeyExists(run);
   if ((await store.get("talos-secrets")) !== undefined) return;
-  const tag = ownershipTag(castle.name);
-  const client = new ProxmoxClient(infrastructure.proxmox);
-  try {
-    const ours = (await client.machines(signal)).filter(
-      ({ tags, vmid, name }) =>
-        tags.includes(tag) && castle.nodes.some((node) => node.vmid === vmid || node.name === name),
-    );
-    if (ours.length === 0) return;
-    throw new CastleError("lifecycle/secrets-lost", {
-      message: `${ours.map(({ name }) => name).join(", ")} exist, but ${store.description} does not contain the secrets that cluster ${castle.name} was created with`,
-      hint: `${recoveryHint(castle)}; to discard the cluster and all its data: castle down, then castle up`,
-      details: {
-        machines: ours.map(({ vmid, name, host }) => ({ vmid, name, host })),
-        store: store.description,
-      },
-    });
-  } finally {
-    await client.close();
-  }
+  const ours = (await listMachines(run)).filter(({ vmid, name }) =>
+    castle.nodes.some((node) => node.vmid === vmid || node.name === name),
+  );
+  if (ours.length === 0) return;
+  throw new CastleError("lifecycle/secrets-lost", {
+    message: `${ours.map(({ name }) => name).join(", ")} exist, but ${store.description} does not contain the secrets that cluster ${castle.name} was created with`,
+    hint: `${recoveryHint(castle)}; to discard the cluster and all its data: castle down, then castle up`,
+    details: {
+      machines: ours.map(({ vmid, name, host }) => ({ vmid, name, host })),
+      store: store.description,
+    },
+  });
 }
 
 function recoveryHint({ secrets }: Pick<CastleRun["castle"], "secrets">): string {

@@ -1,4 +1,4 @@
-import { machineAddress } from "../../machines/proxmox/address.ts";
+import { machineAddress } from "../../machines/address.ts";
 import { runStep, warnOnFailure } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleNode } from "../../spec/castle.ts";
@@ -88,10 +88,10 @@ async function raise(original: CastleRun): Promise<UpResult> {
   );
   const machines = runStep(
     report,
-    { id: "machines", title: `Machines on ${infrastructure.proxmox.hosts.join(", ")}` },
+    { id: "machines", title: `Machines on ${(await infrastructure.provider()).location}` },
     async () => {
       await infrastructure.announce?.(buildDnsRecords(castle));
-      const made = await ensureMachines(run, identity, startup);
+      const made = await ensureMachines(run, identity, (nodes) => startup.markRunning(nodes));
       machinesAt = elapsed();
       return made;
     },
@@ -196,7 +196,6 @@ async function raise(original: CastleRun): Promise<UpResult> {
       (opened) => opened.close(),
       () => undefined,
     );
-    await power.close();
   }
 }
 

@@ -1,6 +1,6 @@
 import { ignoreFailure } from "../../errors/failure.ts";
-import { hasGuestAgent } from "../../machines/proxmox/virtual-machine.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { hasGuestAgent } from "../../spec/driver.ts";
 import { runsGuestAgent, waitsForAgentDevice } from "../../talos/guest-agent.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";

@@ -1,24 +1,23 @@
 import { isDeepStrictEqual } from "node:util";
 import { CastleError } from "../../errors/castle-error.ts";
-import { digestSchematics } from "../../talos/schematic.ts";
-import { hasGuestAgent } from "../../machines/proxmox/virtual-machine.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleNode, MachinePatch } from "../../spec/castle.ts";
-import { isContainer } from "../../spec/driver.ts";
+import { hasGuestAgent, isContainer } from "../../spec/driver.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { readInstallerImage, withInstallerImage } from "../../talos/component-images.ts";
 import { joinDocuments, keepVolumesExecutable, splitDocuments } from "../../talos/config-text.ts";
 import { runsGuestAgent } from "../../talos/guest-agent.ts";
-import { applyConfig, getVersion } from "../../talos/machine.ts";
 import { installerImage, passKernelArgs } from "../../talos/install-config.ts";
+import { applyConfig, getVersion } from "../../talos/machine.ts";
+import { digestSchematics } from "../../talos/schematic.ts";
 import { readEtcdMembership } from "../infrastructure/etcd/membership.ts";
 import { assertInterruptible } from "../infrastructure/etcd/quorum-guard.ts";
 import type { UpgradeStep } from "./path.ts";
 import { assertNotPaused } from "./pause.ts";
 import { recordPreviousSystem } from "./previous-systems.ts";
 import { pullAhead } from "./pull-ahead.ts";
-import { type RecoveryContext, recoverNode } from "./recover-node.ts";
+import { recoverNode, type RecoveryContext } from "./recover-node.ts";
 import { isSilentNode, restartNode } from "./restart-node.ts";
 import {
   assertKernelArgs,

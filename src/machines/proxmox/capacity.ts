@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { ignoreFailure } from "../../errors/failure.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
-import type { PreflightFault } from "./preflight.ts";
+import type { PreflightFault } from "../plan.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 import { NodesResponse } from "./proxmox-responses.ts";
 

@@ -1,7 +1,7 @@
 import type { Castle } from "../../spec/castle.ts";
+import type { PreflightFault } from "../plan.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { findMissingImages, listImages } from "./image.ts";
-import type { PreflightFault } from "./preflight.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 import type { Permissions, StorageResponse } from "./proxmox-responses.ts";
 import type { Disk } from "./virtual-machine.ts";

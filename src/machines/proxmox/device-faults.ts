@@ -1,6 +1,6 @@
 import type { CastleNode } from "../../spec/castle.ts";
+import type { PreflightFault } from "../plan.ts";
 import { parseParts } from "./option-parts.ts";
-import type { PreflightFault } from "./preflight.ts";
 import { BUSES, holdsAny, MAPPING_USE } from "./privileges.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 import { type InterfaceResponse, MappingsResponse, type Permissions } from "./proxmox-responses.ts";

@@ -1,16 +1,9 @@
 import type { CastleNode } from "../../spec/castle.ts";
-import { parseParts, readDiskSize } from "./option-parts.ts";
+import { defineCloudInitDrive } from "./cloud-init.ts";
+import { parseParts, readDiskSize, readStorage } from "./option-parts.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import { defineOption, definePart, type MachineSpec, setOption, type Setting } from "./setting.ts";
-import {
-  CLOUD_INIT_SLOT,
-  DATA_SERIAL,
-  type Disk,
-  EFI_DISK,
-  listDisks,
-  SYSTEM_DISK,
-  TPM_DISK,
-} from "./virtual-machine.ts";
+import { DATA_SERIAL, type Disk, EFI_DISK, listDisks, SYSTEM_DISK, TPM_DISK } from "./virtual-machine.ts";
 import { findStorageSlot, specifyStorageDisk } from "./storage/disk.ts";
 import { STORAGE_WWN } from "../../spec/identity.ts";
 import { known } from "../../spec/known.ts";
@@ -85,33 +78,6 @@ export function findDataDisks(options: MachineOptions): ReadonlyMap<number, stri
   );
 }
 
-export function isCloudInitDrive(option: string): boolean {
-  return /[:/]vm-\d+-cloudinit(\.\w+)?(,|$)/.test(option);
-}
-
-/** Proxmox cannot move this drive, and generates its content at each start. */
-function defineCloudInitDrive(storage: string, options: MachineOptions): readonly Setting[] {
-  const key =
-    Object.keys(options).find(
-      (slot) => /^(ide|sata|scsi)\d/.test(slot) && isCloudInitDrive(options[slot] ?? ""),
-    ) ?? [CLOUD_INIT_SLOT, "ide0", "ide1", "ide3"].find((slot) => options[slot] === undefined);
-  if (key === undefined) return [];
-  const write = (option: string) => [
-    ...(option === "" ? [] : setOption("delete", key)),
-    ...setOption(key, `${storage}:cloudinit`),
-  ];
-  return [
-    {
-      name: "cloud-init storage",
-      key,
-      attribute: "initialization",
-      wanted: storage,
-      read: readStorage,
-      write,
-    },
-  ];
-}
-
 function defineSystemDisk(system: Disk, options: MachineOptions): readonly Setting[] {
   const disk = SYSTEM_DISK;
   const order =
@@ -163,8 +129,4 @@ function defineSize(name: string, disk: string, wanted: Disk, options: MachineOp
     read: (option) => `${readDiskSize(option)}G`,
     write: () => [{ action: "resize", form: { disk, size } }],
   };
-}
-
-function readStorage(option: string): string | undefined {
-  return /^([^:,]+):/.exec(option)?.[1];
 }

@@ -1,35 +1,24 @@
 import { isFailure } from "../../errors/failure.ts";
 import type { Report } from "../../journal/step.ts";
-import { findDataDisks, isCloudInitDrive } from "./disk-settings.ts";
+import type { ExtraDisk } from "../disks.ts";
+import type { ForeignDevice } from "../plan.ts";
+import type { Machine } from "../provider.ts";
+import { isCloudInitDrive } from "./cloud-init.ts";
+import { findDataDisks } from "./disk-settings.ts";
 import { listSettings } from "./machine-settings.ts";
 import { parseParts } from "./option-parts.ts";
-import type { Machine, MachineOptions, ProxmoxClient } from "./proxmox-client.ts";
+import { ownershipTag } from "./ownership.ts";
+import type { MachineOptions, ProxmoxClient, ProxmoxQuery } from "./proxmox-client.ts";
 import type { MachineSpec } from "./setting.ts";
-import { EFI_DISK, SYSTEM_DISK, TPM_DISK } from "./virtual-machine.ts";
 import { findStorageSlot } from "./storage/disk.ts";
+import { EFI_DISK, SYSTEM_DISK, TPM_DISK } from "./virtual-machine.ts";
 
 const DISK = /^(ide|sata|scsi|virtio|efidisk|tpmstate|unused)\d+$/;
 const OTHER_DEVICE = /^(net|hostpci|usb|serial|parallel|audio|rng|virtiofs)\d+$/;
 
-/** A device of a machine that castle did not add. */
-export interface ForeignDevice {
-  readonly node: string;
-  /** The Proxmox option, for example scsi1. */
-  readonly key: string;
-  readonly value: string;
-}
-
-/** A data disk, from the spec or not, that Proxmox destroys with the machine because it has the machine's id. */
-export interface ExtraDisk {
-  readonly node: string;
-  readonly volume: string;
-  /** The option that refers to it, for example scsi1 or unused0; undefined: none does. */
-  readonly key?: string;
-}
-
 interface ListContext {
   readonly report: Report;
-  readonly signal: AbortSignal;
+  readonly signal: AbortSignal | undefined;
 }
 
 export function listForeignDevices(spec: MachineSpec, options: MachineOptions): readonly ForeignDevice[] {
@@ -42,6 +31,29 @@ export function listForeignDevices(spec: MachineSpec, options: MachineOptions): 
     .filter(([key]) => (DISK.test(key) || OTHER_DEVICE.test(key)) && !own.has(key))
     .sort(([one], [other]) => (one < other ? -1 : 1))
     .map(([key, value]) => ({ node: spec.node.name, key, value }));
+}
+
+/** The disks that Proxmox would destroy with the machines of these nodes, because they have a machine's ID. */
+export async function findExtraDisks(
+  { castle, client, signal }: ProxmoxQuery,
+  nodes: readonly Pick<Machine, "name" | "vmid">[],
+  report: Report,
+): Promise<readonly ExtraDisk[]> {
+  const [hosts, machines] = await Promise.all([client.hosts(signal), client.machines(signal)]);
+  const listings = machines
+    .filter(({ host, tags }) => hosts.get(host) === "online" && tags.includes(ownershipTag(castle.name)))
+    // The spec may already have another VM ID for a node.
+    .filter(({ vmid }, _, tagged) =>
+      nodes.some(
+        (node) =>
+          vmid ===
+          (tagged.find((one) => one.vmid === node.vmid) ?? tagged.find((one) => one.name === node.name))
+            ?.vmid,
+      ),
+    )
+    .sort((one, other) => one.vmid - other.vmid)
+    .map((machine) => listExtraDisks(client, machine, { report, signal }));
+  return (await Promise.all(listings)).flat();
 }
 
 export async function listExtraDisks(
@@ -67,11 +79,6 @@ export async function listExtraDisks(
     if ([SYSTEM_DISK, EFI_DISK, TPM_DISK].includes(key ?? "") || isCloudInitDrive(volume)) return [];
     return [{ node: machine.name, volume, ...(key === undefined ? {} : { key }) }];
   });
-}
-
-/** For example "local-lvm:vm-100-disk-1 (scsi1 of fortress-cp-1)". */
-export function describeExtraDisk({ node, volume, key }: ExtraDisk): string {
-  return `${volume} (${key ?? "unattached disk"} of ${node})`;
 }
 
 /** A broken storage must not prevent the replacement of a node, so it becomes a warning. */

@@ -1,19 +1,16 @@
 import type { Castle, CastleNode } from "../../spec/castle.ts";
-import { sha256 } from "../../support/sha256.ts";
-import { IMAGE_TYPE, imageKey } from "./address.ts";
+import { locateDiskImage } from "../../talos/schematic.ts";
+import { IMAGE_TYPE, imageKey } from "../address.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
-import { nodeSchematicId, TALOS_FACTORY } from "../../talos/schematic.ts";
 
 /** A disk image on one host, used to create the machines there. */
 export interface TalosImage {
   readonly host: string;
-  /** 12 hexadecimal digits that differ for each schematic, and with secure boot. */
   readonly id: string;
   /** The resource's name in Terraform. */
   readonly key: string;
   readonly address: string;
   readonly url: string;
-  /** Includes the cluster name, so deleting one cluster never deletes another cluster's image. */
   readonly baseName: string;
 }
 
@@ -25,31 +22,13 @@ const FORMAT = "qcow2";
 /** The file extension that earlier versions of castle used. */
 const EARLIER_FORMAT = "raw";
 
-type ImageNode = Pick<CastleNode, "extensions" | "secureBoot">;
-
-export function talosImage(castle: Castle, node: ImageNode & Pick<CastleNode, "host">): TalosImage {
-  const { name, talos } = castle;
-  const [schematic, variant] = [nodeSchematicId(castle, node), nameVariant(node)];
-  const fullId = variant === "" ? schematic : sha256(schematic + variant);
-  const id = fullId.slice(0, 12);
-  const key = imageKey(node.host, fullId === nodeSchematicId(castle, talos) ? undefined : id);
-  return {
-    host: node.host,
-    id,
-    key,
-    address: `${IMAGE_TYPE}.${key}`,
-    url: `${TALOS_FACTORY}/image/${schematic}/${talos.version}/nocloud-amd64${variant}.${FORMAT}`,
-    baseName: `talos-${talos.version}-${id}-${name}`,
-  };
-}
-
-/** The installers for the same image, whose tags are the Talos versions. */
-export function installerRepository(castle: Pick<Castle, "talos">, node: ImageNode): string {
-  return `${new URL(TALOS_FACTORY).host}/nocloud-installer${nameVariant(node)}/${nodeSchematicId(castle, node)}`;
-}
-
-function nameVariant({ secureBoot }: ImageNode): string {
-  return secureBoot ? "-secureboot" : "";
+export function talosImage(
+  castle: Castle,
+  node: Pick<CastleNode, "extensions" | "secureBoot" | "host">,
+): TalosImage {
+  const { isCommon, ...image } = locateDiskImage(castle, node);
+  const key = imageKey(node.host, isCommon ? undefined : image.id);
+  return { ...image, host: node.host, key, address: `${IMAGE_TYPE}.${key}` };
 }
 
 /** One for each host and each schematic of the nodes there. */

@@ -1,10 +1,11 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { machineAddress, titleOf } from "./address.ts";
+import { machineAddress, titleOf } from "../address.ts";
+import type { ResourceChange, ValueChange } from "../plan.ts";
+import type { Machine } from "../provider.ts";
 import { powerOn } from "./machine-power.ts";
 import { listSettings } from "./machine-settings.ts";
 import { assertOwned, parseTags } from "./ownership.ts";
-import type { ResourceChange, ValueChange } from "./plan-summary.ts";
-import type { Machine, MachineOptions, ProxmoxClient } from "./proxmox-client.ts";
+import type { MachineOptions, ProxmoxClient } from "./proxmox-client.ts";
 import type { MachineSpec, Setting } from "./setting.ts";
 import { findFreeVolume } from "./storage/changes.ts";
 import { findStorageSlot } from "./storage/disk.ts";

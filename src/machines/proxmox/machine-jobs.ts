@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { ignoreFailure } from "../../errors/failure.ts";
-import type { Machine, ProxmoxClient } from "./proxmox-client.ts";
+import type { Machine } from "../provider.ts";
+import type { ProxmoxClient } from "./proxmox-client.ts";
 
 const resourcesShape = z.array(z.object({ vmid: z.coerce.number(), hastate: z.string().optional() }));
 const replicationShape = z.array(z.object({ id: z.string(), guest: z.coerce.number() }));

@@ -1,9 +1,10 @@
-import { machineAddress, titleOf } from "./address.ts";
+import { isMachine, machineAddress, titleOf } from "../address.ts";
+import type { PlanSummary, ResourceChange } from "../plan.ts";
 import { findDataDisks } from "./disk-settings.ts";
 import { listForeignDevices } from "./foreign-devices.ts";
 import { compareMachine, type LiveMachine, readMachine } from "./machine-changes.ts";
 import { findConflicts } from "./machine-settings.ts";
-import { describeRefusal, isMachine, type PlanSummary, type ResourceChange } from "./plan-summary.ts";
+import { describeRefusal } from "./plan-summary.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 import type { MachineSpec } from "./setting.ts";
 import type { StateMachine, StateResource } from "./state-file.ts";

@@ -1,13 +1,8 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { tryPoll } from "../../support/poll.ts";
-import { isSuccess, type Machine, type ProxmoxClient } from "./proxmox-client.ts";
-
-/** `unknown`: its host does not respond. */
-export type MachinePower = "running" | "stopped" | "missing" | "unknown";
-
-/** The host on which a machine was created; it may have been migrated since. Without a host, it is looked up. */
-export type MachinePlace = Pick<Machine, "vmid"> & Partial<Pick<Machine, "host">>;
+import type { Machine, MachinePlace, MachinePower, ShutdownOptions } from "../provider.ts";
+import { isSuccess, type ProxmoxClient } from "./proxmox-client.ts";
 
 /** Milliseconds that Proxmox may take to cut a machine's power, or its HA manager to act on a request. */
 const SWITCH_TIMEOUT_MS = 120_000;
@@ -24,18 +19,6 @@ export async function machinePower(
   const found = await findMachine(client, vmid, signal);
   if (found === undefined) return "missing";
   return found.host === host ? here : await powerAt(client, found, signal);
-}
-
-/** The power of several machines, by VM ID. */
-export async function machinePowers(
-  client: ProxmoxClient,
-  places: readonly MachinePlace[],
-  signal?: AbortSignal,
-): Promise<ReadonlyMap<number, MachinePower>> {
-  const powers = places.map(
-    async (place) => [place.vmid, await machinePower(client, place, signal)] as const,
-  );
-  return new Map(await Promise.all(powers));
 }
 
 /**
@@ -98,14 +81,6 @@ export async function cutPower(
     message: `VM ${machine.vmid} on ${machine.host} could not be stopped: ${isSuccess(ended) ? "the HA manager has not acted on the request yet" : ended}`,
     hint: "castle up starts it if it stops later",
   });
-}
-
-export interface ShutdownOptions {
-  /** Asks the guest to shut down. */
-  readonly askGuest: () => Promise<unknown>;
-  /** Milliseconds that the guest may take. */
-  readonly timeout: number;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /**

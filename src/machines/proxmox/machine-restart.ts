@@ -1,9 +1,10 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { poll } from "../../support/poll.ts";
+import type { ShutdownOptions } from "../provider.ts";
 import { findSizeFaults } from "./capacity.ts";
 import { readMachine, readOwnMachine, startOrRevert, updateStoppedMachine } from "./machine-changes.ts";
-import { shutDown, type ShutdownOptions } from "./machine-power.ts";
+import { cutPower, shutDown } from "./machine-power.ts";
 import { assertNoFaults } from "./preflight.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 import type { MachineSpec } from "./setting.ts";
@@ -90,4 +91,16 @@ async function outlastObstacles<T>(
   const onTimeout = () => obstacle ?? new Error("expected an obstacle");
   const waiting = { interval: 250, maxInterval: 10_000, timeout: OBSTACLE_TIMEOUT_MS, signal, onTimeout };
   return (await poll(attempt, waiting)).result;
+}
+
+/** Like `restartMachine`, for a machine on which nothing runs: its power is cut. */
+export async function resetMachine(
+  client: ProxmoxClient,
+  spec: MachineSpec,
+  signal: AbortSignal,
+): Promise<void> {
+  const before = await readOwnMachine(client, spec, signal);
+  await cutPower(client, before, signal);
+  await updateStoppedMachine(client, spec, signal);
+  await startOrRevert(client, before, signal);
 }

@@ -1,4 +1,5 @@
 import type { CastleNode } from "../../spec/castle.ts";
+import { defineCloudInitNetwork } from "./cloud-init.ts";
 import { defineDevices, dropStaleTags } from "./device-settings.ts";
 import { defineDisks, defineStorageDisk, findDiskConflicts } from "./disk-settings.ts";
 import { machineTags, parseTags } from "./ownership.ts";
@@ -27,9 +28,7 @@ export function listSettings(spec: MachineSpec, options: MachineOptions): readon
     definePart("network_device", "net0", "bridge", connection.bridge),
     definePart("network_device", "net0", "tag", network.vlan?.toString()),
     ...(network.mtu === undefined ? [] : [definePart("network_device", "net0", "mtu", String(network.mtu))]),
-    definePart("initialization", "ipconfig0", "ip", `${node.address}/${network.prefix}`),
-    definePart("initialization", "ipconfig0", "gw", network.gateway),
-    defineOption("initialization", "nameserver", network.dns.join(" ")),
+    ...defineCloudInitNetwork(spec),
     ...defineDisks(spec, options),
     ...defineStorageDisk(spec, options),
     ...defineDevices(node, options),

@@ -1,7 +1,8 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
+import type { Machine } from "../provider.ts";
 import { ownershipTag } from "./ownership.ts";
-import type { Guest, Hosts, Machine, ProxmoxClient } from "./proxmox-client.ts";
+import type { Guest, Hosts, ProxmoxClient } from "./proxmox-client.ts";
 import type { StateResource } from "./state-file.ts";
 
 interface NodeChange {

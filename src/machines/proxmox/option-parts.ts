@@ -17,3 +17,7 @@ export function readDiskSize(option: string): number {
   const exponent = "KMGT".indexOf(size.slice(-1)) + 1;
   return Number.parseFloat(size) * 1024 ** (exponent - 3);
 }
+
+export function readStorage(option: string): string | undefined {
+  return /^([^:,]+):/.exec(option)?.[1];
+}

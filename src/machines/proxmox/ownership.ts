@@ -1,7 +1,8 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { deriveMac, derivePoolVmId, vmId } from "../../spec/identity.ts";
-import type { Machine, ProxmoxClient } from "./proxmox-client.ts";
+import type { Machine } from "../provider.ts";
+import type { ProxmoxClient } from "./proxmox-client.ts";
 import type { StateResource } from "./state-file.ts";
 
 /** The tag that marks a machine as part of a cluster. castle never changes or deletes a machine without it. */

@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { IMAGE_TYPE, MACHINE_TYPE as VM } from "./address.ts";
-import { describeChange, describePlan, summarize } from "./plan-summary.ts";
+import { IMAGE_TYPE, MACHINE_TYPE as VM } from "../address.ts";
+import { describeChange, describePlan } from "../plan.ts";
+import { summarize } from "./plan-summary.ts";
 
 function machine(name: string, change: Record<string, unknown>, role = "controlplane"): object {
   const before = { name, vm_id: 100, node_name: "pve1", tags: ["castle", role], memory: [{ dedicated: 1 }] };

@@ -1,8 +1,7 @@
-import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
-import { IMAGE_TYPE, MACHINE_TYPE, titleOf } from "./address.ts";
-import type { ForeignDevice } from "./foreign-devices.ts";
-import type { StateMachine } from "./state-file.ts";
+import { isDeepStrictEqual } from "node:util";
+import { IMAGE_TYPE, isMachine, MACHINE_TYPE, titleOf } from "../address.ts";
+import type { PlanSummary, ResourceChange } from "../plan.ts";
 
 const Values = z.record(z.string(), z.unknown()).nullish();
 
@@ -25,65 +24,6 @@ const PlanDocument = z.object({
     )
     .default([]),
 });
-
-export interface ValueChange {
-  readonly name: string;
-  readonly from: string;
-  readonly to: string;
-}
-
-export interface ResourceChange {
-  readonly address: string;
-  readonly title: string;
-  /** The sorted attributes that differ or force a replacement. Empty for a new resource. */
-  readonly attributes: readonly string[];
-  readonly values: readonly ValueChange[];
-  /** The machine has to be stopped and started for it. */
-  readonly restarts: boolean;
-  /** The machine as Proxmox has it now. */
-  readonly machine?: StateMachine;
-}
-
-export interface PlanSummary {
-  readonly creates: readonly ResourceChange[];
-  /** A running machine can have two entries: one that restarts it, and one that does not. */
-  readonly updates: readonly ResourceChange[];
-  readonly replaces: readonly ResourceChange[];
-  readonly destroys: readonly ResourceChange[];
-  /** Resources that exist and that Terraform takes over; one that has to be changed as well is in `updates` too. */
-  readonly adopts: readonly ResourceChange[];
-  /** They stay as they are, and do not count as a change. */
-  readonly foreignDevices?: readonly ForeignDevice[];
-  /** Differences from the spec that are left to the user, and do not count as a change. */
-  readonly notes?: readonly string[];
-  /** Nothing would change. */
-  readonly clean: boolean;
-  /** Differences from the spec that applying the plan leaves as they are. */
-  readonly conflicts?: readonly string[];
-  /** Why this plan must not be applied, for example because it would destroy a machine. */
-  readonly refusal?: string;
-}
-
-export const EMPTY_PLAN: PlanSummary = {
-  creates: [],
-  updates: [],
-  replaces: [],
-  destroys: [],
-  adopts: [],
-  clean: true,
-};
-
-/** Summarizes a plan that only creates resources; Terraform's messages are enough for that. */
-export function summarizeCreation(addresses: readonly string[]): PlanSummary {
-  return { ...EMPTY_PLAN, creates: listResources(addresses), clean: false };
-}
-
-/** The entries for resources that are created or adopted. */
-export function listResources(addresses: readonly string[]): readonly ResourceChange[] {
-  return addresses
-    .toSorted()
-    .map((address) => ({ address, title: titleOf(address), attributes: [], values: [], restarts: false }));
-}
 
 /** Reads a plan as `terraform show -json` prints it. */
 export function summarize(document: string): PlanSummary {
@@ -108,37 +48,6 @@ export function summarize(document: string): PlanSummary {
   };
   const refusal = describeRefusal(summary);
   return refusal === undefined ? summary : { ...summary, refusal };
-}
-
-/** For example "memory 4096 → 8192, cores 2 → 4". */
-export function describeChange({ values }: Pick<ResourceChange, "values">): string {
-  return values.map(({ name, from, to }) => `${name} ${from} → ${to}`).join(", ");
-}
-
-/** What applying the plan does, and what it leaves for a restart. Machines are counted apart from Talos images. */
-export function describePlan({ creates, updates, replaces, destroys, adopts }: PlanSummary): string {
-  const immediate = updates.filter(({ restarts }) => !restarts);
-  const byVerb = {
-    created: creates,
-    changed: immediate.filter(({ attributes }) => attributes.some((attribute) => attribute !== "started")),
-    started: immediate.filter(({ attributes }) => attributes.includes("started")),
-    replaced: replaces,
-    deleted: destroys,
-    "taken over": adopts,
-    "waiting for a restart": updates.filter(({ restarts }) => restarts),
-  };
-  const counts = Object.entries(byVerb).map(([verb, changes]) => {
-    const machines = changes.filter(isMachine).length;
-    return { verb, machines, images: changes.length - machines };
-  });
-  return (
-    [
-      ...counts.flatMap(({ verb, machines }) => (machines === 0 ? [] : [`${machines} ${verb}`])),
-      ...counts.flatMap(({ verb, images }) =>
-        images === 0 ? [] : [`${images} Talos image${images === 1 ? "" : "s"} ${verb}`],
-      ),
-    ].join(", ") || "no changes"
-  );
 }
 
 type Action = "create" | "update" | "replace" | "destroy" | "nothing";
@@ -190,10 +99,6 @@ function machineOf(values: Change["before"]): ResourceChange["machine"] {
   const parsed = MachineValues.safeParse(values);
   if (!parsed.success) return undefined;
   return { name: parsed.data.name ?? "", vmid: parsed.data.vm_id, host: parsed.data.node_name };
-}
-
-export function isMachine({ address }: Pick<ResourceChange, "address">): boolean {
-  return address.startsWith(`${MACHINE_TYPE}.`);
 }
 
 /** Terraform may create and adopt machines. A plan in which it does anything else to one is refused. */

@@ -1,9 +1,11 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { isOlder } from "../../support/version.ts";
+import type { PreflightFault } from "../plan.ts";
 import type { ProxmoxConnection } from "./connection.ts";
+import { diskFaults, type HostCheck, imageFaults } from "./datastore-faults.ts";
 import { findCardFaults, findMappingFaults } from "./device-faults.ts";
 import { type WaitListener, guestsAtRest } from "./guests-at-rest.ts";
-import { diskFaults, type HostCheck, imageFaults } from "./datastore-faults.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { ownershipTag } from "./ownership.ts";
 import {
@@ -14,21 +16,13 @@ import {
   type Requirement,
   requirements,
 } from "./privileges.ts";
-import type { Permissions } from "./proxmox-responses.ts";
 import type { Guest, ProxmoxClient } from "./proxmox-client.ts";
-import { type Disk, listCards, listDisks } from "./virtual-machine.ts";
+import type { Permissions } from "./proxmox-responses.ts";
+import { specifyStorageDisk } from "./storage/disk.ts";
 import { findStorageFaults } from "./storage/faults.ts";
 import { readDiskInventory } from "./storage/inventory.ts";
-import { specifyStorageDisk } from "./storage/disk.ts";
-import { isOlder } from "../../support/version.ts";
 import { findSizeFaults, listThickPools } from "./capacity.ts";
-
-/** A problem that prevents creating the cluster's machines. */
-export interface PreflightFault {
-  readonly message: string;
-  /** The command to run or the line to change. */
-  readonly hint: string;
-}
+import { type Disk, listCards, listDisks } from "./virtual-machine.ts";
 
 interface HypervisorQuery {
   readonly client: ProxmoxClient;

@@ -1,8 +1,9 @@
 import type { Castle } from "../../spec/castle.ts";
+import { hasGuestAgent } from "../../spec/driver.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import type { Permissions } from "./proxmox-responses.ts";
-import { type Card, hasGuestAgent, listCards, listDisks } from "./virtual-machine.ts";
 import { specifyHolder, specifyStorageDisk } from "./storage/disk.ts";
+import { type Card, listCards, listDisks } from "./virtual-machine.ts";
 
 /** The privileges that a token needs on one path of the Proxmox permission tree. */
 export interface Requirement {

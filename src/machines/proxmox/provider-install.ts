@@ -7,7 +7,7 @@ import { clearEarlierRun, clearRunRecord, recordRun } from "./earlier-run.ts";
 import { REQUIREMENTS } from "./render.ts";
 import { sortedJson } from "./sorted-json.ts";
 import { callTerraform } from "./terraform-process.ts";
-import type { TerraformProgram } from "./terraform-program.ts";
+import type { TerraformProgram } from "../terraform-program.ts";
 import { isInitialized } from "./workspace.ts";
 
 /** Milliseconds. */

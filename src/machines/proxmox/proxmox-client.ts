@@ -1,12 +1,17 @@
 import { Agent, fetch, type Response } from "undici";
 import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import type { Castle } from "../../spec/castle.ts";
+import { abortAfter } from "../../support/abort-after.ts";
 import { parseJson } from "../../support/json.ts";
 import { poll } from "../../support/poll.ts";
 import type { Secret } from "../../support/secret.ts";
-import { abortAfter } from "../../support/abort-after.ts";
+import type { Machine } from "../provider.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { parseTags } from "./ownership.ts";
+import { pveumLines } from "./privileges.ts";
+import { connectionFailure, quoteTaskLog, tokenRejected } from "./proxmox-failure.ts";
 import {
   GuestsResponse,
   type InterfaceResponse,
@@ -25,21 +30,11 @@ import {
   VersionResponse,
   VolumesResponse,
 } from "./proxmox-responses.ts";
-import { pveumLines } from "./privileges.ts";
-import { connectionFailure, tokenRejected, quoteTaskLog } from "./proxmox-failure.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
 
 /** Milliseconds that one call may take. */
 const CALL_TIMEOUT_MS = 15_000;
 /** Milliseconds that Proxmox may take to grow a disk or to copy it to another storage. */
 const DISK_TIMEOUT_MS = 3_600_000;
-
-export interface Machine {
-  readonly vmid: number;
-  readonly host: string;
-  readonly name: string;
-  readonly tags: readonly string[];
-}
 
 /** Machines and containers share a list, and their ids. */
 export interface Guest extends Machine {
@@ -53,6 +48,14 @@ export interface Guest extends Machine {
 export type Hosts = ReadonlyMap<string, "online" | "offline">;
 
 export type ApiAccess = Pick<ProxmoxConnection, "endpoint" | "token" | "trust">;
+
+/** A cluster on a Proxmox API, with an open client. */
+export interface ProxmoxQuery {
+  readonly castle: Castle;
+  readonly connection: ProxmoxConnection;
+  readonly client: ProxmoxClient;
+  readonly signal?: AbortSignal | undefined;
+}
 
 /** A machine's configuration, by the Proxmox keys. */
 export type MachineOptions = Readonly<Record<string, string>>;

@@ -1,6 +1,6 @@
 import { versions } from "../../versions.ts";
 import type { Castle } from "../../spec/castle.ts";
-import { IMAGE_TYPE, MACHINE_TYPE, machineKey } from "./address.ts";
+import { IMAGE_TYPE, MACHINE_TYPE, machineKey } from "../address.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { IMAGE_DOWNLOAD_TIMEOUT_S, imageVolumes, listImages, type TalosImage } from "./image.ts";
 import { sortedJson } from "./sorted-json.ts";

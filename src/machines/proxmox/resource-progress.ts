@@ -1,5 +1,5 @@
 import type { Report } from "../../journal/step.ts";
-import { IMAGE_TYPE, titleOf } from "./address.ts";
+import { IMAGE_TYPE, titleOf } from "../address.ts";
 import type { TerraformMessage } from "./terraform-message.ts";
 
 const DOING: Readonly<Record<string, string>> = {

@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { parseCastle } from "../../../test/fixtures/rack-spec.ts";
-import { installerRepository, listImages } from "./image.ts";
+import { installerRepository } from "../../talos/schematic.ts";
+import { listImages } from "./image.ts";
 import { findConflicts } from "./machine-settings.ts";
 import { known } from "../../spec/known.ts";
 

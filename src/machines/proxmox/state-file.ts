@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
-import { IMAGE_TYPE, MACHINE_TYPE } from "./address.ts";
+import { IMAGE_TYPE, MACHINE_TYPE } from "../address.ts";
 
 const Instance = z.looseObject({
   status: z.string().optional(),

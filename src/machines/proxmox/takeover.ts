@@ -2,13 +2,14 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Castle } from "../../spec/castle.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
-import { IMAGE_TYPE, MACHINE_TYPE } from "./address.ts";
+import { IMAGE_TYPE, MACHINE_TYPE } from "../address.ts";
+import type { Machine } from "../provider.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { guestsAtRest } from "./guests-at-rest.ts";
 import { isImageOf, talosImage } from "./image.ts";
 import { forgetLines } from "./offline-hosts.ts";
 import { describeCopy, ownershipTag, sortTaggedMachines } from "./ownership.ts";
-import type { Hosts, Machine, ProxmoxClient } from "./proxmox-client.ts";
+import type { Hosts, ProxmoxClient } from "./proxmox-client.ts";
 import { sortedJson } from "./sorted-json.ts";
 import { prepareState, type StateResource } from "./state-file.ts";
 

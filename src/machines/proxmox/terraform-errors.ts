@@ -1,5 +1,5 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { titleOf } from "./address.ts";
+import { titleOf } from "../address.ts";
 import { certificateUntrusted, endpointUnreachable, tokenRejected } from "./proxmox-failure.ts";
 import type { Diagnostic } from "./terraform-message.ts";
 import type { TerraformOutcome } from "./terraform-process.ts";

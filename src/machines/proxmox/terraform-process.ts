@@ -1,8 +1,9 @@
-import { kill } from "node:process";
-import { createInterface } from "node:readline";
 import { execa } from "execa";
+import { createInterface } from "node:readline";
+import { kill } from "node:process";
 import { CastleError } from "../../errors/castle-error.ts";
 import { Secret } from "../../support/secret.ts";
+import { terraformMissingError } from "../terraform-program.ts";
 import {
   type Diagnostic,
   parseMessage,
@@ -101,13 +102,6 @@ export async function callTerraform(call: TerraformCall): Promise<TerraformOutco
     clearTimeout(killer);
     call.signal?.removeEventListener("abort", interrupt);
   }
-}
-
-export function terraformMissingError(program: string): CastleError {
-  return new CastleError("infra/terraform-missing", {
-    message: `${program} cannot be found on PATH`,
-    hint: "install Terraform 1.6 or newer, or pass --install-tools to up or plan to download OpenTofu",
-  });
 }
 
 /** Ends Terraform together with the provider that it started. */

@@ -8,7 +8,7 @@ import { installProvider, terraformEnvironment } from "./provider-install.ts";
 import { ResourceProgress } from "./resource-progress.ts";
 import { protectState } from "./state-file.ts";
 import { callTerraform, type TerraformOutcome } from "./terraform-process.ts";
-import type { TerraformProgram } from "./terraform-program.ts";
+import type { TerraformProgram } from "../terraform-program.ts";
 import { isInitialized, writeWorkspace } from "./workspace.ts";
 
 export interface TerraformOptions {

@@ -1,30 +1,29 @@
-import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { rm } from "node:fs/promises";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
-import { IMAGE_TYPE, machineAddress } from "./address.ts";
+import { hasGuestAgent } from "../../spec/driver.ts";
+import { IMAGE_TYPE, isMachine, machineAddress } from "../address.ts";
+import {
+  describeChange,
+  EMPTY_PLAN,
+  listResources,
+  type PlanSummary,
+  type ResourceChange,
+  summarizeCreation,
+} from "../plan.ts";
 import { findOrphans, findSupersededImages, type Orphan, writeImports } from "./adoption.ts";
 import { IMAGE_DOWNLOAD_TIMEOUT_S } from "./image.ts";
 import { updateMachine } from "./machine-changes.ts";
 import { addMachineChanges } from "./machine-plan.ts";
-import type { MachineSpec } from "./setting.ts";
-import { assertOwned } from "./ownership.ts";
 import { assertHostsOnline, findOfflineResources } from "./offline-hosts.ts";
-import {
-  summarizeCreation,
-  describeChange,
-  EMPTY_PLAN,
-  isMachine,
-  listResources,
-  type PlanSummary,
-  type ResourceChange,
-  summarize,
-} from "./plan-summary.ts";
+import { assertOwned } from "./ownership.ts";
+import { summarize } from "./plan-summary.ts";
 import { type ProxmoxClient, withProxmox } from "./proxmox-client.ts";
+import type { MachineSpec } from "./setting.ts";
 import { prepareState, readState, type StateMachine, type StateResource } from "./state-file.ts";
 import { findTakeover, isTaken, removeTakeover, writeTakeover } from "./takeover.ts";
 import { type TerraformOptions, TerraformSession } from "./terraform-session.ts";
-import { hasGuestAgent } from "./virtual-machine.ts";
 
 const PLAN_FILE = "castle.tfplan";
 /** Milliseconds. An apply downloads the Talos image, creates the machines and waits until they are running. */

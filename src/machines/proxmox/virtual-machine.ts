@@ -1,10 +1,11 @@
 import type { Castle, CastleNode, NetworkCard } from "../../spec/castle.ts";
+import { hasGuestAgent } from "../../spec/driver.ts";
+import { renderCloudInit } from "./cloud-init.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { listDeviceTags } from "./device-settings.ts";
 import { talosImage } from "./image.ts";
 import { machineTags } from "./ownership.ts";
 
-const GUEST_AGENT = "siderolabs/qemu-guest-agent";
 /** Talos needs x86-64-v2; the provider's own default, qemu64, lacks it. */
 export const CPU_TYPE = "x86-64-v2-AES";
 export const SCSI_CONTROLLER = "virtio-scsi-pci";
@@ -13,7 +14,6 @@ export const EFI_DISK = "efidisk0";
 export const TPM_DISK = "tpmstate0";
 /** Makes a lab run the machine in QEMU. It is set only when the machine is created. */
 export const QEMU_TAG = "castle.qemu";
-export const CLOUD_INIT_SLOT = "ide2";
 /** A data disk's serial number is this, followed by its position in the spec. */
 export const DATA_SERIAL = "castle-data-";
 /** The Proxmox names for them. */
@@ -35,7 +35,6 @@ export function virtualMachine(
   node: CastleNode,
   connection: ProxmoxConnection,
 ): Readonly<Record<string, unknown>> {
-  const { network } = castle;
   const [system, ...data] = listDisks(node, connection);
   const systemDisk = {
     ...renderDisk(SYSTEM_DISK, system),
@@ -70,20 +69,11 @@ export function virtualMachine(
         : [systemDisk, ...data.map((disk, index) => renderDisk(`scsi${index + 1}`, disk))],
     network_device: listCards(castle, node, connection).map(renderCard),
     ...renderHardware(node, system),
-    initialization: {
-      datastore_id: system.datastore,
-      interface: CLOUD_INIT_SLOT,
-      dns: { servers: network.dns },
-      ip_config: { ipv4: { address: `${node.address}/${network.prefix}`, gateway: network.gateway } },
-    },
+    initialization: renderCloudInit(castle, node, system.datastore),
     // The provider must never update a machine: it would remove devices that others added, and cut the power.
     reboot_after_update: false,
     lifecycle: { ignore_changes: "all" },
   };
-}
-
-export function hasGuestAgent(node: CastleNode): boolean {
-  return node.extensions.includes(GUEST_AGENT);
 }
 
 /** The system disk, then the data disks. */

@@ -1,4 +1,5 @@
 import type { Castle } from "../../spec/castle.ts";
+import { getLab } from "../../spec/lab.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
 import {
   type ComponentFiles,
@@ -145,6 +146,6 @@ export function monitoringNamespace(): Manifest {
 }
 
 /** A lab without internet access cannot pull Grafana; spec/warnings.ts says so to the user. */
-export function hasGrafana({ hypervisor, monitoring }: Castle): boolean {
-  return monitoring?.grafana === true && (hypervisor.kind !== "lab" || hypervisor.internet !== false);
+export function hasGrafana(castle: Castle): boolean {
+  return castle.monitoring?.grafana === true && getLab(castle)?.internet !== false;
 }

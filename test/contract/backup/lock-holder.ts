@@ -1,8 +1,9 @@
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { type LockBackend, openGitBackend } from "../../../src/lifecycle/lock/lock-backends.ts";
+import { openGitBackend } from "../../../src/lifecycle/lock/lock-backends.ts";
 import type { LockRecord } from "../../../src/lifecycle/lock/lock-record.ts";
 import { withOperatorsLock } from "../../../src/lifecycle/lock/operators-lock.ts";
+import type { LockBackend } from "../../../src/support/lock-backend.ts";
 import { identify } from "../../../src/support/process-identity.ts";
 import { gitEnvironment } from "../../fixtures/git-remote.ts";
 

@@ -1,7 +1,7 @@
 import { cp, mkdir, readFile, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { openCastleParts } from "../../../src/context/parts.ts";
-import { installerRepository, talosImage } from "../../../src/machines/proxmox/image.ts";
+import { talosImage } from "../../../src/machines/proxmox/image.ts";
 import type { CastleRun } from "../../../src/lifecycle/castle-run.ts";
 import type { Infrastructure } from "../../../src/lifecycle/infrastructure.ts";
 import { resolveImagerPieces } from "../../../src/parts/make-part.ts";
@@ -9,6 +9,7 @@ import { assembleImager, buildVmImage } from "../../../src/parts/vm-imager.ts";
 import { DISK_FILE, INSTALLER_FOLDER } from "../../../src/parts/vm-images.ts";
 import { listLabVms } from "../../../src/spec/driver.ts";
 import { known } from "../../../src/spec/known.ts";
+import { installerRepository } from "../../../src/talos/schematic.ts";
 import { versions } from "../../../src/versions.ts";
 import type { CastleCommand } from "../../e2e/castle-command.ts";
 import { loadContext, nextPatch, replaceAll } from "../../e2e/next-patch.ts";

@@ -8,6 +8,7 @@ import { runStep } from "../../../journal/step.ts";
 import { findLab } from "../../../lab/daemon/launch.ts";
 import { pinSite } from "../../../publish/lock/pin-site.ts";
 import { ensureRepository } from "../../../publish/source/new-repository.ts";
+import { getLab } from "../../../spec/lab.ts";
 import { Secret } from "../../../support/secret.ts";
 import type { FileFlags, OutputFlags } from "../../flags.ts";
 import { createCommand } from "../../output.ts";
@@ -22,13 +23,14 @@ export const createSource = createCommand(async (context, { file, from }: Source
   const castleContext = await loadCastle(context, file);
   const { castle, cwd, env: environment, report, signal } = castleContext;
   const site = selectSite(castle.sites ?? [], name, file);
-  if (castle.hypervisor.kind !== "lab") {
+  const hypervisor = getLab(castle);
+  if (hypervisor === undefined) {
     throw new CastleError("command/usage", {
       message: `Cluster ${castle.name} runs on Proxmox, where castle does not provide a Git server`,
       hint: `make ${site.source} a repository with your own remote, then: castle publish ${site.name}`,
     });
   }
-  const lab = await findLab(labFoldersFor(context, castle.hypervisor.lab));
+  const lab = await findLab(labFoldersFor(context, hypervisor.lab));
   if (lab === undefined) throw await labNotRunningError(castleContext);
   const { git } = await lab.control.call("services", { git: true });
   if (git === undefined) throw new Error("the lab did not start its Git server");

@@ -2,7 +2,9 @@ import { createServer } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
 import { fortress } from "../../../../test/fixtures/talos/castle.ts";
 import { fakeCastles } from "../../../../test/fixtures/talos/fake-castle.ts";
+import { selectProviders } from "../../../machines/providers.ts";
 import type { Castle } from "../../../spec/castle.ts";
+import { Secret } from "../../../support/secret.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { EMPTY_LEDGER, clearLedger, recordCompletion, readLedger, writeLedger } from "./ledger.ts";
 import { assertAddressesAvailable } from "./address-guard.ts";
@@ -31,9 +33,14 @@ async function edited(change: Partial<Castle>, machines: readonly string[]): Pro
   const bound = hypervisor.address();
   if (bound === null || typeof bound === "string") throw new Error("the hypervisor has no TCP port");
   const { run } = await raised(() => undefined, change);
-  const proxmox = { ...run.infrastructure.proxmox, endpoint: `http://127.0.0.1:${bound.port}` };
+  const provider = selectProviders({
+    ...run.castle.hypervisor,
+    endpoint: `http://127.0.0.1:${bound.port}`,
+    token: new Secret(""),
+    trust: { kind: "system" },
+  });
   await writeLedger(run.home, RAISED_LEDGER);
-  return { ...run, infrastructure: { ...run.infrastructure, proxmox } };
+  return { ...run, infrastructure: { ...run.infrastructure, provider } };
 }
 
 const all = fortress.nodes.map(({ name }) => name);

@@ -78,12 +78,9 @@ async function assertAddressesUnchanged(run: CastleRun): Promise<void> {
 
 async function findLeasesWithoutMachine(run: CastleRun, { leases }: Ledger): Promise<readonly Lease[]> {
   const power = new PowerControl(run);
-  try {
-    const states = await Promise.all(leases.map((lease) => power.state(lease)));
-    return leases.filter((_, index) => states[index] === "missing");
-  } finally {
-    await power.close();
-  }
+  const findPool = (lease: Lease) => run.castle.nodes.find(({ name }) => name === lease.name)?.pool;
+  const states = await Promise.all(leases.map((lease) => power.state({ ...lease, pool: findPool(lease) })));
+  return leases.filter((_, index) => states[index] === "missing");
 }
 
 /** The addresses in quarantine that are still referenced. */

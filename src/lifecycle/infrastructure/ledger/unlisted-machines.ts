@@ -1,14 +1,14 @@
 import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
 import { ignoreFailure } from "../../../errors/failure.ts";
-import { ownershipTag } from "../../../machines/proxmox/ownership.ts";
-import { type Machine, withProxmox } from "../../../machines/proxmox/proxmox-client.ts";
-import { readState } from "../../../machines/proxmox/state-file.ts";
 import { readResource } from "../../../kubernetes/read-resource.ts";
+import type { Machine } from "../../../machines/provider.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { controlPlanes } from "../../../spec/control-planes.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { queryRunningCluster } from "../cluster-access.ts";
+import { listMachines } from "../machines.ts";
+import { askProviders, unmanagedError } from "../providers.ts";
 import { readLedger } from "./ledger.ts";
 
 type Sources = Pick<CastleRun, "castle" | "home" | "infrastructure" | "store" | "signal">;
@@ -20,13 +20,12 @@ const nodesShape = z.object({ items: z.array(z.object({ metadata: z.object({ nam
  * cluster's tag alone does not make a machine a node, because a clone has it too.
  */
 export async function findUnlistedMachines(run: Sources): Promise<readonly Machine[]> {
-  const { castle, home, infrastructure, signal } = run;
+  const { castle, home } = run;
   const isListed = (machine: Machine) => castle.nodes.some((node) => isSameMachine(node, machine));
-  const machines = await withProxmox(infrastructure.proxmox, (client) => client.machines(signal));
-  const tagged = machines.filter(({ tags }) => tags.includes(ownershipTag(castle.name)));
+  const tagged = await listMachines(run);
   if (tagged.every(isListed)) return [];
-  const [state, { unfinished }, nodes] = await Promise.all([
-    readState(home.terraform),
+  const [names, { unfinished }, nodes] = await Promise.all([
+    askProviders(run, async ({ manager }) => [...((await manager?.readNodeNames(home)) ?? [])]),
     readLedger(home),
     queryRunningCluster(run, (api, until) =>
       readResource(api, { path: "/api/v1/nodes", shape: nodesShape, signal: until }),
@@ -40,9 +39,7 @@ export async function findUnlistedMachines(run: Sources): Promise<readonly Machi
   return tagged
     .filter((machine) => !isListed(machine))
     .flatMap((machine) => {
-      // The state has the node's name even if the machine was renamed in Proxmox.
-      const address = state.find((resource) => resource.machine?.vmid === machine.vmid)?.address;
-      const name = /\._?(?!taken-)(.+)$/.exec(address ?? "")?.[1];
+      const name = names.find(([vmid]) => vmid === machine.vmid)?.[1];
       if (name !== undefined) return [{ ...machine, name }];
       return unclaimed.has(machine.name) ? [machine] : [];
     })
@@ -99,21 +96,13 @@ function describeReuse({ nodes }: Castle, { name, vmid }: Machine): string | und
 
 /** The nodes of the unlisted machines, with only the fields needed to remove them. */
 export async function readUnlistedNodes(run: Sources): Promise<readonly CastleNode[]> {
-  const { castle, infrastructure, signal } = run;
-  const [model] = castle.nodes;
+  const [model] = run.castle.nodes;
   if (model === undefined) throw new Error("expected at least one node");
   const readNode = async (machine: Machine): Promise<CastleNode> => {
     const { name, vmid, host, tags } = machine;
-    const options = await withProxmox(infrastructure.proxmox, (client) =>
-      client.options(machine, "current", signal),
-    );
-    const address = /\bip=([\d.]+)/.exec(options["ipconfig0"] ?? "")?.[1];
-    if (address === undefined) {
-      throw new CastleError("infra/plan-refused", {
-        message: `The address of ${name} is unknown: VM ${vmid} on ${host} has none in ipconfig0`,
-        hint: `add ${name} back to castle.yaml, then remove it with castle scale`,
-      });
-    }
+    const { manager } = await run.infrastructure.provider();
+    if (manager === undefined) throw unmanagedError("delete", machine);
+    const address = await manager.readAddress(run, machine);
     const role = tags.includes("controlplane") ? "controlplane" : "worker";
     return { ...model, name, role, vmid, host, address };
   };

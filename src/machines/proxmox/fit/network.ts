@@ -1,5 +1,5 @@
 import { type Cidr, formatAddress, isUsable, parseCidr } from "../../../spec/address.ts";
-import type { PreflightFault } from "../preflight.ts";
+import type { PreflightFault } from "../../plan.ts";
 import type { InterfaceResponse } from "../proxmox-responses.ts";
 import type { RackHost } from "./inventory.ts";
 

@@ -2,27 +2,26 @@ import { CastleError } from "../../../errors/castle-error.ts";
 import { type Report, runStep } from "../../../journal/step.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { known } from "../../../spec/known.ts";
+import { describeDisk, listNodesWithoutDisk, type StoredDisk } from "../../disks.ts";
+import type { Machine } from "../../provider.ts";
 import { FILE_STORAGES } from "../datastore-faults.ts";
 import { assertNoFaults } from "../preflight.ts";
-import type { Machine } from "../proxmox-client.ts";
+import type { ProxmoxQuery } from "../proxmox-client.ts";
 import { formatDiskName, specifyHolder, specifyStorageDisk } from "./disk.ts";
-import { checkHolder, explainUnreachable, findStorageFaults, listNodesWithoutDisk } from "./faults.ts";
+import { checkHolder, explainUnreachable, findStorageFaults } from "./faults.ts";
 import {
-  describeDisk,
   type DiskInventory,
-  type DiskQuery,
   formatNotes,
   isAttachmentOf,
   readAttachments,
   readDiskInventory,
-  type StoredDisk,
 } from "./inventory.ts";
 
 /**
  * Creates the holder and the data disks that are missing. The notes list a disk before any machine gets it.
  * @throws CastleError infra/preflight
  */
-export async function createDisks(query: DiskQuery, report: Report): Promise<void> {
+export async function createDisks(query: ProxmoxQuery, report: Report): Promise<void> {
   const { castle, client, signal } = query;
   const inventory = await readDiskInventory(query);
   const nodes = listNodesWithoutDisk(castle, inventory);
@@ -51,7 +50,7 @@ export async function createDisks(query: DiskQuery, report: Report): Promise<voi
 }
 
 async function createDisk(
-  { castle, connection, client, signal }: DiskQuery,
+  { castle, connection, client, signal }: ProxmoxQuery,
   { vmid }: Machine,
   node: CastleNode,
 ) {
@@ -65,7 +64,7 @@ async function createDisk(
 
 /** Differences from castle.yaml or the VM notes that do not stop `up`. */
 export function listDiskWarnings(
-  { castle, connection }: Pick<DiskQuery, "castle" | "connection">,
+  { castle, connection }: Pick<ProxmoxQuery, "castle" | "connection">,
   { disks, lost }: DiskInventory,
 ): readonly string[] {
   return castle.nodes.flatMap((node) => {
@@ -92,7 +91,7 @@ export function listDiskWarnings(
  * The volume to attach to the node's machine on this host.
  * @throws CastleError infra/disk-in-use, infra/api-failed
  */
-export async function findFreeVolume(query: DiskQuery, node: string, host: string): Promise<string> {
+export async function findFreeVolume(query: ProxmoxQuery, node: string, host: string): Promise<string> {
   const inventory = await readDiskInventory(query);
   const disk = inventory.disks.find((one) => one.node === node && one.reachableFrom.includes(host));
   if (disk === undefined) {
@@ -111,7 +110,7 @@ export async function findFreeVolume(query: DiskQuery, node: string, host: strin
  * @throws CastleError infra/disk-in-use, infra/preflight before anything is deleted
  */
 export async function deleteDisks(
-  query: DiskQuery,
+  query: ProxmoxQuery,
   nodes?: readonly string[],
 ): Promise<readonly StoredDisk[]> {
   const { castle, client, signal } = query;
@@ -142,7 +141,7 @@ export async function deleteDisks(
 
 /** Proxmox itself attaches a disk to two machines, and deletes one that is attached. */
 async function assertDetached(
-  query: DiskQuery,
+  query: ProxmoxQuery,
   inventory: DiskInventory,
   disks: readonly StoredDisk[],
 ): Promise<void> {
@@ -162,7 +161,7 @@ async function assertDetached(
 }
 
 async function writeNotes(
-  { castle, client, signal }: DiskQuery,
+  { castle, client, signal }: ProxmoxQuery,
   { holder, notes, disks }: DiskInventory,
 ): Promise<void> {
   const description = formatNotes(castle.name, disks);

@@ -1,5 +1,5 @@
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
-import { isContainer } from "../../../spec/driver.ts";
+import { encryptsDisk } from "../../../spec/driver.ts";
 import { known } from "../../../spec/known.ts";
 import { STORAGE_WWN } from "../../../spec/identity.ts";
 import type { ProxmoxConnection } from "../connection.ts";
@@ -24,12 +24,6 @@ export function specifyStorageDisk(
   connection: Pick<ProxmoxConnection, "datastore">,
 ): Disk | undefined {
   return storage && { datastore: datastore ?? connection.datastore, ...storage, serial: "castle-storage" };
-}
-
-/** @param name of a node */
-export function encryptsDisk(castle: Castle, name: string): boolean {
-  const node = castle.nodes.find((one) => one.name === name) ?? {};
-  return castle.disks?.encryption !== undefined && !isContainer(castle, node);
 }
 
 /** The name is all that castle needs to recognize the disk. */

@@ -1,17 +1,12 @@
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
+import { encryptsDisk } from "../../../spec/driver.ts";
 import { listStorageNodes } from "../../../spec/workload-nodes.ts";
+import { describeDisk, listNodesWithoutDisk, type StoredDisk } from "../../disks.ts";
+import type { PreflightFault } from "../../plan.ts";
 import { ownershipTag } from "../ownership.ts";
-import type { PreflightFault } from "../preflight.ts";
-import { encryptsDisk, specifyHolder } from "./disk.ts";
-import {
-  type Attachment,
-  describeDisk,
-  type DiskInventory,
-  type DiskQuery,
-  isAttachmentOf,
-  readAttachments,
-  type StoredDisk,
-} from "./inventory.ts";
+import type { ProxmoxQuery } from "../proxmox-client.ts";
+import { specifyHolder } from "./disk.ts";
+import { type Attachment, type DiskInventory, isAttachmentOf, readAttachments } from "./inventory.ts";
 
 interface DiskCheck extends DiskInventory {
   readonly castle: Castle;
@@ -27,7 +22,7 @@ const RECREATE =
  * @param leaving nodes whose machines are deleted first
  */
 export async function findStorageFaults(
-  query: DiskQuery,
+  query: ProxmoxQuery,
   inventory: DiskInventory,
   leaving: readonly CastleNode[] = [],
 ): Promise<readonly PreflightFault[]> {
@@ -49,13 +44,6 @@ export async function findStorageFaults(
       .filter((disk) => [...nodes, ...removed].every(({ name }) => name !== disk.node))
       .map((disk) => explainUnlisted(check, disk)),
   ];
-}
-
-export function listNodesWithoutDisk(
-  castle: Castle,
-  { disks }: { readonly disks: readonly Pick<StoredDisk, "node">[] },
-): readonly CastleNode[] {
-  return listStorageNodes(castle).filter(({ name }) => disks.every(({ node }) => node !== name));
 }
 
 /** Disks can be created and deleted only if the holder's notes can be read and written. */

@@ -1,32 +1,11 @@
 import { ignoreFailure } from "../../../errors/failure.ts";
-import type { Castle } from "../../../spec/castle.ts";
 import { listStorageNodes } from "../../../spec/workload-nodes.ts";
-import type { ProxmoxConnection } from "../connection.ts";
+import type { StoredDisk } from "../../disks.ts";
+import type { Machine } from "../../provider.ts";
 import type { ClusterView } from "../offline-hosts.ts";
 import { parseParts } from "../option-parts.ts";
-import type { Machine, ProxmoxClient } from "../proxmox-client.ts";
+import type { ProxmoxQuery } from "../proxmox-client.ts";
 import { findStorageSlot, parseVolume, specifyHolder, specifyStorageDisk } from "./disk.ts";
-
-export interface DiskQuery {
-  readonly castle: Castle;
-  readonly connection: ProxmoxConnection;
-  readonly client: ProxmoxClient;
-  readonly signal?: AbortSignal | undefined;
-}
-
-/** A data disk of `storage`. */
-export interface StoredDisk {
-  readonly node: string;
-  readonly host: string;
-  /** For example local-lvm:vm-191099-data-fortress-worker-1. */
-  readonly volume: string;
-  readonly datastore: string;
-  /** GiB */
-  readonly size: number;
-  readonly isEncrypted: boolean;
-  /** Several on shared storage; none if its host or datastore does not respond. */
-  readonly reachableFrom: readonly string[];
-}
 
 export interface DiskInventory extends ClusterView {
   /** Undefined: it does not exist. */
@@ -65,7 +44,7 @@ function parseNotes(notes: string, holder: number): readonly StoredDisk[] {
 }
 
 /** Finds the cluster's data disks using only the Proxmox API, regardless of the nodes in castle.yaml. */
-export async function readDiskInventory(query: DiskQuery, view?: ClusterView): Promise<DiskInventory> {
+export async function readDiskInventory(query: ProxmoxQuery, view?: ClusterView): Promise<DiskInventory> {
   const { castle, client, signal } = query;
   const { hosts, guests } = view ?? {
     hosts: await client.hosts(signal),
@@ -102,7 +81,7 @@ export async function readDiskInventory(query: DiskQuery, view?: ClusterView): P
 
 /** `volumes` is undefined for a datastore that cannot be read. */
 async function listHost(
-  { castle, connection, client, signal }: DiskQuery,
+  { castle, connection, client, signal }: ProxmoxQuery,
   host: string,
   noted: readonly StoredDisk[],
 ) {
@@ -141,7 +120,7 @@ function collectDisks(listings: Awaited<ReturnType<typeof listHost>>, holder: nu
 
 /** The disks of these guests, with pending changes. Guests on hosts that are offline are left out. */
 export async function readAttachments(
-  { client, signal }: DiskQuery,
+  { client, signal }: ProxmoxQuery,
   { hosts, guests }: ClusterView,
 ): Promise<readonly Attachment[]> {
   const machines = guests.filter(({ kind, host }) => kind === "machine" && hosts.get(host) === "online");
@@ -164,8 +143,4 @@ export async function readAttachments(
 
 export function isAttachmentOf(disk: StoredDisk, { volume, machine }: Attachment): boolean {
   return volume === disk.volume && disk.reachableFrom.includes(machine.host);
-}
-
-export function describeDisk({ node, volume, host }: StoredDisk): string {
-  return `the data disk of ${node} (${volume} on ${host})`;
 }

@@ -1,8 +1,7 @@
 import { z } from "zod";
-import { CastleError } from "../../errors/castle-error.ts";
-import { run } from "../../support/run.ts";
-import { isOlder } from "../../support/version.ts";
-import { terraformMissingError } from "./terraform-process.ts";
+import { CastleError } from "../errors/castle-error.ts";
+import { run } from "../support/run.ts";
+import { isOlder } from "../support/version.ts";
 
 export interface TerraformProgram {
   /** `terraform`, `tofu`, or a path. */
@@ -45,4 +44,11 @@ async function versionOf(command: string, signal?: AbortSignal): Promise<string 
     if (error instanceof CastleError && error.code === "command/missing") return undefined;
     throw error;
   }
+}
+
+export function terraformMissingError(program: string): CastleError {
+  return new CastleError("infra/terraform-missing", {
+    message: `${program} cannot be found on PATH`,
+    hint: "install Terraform 1.6 or newer, or pass --install-tools to up or plan to download OpenTofu",
+  });
 }

@@ -1,3 +1,5 @@
+/* Plans and steps name machines and images by these addresses, which are part of the JSON output. */
+
 export const MACHINE_TYPE = "proxmox_virtual_environment_vm";
 export const IMAGE_TYPE = "proxmox_download_file";
 
@@ -27,4 +29,8 @@ export function titleOf(address: string): string {
   if (type === IMAGE_TYPE)
     return `Talos image on ${key.replace(/^talos-/, "").replace(/__(\w+)$/, " (schematic $1)")}`;
   return address;
+}
+
+export function isMachine({ address }: { readonly address: string }): boolean {
+  return address.startsWith(`${MACHINE_TYPE}.`);
 }

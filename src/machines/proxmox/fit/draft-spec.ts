@@ -1,23 +1,15 @@
-import { readProxmoxToken } from "../../context/infrastructure.ts";
-import { CastleError } from "../../errors/castle-error.ts";
-import { fitRack } from "../../machines/proxmox/fit/fit-rack.ts";
-import { readInventory } from "../../machines/proxmox/fit/inventory.ts";
-import {
-  assertNoFaults,
-  describeMissingPrivileges,
-  preflight,
-  preflightError,
-} from "../../machines/proxmox/preflight.ts";
-import { missingPrivileges } from "../../machines/proxmox/privileges.ts";
-import { type ApiAccess, ProxmoxClient } from "../../machines/proxmox/proxmox-client.ts";
-import type { Castle } from "../../spec/castle.ts";
-import { parseSpec } from "../../spec/parse.ts";
-import { formatSize } from "../../spec/size.ts";
-import { renderRackSpec } from "../../spec/template.ts";
-import { warnings } from "../../spec/warnings.ts";
-import type { Context } from "../context.ts";
-import type { Warning } from "../output.ts";
-import { type InitFlags, parseEndpoint, parseGateway, readTrust } from "./init-flags.ts";
+import { CastleError } from "../../../errors/castle-error.ts";
+import type { Report } from "../../../journal/step.ts";
+import type { Castle } from "../../../spec/castle.ts";
+import { parseSpec } from "../../../spec/parse.ts";
+import { formatSize } from "../../../spec/size.ts";
+import { renderRackSpec } from "../../../spec/template.ts";
+import { type SpecWarning, warnings } from "../../../spec/warnings.ts";
+import { assertNoFaults, describeMissingPrivileges, preflight, preflightError } from "../preflight.ts";
+import { missingPrivileges } from "../privileges.ts";
+import { type ApiAccess, withProxmox } from "../proxmox-client.ts";
+import { fitRack } from "./fit-rack.ts";
+import { readInventory } from "./inventory.ts";
 
 /** Without these privileges Proxmox omits storages and bridges from its lists. */
 const LISTING = [
@@ -25,26 +17,29 @@ const LISTING = [
   { path: "/sdn/zones/localnetwork", privileges: ["SDN.Use"] },
 ];
 
-const UNKNOWN_SIZE: Warning = {
+type Note = Pick<SpecWarning, "message"> & { readonly hint?: string };
+
+const UNKNOWN_SIZE: Note = {
   message: "the token lacks Sys.Audit, so the nodes' memory and cores were not checked against the hosts",
   hint: "check them in castle.yaml, or run as root on a Proxmox host: pveum role modify Castle --privs Sys.Audit --append 1",
 };
+
+export interface DraftOptions extends Pick<Parameters<typeof fitRack>[1], "name" | "bridge" | "gateway"> {
+  /** The name of the spec's file, for messages. */
+  readonly file: string;
+  readonly report: Report;
+  readonly signal: AbortSignal;
+}
 
 /**
  * Reads a rack, and returns a spec that has passed the preflight there, with a summary.
  * @throws CastleError command/usage, infra/…
  */
-export async function draftRackSpec(context: Context, flags: InitFlags, endpoint: string) {
-  const { cwd, signal, report } = context;
-  const { name, bridge, file } = flags;
-  const gateway = flags.gateway === undefined ? undefined : parseGateway(flags.gateway);
-  const access = {
-    endpoint: parseEndpoint(endpoint),
-    trust: await readTrust(cwd, flags),
-    token: readProxmoxToken(context),
-  };
-  const client = new ProxmoxClient(access);
-  try {
+export function draftRackSpec(
+  access: ApiAccess,
+  { name, file, bridge, gateway, report, signal }: DraftOptions,
+) {
+  return withProxmox(access, async (client) => {
     const permissions = await client.permissions(signal).catch((error: unknown) => {
       throw adaptHint(error, access);
     });
@@ -65,16 +60,14 @@ export async function draftRackSpec(context: Context, flags: InitFlags, endpoint
     }
     const { castle } = parsed;
     assertNoFaults(await preflight(castle, { ...castle.hypervisor, ...access }, { client, signal }));
-    const notes: readonly Warning[] = [
+    const notes: readonly Note[] = [
       ...[...fit.omitted].map(([host, reason]) => ({ message: `${host} was skipped: ${reason}` })),
       ...(inventory.hosts.some(({ cores }) => cores === Infinity) ? [UNKNOWN_SIZE] : []),
       ...warnings(castle),
     ];
     for (const note of notes) report({ type: "warning", ...note });
     return { text, summary: summarize(castle) };
-  } finally {
-    await client.close();
-  }
+  });
 }
 
 function summarize({

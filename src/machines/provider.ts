@@ -1,0 +1,156 @@
+import type { Report } from "../journal/step.ts";
+import type { Castle, CastleNode } from "../spec/castle.ts";
+import type { LockBackend } from "../support/lock-backend.ts";
+import type { ExtraDisk, StoredDisk } from "./disks.ts";
+import type { PlanSummary, PreflightFault, ResourceChange } from "./plan.ts";
+import type { TerraformProgram } from "./terraform-program.ts";
+
+/** What every call of a provider gets. The spec has only the nodes of that provider. */
+export interface MachineQuery {
+  readonly castle: Castle;
+  readonly signal: AbortSignal;
+}
+
+export interface MachineRun extends MachineQuery {
+  readonly report: Report;
+  readonly home: StateFolder;
+  readonly programs: {
+    readonly terraform: TerraformProgram;
+    /** Path of a Terraform CLI configuration that names a mirror with Terraform's provider. */
+    readonly terraformConfig?: string | undefined;
+  };
+  /** Supplies the Talos images, which then do not come from the Image Factory. */
+  readonly provideImages?: (() => Promise<void>) | undefined;
+}
+
+export interface StateFolder {
+  readonly terraform: string;
+}
+
+export interface Machine {
+  readonly vmid: number;
+  readonly host: string;
+  readonly name: string;
+  readonly tags: readonly string[];
+}
+
+/** The host on which a machine was created; it may have been migrated since. Without a host, it is looked up. */
+export type MachinePlace = Pick<Machine, "vmid"> & Partial<Pick<Machine, "host">>;
+
+/** `unknown`: its host does not respond, or the provider cannot tell. */
+export type MachinePower = "running" | "stopped" | "missing" | "unknown";
+
+export interface MachineUsage {
+  readonly power: MachinePower;
+  readonly load?: { readonly processors: number; readonly memory: number; readonly totalMemory: number };
+}
+
+export interface ShutdownOptions {
+  /** Asks the guest to shut down. */
+  readonly askGuest: () => Promise<unknown>;
+  /** Milliseconds that the guest may take. */
+  readonly timeout: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Who manages the machines of a pool. A provider has to find its machines, and every other ability is optional. How
+ * Talos runs on a machine, and who provides DNS, Git and a registry, is not its concern.
+ */
+export interface MachineProvider {
+  /** Where the machines are, for messages. */
+  readonly location: string;
+  /** The machines that are marked as the cluster's. A copy of one has the mark too. */
+  list(query: MachineQuery): Promise<readonly Machine[]>;
+  readPower(machine: MachinePlace, signal: AbortSignal): Promise<MachinePower>;
+  readUsage?(node: CastleNode, signal: AbortSignal): Promise<MachineUsage>;
+  /** A place for the cluster's lock that every operator can reach. */
+  createLock?(query: MachineQuery): LockBackend;
+  readonly power?: PowerSwitch;
+  readonly manager?: MachineManager;
+  readonly disks?: DiskManager;
+}
+
+export interface PowerSwitch {
+  /** Does nothing if the machine is running. */
+  on(node: CastleNode, signal: AbortSignal): Promise<void>;
+  /** Shuts the machine down gracefully. @returns false if its power had to be cut */
+  off(node: CastleNode, options: ShutdownOptions): Promise<boolean>;
+}
+
+export interface MachinePlan {
+  readonly machines: PlanSummary;
+  /** Problems of the hypervisor that would stop `up`. */
+  readonly faults: readonly PreflightFault[];
+}
+
+export interface ApplyHooks {
+  /** Runs after the provider's own checks, while it plans. */
+  readonly check: () => Promise<void>;
+  /** Nothing is created or changed before this resolves. */
+  readonly after: Promise<unknown>;
+  readonly onRunning: (nodes: readonly string[]) => void;
+}
+
+export interface ChangeOptions {
+  /** Whether the machine should have the guest agent's device; defaults to the spec. */
+  readonly guestAgent?: boolean | undefined;
+}
+
+/** Creates, changes and deletes machines. Every call can be killed at any moment and repeated. */
+export interface MachineManager {
+  /** Reports all missing privileges at once. */
+  assertAccess(query: MachineQuery): Promise<void>;
+  /** Checks that it can delete the leaving machines, and then create those of the spec. */
+  assertReady(run: MachineRun, leaving: readonly CastleNode[]): Promise<void>;
+  /** The differences from the spec that only a new machine removes. */
+  findConflicts(query: MachineQuery): Promise<readonly string[]>;
+  plan(run: MachineRun): Promise<MachinePlan>;
+  /** Creates missing machines, starts stopped ones, and makes the changes that interrupt no running machine. */
+  apply(run: MachineRun, hooks: ApplyHooks): Promise<PlanSummary>;
+  /** Prepares the Talos image for machines that are created later. */
+  updateImage(run: MachineRun): Promise<void>;
+  /** The pending change that requires the machine to be off. */
+  planChange(
+    query: MachineQuery,
+    node: CastleNode,
+    options: ChangeOptions,
+  ): Promise<ResourceChange | undefined>;
+  assertRestartable(query: MachineQuery, node: CastleNode): Promise<void>;
+  /** Restarts the machine, and makes that change while it is off. */
+  restart(run: MachineRun, node: CastleNode, options: ChangeOptions & ShutdownOptions): Promise<void>;
+  /** Like `restart`, but cuts the power. */
+  reset(query: MachineQuery, node: CastleNode): Promise<void>;
+  /** The machines that `remove` deletes without a list of nodes: not their copies. */
+  listOwn(query: MachineQuery, home: StateFolder): Promise<readonly Machine[]>;
+  /** The names of the nodes for which machines were created, by VM ID, even if a machine was renamed. */
+  readNodeNames(home: StateFolder): Promise<ReadonlyMap<number, string>>;
+  /** The address with which a machine was created. @throws CastleError infra/plan-refused */
+  readAddress(query: MachineQuery, machine: Machine): Promise<string>;
+  /** Warns of the settings outside of these machines that are lost when they are deleted and created again. */
+  warnOfDroppedJobs(query: MachineQuery, nodes: readonly CastleNode[], report: Report): Promise<void>;
+  /** @param nodes undefined: all machines, and the images @returns the names of the deleted machines */
+  remove(run: MachineRun, step: string, nodes?: readonly string[]): Promise<readonly string[]>;
+  /** Files, by name, from which a user can create the machines without castle. */
+  render(castle: Castle): ReadonlyMap<string, string>;
+}
+
+export interface DiskManager {
+  /** The data disks of `storage`, also without machines and for nodes that the spec no longer has. */
+  list(query: MachineQuery): Promise<readonly StoredDisk[]>;
+  /** @param nodes undefined: all. Their machines must have been deleted. */
+  remove(query: MachineQuery, nodes?: readonly string[]): Promise<readonly StoredDisk[]>;
+  /** Checks that no data disk would be destroyed with its machine. */
+  assertOutliveMachines(query: MachineQuery): Promise<void>;
+  /** The other disks that would be destroyed with these machines. */
+  listExtra(
+    query: MachineQuery,
+    nodes: readonly Pick<Machine, "name" | "vmid">[],
+    report: Report,
+  ): Promise<readonly ExtraDisk[]>;
+  /** Detaches the disks of a CSI driver from wiped nodes; their data stays. */
+  detachCsi(query: MachineQuery, report: Report): Promise<void>;
+}
+
+/** @param pool undefined, or not in the spec: the provider of the cluster's hypervisor */
+export type SelectProvider = (pool?: string) => Promise<MachineProvider>;

@@ -1,0 +1,41 @@
+import type { Castle } from "../spec/castle.ts";
+import { machineAddress } from "./address.ts";
+import { addNewDisks, type PlanSummary, summarizeCreation } from "./plan.ts";
+import type { MachineProvider, SelectProvider } from "./provider.ts";
+import type { ProxmoxConnection } from "./proxmox/connection.ts";
+import type { DraftOptions } from "./proxmox/fit/draft-spec.ts";
+import type { ApiAccess } from "./proxmox/proxmox-client.ts";
+import type { prefetchProvider } from "./proxmox/provider-install.ts";
+import { listImages } from "./proxmox/image.ts";
+
+/*
+ * The only file outside of a provider's folder that imports it. Providers are loaded on demand, because most commands
+ * talk only to the cluster.
+ */
+
+export type { EndpointTrust, ProxmoxConnection } from "./proxmox/connection.ts";
+export { readProxmoxToken } from "./proxmox/token.ts";
+
+/** Chooses the provider for each pool. castle.yaml has one hypervisor, which manages all of them. */
+export function selectProviders(connection: ProxmoxConnection): SelectProvider {
+  let proxmox: Promise<MachineProvider> | undefined;
+  const load = async () => (await import("./proxmox/provider.ts")).createProxmoxProvider(connection);
+  return () => (proxmox ??= load());
+}
+
+/** The plan for a hypervisor that does not run yet: everything is created but the data disks that a lab has kept. */
+export function planNewMachines(castle: Castle, disks: readonly { readonly node: string }[]): PlanSummary {
+  const images = listImages(castle).map(({ address }) => address);
+  const machines = castle.nodes.map(({ name }) => machineAddress(name));
+  return addNewDisks(castle, summarizeCreation([...images, ...machines]), disks);
+}
+
+/** Installs Terraform's provider, which needs no running hypervisor. */
+export async function prefetchTerraform(...args: Parameters<typeof prefetchProvider>): Promise<void> {
+  await (await import("./proxmox/provider-install.ts")).prefetchProvider(...args);
+}
+
+/** Reads a Proxmox cluster, and returns a spec that fits it. */
+export async function draftSpec(access: ApiAccess, options: DraftOptions) {
+  return (await import("./proxmox/fit/draft-spec.ts")).draftRackSpec(access, options);
+}

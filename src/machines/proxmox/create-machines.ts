@@ -1,0 +1,139 @@
+import { asSubsteps, runStep } from "../../journal/step.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { registerSchematics, waitForImage } from "../../talos/image-factory.ts";
+import { TALOS_FACTORY } from "../../talos/schematic.ts";
+import { IMAGE_TYPE, machineAddress } from "../address.ts";
+import type { PlanSummary } from "../plan.ts";
+import type { ApplyHooks, MachinePlan, MachineRun } from "../provider.ts";
+import { findMissingImages, listImages, type TalosImage } from "./image.ts";
+import { assertHostsOnline } from "./offline-hosts.ts";
+import { assertNoFaults, preflight } from "./preflight.ts";
+import type { ProxmoxQuery } from "./proxmox-client.ts";
+import { readState } from "./state-file.ts";
+import { ensureDataDisks, planDataDisks } from "./storage/data-disks.ts";
+import { Terraform } from "./terraform.ts";
+
+export type ProxmoxRun = MachineRun & Omit<ProxmoxQuery, "signal">;
+
+/**
+ * @param step the step whose substeps Terraform's resources become
+ * @param onApplied receives the address of each resource that was created or changed
+ */
+export function createTerraform(
+  { castle, connection, home, programs, report }: ProxmoxRun,
+  step = "machines",
+  onApplied?: (address: string) => void,
+): Terraform {
+  return new Terraform({
+    castle,
+    connection,
+    directory: home.terraform,
+    program: programs.terraform,
+    ...(programs.terraformConfig === undefined ? {} : { cliConfig: programs.terraformConfig }),
+    report: asSubsteps(step, report),
+    ...(onApplied === undefined ? {} : { onApplied }),
+  });
+}
+
+export async function planMachines(run: ProxmoxRun): Promise<MachinePlan> {
+  const { castle, connection, client, signal } = run;
+  // If only this check fails, the plan itself is still useful.
+  const checked = preflight(castle, connection, { client, signal }).catch(() => []);
+  // A preflight error explains why Terraform cannot plan.
+  const planned = createTerraform(run, "plan")
+    .plan({ signal })
+    .then((plan) => planDataDisks(run, plan))
+    .catch(async (error: unknown) => {
+      assertNoFaults(await checked);
+      throw error;
+    });
+  const [machines, faults] = await Promise.all([planned, checked]);
+  return { machines, faults };
+}
+
+export async function applyMachines(
+  run: ProxmoxRun,
+  { check, after, onRunning }: ApplyHooks,
+): Promise<PlanSummary> {
+  const { castle, connection, client, report, signal } = run;
+  const terraform = createTerraform(run, "machines", (address) => {
+    const node = castle.nodes.find(({ name }) => machineAddress(name) === address);
+    // A machine with a data disk starts only after Terraform has ended.
+    if (node !== undefined && node.storage === undefined) onRunning([node.name]);
+  });
+  const onWait = (message: string) => report({ type: "progress", id: "machines", message });
+  // The preflight comes first, because it waits for machines that Proxmox is still creating for an earlier run.
+  const checks = preflight(castle, connection, { client, signal, onWait }).then(assertNoFaults).then(check);
+  // Both are slow and independent. A preflight error explains why Terraform cannot plan.
+  const planned = terraform.plan({ signal }).catch(async (error: unknown) => {
+    await checks;
+    throw error;
+  });
+  const [plan] = await Promise.all([planned, checks]);
+  const missing = new Set(plan.creates.map(({ address }) => address));
+  const names = castle.nodes.map(({ name }) => name);
+  onRunning(names.filter((name) => !missing.has(machineAddress(name))));
+  await after;
+  if (plan.refusal === undefined) {
+    await ensureDataDisks(run, asSubsteps("machines", report));
+    await prepareImage(run, plan);
+  }
+  await terraform.apply(signal);
+  onRunning(names);
+  return plan;
+}
+
+/** @throws CastleError infra/host-offline, infra/preflight, infra/image-factory */
+export async function assertReady(run: ProxmoxRun, leaving: readonly CastleNode[]): Promise<void> {
+  const { castle, connection, client, signal } = run;
+  await assertHostsOnline(client, castle, { leaving, signal });
+  assertNoFaults(await preflight(castle, connection, { client, signal, leaving }));
+  await waitForImages(
+    run,
+    await findMissingImages(client, listImages(castle), connection.imageDatastore, signal),
+  );
+}
+
+export async function downloadImages(run: ProxmoxRun): Promise<void> {
+  const { castle, home, signal } = run;
+  // The state may have images of schematics that no node has anymore.
+  const addresses = [...listImages(castle), ...(await readState(home.terraform))].map(
+    ({ address }) => address,
+  );
+  const targets = [...new Set(addresses)].filter((address) => address.startsWith(`${IMAGE_TYPE}.`));
+  const terraform = createTerraform(run);
+  await prepareImage(run, await terraform.plan({ targets, signal }));
+  await terraform.apply(signal);
+}
+
+async function prepareImage(run: MachineRun, plan: PlanSummary): Promise<void> {
+  const made = new Set([...plan.creates, ...plan.replaces].map(({ address }) => address));
+  const images = listImages(run.castle).filter(({ address }) => made.has(address));
+  await waitForImages({ ...run, report: asSubsteps("machines", run.report) }, images);
+}
+
+/**
+ * Waits for the image factory if hosts have to download an image: their download fails while the image is still being
+ * built.
+ * @throws CastleError infra/image-factory
+ */
+async function waitForImages(
+  { castle, provideImages, report, signal }: MachineRun,
+  images: readonly TalosImage[],
+): Promise<void> {
+  const urls = new Set(images.map(({ url }) => url));
+  if (provideImages !== undefined) return provideImages();
+  if (urls.size === 0) return;
+  const id = "infra-image-factory";
+  const onProgress = (message: string) => report({ type: "progress", id, message });
+  const step = { id, title: `Talos image: built by ${new URL(TALOS_FACTORY).host}` };
+  await runStep(report, step, async () => {
+    await registerSchematics(castle, { signal });
+    let built = true;
+    for (const url of urls) built &&= await waitForImage(url, { signal, onProgress });
+    return {
+      detail: built ? "available" : "unreachable from this machine; the hosts will request it",
+      incomplete: !built,
+    };
+  });
+}

@@ -1,0 +1,140 @@
+import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { hasGuestAgent } from "../../spec/driver.ts";
+import { getLab } from "../../spec/lab.ts";
+import type { MachineManager, MachineProvider, MachineQuery } from "../provider.ts";
+import { readCloudInitAddress } from "./cloud-init.ts";
+import type { ProxmoxConnection } from "./connection.ts";
+import {
+  applyMachines,
+  assertReady,
+  createTerraform,
+  downloadImages,
+  planMachines,
+} from "./create-machines.ts";
+import { findExtraDisks } from "./foreign-devices.ts";
+import { compareMachine, readMachine } from "./machine-changes.ts";
+import { describeDroppedJobs } from "./machine-jobs.ts";
+import { machinePower, powerOn, shutDown } from "./machine-power.ts";
+import { assertRestartable, resetMachine, restartMachine } from "./machine-restart.ts";
+import { findConflicts } from "./machine-settings.ts";
+import { ownershipTag, sortTaggedMachines } from "./ownership.ts";
+import { createPoolLock } from "./pool-lock.ts";
+import { assertPrivileges } from "./preflight.ts";
+import { ProxmoxClient, type ProxmoxQuery } from "./proxmox-client.ts";
+import { render } from "./render.ts";
+import type { MachineSpec } from "./setting.ts";
+import { readState } from "./state-file.ts";
+import { deleteDisks } from "./storage/changes.ts";
+import { detachCsiDisks } from "./storage/csi.ts";
+import { assertDisksOutliveMachines, ensureDataDisks } from "./storage/data-disks.ts";
+import { readDiskInventory } from "./storage/inventory.ts";
+
+/** Virtual machines behind a Proxmox API, on real hosts or in a lab. @throws CastleError infra/token-missing */
+export function createProxmoxProvider(connection: ProxmoxConnection): MachineProvider {
+  // It is never closed: idle connections end by themselves, and do not keep the process alive.
+  const client = new ProxmoxClient(connection);
+  const connect: Connect = (query) => ({ ...query, connection, client });
+  return {
+    location: connection.hosts.join(", "),
+    list: async ({ castle, signal }) =>
+      (await client.machines(signal)).filter(({ tags }) => tags.includes(ownershipTag(castle.name))),
+    readPower: (machine, signal) => machinePower(client, machine, signal),
+    readUsage: async ({ host, vmid }, signal) => {
+      const found = await client.load(host, vmid, signal);
+      if (found === undefined) return { power: "missing" };
+      const { status: power, cpu: processors, mem: memory, maxmem: totalMemory } = found;
+      return { power, load: { processors, memory, totalMemory } };
+    },
+    createLock: (query) => createPoolLock(query.castle.name, connect(query)),
+    power: {
+      on: (node, signal) => powerOn(client, node, signal),
+      off: (node, options) => shutDown(client, node, options),
+    },
+    manager: createManager(connection, client, connect),
+    disks: {
+      list: async (query) => (await readDiskInventory(connect(query))).disks,
+      remove: (query, nodes) => deleteDisks(connect(query), nodes),
+      assertOutliveMachines: (query) => assertDisksOutliveMachines(connect(query)),
+      listExtra: (query, nodes, report) => findExtraDisks(connect(query), nodes, report),
+      detachCsi: (query, report) => detachCsiDisks(connect(query), report),
+    },
+  };
+}
+
+type Connect = <Query extends MachineQuery>(
+  query: Query,
+) => Query & Pick<ProxmoxQuery, "connection" | "client">;
+
+function createManager(
+  connection: ProxmoxConnection,
+  client: ProxmoxClient,
+  connect: Connect,
+): MachineManager {
+  const specify = (castle: Castle, node: CastleNode, guestAgent = hasGuestAgent(node)): MachineSpec => ({
+    castle,
+    node,
+    connection,
+    guestAgent,
+  });
+  return {
+    assertAccess: async ({ castle, signal }) => {
+      // A lab creates its token itself.
+      if (getLab(castle) === undefined) await assertPrivileges(castle, connection, { client, signal });
+    },
+    assertReady: (run, leaving) => assertReady(connect(run), leaving),
+    findConflicts: async ({ castle, signal }) => {
+      const conflicts = [];
+      for (const node of castle.nodes) {
+        const machine = await readMachine(client, node.vmid, signal);
+        if (machine !== undefined) conflicts.push(...findConflicts(node, machine.next));
+      }
+      return conflicts;
+    },
+    plan: (run) => planMachines(connect(run)),
+    apply: (run, hooks) => applyMachines(connect(run), hooks),
+    updateImage: (run) => downloadImages(connect(run)),
+    planChange: async ({ castle, signal }, node, { guestAgent }) => {
+      const machine = await readMachine(client, node.vmid, signal);
+      return machine && compareMachine(specify(castle, node, guestAgent), machine, "disruptive");
+    },
+    assertRestartable: ({ castle, signal }, node) => assertRestartable(client, specify(castle, node), signal),
+    restart: (run, node, { guestAgent, ...options }) =>
+      restartMachine(client, specify(run.castle, node, guestAgent), {
+        ...options,
+        // An upgrade restarts machines without `apply`.
+        prepare: () => ensureDataDisks(connect(run), run.report),
+        warn: (message) => run.report({ type: "warning", message }),
+      }),
+    reset: ({ castle, signal }, node) => resetMachine(client, { castle, node, connection }, signal),
+    listOwn: async ({ castle, signal }, home) => {
+      const [state, machines] = await Promise.all([readState(home.terraform), client.machines(signal)]);
+      return (await sortTaggedMachines(castle, machines, { client, state, signal })).own;
+    },
+    readNodeNames: async (home) => {
+      const names = new Map<number, string>();
+      for (const { address, machine } of await readState(home.terraform)) {
+        const name = /\._?(?!taken-)(.+)$/.exec(address)?.[1];
+        if (machine !== undefined && name !== undefined) names.set(machine.vmid, name);
+      }
+      return names;
+    },
+    readAddress: async ({ signal }, machine) =>
+      readCloudInitAddress(machine, await client.options(machine, "current", signal)),
+    warnOfDroppedJobs: async ({ castle, signal }, nodes, report) => {
+      if (getLab(castle) !== undefined) return;
+      const hint = "afterward, add the new machine to them under Datacenter in Proxmox";
+      for (const message of await describeDroppedJobs(client, nodes, signal))
+        report({ type: "warning", message, hint });
+    },
+    remove: (run, step, nodes) => {
+      const terraform = createTerraform(connect(run), step);
+      return nodes === undefined ? terraform.destroy(run.signal) : terraform.remove(nodes, run.signal);
+    },
+    render: (castle) => {
+      const files = new Map([["main.tf.json", render(castle, connection)]]);
+      return connection.trust.kind === "certificate"
+        ? files.set("endpoint.pem", connection.trust.pem)
+        : files;
+    },
+  };
+}
