@@ -1,4 +1,4 @@
-import { installRelease, releases } from "../test/fixtures/released-castle.ts";
+import { installCommit, releases } from "../test/fixtures/released-castle.ts";
 import { raiseOnce } from "./alternating.ts";
 import { PLATFORM_SPEC } from "./castle-raise.ts";
 import type { Section } from "./section.ts";
@@ -15,7 +15,7 @@ export const releaseSection: Section = {
   name: "release",
   title: "From nothing to a page over HTTPS, compared with the release",
   measure: async (bench) => {
-    const release = await installRelease(RELEASE, bench.folder);
+    const release = await installCommit(RELEASE, bench.folder);
     const ways = [
       { what: RELEASE, installation: release, spec: PLATFORM_SPEC },
       { what: "this checkout, same Talos", installation: {}, spec: RELEASED_SPEC },

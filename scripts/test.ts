@@ -2,19 +2,21 @@
 import { parseArgs } from "node:util";
 import { execa } from "execa";
 import { canRunLab } from "../test/fixtures/parts.ts";
+import { isFullRun } from "../test/fixtures/sampling.ts";
 import { TEST_SEED } from "../test/fixtures/test-seed.ts";
 import { longSuites } from "../test/long-suites.ts";
 import { runSuites, runVitest } from "../test/run-suites.ts";
 import { listTests, ROOT, selectSuites } from "../test/select-suites.ts";
+import { buildOlderReleases } from "../test/setup/build-older-releases.ts";
 import type { Suite } from "../test/suite.ts";
 import { suites } from "../test/suites.ts";
 
 const USAGE = `npm run test:suite -- NAME… [--dry-run]
 npm run test:changed -- [--since REF] [--long] [--dry-run]
-npm run test:all -- [--dry-run]
+npm run test:all -- [--since REF] [--dry-run]
 Suites: ${joinNames(suites)}`;
 
-const { selected, isDryRun } = await parseCommandLine().catch((error: Error) => {
+const { selected, isDryRun, isFull } = await parseCommandLine().catch((error: Error) => {
   console.error(`${error.message}\n\n${USAGE}`);
   process.exit(2);
 });
@@ -22,8 +24,12 @@ const { selected, isDryRun } = await parseCommandLine().catch((error: Error) => 
 if (isDryRun) {
   for (const suite of selected) console.log([suite.name, ...listTests(suite)].join("\n  "));
 } else if (selected.length > 0) {
-  console.log(`Suites: ${joinNames(selected)} (CASTLE_TEST_SEED=${TEST_SEED})`);
+  console.log(
+    `Suites: ${joinNames(selected)} (CASTLE_TEST_SEED=${TEST_SEED} CASTLE_TEST_FULL=${Number(isFull)})`,
+  );
   await execa("npm", ["run", "--silent", "build"], { cwd: ROOT, stdio: "inherit" });
+  // A failure here does not stop the other suites. This one builds again when it needs the parts, and fails then.
+  if (canRunLab) for (const suite of selected) await buildOlderReleases(suite).catch(console.error);
   const hasPassed = await runSuites(selected, {
     runStage: runVitest,
     print: console.log,
@@ -41,10 +47,11 @@ async function parseCommandLine() {
   // Without "--" before it, npm takes this flag as its own.
   const isDryRun = values["dry-run"] || process.env["npm_config_dry_run"] === "true";
   const named = positionals.map(findSuite);
-  if (values.all) return { selected: suites, isDryRun };
+  const isFull = isFullRun();
+  if (values.all) return { selected: isFull ? suites : await omitUnchanged(values.since), isDryRun, isFull };
   if (values.changed) named.push(...(await selectChanged(values.since, values.long)));
   else if (named.length === 0) throw new Error("Name at least one suite.");
-  return { selected: [...new Set(named)], isDryRun };
+  return { selected: [...new Set(named)], isDryRun, isFull };
 }
 
 function findSuite(name: string): Suite {
@@ -53,7 +60,22 @@ function findSuite(name: string): Suite {
   return suite;
 }
 
+async function omitUnchanged(since: string | undefined): Promise<readonly Suite[]> {
+  const affected = await findAffected(since);
+  const omitted = suites.filter((suite) => suite.onlyIfChanged === true && !affected.includes(suite));
+  if (omitted.length > 0)
+    console.log(`Not affected, and run only with CASTLE_TEST_FULL=1: ${joinNames(omitted)}`);
+  return suites.filter((suite) => !omitted.includes(suite));
+}
+
 async function selectChanged(since: string | undefined, withLong: boolean): Promise<readonly Suite[]> {
+  const affected = await findAffected(since);
+  const omitted = withLong ? [] : affected.filter((suite) => longSuites.includes(suite));
+  if (omitted.length > 0) console.log(`Also affected, and run only with -- --long: ${joinNames(omitted)}`);
+  return affected.filter((suite) => !omitted.includes(suite));
+}
+
+async function findAffected(since: string | undefined): Promise<readonly Suite[]> {
   const base = since ?? (await git("rev-parse", "--abbrev-ref", "origin/main").catch(() => "main"));
   const tracked = await git("diff", "--name-only", "--no-renames", "-z", "--merge-base", base, "--");
   const untracked = await git("ls-files", "--others", "--exclude-standard", "-z");
@@ -61,10 +83,7 @@ async function selectChanged(since: string | undefined, withLong: boolean): Prom
   console.log(
     `Files changed since ${base}: ${changed.length}. To compare with another commit, add -- --since REF`,
   );
-  const affected = selectSuites(changed);
-  const omitted = withLong ? [] : affected.filter((suite) => longSuites.includes(suite));
-  if (omitted.length > 0) console.log(`Also affected, and run only with -- --long: ${joinNames(omitted)}`);
-  return affected.filter((suite) => !omitted.includes(suite));
+  return selectSuites(changed);
 }
 
 async function git(...args: readonly string[]): Promise<string> {

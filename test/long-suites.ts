@@ -1,6 +1,23 @@
+import { listReleases, talosReleases } from "../src/parts/releases.ts";
+import { minorOf } from "../src/spec/versions.ts";
+import { kubernetesReleases, versions } from "../src/versions.ts";
+import { isRelease, releases } from "./fixtures/released-castle.ts";
 import { BARE, CHROMIUM, PLATFORM, STORAGE, type Suite } from "./suite.ts";
 
-/** Other hosts, load, rare faults, older releases, and a kill at every step. castle builds the parts of older releases itself. */
+/** The versions that an upgrade from these passes through: first each Talos, then each Kubernetes. */
+function listUpgradePath(talos = "", kubernetes = "") {
+  const pairs = listReleases();
+  const first = pairs.findIndex((pair) => pair.talos === talos && pair.kubernetes === kubernetes);
+  return pairs.slice(first).filter((pair) => {
+    if (pair.kubernetes === kubernetes) return true;
+    return pair.talos === versions.talos && minorOf(pair.kubernetes) > minorOf(kubernetes);
+  });
+}
+
+const FROM_OLDEST = listUpgradePath(talosReleases[0], kubernetesReleases[0]);
+const FROM_PREVIOUS = listUpgradePath(talosReleases.at(-2), kubernetesReleases.at(-2));
+
+/** Other hosts, load, rare faults, older releases, and kill matrices. */
 export const longSuites: readonly Suite[] = [
   {
     name: "hosts",
@@ -11,7 +28,9 @@ export const longSuites: readonly Suite[] = [
       "src/cli/{preflight,prerequisites,completion*}.ts",
       "src/context/{parts,programs}.ts",
       ".github/**",
+      "{package.json,scripts/{bundle,start}.js}",
     ],
+    onlyIfChanged: true,
     sets: [...PLATFORM, "castle-metrics"],
     parts: ["terraform-provider-proxmox"],
   },
@@ -21,7 +40,7 @@ export const longSuites: readonly Suite[] = [
     covers: [
       "{src/lab/machine/qemu,parts/{talos,vm}}/**",
       "src/lab/{hypervisor/config/virtual-hardware,lan/time-server,machine/drivers}.ts",
-      "src/{parts/vm-*,talos/{install-config,volumes},infra/{image,virtual-machine}}.ts",
+      "src/{parts/vm-*,talos/{install-config,volumes},machines/proxmox/{image,virtual-machine}}.ts",
       "src/lifecycle/{reset/wipe-node,upgrade/{talos-installer,upgrade-talos,undo-upgrade}}.ts",
     ],
     sets: [...BARE, "storage"],
@@ -75,6 +94,14 @@ export const longSuites: readonly Suite[] = [
     tests: ["test/long/crash-matrix"],
     covers: ["src/lifecycle/{nodes,reset,backup,upgrade}/**"],
     sets: BARE,
+    versions: FROM_PREVIOUS,
+  },
+  {
+    name: "long-volumes",
+    tests: ["test/long/volumes-faults"],
+    covers: ["src/{volumes,agent,backup,lifecycle/volumes}/**"],
+    sets: STORAGE,
+    parts: ["restic"],
   },
   {
     name: "long-monitoring",
@@ -87,18 +114,21 @@ export const longSuites: readonly Suite[] = [
     tests: ["test/long/upgrade"],
     covers: ["src/lifecycle/upgrade/**", "src/versions.ts"],
     sets: PLATFORM,
+    versions: FROM_OLDEST,
   },
   {
     name: "long-rehearsal",
     tests: ["test/long/rehearsal"],
     covers: ["src/lifecycle/rehearsal/**"],
     sets: PLATFORM,
+    versions: FROM_PREVIOUS,
   },
   {
     name: "long-released",
     tests: ["test/long/released-*"],
-    covers: ["src/{spec,secrets,backup,platform,infra}/**", "src/versions.ts"],
+    covers: ["src/{spec,secrets,backup,platform,machines}/**", "src/versions.ts"],
     sets: PLATFORM,
+    releases: Object.keys(releases).filter(isRelease),
   },
   {
     name: "long-bench",

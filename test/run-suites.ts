@@ -1,5 +1,6 @@
 import { join, relative } from "node:path";
 import { startVitest, type TestModule } from "vitest/node";
+import { FULL_RUN_ONLY } from "./fixtures/sampling.ts";
 import { listTests, ROOT } from "./select-suites.ts";
 import type { Suite } from "./suite.ts";
 
@@ -12,6 +13,8 @@ export interface StageResult {
   readonly passed: number;
   readonly failed: number;
   readonly skipped: number;
+  /** Tests that only a full run includes. They do not count as skipped. */
+  readonly omitted: number;
   /** The first failure of each file: others often follow from it. */
   readonly failures: readonly string[];
 }
@@ -28,30 +31,34 @@ export async function runSuites(
   suites: readonly Suite[],
   { runStage, print, maySkip }: RunOptions,
 ): Promise<boolean> {
+  const start = performance.now();
   const results: StageResult[] = [];
   const summary: string[] = [];
   const isFailure = ({ passed, failed, skipped }: StageResult) =>
     failed > 0 || (maySkip ? passed + skipped === 0 : skipped > 0 || passed === 0);
   for (const suite of suites) {
     let hasFailed = false;
+    const stages: string[] = [];
+    const suiteStart = performance.now();
     for (const { project, files } of listStages(suite)) {
-      const title = `${suite.name}, ${project}`;
       if (hasFailed) {
-        summary.push(`${title}: not run, because the stage before it failed`);
+        stages.push(`${project} not run`);
         continue;
       }
-      print(`\nSuite ${title}`);
-      const began = performance.now();
+      print(`\nSuite ${suite.name}, ${project}`);
+      const stageStart = performance.now();
       const result = await runStage(project, files);
       results.push(result);
       hasFailed = isFailure(result);
-      summary.push(
-        `${title}: ${hasFailed ? "FAILED" : "ok"} in ${Math.round((performance.now() - began) / 1_000)} s`,
-      );
+      stages.push(`${project} ${hasFailed ? "failed after " : ""}${secondsSince(stageStart)} s`);
     }
+    const verdict = hasFailed ? "FAILED" : "ok";
+    summary.push(`${suite.name}: ${verdict} in ${secondsSince(suiteStart)} s (${stages.join(", ")})`);
   }
-  const { passed, failed, skipped, failures } = addResults(results);
+  const { passed, failed, skipped, omitted, failures } = addResults(results);
   for (const line of [...failures, ...summary]) print(line);
+  if (suites.length > 1) print(`All suites: ${Math.round(secondsSince(start) / 60)} min`);
+  if (omitted > 0) print(`Tests that run only with CASTLE_TEST_FULL=1: ${omitted}`);
   if (skipped > 0)
     print(
       maySkip
@@ -60,6 +67,10 @@ export async function runSuites(
     );
   print(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`);
   return passed > 0 && !results.some(isFailure);
+}
+
+function secondsSince(start: number): number {
+  return Math.round((performance.now() - start) / 1_000);
 }
 
 function listStages(suite: Suite) {
@@ -91,8 +102,10 @@ export async function runVitest(project: string, files: readonly string[]): Prom
 }
 
 function countTests(module: TestModule): StageResult {
-  const count = (state: "passed" | "skipped") => [...module.children.allTests(state)].length;
-  const counts = { passed: count("passed"), skipped: count("skipped") };
+  const passed = [...module.children.allTests("passed")].length;
+  const notRun = [...module.children.allTests("skipped")].map((test) => test.result());
+  const omitted = notRun.filter((result) => "note" in result && result.note === FULL_RUN_ONLY).length;
+  const counts = { passed, skipped: notRun.length - omitted, omitted };
   if (module.state() !== "failed") return { ...counts, failed: 0, failures: [] };
   const failed = [...module.children.allTests("failed")];
   const [test] = failed;
@@ -105,12 +118,13 @@ function countTests(module: TestModule): StageResult {
 }
 
 function addResults(results: readonly StageResult[]): StageResult {
-  const sum = (key: "passed" | "failed" | "skipped") =>
+  const sum = (key: "passed" | "failed" | "skipped" | "omitted") =>
     results.reduce((total, result) => total + result[key], 0);
   return {
     passed: sum("passed"),
     failed: sum("failed"),
     skipped: sum("skipped"),
+    omitted: sum("omitted"),
     failures: results.flatMap(({ failures }) => failures),
   };
 }

@@ -1,5 +1,7 @@
+import type { LabReleases } from "../src/parts/catalogue.ts";
 import type { PartSet } from "../src/parts/part.ts";
 import type { ToolRequirement } from "../src/parts/tool-requirements.ts";
+import type { Release } from "./fixtures/released-castle.ts";
 
 export interface Suite {
   readonly name: string;
@@ -13,6 +15,12 @@ export interface Suite {
   readonly parts?: readonly string[];
   /** The programs that its tests need besides those of a lab. */
   readonly tools?: readonly ToolRequirement[];
+  /** The older versions of Talos and Kubernetes that its labs run. They are compiled before the first suite. */
+  readonly versions?: readonly LabReleases[];
+  /** The releases of castle that it installs. Their parts are compiled before the first suite. */
+  readonly releases?: readonly Release[];
+  /** `test:all` includes it only in a full run, or if a changed file selects it. */
+  readonly onlyIfChanged?: boolean;
 }
 
 export const CHROMIUM = { name: "chromium", package: "chromium" };

@@ -58,7 +58,7 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "parts",
-    tests: ["test/unit/package", "test/contract/go-sources"],
+    tests: ["test/unit/package", "test/contract/{go-sources,probe}"],
     covers: ["parts/**", "src/talos/proto/**", "scripts/{bundle,check-protos}.js", "package.json"],
   },
   {

@@ -6,12 +6,12 @@ import { generateIdentity } from "age-encryption";
 import { expect, it, onTestFinished } from "vitest";
 import { openBackup } from "../../src/backup/archive.ts";
 import { Secret } from "../../src/support/secret.ts";
-import { checkOutRelease, releases } from "../fixtures/released-castle.ts";
+import { checkOutCommit, releases } from "../fixtures/released-castle.ts";
 
 it.each(["cb11b8c", "d1d6586"] as const)("opens a backup that the code of %s writes", async (release) => {
   const parent = await mkdtemp(join(tmpdir(), "castle-released-"));
   onTestFinished(() => rm(parent, { recursive: true }));
-  const { sealBackup } = await import(join(await checkOutRelease(release, parent), "src/backup/archive.ts"));
+  const { sealBackup } = await import(join(await checkOutCommit(release, parent), "src/backup/archive.ts"));
   const identity = new Secret(await generateIdentity());
   const manifest = {
     format: 1,

@@ -4,10 +4,12 @@ import { describe, expect, it } from "vitest";
 import { z } from "zod";
 import { sections } from "../../bench/sections.ts";
 import { canRunLab } from "../fixtures/parts.ts";
+import { skipUnlessFullRun } from "../fixtures/sampling.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** The release and upgrade sections first compile the parts of older releases. */
 const TIMEOUT_MS = 7_200_000;
+const WITHOUT_CLUSTER = new Set(["help", "pools", "site"]);
 const values = z.array(z.number().nonnegative()).min(1);
 const report = z.object({
   sections: z.array(
@@ -22,7 +24,8 @@ const report = z.object({
 
 /** Checks that every figure is still measured, and prints it. No figure is compared with a limit. */
 describe.skipIf(!canRunLab)("npm run bench", { timeout: TIMEOUT_MS }, () => {
-  it.each(sections.map(({ name }) => name))("measures %s", async (name) => {
+  it.for(sections.map(({ name }) => name))("measures %s", async (name, context) => {
+    if (!WITHOUT_CLUSTER.has(name)) skipUnlessFullRun(context);
     const { stdout } = await execa("npx", ["tsx", "bench/main.ts", name, "--runs", "1", "-o", "json"], {
       cwd: ROOT,
       stdin: "ignore",

@@ -5,7 +5,7 @@ import { talosReleases } from "../../src/parts/releases.ts";
 import { kubernetesReleases } from "../../src/versions.ts";
 import { CastleCommand, statusShape } from "../e2e/castle-command.ts";
 import { waitForStatus } from "../e2e/cluster.ts";
-import { killAtEveryStep } from "../fixtures/kill-command.ts";
+import { killAtSteps } from "../fixtures/kill-command.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 
 const NAME = "t-crash";
@@ -14,7 +14,7 @@ const VOTERS = 3;
 const NODES = `nodes: { controlPlanes: { count: ${VOTERS} }, workers: { count: 1 } }\n`;
 /** Starts and ends of steps that every verb has at least. */
 const MIN_STEP_EVENTS = 10;
-/** The first `up` compiles the parts of older releases. */
+/** Without `npm run test:suite`, the first `up` compiles the parts of older releases. */
 const SETUP_TIMEOUT_MS = 3_600_000;
 
 interface Command {
@@ -50,9 +50,6 @@ function useCastle(versions = ""): void {
 const allVote = (voters: number, after: string) =>
   waitForStatus(castle, ({ healthy, etcd }) => healthy && etcd.voters.length === voters, `healthy ${after}`);
 
-// Every verb is killed behind every start and end of every step of its own journal, and run again each time: it goes on
-// to the next moment, where it is killed again, and at last to its end.
-
 describe.skipIf(!canRunLab)("kill -9 at every journal step, from the releases before", () => {
   useCastle(
     `talos: { version: ${talosReleases.at(-2)} }\nkubernetes: { version: ${kubernetesReleases.at(-2)} }\n`,
@@ -60,13 +57,13 @@ describe.skipIf(!canRunLab)("kill -9 at every journal step, from the releases be
 
   it("upgrade", async () => {
     await castle.run("backup", "--to", join(castle.folder, "before"));
-    const kills = await killAtEveryStep(castle, ["upgrade", "--no-prove"], async (description) => {
+    const steps = await killAtSteps(castle, ["upgrade", "--no-prove"], async (description) => {
       // status exits with code 3 while a node restarts.
       const { nodes } = statusShape.parse(JSON.parse((await castle.try("status", "-o", "json")).stdout));
       const away = nodes.filter(({ talos }) => talos !== "running").map(({ name }) => name);
       expect(away.length, `${away.join(", ")} ${description}`).toBeLessThanOrEqual(1);
     });
-    expect(kills.length).toBeGreaterThanOrEqual(MIN_STEP_EVENTS);
+    expect(steps.length).toBeGreaterThanOrEqual(MIN_STEP_EVENTS);
     await allVote(VOTERS, "after upgrade");
     expect(await castle.try("upgrade", "--dry-run")).toMatchObject({ exitCode: 0 });
     expect(await castle.run("plan")).toContain("matches its configuration");
@@ -99,7 +96,7 @@ describe.skipIf(!canRunLab)("kill -9 at every journal step", () => {
     "%s",
     async (verb, commands) => {
       for (const { args, voters } of commands) {
-        expect((await killAtEveryStep(castle, args)).length).toBeGreaterThanOrEqual(MIN_STEP_EVENTS);
+        expect((await killAtSteps(castle, args)).length).toBeGreaterThanOrEqual(MIN_STEP_EVENTS);
         await allVote(voters, `after ${verb}`);
       }
     },
@@ -107,9 +104,7 @@ describe.skipIf(!canRunLab)("kill -9 at every journal step", () => {
   );
 
   it("reset", async () => {
-    expect((await killAtEveryStep(castle, ["reset", "--yes"])).length).toBeGreaterThanOrEqual(
-      MIN_STEP_EVENTS,
-    );
+    expect((await killAtSteps(castle, ["reset", "--yes"])).length).toBeGreaterThanOrEqual(MIN_STEP_EVENTS);
     await castle.run("up");
     await allVote(VOTERS, "after reset and up");
   }, 7_200_000);
@@ -119,12 +114,12 @@ describe.skipIf(!canRunLab)("kill -9 at every journal step", () => {
     await castle.kubectl("create", "configmap", "before", "--from-literal=a=b");
     await castle.run("backup");
     await castle.kubectl("create", "configmap", "after", "--from-literal=a=b");
-    const kills = await killAtEveryStep(castle, ["restore", "newest", "--yes"], async (description) => {
+    const steps = await killAtSteps(castle, ["restore", "newest", "--yes"], async (description) => {
       // Any run of `up` raises the castle with its data or the backup's, or does not raise it: never empty.
       const { exitCode } = await castle.try("up", "--timeout", "60");
       expect(exitCode === 0 ? await configMaps() : BEFORE, `up ${description}`).toContain(BEFORE);
     });
-    expect(kills.length).toBeGreaterThanOrEqual(MIN_STEP_EVENTS);
+    expect(steps.length).toBeGreaterThanOrEqual(MIN_STEP_EVENTS);
     await allVote(VOTERS, "after restore");
     expect(await configMaps()).toContain(BEFORE);
     expect(await configMaps()).not.toContain("configmap/after");

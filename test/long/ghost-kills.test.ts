@@ -3,13 +3,12 @@ import { CastleCommand } from "../e2e/castle-command.ts";
 import { type Node, nodesOf } from "../e2e/cluster.ts";
 import { GhostInjector } from "../e2e/ghost-injector.ts";
 import { waitForGhost, waitForThreeHealthy, ghostNames } from "../e2e/ghosts.ts";
-import { killAtEveryStep } from "../fixtures/kill-command.ts";
+import { killAtSteps } from "../fixtures/kill-command.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 
 /** Starts and ends of steps that a cure of the three has at least. */
 const MIN_STEP_EVENTS = 6;
 
-/** A cure killed behind every start and end of every step of its own journal, and run again each time. */
 describe.skipIf(!canRunLab)("kill -9 of a cure at every journal step", () => {
   let castle: CastleCommand;
   let nodes: readonly Node[];
@@ -34,9 +33,9 @@ describe.skipIf(!canRunLab)("kill -9 of a cure at every journal step", () => {
       await injector.addMember("192.168.1.250", { learner: true });
       await waitForGhost(castle, "G4");
       await waitForGhost(castle, "G5");
-      const killed = await killAtEveryStep(castle, ["ghosts", "--cure", "--yes"]);
-      expect(killed.length).toBeGreaterThanOrEqual(MIN_STEP_EVENTS);
-      const found = await waitForThreeHealthy(castle, `after ${killed.length} kills`);
+      const steps = await killAtSteps(castle, ["ghosts", "--cure", "--yes"]);
+      expect(steps.length).toBeGreaterThanOrEqual(MIN_STEP_EVENTS);
+      const found = await waitForThreeHealthy(castle, "after the kills");
       expect(ghostNames(found)).toEqual([]);
       expect(found.quorum.standing).toMatchObject({ voters: 3, healthy: 3 });
       expect((await injector.members()).map(({ name }) => name).toSorted()).toEqual(

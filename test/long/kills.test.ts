@@ -5,11 +5,13 @@ import { waitForStatus } from "../e2e/cluster.ts";
 import { killUp } from "../e2e/killed-up.ts";
 import { SeededRandom } from "../e2e/seed.ts";
 import { canRunLab } from "../fixtures/parts.ts";
+import { selectMoments } from "../fixtures/sampling.ts";
 
 const KILLS = 10;
 /** Milliseconds: what a whole raise takes at most before its API answers. */
 const MAX_RAISE_MS = 30_000;
 const seed = new SeededRandom();
+const isSelected = selectMoments();
 
 describe.skipIf(!canRunLab)(`castle up, killed again and again (CASTLE_TEST_SEED=${seed.value})`, () => {
   let castle: CastleCommand;
@@ -25,7 +27,10 @@ describe.skipIf(!canRunLab)(`castle up, killed again and again (CASTLE_TEST_SEED
 
   it.each([1, 2, 3])("converges after %i rounds of kills, down in between", async () => {
     for (let kill = 0; kill < KILLS; kill++) {
-      const { killed } = await killUp(castle, { after: /^…/, delay: seed.next(MAX_RAISE_MS) });
+      // Drawn for every moment, so that a moment has the same delay in every selection.
+      const delay = seed.next(MAX_RAISE_MS);
+      if (!isSelected(kill)) continue;
+      const { killed } = await killUp(castle, { after: /^…/, delay });
       // It stood before its moment came: the next kill is of an `up` that has little to do.
       if (!killed) await waitForStatus(castle, ({ healthy }) => healthy, "healthy after an up that ended");
     }

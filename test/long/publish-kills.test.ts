@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { BlogCastle } from "../e2e/blog-castle.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";
-import { selectMoments } from "../fixtures/select-moments.ts";
+import { selectMoments } from "../fixtures/sampling.ts";
 import { calledIn, killedAt, type OutsideCall, recording } from "../fixtures/outside-calls/outside-calls.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 
@@ -52,8 +52,8 @@ describe.skipIf(!canRunLab)("castle publish, killed at every call to others", ()
 
   it("run again: one tag, one commit, one rollout each time", async () => {
     const wrong: unknown[] = [];
-    const moments = new Set(selectMoments(calls.length));
-    const chosen = [...calls.entries()].filter(([index]) => moments.has(index));
+    const isSelected = selectMoments();
+    const chosen = [...calls.entries()].filter(([index]) => isSelected(index));
     expect(chosen).not.toHaveLength(0);
     for (const [index, call] of chosen) {
       const commit = await blog.write(`Killed ${index}`);

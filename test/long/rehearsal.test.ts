@@ -9,6 +9,7 @@ import { CastleCommand } from "../e2e/castle-command.ts";
 import { systemsOf } from "../e2e/cluster.ts";
 import { stopAfterFailure } from "../e2e/one-castle.ts";
 import { canRunLab } from "../fixtures/parts.ts";
+import { skipUnlessFullRun } from "../fixtures/sampling.ts";
 
 const HOUR_MS = 3_600_000;
 const [talos = "", kubernetes = ""] = [talosReleases.at(-2), kubernetesReleases.at(-2)];
@@ -111,9 +112,14 @@ describe.skipIf(!canRunLab)("the rehearsal of a bare castle", () => {
     await castle.kubectl("-n", "store", "wait", "--for=condition=Ready", "pods", "--all", "--timeout=120s");
   }
 
-  it.each([1, 2, 3])("finds nothing where nothing is wrong, run %i", { timeout: HOUR_MS }, async () => {
-    expect(await rehearse(castle, 0)).toEqual({ ...CLEAN, done: false });
-  });
+  it.for([1, 2, 3])(
+    "finds nothing where nothing is wrong, run %i",
+    { timeout: HOUR_MS },
+    async (run, context) => {
+      if (run > 1) skipUnlessFullRun(context);
+      expect(await rehearse(castle, 0)).toEqual({ ...CLEAN, done: false });
+    },
+  );
 
   it("names at once what the castle itself shows", { timeout: HOUR_MS }, async () => {
     await castle.spec(REMOVED);

@@ -1,6 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { documents } from "../../src/cli/documents.ts";
 import { lanNamespace } from "../../src/lab/namespaces.ts";
 import { platformImages } from "../../src/platform/components.ts";
 import { testChartFromGit } from "../e2e/apps/web-chart.ts";
@@ -10,11 +11,13 @@ import { bootsOf, nodesOf, systemsOf } from "../e2e/cluster.ts";
 import { stopAfterFailure } from "../e2e/one-castle.ts";
 import { countOrders, type PageVisit, visit } from "../e2e/page-visit.ts";
 import { isResetByMove, watchAddressMoves } from "../fixtures/open-loop/address-moves.ts";
-import { installRelease, type Release, releases } from "../fixtures/released-castle.ts";
+import { installCommit, type Release, releases } from "../fixtures/released-castle.ts";
 
 const HOUR_MS = 3_600_000;
 
 const CURRENT_IMAGES = Object.values(platformImages({}));
+/** The number of images of Flux, MetalLB and Traefik that this checkout has in a newer version. */
+const OUTDATED_IMAGES: Readonly<Record<Release, number>> = { cb11b8c: 5, d1d6586: 5, "4bc0a5a5": 0 };
 
 /** A release raises a castle and publishes the blog; this checkout takes over. */
 export function testMoveFrom(
@@ -28,7 +31,7 @@ export function testMoveFrom(
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-released");
-    castle.installation = await installRelease(origin, castle.folder);
+    castle.installation = await installCommit(origin, castle.folder);
     blog = await BlogCastle.raise(castle, "nodes: { controlPlanes: { count: 1 } }\n");
     release = await blog.publish();
     page = await visit(castle, blog.ingress);
@@ -55,10 +58,10 @@ export function testMoveFrom(
   testBeforeMove?.(() => castle);
 
   it("plans no restart", async () => {
-    const { nodes } = JSON.parse((await castle.try("plan", "-o", "json")).stdout);
-    expect(nodes).toMatchObject(
-      Array.from({ length: 3 }, () => ({ change: "reconfigure", restarts: false })),
-    );
+    const { stdout } = await castle.try("plan", "-o", "json");
+    const { nodes } = documents.CastlePlan.parse(JSON.parse(stdout));
+    expect(nodes).toHaveLength(3);
+    expect(nodes.filter(({ change, restarts }) => change !== "none" && restarts !== false)).toEqual([]);
   });
 
   it("moves to the current platform by castle up: no restart, no new certificate, no outage", async () => {
@@ -70,7 +73,7 @@ export function testMoveFrom(
     });
     const before = await look();
     expect(before.orders).toBeGreaterThan(0);
-    expect(await listOutdatedImages()).toHaveLength(5);
+    expect(await listOutdatedImages()).toHaveLength(OUTDATED_IMAGES[origin]);
     const listMoves = await watchAddressMoves(lanNamespace(castle.name), blog.ingress);
     onTestFinished(async () => {
       await listMoves();
@@ -81,7 +84,8 @@ export function testMoveFrom(
     const { answers, lost } = await leave();
     const moves = await listMoves();
     console.log(`${lost} of ${answers.length} requests failed; the address moved ${moves.length} times`);
-    expect(answers.length).toBeGreaterThan(100);
+    // Without a rollout, `up` ends after a few seconds.
+    expect(answers.length).toBeGreaterThan(OUTDATED_IMAGES[origin] > 0 ? 100 : 10);
     // MetalLB moves the address when its speakers restart: docs/gitops.md#update-the-platform
     const unexplained = answers.filter((answer) => answer.outcome !== "200" && !isResetByMove(answer, moves));
     expect(unexplained, `the address moved at ${moves.join(", ")}`).toEqual([]);

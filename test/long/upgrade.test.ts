@@ -4,11 +4,10 @@ import { kubernetesReleases, versions } from "../../src/versions.ts";
 import { BlogCastle, type Released } from "../e2e/blog-castle.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";
 import { systemsOf, waitForStatus } from "../e2e/cluster.ts";
+import { isReset } from "../fixtures/open-loop/address-moves.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 
 const HOUR_MS = 3_600_000;
-/** What a request that is being answered sees of the ingress' address moving to another node. */
-const CUT = new Set(["ECONNRESET", "broken"]);
 /** Fifty requests a second, of ten visitors: fifty handshakes leave two cores nothing for the nodes. */
 const PACE = { interval: 100, requests: 5, duration: 3 * HOUR_MS };
 
@@ -75,7 +74,7 @@ describe.skipIf(!canRunLab)("a castle with the oldest Talos and Kubernetes", () 
     console.info(`${answers.length} requests, at most ${gap} ms between two pages; lost:`, failures);
     const failed = answers.filter(({ outcome }) => outcome !== "200");
     console.info(failed.map(({ end }) => new Date(end).toISOString()).join(" "));
-    const others = failed.filter(({ outcome }) => !CUT.has(outcome));
+    const others = failed.filter((answer) => !isReset(answer));
     expect(others.map(({ at, outcome }) => `${outcome} at ${new Date(at).toISOString()}`)).toEqual([]);
     const visitors = answers.length / PACE.requests;
     expect(failed.length / visitors).toBeLessThan(0.002);

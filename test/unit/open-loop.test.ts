@@ -34,7 +34,14 @@ it("an hour's answers are summed up as well", () => {
 it("attributes to an address move only the resets of requests that were in flight", () => {
   const reset = { at: 5_000, end: 5_040, outcome: "ECONNRESET" };
   expect(isResetByMove(reset, [1_000, 5_020])).toBe(true);
-  expect(isResetByMove({ ...reset, outcome: "broken" }, [5_020])).toBe(true);
+  expect(isResetByMove({ ...reset, outcome: "body: ECONNRESET" }, [5_020])).toBe(true);
+  expect(isResetByMove({ ...reset, outcome: "body: timeout" }, [5_020])).toBe(false);
   expect(isResetByMove(reset, [4_990, 6_000])).toBe(false);
   expect(isResetByMove({ ...reset, outcome: "502" }, [5_020])).toBe(false);
+});
+
+it("isResetByMove excuses the resets of the first eight address moves only", () => {
+  const moves = Array.from({ length: 20 }, (_, index) => index * 1_000);
+  const excused = moves.filter((at) => isResetByMove({ at, end: at + 40, outcome: "ECONNRESET" }, moves));
+  expect(excused).toEqual(moves.slice(0, 8));
 });

@@ -4,6 +4,9 @@ import { execa } from "execa";
 import picomatch from "picomatch";
 import { describe, expect, it } from "vitest";
 import { partsCatalogue } from "../../src/parts/catalogue.ts";
+import { talosReleases } from "../../src/parts/releases.ts";
+import { kubernetesReleases } from "../../src/versions.ts";
+import { releases } from "../fixtures/released-castle.ts";
 import { longSuites } from "../long-suites.ts";
 import { runSuites, type StageResult } from "../run-suites.ts";
 import { listTests, ROOT, selectSuites } from "../select-suites.ts";
@@ -46,7 +49,7 @@ it.each([
   [["README.md", ".ci/run"], "core"],
   [["src/backup/retention.ts"], "core backup volumes"],
   [["src/backup/retention.test.ts"], "core"],
-  [["src/infra/deleted.ts", "dashboard/app.tsx"], "core infra doctor"],
+  [["src/machines/deleted.ts", "dashboard/app.tsx"], "core infra doctor"],
   [["src/cli/commands/ghosts.run.ts"], "core nodes"],
   [["parts/exporter/flux.go"], "core lab parts"],
   [["test/e2e/upgrade.test.ts"], "core upgrade"],
@@ -55,6 +58,18 @@ it.each([
 ])("changes to %j select the suites '%s'", (changed, names) => {
   const selected = selectSuites(changed).filter((suite) => !longSuites.includes(suite));
   expect(selected.map(({ name }) => name).join(" ")).toBe(names);
+});
+
+it("long-upgrade compiles every release of Talos and Kubernetes in advance, in the order of an upgrade", () => {
+  const { versions = [] } = longSuites.find(({ name }) => name === "long-upgrade") ?? {};
+  expect(versions).toEqual([
+    ...talosReleases.map((talos) => ({ talos, kubernetes: kubernetesReleases[0] })),
+    ...kubernetesReleases.slice(1).map((kubernetes) => ({ talos: talosReleases.at(-1), kubernetes })),
+  ]);
+});
+
+it.each(Object.keys(releases))("long-released has a test file for the release %s", (release) => {
+  expect(files).toContain(`test/long/released-${release}.test.ts`);
 });
 
 /** Runs the suites core and small, with this result of the contract stage. */
@@ -70,6 +85,7 @@ async function runWith(contract: Partial<StageResult>, maySkip = false) {
           passed: 1,
           failed: 0,
           skipped: 0,
+          omitted: 0,
           failures: [],
           ...(project === "contract" ? contract : {}),
         };
@@ -78,12 +94,12 @@ async function runWith(contract: Partial<StageResult>, maySkip = false) {
       maySkip,
     },
   );
-  return { hasPassed, stages: stages.join(" "), last: lines.at(-1) };
+  return { hasPassed, stages: stages.join(" "), last: lines.at(-1), lines };
 }
 
 describe("a run of suites", () => {
   it("ends with one line that counts all stages", async () => {
-    expect(await runWith({})).toEqual({
+    expect(await runWith({})).toMatchObject({
       hasPassed: true,
       stages: "unit contract e2e e2e",
       last: "4 passed, 0 failed",
@@ -91,11 +107,26 @@ describe("a run of suites", () => {
   });
 
   it("stops a suite at its first stage that fails, and continues with the next suite", async () => {
-    expect(await runWith({ failed: 2 })).toEqual({
+    expect(await runWith({ failed: 2 })).toMatchObject({
       hasPassed: false,
       stages: "unit contract e2e",
       last: "3 passed, 2 failed",
     });
+  });
+
+  it("prints the duration of each suite and of its stages", async () => {
+    const { lines } = await runWith({ failed: 1 });
+    expect(lines.slice(-4, -1).map((line) => line.replaceAll(/\d+ /g, "N "))).toEqual([
+      "core: FAILED in N s (unit N s, contract failed after N s, e2e not run)",
+      "small: ok in N s (e2e N s)",
+      "All suites: N min",
+    ]);
+  });
+
+  it("passes without the tests of a full run, and reports their number", async () => {
+    const { hasPassed, lines } = await runWith({ omitted: 2 });
+    expect(hasPassed).toBe(true);
+    expect(lines).toContain("Tests that run only with CASTLE_TEST_FULL=1: 2");
   });
 
   it("fails on a stage without tests, and on a skipped test where a lab can run", async () => {

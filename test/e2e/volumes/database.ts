@@ -19,11 +19,21 @@ mkdir -m 2750 empty; chown 7:8 empty; mkfifo pipe; truncate -s 5M sparse; sync -
 const LIST_FILES = String.raw`cd /data; stat -c '%u:%g %a' . pg
 find files -printf '%p %y %U:%G %m %n %l %T@\n' -type f -exec sha256sum {} \; | sort | cat -v`;
 
+export async function listVolumes(castle: CastleCommand) {
+  return (await castle.ask(documents.CastleVolumes, "volumes")).volumes;
+}
+
+export async function expectError(castle: CastleCommand, code: string, ...args: string[]): Promise<void> {
+  expect((await castle.try(...args, "-o", "json")).stdout).toContain(`"code": "${code}"`);
+}
+
 /** PostgreSQL in a StatefulSet from Git, with a client that records every row whose commit was acknowledged. */
 export class Database {
   /** Replace it to continue from another computer. */
   castle: CastleCommand;
   acknowledged: string[] = [];
+  /** The rows that were acknowledged before the last `backUp`. */
+  backedUp: readonly string[] = [];
   #files = "";
 
   constructor(castle: CastleCommand) {
@@ -93,9 +103,26 @@ export class Database {
     return rows;
   }
 
+  /** Also adds rows afterward, which a restore must remove. */
+  async backUp(...flags: string[]) {
+    this.backedUp = [...this.acknowledged];
+    const backup = await this.castle.ask(documents.CastleBackup, "backup", ...flags);
+    await this.insert();
+    return backup;
+  }
+
+  async expectStateOfBackup(): Promise<void> {
+    const newer = this.acknowledged.at(-1) ?? "";
+    this.acknowledged = [...this.backedUp];
+    expect((await this.expectIntact()).has(newer)).toBe(false);
+  }
+
+  async findOtherNode(): Promise<string> {
+    return `${this.castle.name}-worker-${(await this.findNode()).endsWith("1") ? 2 : 1}`;
+  }
+
   async findNode(): Promise<string> {
-    const { volumes } = await this.castle.ask(documents.CastleVolumes, "volumes");
-    const copies = volumes.filter(({ claim }) => claim === CLAIM);
+    const copies = (await listVolumes(this.castle)).filter(({ claim }) => claim === CLAIM);
     expect(copies).toHaveLength(1);
     return copies[0]?.node ?? "";
   }
