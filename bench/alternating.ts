@@ -62,7 +62,7 @@ async function raiseInTurn(bench: Bench, castle: CastlePlace, text: string): Pro
   return { product, byHand };
 }
 
-function formatTimes(raise: (HandRaise & { readonly pages?: number }) | undefined): string {
+export function formatTimes(raise: (HandRaise & { readonly pages?: number }) | undefined): string {
   if (raise === undefined) return "";
   const page = raise.pages === undefined ? "" : `, page ${raise.pages.toFixed(1)} s`;
   return `API ${raise.api.toFixed(1)} s, Ready ${raise.ready.toFixed(1)} s${page}`;

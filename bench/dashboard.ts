@@ -1,15 +1,13 @@
-import { readFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { CastleCommand } from "../test/e2e/castle-command.ts";
 import { nodesOf } from "../test/e2e/cluster.ts";
 import { type DashboardPage, openDashboardPage, waitForVerdict } from "../test/e2e/dashboard-page.ts";
 import { withCleanup } from "./ending.ts";
+import { readProcessorTime } from "./processor-time.ts";
 import type { Measurement, Section } from "./section.ts";
 
 /** Milliseconds over which the processor's time is counted. */
 const WATCHED_MS = 60_000;
-/** The kernel counts processor time in hundredths of a second. */
-const TICKS_PER_SECOND = 100;
 
 /** The dashboard of a castle of five nodes with a site, in Chromium on the same cores. */
 export const dashboardSection: Section = {
@@ -107,13 +105,8 @@ async function measureReactions(castle: CastleCommand): Promise<readonly Measure
 
 /** Percent of a core that a process uses during the next minute. */
 async function loadOf(pid: number): Promise<number> {
-  const before = await ticksOf(pid);
+  const before = await readProcessorTime(pid);
   await delay(WATCHED_MS);
-  const seconds = ((await ticksOf(pid)) - before) / TICKS_PER_SECOND;
+  const seconds = (await readProcessorTime(pid)) - before;
   return (100 * seconds) / (WATCHED_MS / 1000);
-}
-
-async function ticksOf(pid: number): Promise<number> {
-  const fields = (await readFile(`/proc/${pid}/stat`, "utf8")).replace(/^.*\) /, "").split(" ");
-  return Number(fields[11]) + Number(fields[12]);
 }

@@ -1,6 +1,6 @@
 /*
  * Measures castle, section by section. As root, on Linux, with the parts in place (castle parts build) and nothing else
- * at work: npm run bench -- [SECTION…] [--runs 5] [-o text|json]
+ * at work: npm run bench -- [SECTION…] [--runs 5] [--against REF] [-o text|json]
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { homedir, tmpdir } from "node:os";
@@ -47,6 +47,7 @@ for (const section of sections) {
     store,
     folder,
     runs: options.runs,
+    against: options.against,
     readyByHand,
     signal: interrupted.signal,
     tell: (line: string) => process.stderr.write(`${line}\n`),

@@ -5,10 +5,12 @@ export interface BenchOptions {
   readonly sections: readonly string[];
   /** How often each thing is measured. */
   readonly runs: number;
+  /** A commit to compare this checkout with. */
+  readonly against: string | undefined;
   readonly output: "text" | "json";
 }
 
-const USAGE = "npm run bench -- [SECTION…] [--runs 5] [-o text|json]";
+const USAGE = "npm run bench -- [SECTION…] [--runs 5] [--against REF] [-o text|json]";
 
 /**
  * @param known names of all sections
@@ -20,6 +22,7 @@ export function benchOptions(args: readonly string[], known: readonly string[]):
     allowPositionals: true,
     options: {
       runs: { type: "string", default: "5" },
+      against: { type: "string" },
       output: { type: "string", short: "o", default: "text" },
     },
   });
@@ -32,5 +35,5 @@ export function benchOptions(args: readonly string[], known: readonly string[]):
     throw new TypeError(`--runs ${values.runs} must be a positive integer; ${USAGE}`);
   if (values.output !== "text" && values.output !== "json")
     throw new TypeError(`--output ${values.output} is neither text nor json; ${USAGE}`);
-  return { sections: positionals, runs, output: values.output };
+  return { sections: positionals, runs, against: values.against, output: values.output };
 }

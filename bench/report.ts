@@ -15,13 +15,19 @@ export function document(answers: readonly Answer[]): unknown {
     sections: answers.map(({ section: { name, title }, measured }) => ({
       name,
       title,
-      measured: measured.map(({ values, byHand, ...about }) => ({
+      measured: measured.map(({ values, byHand, against, ...about }) => ({
         ...about,
         median: median(values),
         values,
         ...(byHand === undefined
           ? {}
           : { byHand: { median: median(byHand), values: byHand }, ratio: ratio(values, byHand) }),
+        ...(against === undefined
+          ? {}
+          : {
+              against: { ...against, median: median(against.values) },
+              ratio: ratio(values, against.values),
+            }),
       })),
     })),
   };
@@ -32,19 +38,20 @@ export function table(answers: readonly Answer[]): string {
   return answers.flatMap(({ section, measured }) => [section.title, ...measured.flatMap(lines)]).join("\n");
 }
 
-function lines({ what, unit, values, byHand, wanted = "" }: Measurement): string[] {
+function lines({ what, unit, values, byHand, against, wanted = "" }: Measurement): string[] {
   const all = (list: readonly number[]) => list.map((value) => shown(value, unit)).join(", ");
   const line = (who: string, list: readonly number[], note: string) =>
     `  ${who.padEnd(24)}${`${shown(median(list), unit)} ${unit}`.padStart(10)}  ${note.padEnd(30)}  (${all(list)})`;
-  if (byHand === undefined) return [line(what, values, wanted)];
-  const times = `${ratio(values, byHand)} times${wanted === "" ? "" : `; ${wanted}`}`;
-  return [line(what, values, times), line("  by hand", byHand, "")];
+  const baseline = against?.values ?? byHand;
+  if (baseline === undefined) return [line(what, values, wanted)];
+  const times = `${ratio(values, baseline)} times${wanted === "" ? "" : `; ${wanted}`}`;
+  return [line(what, values, times), line(`  ${against?.commit ?? "by hand"}`, baseline, "")];
 }
 
 function shown(value: number, unit: Measurement["unit"]): string {
   return unit === "ms" ? value.toFixed(0) : value.toFixed(unit === "GiB" ? 2 : 1);
 }
 
-function ratio(values: readonly number[], byHand: readonly number[]): number {
-  return Math.round((median(values) / median(byHand)) * 100) / 100;
+function ratio(values: readonly number[], baseline: readonly number[]): number {
+  return Math.round((median(values) / median(baseline)) * 100) / 100;
 }

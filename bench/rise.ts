@@ -1,37 +1,52 @@
-import { raiseAlternately } from "./alternating.ts";
-import { BENCH_SPEC } from "./castle-raise.ts";
-import type { HandRaise } from "./hand-raise.ts";
-import type { Measurement, Section } from "./section.ts";
+import { installCommit } from "../test/fixtures/released-castle.ts";
+import { formatTimes, raiseAlternately, raiseOnce } from "./alternating.ts";
+import { BENCH_SPEC, type CastleRaise } from "./castle-raise.ts";
+import type { Bench, Measurement, Section } from "./section.ts";
 
-/** How long five Ready nodes take, castle against the scripts by hand. */
+/** How long five Ready nodes take, against the scripts by hand or against the castle of another commit. */
 export const riseSection: Section = {
   name: "rise",
   title: "Five Ready nodes",
-  measure: async (bench) => {
-    const { product, byHand } = await raiseAlternately(bench, BENCH_SPEC);
-    const both = (what: string, key: keyof HandRaise, wanted?: string): Measurement => ({
-      what,
-      unit: "s",
-      values: product.map((raise) => raise[key]),
-      byHand: byHand.map((raise) => raise[key]),
-      ...(wanted === undefined ? {} : { wanted }),
-    });
-    return [
-      both("nodes configured", "configured"),
-      both("API answers on the VIP", "api", "aim 20 s"),
-      both("five nodes Ready", "ready", "at most 1.1 times"),
-      {
-        what: "health checks pass",
-        unit: "s",
-        values: product.map(({ healthy }) => healthy),
-      },
-      both("deleted", "down"),
-      {
-        what: "memory of the machines",
-        unit: "GiB",
-        values: product.map(({ memory }) => memory),
-        wanted: "at most 4 GiB",
-      },
-    ];
-  },
+  measure: (bench) =>
+    bench.against === undefined ? compareWithScripts(bench) : compareWithCommit(bench, bench.against),
 };
+
+const FIGURES = [
+  { key: "configured", what: "nodes configured", unit: "s" },
+  { key: "api", what: "API answers on the VIP", unit: "s", wanted: "aim 20 s" },
+  { key: "ready", what: "five nodes Ready", unit: "s", wanted: "at most 1.1 times" },
+  { key: "healthy", what: "health checks pass", unit: "s" },
+  { key: "down", what: "deleted", unit: "s" },
+  { key: "memory", what: "memory of the machines", unit: "GiB", wanted: "at most 4 GiB" },
+] as const;
+
+async function compareWithScripts(bench: Bench): Promise<readonly Measurement[]> {
+  const { product, byHand } = await raiseAlternately(bench, BENCH_SPEC);
+  return FIGURES.map(({ key, ...figure }) => {
+    const values = product.map((raise) => raise[key]);
+    if (key === "healthy" || key === "memory") return { ...figure, values };
+    return { ...figure, values, byHand: byHand.map((raise) => raise[key]) };
+  });
+}
+
+async function compareWithCommit(bench: Bench, commit: string): Promise<readonly Measurement[]> {
+  const own = { name: "this checkout", installation: {}, raises: new Array<CastleRaise>() };
+  const other = {
+    name: commit,
+    installation: await installCommit(commit, bench.folder),
+    raises: new Array<CastleRaise>(),
+  };
+  for (let run = 1; run <= bench.runs; run += 1) {
+    // The order alternates, because the second one finds the page cache warm.
+    for (const { name, installation, raises } of run % 2 === 1 ? [own, other] : [other, own]) {
+      raises.push(await raiseOnce(bench, BENCH_SPEC, installation));
+      bench.tell(`${run} of ${bench.runs}: ${name}: ${formatTimes(raises.at(-1))}`);
+    }
+  }
+  return FIGURES.map(({ key, what, unit }) => ({
+    what,
+    unit,
+    values: own.raises.map((raise) => raise[key]),
+    against: { commit, values: other.raises.map((raise) => raise[key]) },
+  }));
+}

@@ -9,6 +9,8 @@ export interface Bench {
   readonly folder: string;
   /** How often each thing is measured. */
   readonly runs: number;
+  /** The commit of `--against`, for the sections that can compare with one. */
+  readonly against: string | undefined;
   /** Seconds until five nodes were Ready by hand, each time so far in this call of the bench. */
   readonly readyByHand: number[];
   readonly signal: AbortSignal;
@@ -23,6 +25,8 @@ export interface Measurement {
   readonly values: readonly number[];
   /** The same by hand, where the scripts do it. */
   readonly byHand?: readonly number[];
+  /** The same with the castle of another commit. */
+  readonly against?: { readonly commit: string; readonly values: readonly number[] };
   /** What was asked for, for people. */
   readonly wanted?: string;
 }

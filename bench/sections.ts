@@ -1,4 +1,5 @@
 import { appsSection } from "./apps.ts";
+import { commitsSection } from "./commits.ts";
 import { dashboardSection } from "./dashboard.ts";
 import { failoverSection } from "./failover.ts";
 import { ghostsSection } from "./ghosts.ts";
@@ -26,6 +27,7 @@ export const sections: readonly Section[] = [
   releaseSection,
   reconcileSection,
   appsSection,
+  commitsSection,
   failoverSection,
   movesSection,
   workerLossSection,
