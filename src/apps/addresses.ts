@@ -1,5 +1,6 @@
+import type { Metadata } from "../kubernetes/model/meta.ts";
 import type { Castle } from "../spec/castle.ts";
-import type { ClusterObjects, Metadata } from "./cluster-objects.ts";
+import type { ClusterObjects } from "./cluster-objects.ts";
 
 /** A host that an Ingress, an HTTPRoute or an IngressRoute serves. */
 export interface Route {
@@ -20,7 +21,7 @@ export function listRoutes(objects: ClusterObjects, { ingress }: Castle): readon
   };
   for (const { metadata, spec } of objects.ingresses) {
     if (metadata.labels["acme.cert-manager.io/http01-solver"] !== undefined) continue;
-    for (const { host = "", http } of spec.rules) {
+    for (const { host, http } of spec.rules) {
       const [first] = http?.paths.map(({ path = "/" }) => path).sort() ?? [];
       add({ kind: "Ingress", metadata, host }, spec.tls.length > 0, first);
     }

@@ -1,31 +1,28 @@
+import { type Deployer, isDeployedBy, revisionCommit } from "../flux/model.ts";
+import {
+  assessFluxObject,
+  findReleaseError,
+  hasLastRunSucceeded,
+  isFetchingSource,
+} from "../flux/readiness.ts";
+import type { Certificate } from "../kubernetes/model/cert-manager.ts";
+import { findCondition, isReady, type Metadata } from "../kubernetes/model/meta.ts";
+import type { Api } from "../kubernetes/model/read.ts";
+import { assessRollout, isDegraded } from "../kubernetes/model/rollout.ts";
+import type { Workload } from "../kubernetes/model/workload.ts";
 import { quoteMessage } from "../support/quote.ts";
-import { revisionCommit } from "../gitops/flux-client.ts";
-import { assessFluxObject, findReleaseError, isFetchingSource } from "../gitops/flux-verdict.ts";
-import type { KubernetesApi } from "../kubernetes/api.ts";
-import { reportsReady } from "../kubernetes/conditions.ts";
 import { APP_ANNOTATION, APPS, appsFolder } from "../platform/app-names.ts";
 import { componentNames } from "../platform/components.ts";
 import { FLUX_NAMESPACE } from "../platform/flux-controller.ts";
 import type { Castle } from "../spec/castle.ts";
 import { listLoadBalancers, listRoutes } from "./addresses.ts";
 import { type App, APP_STATES } from "./app.ts";
-import {
-  type ClusterObjects,
-  type Deployer,
-  isDeployedBy,
-  type Metadata,
-  readClusterObjects,
-  type Workload,
-} from "./cluster-objects.ts";
+import { type ClusterObjects, readClusterObjects } from "./cluster-objects.ts";
 
 type Health = Pick<App, "state" | "message">;
 
 /** Lists everything that Flux runs: applications by name, then the platform. @throws CastleError kubernetes/… */
-export async function listApps(
-  api: Pick<KubernetesApi, "call">,
-  castle: Castle,
-  signal: AbortSignal | undefined,
-): Promise<App[]> {
+export async function listApps(api: Api, castle: Castle, signal: AbortSignal | undefined): Promise<App[]> {
   return describeApps(await readClusterObjects(api, signal), castle);
 }
 
@@ -108,7 +105,7 @@ function assessDeployer(deployer: Deployer): Health {
   const { metadata, spec, status } = deployer;
   const verdict = assessFluxObject(deployer);
   const { kind } = verdict;
-  const ready = status.conditions.find(({ type }) => type === "Ready");
+  const ready = findCondition(deployer, "Ready");
   const message = quoteMessage(findReleaseError(deployer, verdict) ?? verdict.words);
   if (metadata.deletionTimestamp !== undefined)
     return { state: "removing", ...(kind === "false" ? { message } : {}) };
@@ -119,27 +116,21 @@ function assessDeployer(deployer: Deployer): Health {
   // A Kustomization is Unknown during each of its periodic runs.
   const isRoutine =
     ready?.status === "Unknown" &&
-    status.history[0]?.lastReconciledStatus === "ReconciliationSucceeded" &&
+    hasLastRunSucceeded(deployer) === true &&
     status.lastAppliedRevision === status.lastAttemptedRevision;
   return isRoutine ? { state: "ready" } : { state: "applying", message };
 }
 
-function assessWorkload({ kind, metadata, spec, status }: Workload): Health {
-  const name = `${kind} ${metadata.name}`;
-  const wanted = spec.replicas ?? status.desiredNumberScheduled;
-  const ready = status.readyReplicas + status.numberReady;
-  if (ready < wanted) return { state: "not ready", message: `${name}: ${ready} of ${wanted} pods ready` };
-  if (status.observedGeneration < metadata.generation)
-    return { state: "applying", message: `${name} has changed` };
-  // Old pods keep a Deployment available while its new ones fail.
-  if (kind === "Deployment" && status.replicas > status.updatedReplicas) {
-    return { state: "not ready", message: `${name}: the pods of its new version are not ready` };
-  }
-  return { state: "ready" };
+function assessWorkload(workload: Workload): Health {
+  const rollout = assessRollout(workload);
+  if (rollout.state === "complete") return { state: "ready" };
+  const message = `${workload.kind} ${workload.metadata.name}: ${rollout.message}`;
+  return { state: isDegraded(rollout) ? "not ready" : "applying", message };
 }
 
-function assessCertificate({ metadata, status }: ClusterObjects["certificates"][number]): Health {
-  if (status.lastFailureTime === undefined || reportsReady(status.conditions)) return { state: "ready" };
+function assessCertificate(certificate: Certificate): Health {
+  const { metadata, status } = certificate;
+  if (status.lastFailureTime === undefined || isReady(certificate)) return { state: "ready" };
   return {
     state: "not ready",
     message: `Certificate ${metadata.name} was not issued; castle certs shows why`,

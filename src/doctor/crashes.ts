@@ -1,4 +1,4 @@
-import { measureAge } from "./age.ts";
+import { measureAge, measureSpan } from "./age.ts";
 import type { DoctorInput } from "./disease.ts";
 import {
   type LiveContainer,
@@ -48,7 +48,7 @@ function isLooping(
 ): boolean {
   if (ready || restartCount < MIN_RESTARTS) return false;
   if (state.waiting) return ["CrashLoopBackOff", "RunContainerError"].includes(state.waiting.reason);
-  const lasted = reason === "StartError" ? 0 : Number(finishedAt) - Number(startedAt);
+  const lasted = reason === "StartError" ? 0 : measureSpan(startedAt, finishedAt);
   // A container that outlives its previous attempt may have recovered.
   return lasted < STABLE_MS && (!state.running || measureAge(input, state.running.startedAt) <= lasted);
 }

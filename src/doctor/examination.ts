@@ -215,6 +215,8 @@ export interface WorkloadState {
   readonly name: string;
   readonly wanted: number;
   readonly ready: number;
+  /** Why it does not run its current version, although enough pods are ready. */
+  readonly unfinishedRollout?: string;
   readonly isNetworkAgent?: true;
 }
 

@@ -1,5 +1,4 @@
-import { FETCH_TIMEOUT_MS, NO_ARTIFACT } from "../gitops/flux-verdict.ts";
-import { reportsReady } from "../kubernetes/conditions.ts";
+import { FETCH_TIMEOUT_MS, NO_ARTIFACT } from "../flux/readiness.ts";
 import { FLUX_NAMESPACE } from "../platform/flux-controller.ts";
 import { SETTLE_MS, measureAge } from "./age.ts";
 import type { DiagnosisBody, DoctorInput } from "./disease.ts";
@@ -42,7 +41,7 @@ export function diagnoseFailure(input: DoctorInput, flux: FluxObject, failed = f
   const lacksSource = NO_ARTIFACT.test(words) || MISSING_SOURCE.test(words);
   const awaited = UNHEALTHY.test(words) ? listDeployed(input, flux) : [];
   const unready = listLivePods(input.manifests)
-    .flatMap(({ workload, conditions }) => (reportsReady(conditions) ? [] : objectName(workload)))
+    .flatMap(({ workload, isReady }) => (isReady ? [] : objectName(workload)))
     .filter((workload) => awaited.includes(workload));
   return {
     severity: "critical",
@@ -123,7 +122,7 @@ function diagnoseUnseen(
         verdict.words.startsWith("Progressing") && measureAge(input, since) < 10 * QUEUE_TIMEOUT_MS,
     ),
     message: `Flux has not reconciled it since it was created ${Math.round(age / 60_000)} minutes ago`,
-    evidence: [`${object}: created ${created.toISOString()}, no status`],
+    evidence: [`${object}: created ${new Date(created).toISOString()}, no status`],
     fix: `check that ${controller} is running and watches this namespace${input.castle?.gitops ? "; castle up installs it" : ""}`,
     command: kubectlCommand(input, `-n ${FLUX_NAMESPACE} get pods`),
   };

@@ -1,8 +1,11 @@
-import { z } from "zod";
+import { hasLabels } from "../kubernetes/model/meta.ts";
+import { Pods } from "../kubernetes/model/pod.ts";
+import { measureAge } from "./age.ts";
 import type { DoctorInput } from "./disease.ts";
 import type { Examination } from "./examination.ts";
 import { type Endpoint, endpointsOf } from "./manifests/endpoints.ts";
-import { type PodTemplate, declaresPort, hasLabels } from "./manifests/pods.ts";
+import { parseObject } from "./manifests/live-objects.ts";
+import { type PodTemplate, declaresPort } from "./manifests/pods.ts";
 import type { ServiceObject } from "./manifests/services.ts";
 
 /** A pod, and where it runs. */
@@ -65,23 +68,18 @@ export function traceHops(
 
 /** How long a pod may take to open a port. The kubelet needs up to 90 s to deliver a new Secret. */
 const OPENING_MS = 120_000;
-const Pod = z.object({
-  spec: z.object({ nodeName: z.string().optional() }),
-  status: z.object({ podIP: z.string().default(""), startTime: z.coerce.date().optional() }),
-});
 
 /** Whether a pod declares the port and has only just started. */
 export function isStillOpening(
-  { at, manifests }: Pick<DoctorInput, "at" | "manifests">,
+  input: Pick<DoctorInput, "at" | "manifests">,
   pod: string,
   port: number,
 ): boolean {
-  const manifest = manifests.find(
+  const manifest = input.manifests.find(
     ({ kind, namespace, name }) => kind === "Pod" && `${namespace}/${name}` === pod,
   );
-  const started = Pod.safeParse(manifest?.body).data?.status.startTime;
-  if (manifest === undefined || started === undefined || at === undefined) return false;
-  return at.getTime() - started.getTime() < OPENING_MS && declaresPort(manifest, port);
+  const age = measureAge(input, parseObject(manifest, Pods)?.status.startTime);
+  return manifest !== undefined && age < OPENING_MS && declaresPort(manifest, port);
 }
 
 /** Whether a pod created from this template listens on the port, if known. */
@@ -95,7 +93,7 @@ export function isPortOpenInPods(
   const openPortsOfPods = manifests.flatMap((manifest) => {
     if (manifest.kind !== "Pod" || manifest.namespace !== template.manifest.namespace) return [];
     if (!hasLabels(manifest.labels, template.labels)) return [];
-    const pod = Pod.safeParse(manifest.body).data;
+    const pod = parseObject(manifest, Pods);
     if (pod === undefined) return [];
     const location = {
       pod: `${manifest.namespace}/${manifest.name}`,

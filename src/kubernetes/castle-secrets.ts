@@ -1,7 +1,6 @@
-import { z } from "zod";
-import { CastleError } from "../errors/castle-error.ts";
 import type { KubernetesApi } from "./api.ts";
-import { METADATA_ONLY } from "./read-resource.ts";
+import { Secrets } from "./model/core.ts";
+import { listMetadata } from "./model/read.ts";
 import type { KubernetesObject } from "./object.ts";
 
 export interface ClusterSecret {
@@ -10,12 +9,6 @@ export interface ClusterSecret {
   /** ISO 8601. */
   readonly created: string;
 }
-
-const itemShape = z.object({
-  metadata: z.object({ namespace: z.string(), name: z.string(), creationTimestamp: z.string() }),
-});
-/** An empty list is returned as null. */
-const listShape = z.object({ items: z.array(itemShape).nullable() });
 
 /** Set on every Secret that castle applies directly because it must not be stored in Git. */
 export const OWN_LABELS = {
@@ -49,18 +42,11 @@ export async function listCastleSecrets(
   api: KubernetesApi,
   signal?: AbortSignal,
 ): Promise<readonly ClusterSecret[]> {
-  const { status, body } = await api.call({
-    path: `/api/v1/secrets?labelSelector=${encodeURIComponent(SELECTOR)}`,
-    accept: METADATA_ONLY,
-    signal,
-  });
-  const list = status === 200 ? listShape.safeParse(body).data : undefined;
-  if (list === undefined) {
-    throw new CastleError("kubernetes/rejected", {
-      message: `The Kubernetes API failed to list Secrets: status ${status}`,
-    });
-  }
-  return (list.items ?? [])
-    .map(({ metadata: { namespace, name, creationTimestamp: created } }) => ({ namespace, name, created }))
+  return (await listMetadata(api, Secrets, { labelSelector: SELECTOR, signal }))
+    .map(({ metadata: { namespace, name, creationTimestamp: created = "" } }) => ({
+      namespace,
+      name,
+      created,
+    }))
     .sort((one, other) => `${one.namespace}/${one.name}`.localeCompare(`${other.namespace}/${other.name}`));
 }

@@ -1,5 +1,13 @@
-import { z } from "zod";
-import { type Condition, conditionShape } from "./conditions.ts";
+import {
+  type Certificate,
+  CertificateRequests,
+  Certificates,
+  Challenges,
+  Issuers,
+  Orders,
+} from "./model/cert-manager.ts";
+import type { ObjectOf, ResourceKind } from "./model/kind.ts";
+import { findCondition, type Metadata } from "./model/meta.ts";
 
 /** The status of a cert-manager Certificate. */
 export interface CertificateProgress {
@@ -28,67 +36,26 @@ export interface CertManagerObjects {
   readonly issuers: readonly unknown[];
 }
 
-const metadataShape = z.object({
-  name: z.string(),
-  namespace: z.string().default(""),
-  generation: z.number().optional(),
-  ownerReferences: z.array(z.object({ name: z.string() })).default([]),
-});
-const conditions = z.array(conditionShape).default([]);
-const certificateShape = z.object({
-  metadata: metadataShape,
-  spec: z.object({
-    secretName: z.string(),
-    dnsNames: z.array(z.string()).default([]),
-    issuerRef: z.object({ name: z.string(), kind: z.string().default("Issuer") }),
-  }),
-  status: z
-    .object({
-      conditions,
-      notAfter: z.string().optional(),
-      lastFailureTime: z.string().optional(),
-      failedIssuanceAttempts: z.number().default(1),
-    })
-    .default({ conditions: [], failedIssuanceAttempts: 1 }),
-});
-const requestShape = z.object({
-  metadata: metadataShape,
-  status: z.object({ conditions }).default({ conditions: [] }),
-});
-const stepShape = z.object({
-  metadata: metadataShape,
-  spec: z.object({ dnsName: z.string().default("") }),
-  status: z.object({ state: z.string().default(""), reason: z.string().default("") }).default({
-    state: "",
-    reason: "",
-  }),
-});
-const issuerShape = z.object({
-  kind: z.string().optional(),
-  metadata: metadataShape,
-  status: z.object({ conditions }).default({ conditions: [] }),
-});
-type Certificate = z.infer<typeof certificateShape>;
-
 /** The initial retry delay that castle configures for cert-manager. It doubles after each failure. */
 export const FIRST_RETRY_MINUTES = 15;
 const LAST_RETRY_MINUTES = 32 * 60;
 
 /** Follows each certificate through its request, order and challenges to what it waits for. */
 export function describeCertificates(objects: CertManagerObjects): readonly CertificateProgress[] {
-  const requests = parseAll(objects.requests, requestShape);
-  const orders = parseAll(objects.orders, stepShape);
-  const challenges = parseAll(objects.challenges, stepShape);
-  const issuers = parseAll(objects.issuers, issuerShape);
-  return parseAll(objects.certificates, certificateShape).map((certificate) => {
+  const requests = parseAll(objects.requests, CertificateRequests);
+  const orders = parseAll(objects.orders, Orders);
+  const challenges = parseAll(objects.challenges, Challenges);
+  // Both kinds of issuers have the same fields, and only a ClusterIssuer has no namespace.
+  const issuers = parseAll(objects.issuers, Issuers);
+  return parseAll(objects.certificates, Certificates).map((certificate) => {
     const { metadata, spec, status } = certificate;
     const request = latestOf(requests, metadata);
     const order = request === undefined ? undefined : latestOf(orders, request.metadata);
     const steps = order === undefined ? [] : ownedBy(challenges, order.metadata);
     const issuer = issuers.find(
-      ({ kind, metadata: { name, namespace } }) =>
+      ({ metadata: { name, namespace } }) =>
         name === spec.issuerRef.name &&
-        (kind === undefined || kind === spec.issuerRef.kind) &&
+        spec.issuerRef.kind === (namespace === "" ? "ClusterIssuer" : "Issuer") &&
         (namespace === "" || namespace === metadata.namespace),
     );
     const wait = [
@@ -97,9 +64,9 @@ export function describeCertificates(objects: CertManagerObjects): readonly Cert
         reason === "" ? undefined : `${dnsName}: ${reason}`,
       ),
       order?.status.reason,
-      find(request?.status.conditions, "Ready")?.message,
-      find(status.conditions, "Issuing")?.message,
-      find(status.conditions, "Ready")?.message,
+      findCondition(request, "Ready")?.message,
+      findCondition(certificate, "Issuing")?.message,
+      findCondition(certificate, "Ready")?.message,
     ].find((message) => message !== undefined && message !== "");
     return {
       namespace: metadata.namespace,
@@ -114,15 +81,16 @@ export function describeCertificates(objects: CertManagerObjects): readonly Cert
 }
 
 function judge(
-  { metadata, status }: Certificate,
+  certificate: Certificate,
   wait: string | undefined,
 ): Pick<CertificateProgress, "error" | "message" | "nextTry" | "state"> {
-  const ready = find(status.conditions, "Ready");
-  if (ready?.observedGeneration !== undefined && ready.observedGeneration < (metadata.generation ?? 0)) {
+  const { metadata, status } = certificate;
+  const ready = findCondition(certificate, "Ready");
+  if (ready?.observedGeneration !== undefined && ready.observedGeneration < metadata.generation) {
     return { state: "pending", message: "cert-manager has not seen the change yet" };
   }
   const isReady = ready?.status === "True";
-  const issuing = find(status.conditions, "Issuing");
+  const issuing = findCondition(certificate, "Issuing");
   const failed = status.lastFailureTime !== undefined && issuing?.status !== "True";
   if (failed) {
     const nextTry = retryTime(status.lastFailureTime ?? "", status.failedIssuanceAttempts);
@@ -140,20 +108,16 @@ function retryTime(failure: string, attempts: number): string {
   return new Date(Date.parse(failure) + minutes * 60_000).toISOString();
 }
 
-function describeIssuer(name: string, issuer: z.infer<typeof issuerShape> | undefined): string | undefined {
+function describeIssuer(name: string, issuer: ObjectOf<typeof Issuers> | undefined): string | undefined {
   if (issuer === undefined) return `there is no issuer ${name}`;
-  const ready = find(issuer.status.conditions, "Ready");
+  const ready = findCondition(issuer, "Ready");
   if (ready?.status === "True") return undefined;
   return `its issuer ${name} is not ready${ready?.message === undefined ? "" : `: ${ready.message}`}`;
 }
 
-function find(conditions: readonly Condition[] | undefined, type: string): Condition | undefined {
-  return conditions?.find((one) => one.type === type);
-}
+type Owned = { readonly metadata: Metadata };
 
-type Owned = { readonly metadata: z.infer<typeof metadataShape> };
-
-function ownedBy<T extends Owned>(all: readonly T[], owner: Owned["metadata"]): readonly T[] {
+function ownedBy<T extends Owned>(all: readonly T[], owner: Metadata): readonly T[] {
   return all.filter(
     ({ metadata }) =>
       metadata.namespace === owner.namespace &&
@@ -162,11 +126,11 @@ function ownedBy<T extends Owned>(all: readonly T[], owner: Owned["metadata"]): 
 }
 
 /** Names end in an increasing number. */
-function latestOf<T extends Owned>(all: readonly T[], owner: Owned["metadata"]): T | undefined {
+function latestOf<T extends Owned>(all: readonly T[], owner: Metadata): T | undefined {
   const number = ({ metadata: { name } }: T) => Number(/\d+$/.exec(name)?.[0] ?? 0);
   return ownedBy(all, owner).toSorted((one, other) => number(other) - number(one))[0];
 }
 
-function parseAll<T>(objects: readonly unknown[], shape: z.ZodType<T>): readonly T[] {
+function parseAll<T>(objects: readonly unknown[], { shape }: ResourceKind<T>): readonly T[] {
   return objects.flatMap((object) => shape.safeParse(object).data ?? []);
 }

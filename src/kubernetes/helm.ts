@@ -1,13 +1,14 @@
 import { mkdir, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import type { BootstrapChart } from "../spec/castle.ts";
 import { run } from "../support/run.ts";
 import { openScratch } from "../support/scratch-folder.ts";
 import type { Secret } from "../support/secret.ts";
 import type { KubernetesApi } from "./api.ts";
-import { METADATA_ONLY, readResource } from "./read-resource.ts";
+import { Secrets } from "./model/core.ts";
+import { objectPath } from "./model/kind.ts";
+import { listMetadata } from "./model/read.ts";
 
 interface Helm {
   readonly program: string;
@@ -113,21 +114,22 @@ function hideValues(text: string, value: unknown): string {
     .reduce((rest, secret) => rest.replaceAll(secret, "***"), text);
 }
 
-const labelsShape = z.object({ status: z.string(), version: z.coerce.number() });
-const revisionsShape = z.object({
-  items: z.array(z.object({ metadata: z.object({ name: z.string(), labels: labelsShape }) })).nullable(),
-});
-
 /** The newest revision of a release, with the path of its Secret. */
 export async function readRevision(
   api: KubernetesApi,
   { release, namespace }: BootstrapChart,
   signal: AbortSignal,
 ) {
-  const secrets = `/api/v1/namespaces/${namespace}/secrets`;
-  const path = `${secrets}?labelSelector=${encodeURIComponent(`owner=helm,name=${release}`)}`;
-  const { items } = await readResource(api, { path, shape: revisionsShape, accept: METADATA_ONLY, signal });
-  return items
-    ?.map(({ metadata }) => ({ ...metadata.labels, path: `${secrets}/${metadata.name}` }))
+  const secrets = await listMetadata(api, Secrets, {
+    namespace,
+    labelSelector: `owner=helm,name=${release}`,
+    signal,
+  });
+  return secrets
+    .map(({ metadata: { name, labels } }) => ({
+      status: labels["status"] ?? "",
+      version: Number(labels["version"]),
+      path: objectPath(Secrets, { namespace, name }),
+    }))
     .sort((one, other) => other.version - one.version)[0];
 }

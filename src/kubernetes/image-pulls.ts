@@ -1,5 +1,6 @@
-import { z } from "zod";
-import type { KubernetesApi } from "./api.ts";
+import { Events, selectEvents } from "./model/core.ts";
+import { Pods } from "./model/pod.ts";
+import { type Api, tryList } from "./model/read.ts";
 
 /** Why a container waits while its image is pulled, but also while its volumes and network are set up. */
 export const CONTAINER_CREATING = "ContainerCreating";
@@ -7,40 +8,24 @@ export const CONTAINER_CREATING = "ContainerCreating";
 /** Reasons for a missing image. The kubelet retries after ten seconds, so a first failure may be temporary. */
 export const PULL_ERRORS: ReadonlySet<string> = new Set(["ErrImagePull", "ImagePullBackOff"]);
 
-const eventsShape = z.object({ items: z.array(z.object({ reason: z.string().optional() })) });
-
 /** Whether the kubelet has started to pull an image for the pod, which it does after volumes and network are ready. */
 export async function hasStartedPull(
-  api: Pick<KubernetesApi, "call">,
-  { namespace, name }: { readonly namespace: string; readonly name: string },
+  api: Api,
+  pod: { readonly namespace: string; readonly name: string },
   signal: AbortSignal,
 ): Promise<boolean> {
-  const selector = encodeURIComponent(`involvedObject.kind=Pod,involvedObject.name=${name}`);
-  const { body } = await api.call({
-    path: `/api/v1/namespaces/${namespace}/events?fieldSelector=${selector}`,
-    signal,
-  });
-  return eventsShape.safeParse(body).data?.items.some(({ reason }) => reason === "Pulling") === true;
+  const events = await tryList(api, Events, { ...selectEvents("Pod", pod), signal });
+  return events?.some(({ reason }) => reason === "Pulling") === true;
 }
 
-const podsShape = z.object({
-  items: z.array(z.object({ metadata: z.object({ namespace: z.string(), name: z.string() }) })),
-});
-
 /** Whether a pod of the cluster's DNS still waits for its image. */
-export async function isPullingNameServer(
-  api: Pick<KubernetesApi, "call">,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const query = new URLSearchParams({
+export async function isPullingNameServer(api: Api, signal: AbortSignal): Promise<boolean> {
+  const query = {
+    namespace: "kube-system",
     labelSelector: "k8s-app=kube-dns",
     fieldSelector: "status.phase=Pending",
-  });
-  const { body } = await api.call({
-    path: `/api/v1/namespaces/kube-system/pods?${query.toString()}`,
-    signal,
-  });
-  const pods = podsShape.safeParse(body).data?.items ?? [];
+  };
+  const pods = (await tryList(api, Pods, { ...query, signal })) ?? [];
   return (await Promise.all(pods.map(({ metadata }) => hasStartedPull(api, metadata, signal)))).includes(
     true,
   );

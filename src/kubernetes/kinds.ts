@@ -2,6 +2,9 @@ import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { poll } from "../support/poll.ts";
 import type { ApiResponse, KubernetesApi } from "./api.ts";
+import { CustomResourceDefinitions } from "./model/core.ts";
+import { groupPath } from "./model/kind.ts";
+import { tryFind } from "./model/read.ts";
 
 /** A kind of objects that an API server keeps in its own etcd. */
 export interface Kind {
@@ -25,10 +28,7 @@ const servicesShape = z.object({
       spec: z.object({
         group: z.string().default(""),
         version: z.string().default(""),
-        service: z
-          .object({})
-          .nullish()
-          .transform((service) => service ?? undefined),
+        service: z.object({}).nullish(),
       }),
     }),
   ),
@@ -49,7 +49,7 @@ export async function discoverKinds(api: KubernetesApi, signal: AbortSignal): Pr
   // Other API servers, such as the one for metrics, do not keep their objects in etcd.
   const elsewhere = new Set(
     foreign.items.flatMap(({ spec: { service, group, version } }) =>
-      service === undefined ? [] : [`${group}/${version}`],
+      service ? [`${group}/${version}`] : [],
     ),
   );
   // The first version is the preferred one; all show the same objects.
@@ -58,9 +58,8 @@ export async function discoverKinds(api: KubernetesApi, signal: AbortSignal): Pr
     .filter((version) => !elsewhere.has(version));
   const kinds = await Promise.all(
     ["v1", ...versions].map(async (apiVersion) => {
-      const [group = "", root] = apiVersion.includes("/")
-        ? [apiVersion.split("/")[0], `/apis/${apiVersion}`]
-        : ["", `/api/${apiVersion}`];
+      const [group = ""] = apiVersion.split("/").slice(0, -1);
+      const root = groupPath(apiVersion);
       const { resources } = await fetchShape(api, root, resourcesShape, signal);
       return resources
         .filter(({ name, verbs }) => !name.includes("/") && verbs.includes("list"))
@@ -69,13 +68,6 @@ export async function discoverKinds(api: KubernetesApi, signal: AbortSignal): Pr
   );
   return kinds.flat();
 }
-
-const convertedShape = z.object({
-  spec: z.object({
-    conversion: z.object({ strategy: z.literal("Webhook") }),
-    versions: z.array(z.object({ name: z.string(), served: z.boolean(), storage: z.boolean() })),
-  }),
-});
 
 /** Lists a kind. If that fails and the kind has a conversion webhook, lists the stored version, which does not need it. */
 export async function listObjects(
@@ -86,10 +78,10 @@ export async function listObjects(
   const request = { ...options, timeout: 30_000 };
   const answer = { ...(await api.call({ ...request, path })), apiVersion };
   if (answer.status !== 429 && answer.status < 500) return answer;
-  const definition = `/apis/apiextensions.k8s.io/v1/customresourcedefinitions/${name}.${group}`;
-  const { body } = await api.call({ path: definition, signal: options.signal });
-  const version = convertedShape.safeParse(body).data?.spec.versions.find((one) => one.storage && one.served);
-  if (version === undefined) return answer;
+  const key = { name: `${name}.${group}`, signal: options.signal };
+  const definition = await tryFind(api, CustomResourceDefinitions, key);
+  const version = definition?.spec.versions.find((one) => one.storage && one.served);
+  if (version === undefined || definition?.spec.conversion.strategy !== "Webhook") return answer;
   const stored = `${group}/${version.name}`;
   return { ...(await api.call({ ...request, path: `/apis/${stored}/${name}` })), apiVersion: stored };
 }

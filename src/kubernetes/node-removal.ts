@@ -1,28 +1,14 @@
-import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { tryPoll } from "../support/poll.ts";
 import type { KubernetesApi } from "./api.ts";
+import { Nodes } from "./model/core.ts";
+import { objectPath } from "./model/kind.ts";
+import { formatId, isTerminating } from "./model/meta.ts";
+import { hasFinished, type Pod, Pods } from "./model/pod.ts";
+import { list, remove } from "./model/read.ts";
 
 /** How often to check which pods are still on the node. */
 const POLL_INTERVAL_MS = 500;
-
-/** The pod fields that determine whether a drain evicts a pod. */
-export const podsShape = z.object({
-  items: z.array(
-    z.object({
-      metadata: z.object({
-        name: z.string(),
-        namespace: z.string(),
-        uid: z.string().optional(),
-        deletionTimestamp: z.string().optional(),
-        annotations: z.record(z.string(), z.string()).optional(),
-        ownerReferences: z.array(z.object({ kind: z.string() })).optional(),
-      }),
-      status: z.object({ phase: z.string().optional() }).optional(),
-    }),
-  ),
-});
-type Pod = z.infer<typeof podsShape>["items"][number];
 
 /**
  * Marks a node as unschedulable.
@@ -31,7 +17,7 @@ type Pod = z.infer<typeof podsShape>["items"][number];
 export async function cordon(api: KubernetesApi, node: string, signal?: AbortSignal): Promise<boolean> {
   const { status } = await api.call({
     method: "PATCH",
-    path: `/api/v1/nodes/${node}`,
+    path: objectPath(Nodes, { name: node }),
     body: { spec: { unschedulable: true } },
     contentType: "application/merge-patch+json",
     signal,
@@ -62,10 +48,12 @@ export async function drain(
   { timeout, signal, namespace, selectOverridden }: DrainOptions,
 ): Promise<readonly string[]> {
   let left: readonly Pod[] = [];
-  let initial: ReadonlySet<string | undefined> | undefined;
+  let initial: ReadonlySet<string> | undefined;
   await tryPoll(
     async () => {
-      const pods = await listMovablePods(api, node, signal);
+      const pods = (await list(api, Pods, { fieldSelector: `spec.nodeName=${node}`, signal })).filter(
+        isMovable,
+      );
       // Like kubectl, it leaves later pods alone: one that tolerates the cordon comes back after every eviction.
       initial ??= new Set(pods.map(({ metadata }) => metadata.uid));
       left = pods.filter(
@@ -74,11 +62,13 @@ export async function drain(
           (namespace === undefined || metadata.namespace === namespace),
       );
       if (left.length === 0) return true;
-      const staying = left.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
+      const staying = left.filter((pod) => !isTerminating(pod));
       const evicted = await Promise.all(staying.map((pod) => evict(api, pod, signal)));
       if (staying.length < left.length || evicted.includes(true)) return undefined;
       const overridden = (await selectOverridden?.(left.map(formatId))) ?? [];
-      for (const pod of left) if (overridden.includes(formatId(pod))) await deletePod(api, pod, signal);
+      // A deletion bypasses disruption budgets, but keeps the pod's grace period.
+      for (const pod of left)
+        if (overridden.includes(formatId(pod))) await remove(api, Pods, { ...pod.metadata, signal });
       return undefined;
     },
     { interval: POLL_INTERVAL_MS, timeout, signal },
@@ -86,36 +76,19 @@ export async function drain(
   return left.map(formatId);
 }
 
-/** namespace/name */
-export function formatId({ metadata }: Pick<Pod, "metadata">): string {
-  return `${metadata.namespace}/${metadata.name}`;
-}
-
 /** @returns false: there was none */
 export async function deleteNode(api: KubernetesApi, node: string, signal?: AbortSignal): Promise<boolean> {
-  const { status } = await api.call({ method: "DELETE", path: `/api/v1/nodes/${node}`, signal });
+  const { status } = await api.call({ method: "DELETE", path: objectPath(Nodes, { name: node }), signal });
   if (status === 404) return false;
   if (status === 200 || status === 202) return true;
   throw unexpectedStatusError(`delete node ${node}`, status);
 }
 
-async function listMovablePods(
-  api: KubernetesApi,
-  node: string,
-  signal: AbortSignal | undefined,
-): Promise<readonly Pod[]> {
-  const selector = encodeURIComponent(`spec.nodeName=${node}`);
-  const { status, body } = await api.call({ path: `/api/v1/pods?fieldSelector=${selector}`, signal });
-  if (status !== 200) throw unexpectedStatusError(`list the pods of ${node}`, status);
-  return podsShape.parse(body).items.filter(isMovable);
-}
-
 /** Whether a drain evicts the pod. */
-export function isMovable({ metadata, status }: Pod): boolean {
-  const { annotations = {}, ownerReferences = [] } = metadata;
+export function isMovable(pod: Pod): boolean {
+  const { annotations, ownerReferences } = pod.metadata;
   const stays = ownerReferences.some(({ kind }) => kind === "DaemonSet" || kind === "Node");
-  const done = status?.phase === "Succeeded" || status?.phase === "Failed";
-  return !stays && !done && annotations["kubernetes.io/config.mirror"] === undefined;
+  return !stays && !hasFinished(pod) && annotations["kubernetes.io/config.mirror"] === undefined;
 }
 
 /** @returns false: a disruption budget does not allow it now (429), or the pod has several budgets (500) */
@@ -126,18 +99,11 @@ async function evict(
 ): Promise<boolean> {
   const { name, namespace } = metadata;
   const body = { apiVersion: "policy/v1", kind: "Eviction", metadata: { name, namespace } };
-  const path = `/api/v1/namespaces/${namespace}/pods/${name}/eviction`;
+  const path = `${objectPath(Pods, metadata)}/eviction`;
   const { status } = await api.call({ method: "POST", path, body, signal });
   if (status < 300 || status === 404 || status === 409) return true;
   if (status === 429 || status >= 500) return false;
   throw unexpectedStatusError(`evict ${namespace}/${name}`, status);
-}
-
-/** Bypasses disruption budgets, but keeps the pod's grace period. */
-async function deletePod(api: KubernetesApi, pod: Pod, signal: AbortSignal | undefined): Promise<void> {
-  const path = `/api/v1/namespaces/${pod.metadata.namespace}/pods/${pod.metadata.name}`;
-  const { status } = await api.call({ method: "DELETE", path, signal });
-  if (status >= 300 && status !== 404) throw unexpectedStatusError(`delete ${formatId(pod)}`, status);
 }
 
 function unexpectedStatusError(what: string, status: number): CastleError {

@@ -6,6 +6,8 @@ import { CastleError } from "../errors/castle-error.ts";
 import { parseJson } from "../support/json.ts";
 import { quoteMessage } from "../support/quote.ts";
 import type { KubernetesApi } from "./api.ts";
+import { objectPath } from "./model/kind.ts";
+import { Pods } from "./model/pod.ts";
 
 export interface PodCommand {
   readonly namespace: string;
@@ -60,7 +62,7 @@ export async function openExec(api: KubernetesApi, command: PodCommand): Promise
   const { namespace, pod, container, signal } = command;
   const query = new URLSearchParams({ container, stdin: "true", stdout: "true", stderr: "true" });
   for (const word of command.command) query.append("command", word);
-  const path = `/api/v1/namespaces/${namespace}/pods/${pod}/exec?${query.toString()}`;
+  const path = `${objectPath(Pods, { namespace, name: pod })}/exec?${query.toString()}`;
   const late = new AbortController();
   const timer = setTimeout(() => late.abort(), OPEN_TIMEOUT_MS);
   try {

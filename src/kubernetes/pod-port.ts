@@ -1,6 +1,8 @@
 import { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
 import type { KubernetesApi } from "./api.ts";
+import { objectPath } from "./model/kind.ts";
+import { Pods } from "./model/pod.ts";
 
 export interface PodPort {
   readonly namespace: string;
@@ -25,7 +27,7 @@ export async function openPodPort(
   { namespace, pod, port }: PodPort,
   signal: AbortSignal,
 ): Promise<Duplex> {
-  const path = `/api/v1/namespaces/${namespace}/pods/${pod}/portforward?ports=${port}`;
+  const path = `${objectPath(Pods, { namespace, name: pod })}/portforward?ports=${port}`;
   return new PodPortStream(await api.upgrade({ path, protocol: PROTOCOL, signal }));
 }
 

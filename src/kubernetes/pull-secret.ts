@@ -1,9 +1,10 @@
-import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import type { Secret } from "../support/secret.ts";
 import type { KubernetesApi } from "./api.ts";
 import { applyObjects } from "./apply.ts";
 import { OWN_LABELS } from "./castle-secrets.ts";
+import { ServiceAccounts } from "./model/core.ts";
+import { listPath } from "./model/kind.ts";
 
 /** What a node needs to pull one private image. */
 export interface PullLogin {
@@ -27,11 +28,6 @@ export function pullSecretName(site: string): string {
 
 /** The maximum number of attempts if updates to the service account conflict. */
 const MAX_ATTEMPTS = 5;
-
-const accountShape = z.object({
-  metadata: z.object({ resourceVersion: z.string() }),
-  imagePullSecrets: z.array(z.object({ name: z.string() })).optional(),
-});
 
 /**
  * Stores the credentials in the cluster and adds them to the service account, so the API server injects them into each
@@ -74,7 +70,7 @@ async function addToAccount(
   signal: AbortSignal | undefined,
 ): Promise<boolean> {
   const { namespace, account, name } = target;
-  const accounts = `/api/v1/namespaces/${namespace}/serviceaccounts`;
+  const accounts = listPath(ServiceAccounts, { namespace });
   const found = await api.call({ path: `${accounts}/${account}`, signal });
   if (found.status === 404) {
     // A new namespace may not have its service account yet. The controller keeps one that already exists.
@@ -92,9 +88,9 @@ async function addToAccount(
     });
     return isWritten(target, made.status);
   }
-  const read = found.status === 200 ? accountShape.safeParse(found.body).data : undefined;
+  const read = found.status === 200 ? ServiceAccounts.shape.safeParse(found.body).data : undefined;
   if (read === undefined) throw pullSecretError(target, `status ${found.status}`);
-  const { metadata, imagePullSecrets = [] } = read;
+  const { metadata, imagePullSecrets } = read;
   if (imagePullSecrets.some((one) => one.name === name)) return true;
   const changed = await api.call({
     method: "PATCH",

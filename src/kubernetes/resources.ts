@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import type { KubernetesApi } from "./api.ts";
+import { groupPath, objectPath } from "./model/kind.ts";
 import { type KubernetesObject, objectName } from "./object.ts";
 
 const listShape = z.object({
@@ -22,9 +23,8 @@ export class Resources {
 
   /** The object's path. @throws CastleError kubernetes/unknown-kind, kubernetes/unreachable */
   async path(object: KubernetesObject, signal?: AbortSignal): Promise<string> {
-    const { name, namespaced } = await this.#resource(object, signal);
-    const namespace = namespaced ? `/namespaces/${object.metadata.namespace ?? "default"}` : "";
-    return `${root(object.apiVersion)}${namespace}/${name}/${object.metadata.name}`;
+    const { name: plural, namespaced } = await this.#resource(object, signal);
+    return objectPath({ apiVersion: object.apiVersion, plural, namespaced }, object.metadata);
   }
 
   async #resource(object: KubernetesObject, signal: AbortSignal | undefined): Promise<Resource> {
@@ -47,7 +47,7 @@ export class Resources {
   }
 
   async #discover(apiVersion: string, signal: AbortSignal | undefined): Promise<readonly Resource[]> {
-    const answer = await this.#api.call({ path: root(apiVersion), signal });
+    const answer = await this.#api.call({ path: groupPath(apiVersion), signal });
     const resources = listShape.safeParse(answer.body).data?.resources ?? [];
     this.#known.set(apiVersion, resources);
     return resources;
@@ -57,8 +57,4 @@ export class Resources {
 /** Subresources such as deployments/scale carry a kind as well. */
 function findByKind(resources: readonly Resource[], kind: string): Resource | undefined {
   return resources.find((resource) => resource.kind === kind && !resource.name.includes("/"));
-}
-
-function root(apiVersion: string): string {
-  return apiVersion.includes("/") ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
 }

@@ -1,33 +1,9 @@
-import { z } from "zod";
-import type { KubernetesApi } from "./api.ts";
-import { conditionShape, reportsReady } from "./conditions.ts";
 import { PULL_ERRORS } from "./image-pulls.ts";
-import { readResource } from "./read-resource.ts";
+import { objectPath } from "./model/kind.ts";
+import { isReady, isTerminating } from "./model/meta.ts";
+import { findWorkload, listContainerStatuses, type Pod, Pods, UNFINISHED } from "./model/pod.ts";
+import { type Api, list } from "./model/read.ts";
 import { findRefusal } from "./unschedulable.ts";
-
-const containers = z
-  .array(
-    z.object({
-      image: z.string(),
-      state: z.object({ waiting: z.object({ reason: z.string().optional() }).optional() }).optional(),
-    }),
-  )
-  .default([]);
-const podShape = z.object({
-  metadata: z.object({
-    namespace: z.string(),
-    name: z.string(),
-    labels: z.record(z.string(), z.string()).default({}),
-    deletionTimestamp: z.string().optional(),
-    ownerReferences: z.array(z.object({ kind: z.string(), name: z.string() })).default([]),
-  }),
-  status: z.object({
-    conditions: z.array(conditionShape).default([]),
-    initContainerStatuses: containers,
-    containerStatuses: containers,
-  }),
-});
-const podsShape = z.object({ items: z.array(podShape) });
 
 export interface UnreadyPod {
   readonly namespace: string;
@@ -48,43 +24,28 @@ export interface UnreadyPod {
  * @throws CastleError kubernetes/…
  */
 export async function listUnreadyPods(
-  api: Pick<KubernetesApi, "call">,
+  api: Api,
   signal: AbortSignal,
   namespace?: string,
 ): Promise<readonly UnreadyPod[]> {
-  const scope = namespace === undefined ? "" : `/namespaces/${namespace}`;
-  const path = `/api/v1${scope}/pods?fieldSelector=${encodeURIComponent("status.phase!=Succeeded,status.phase!=Failed")}`;
-  const { items } = await readResource(api, { path, shape: podsShape, signal });
-  return items
-    .filter(
-      ({ metadata, status }) => metadata.deletionTimestamp === undefined && !reportsReady(status.conditions),
-    )
-    .map(describePod);
+  const pods = await list(api, Pods, { namespace, fieldSelector: UNFINISHED, signal });
+  return pods.filter((pod) => !isTerminating(pod) && !isReady(pod)).map(describePod);
 }
 
-function describePod({ metadata, status }: z.infer<typeof podShape>): UnreadyPod {
-  const { namespace, name, labels } = metadata;
-  const waiting = [...status.initContainerStatuses, ...status.containerStatuses].flatMap(
-    ({ image, state }) =>
-      state?.waiting?.reason === undefined ? [] : [{ image, reason: state.waiting.reason }],
+function describePod(pod: Pod): UnreadyPod {
+  const { namespace, name, labels } = pod.metadata;
+  const waiting = listContainerStatuses(pod).flatMap(({ image, state }) =>
+    state.waiting?.reason ? [{ image, reason: state.waiting.reason }] : [],
   );
   return {
     namespace,
     name,
     labels,
-    owner: findOwner(metadata),
-    reason: findRefusal(status.conditions)?.message ?? waiting[0]?.reason ?? "its pod is not ready",
+    owner: findWorkload(pod),
+    reason: findRefusal(pod.status.conditions)?.message ?? waiting[0]?.reason ?? "its pod is not ready",
     missingImage: waiting.find(({ reason }) => PULL_ERRORS.has(reason))?.image,
-    hasStarted: status.containerStatuses.some(({ state }) => state?.waiting === undefined),
+    hasStarted: pod.status.containerStatuses.some(({ state }) => state.waiting === undefined),
   };
-}
-
-function findOwner({ ownerReferences, labels }: z.infer<typeof podShape>["metadata"]): UnreadyPod["owner"] {
-  const owner = ownerReferences.find(({ kind }) => ["ReplicaSet", "StatefulSet", "DaemonSet"].includes(kind));
-  const suffix = `-${labels["pod-template-hash"]}`;
-  return owner?.name.endsWith(suffix) === true
-    ? { kind: "Deployment", name: owner.name.slice(0, -suffix.length) }
-    : owner;
 }
 
 /**
@@ -93,7 +54,7 @@ function findOwner({ ownerReferences, labels }: z.infer<typeof podShape>["metada
  * @returns the deleted pods
  */
 export async function retryFailedPulls(
-  api: Pick<KubernetesApi, "call">,
+  api: Api,
   pods: readonly UnreadyPod[],
   signal: AbortSignal,
 ): Promise<readonly UnreadyPod[]> {
@@ -101,9 +62,7 @@ export async function retryFailedPulls(
     ({ missingImage, owner, hasStarted }) => missingImage !== undefined && owner !== undefined && !hasStarted,
   );
   const responses = await Promise.all(
-    failed.map(({ namespace, name }) =>
-      api.call({ method: "DELETE", path: `/api/v1/namespaces/${namespace}/pods/${name}`, signal }),
-    ),
+    failed.map((pod) => api.call({ method: "DELETE", path: objectPath(Pods, pod), signal })),
   );
   return failed.filter((_, index) => responses[index]?.status === 200);
 }

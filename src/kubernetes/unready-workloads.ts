@@ -1,8 +1,8 @@
-import { z } from "zod";
 import { tryPoll } from "../support/poll.ts";
-import type { KubernetesApi } from "./api.ts";
 import { CONTAINER_CREATING, hasStartedPull } from "./image-pulls.ts";
-import { readResource } from "./read-resource.ts";
+import { type Api, list } from "./model/read.ts";
+import { assessRollout, isDegraded } from "./model/rollout.ts";
+import { WORKLOAD_KINDS } from "./model/workload.ts";
 import { listUnreadyPods, type UnreadyPod } from "./unready-pods.ts";
 
 export interface UnreadyWorkload {
@@ -35,7 +35,7 @@ interface WorkloadWait {
  * @throws CastleError kubernetes/…
  */
 export async function waitForWorkloads(
-  api: Pick<KubernetesApi, "call">,
+  api: Api,
   { signal, timeout, interval = POLL_INTERVAL_MS, namespaces, mounting = [] }: WorkloadWait,
 ): Promise<readonly UnreadyWorkload[]> {
   let unready: readonly UnreadyWorkload[] = [];
@@ -66,32 +66,14 @@ export async function waitForWorkloads(
   return unready;
 }
 
-async function isAnyPulling(
-  api: Pick<KubernetesApi, "call">,
-  pods: readonly UnreadyPod[],
-  signal: AbortSignal,
-): Promise<boolean> {
+async function isAnyPulling(api: Api, pods: readonly UnreadyPod[], signal: AbortSignal): Promise<boolean> {
   for (const pod of pods) {
     if (pod.reason === CONTAINER_CREATING && (await hasStartedPull(api, pod, signal))) return true;
   }
   return false;
 }
 
-const count = z.number().default(0);
-const workloadsShape = z.object({
-  items: z.array(
-    z.object({
-      metadata: z.object({ namespace: z.string(), name: z.string() }),
-      spec: z.object({ replicas: count }),
-      status: z.object({ readyReplicas: count, desiredNumberScheduled: count, numberReady: count }),
-    }),
-  ),
-});
-
-async function listUnreadyWorkloads(
-  api: Pick<KubernetesApi, "call">,
-  signal: AbortSignal,
-): Promise<readonly UnreadyWorkload[]> {
+async function listUnreadyWorkloads(api: Api, signal: AbortSignal): Promise<readonly UnreadyWorkload[]> {
   const found = new Map<string, UnreadyWorkload>();
   const add = ({ kind, namespace, name, pods }: UnreadyWorkload) => {
     const key = `${kind} ${namespace}/${name}`;
@@ -100,13 +82,9 @@ async function listUnreadyWorkloads(
   for (const pod of await listUnreadyPods(api, signal)) {
     add({ kind: "Pod", name: pod.name, ...pod.owner, namespace: pod.namespace, pods: [pod] });
   }
-  for (const kind of ["Deployment", "StatefulSet", "DaemonSet"]) {
-    const path = `/apis/apps/v1/${kind.toLowerCase()}s`;
-    const { items } = await readResource(api, { path, shape: workloadsShape, signal });
-    for (const { metadata, spec, status } of items) {
-      if (status.readyReplicas < spec.replicas || status.numberReady < status.desiredNumberScheduled) {
-        add({ kind, ...metadata, pods: [] });
-      }
+  for (const kind of WORKLOAD_KINDS) {
+    for (const workload of await list(api, kind, { signal })) {
+      if (isDegraded(assessRollout(workload))) add({ kind: kind.kind, ...workload.metadata, pods: [] });
     }
   }
   return [...found.values()];

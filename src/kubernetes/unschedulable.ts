@@ -1,6 +1,7 @@
-import { z } from "zod";
-import type { KubernetesApi } from "./api.ts";
-import { type Condition, conditionShape, reportsReady } from "./conditions.ts";
+import { Events, type Node, Nodes, selectEvents } from "./model/core.ts";
+import { type Condition, isReady, isTerminating } from "./model/meta.ts";
+import { type Pod, Pods, UNFINISHED } from "./model/pod.ts";
+import { type Api, tryList } from "./model/read.ts";
 
 type PodCondition = Pick<Condition, "type" | "reason" | "message">;
 
@@ -49,30 +50,7 @@ interface WaitingPod {
   readonly status?: { readonly conditions?: readonly PodCondition[] | undefined } | undefined;
 }
 
-const statusShape = z.object({ conditions: z.array(conditionShape).default([]) }).prefault({});
-const nodeShape = z.object({
-  spec: z
-    .object({
-      unschedulable: z.boolean().default(false),
-      taints: z.array(z.object({ key: z.string() })).default([]),
-    })
-    .prefault({}),
-  status: statusShape,
-});
-const podShape = z.object({
-  metadata: z.object({
-    namespace: z.string(),
-    generateName: z.string().default(""),
-    creationTimestamp: z.string().default(""),
-    deletionTimestamp: z.string().optional(),
-    ownerReferences: z.array(z.object({ kind: z.string() })).default([]),
-  }),
-  status: statusShape,
-});
-type PlacedPod = z.infer<typeof podShape>;
-const eventShape = z.object({ reason: z.string().default("") });
-
-const PLACED_PODS = "spec.nodeName!=,status.phase!=Succeeded,status.phase!=Failed";
+const PLACED_PODS = `spec.nodeName!=,${UNFINISHED}`;
 /** Events of Cluster Autoscaler and Karpenter for a pod that will get a new node. */
 const SCALE_UP_REASONS = new Set(["TriggeredScaleUp", "Nominated"]);
 
@@ -80,31 +58,24 @@ const SCALE_UP_REASONS = new Set(["TriggeredScaleUp", "Nominated"]);
  * The pods that the scheduler refuses although nothing is under way that would make room for them. Sends requests only
  * if a pod is refused. Without permission to list nodes, pods and events, no refusal is final.
  */
-export async function findFinalRefusals<Pod extends WaitingPod>(
-  api: Pick<KubernetesApi, "call">,
-  pods: readonly Pod[],
+export async function findFinalRefusals<Waiting extends WaitingPod>(
+  api: Api,
+  pods: readonly Waiting[],
   signal: AbortSignal,
-): Promise<readonly (Refusal<PodCondition> & { readonly pod: Pod })[]> {
+): Promise<readonly (Refusal<PodCondition> & { readonly pod: Waiting })[]> {
   const refusals = pods.flatMap((pod) => {
     const refusal = findRefusal(pod.status?.conditions ?? []);
     // A provisioner may still be creating the volume.
     return refusal === undefined || VOLUME_CLAIM.test(refusal.message) ? [] : [{ ...refusal, pod }];
   });
   if (refusals.length === 0) return [];
-  const list = async <T>(resource: string, shape: z.ZodType<T>, fields?: string) => {
-    const query = fields === undefined ? "" : `?fieldSelector=${encodeURIComponent(fields)}`;
-    const { body } = await api.call({ path: `/api/v1/${resource}${query}`, signal });
-    return z.object({ items: z.array(shape) }).safeParse(body).data?.items;
-  };
-  const nodes = (await list("nodes", nodeShape)) ?? [];
+  const nodes = (await tryList(api, Nodes, { signal })) ?? [];
   if (nodes.length === 0 || !nodes.every(isInService)) return [];
-  const placed = await list("pods", podShape, PLACED_PODS);
+  const placed = await tryList(api, Pods, { fieldSelector: PLACED_PODS, signal });
   if (placed === undefined || placed.some((pod) => isMakingRoom(pod, placed))) return [];
   const final = await Promise.all(
     refusals.map(async (refusal) => {
-      const { namespace, name } = refusal.pod.metadata;
-      const fields = `involvedObject.kind=Pod,involvedObject.name=${name}`;
-      const events = await list(`namespaces/${namespace}/events`, eventShape, fields);
+      const events = await tryList(api, Events, { ...selectEvents("Pod", refusal.pod.metadata), signal });
       return events === undefined || events.some(({ reason }) => SCALE_UP_REASONS.has(reason))
         ? []
         : [refusal];
@@ -114,28 +85,25 @@ export async function findFinalRefusals<Pod extends WaitingPod>(
 }
 
 /** Kubernetes and network plugins taint a node with node.… while it joins or has a problem, and remove that again. */
-function isInService({ spec, status }: z.infer<typeof nodeShape>): boolean {
-  return (
-    reportsReady(status.conditions) &&
-    !spec.unschedulable &&
-    !spec.taints.some(({ key }) => key.startsWith("node."))
-  );
+function isInService(node: Node): boolean {
+  const { unschedulable, taints } = node.spec;
+  return isReady(node) && !unschedulable && !taints.some(({ key }) => key.startsWith("node."));
 }
 
 /** The pod is ending, or is a Job's, or replaces an older pod of its Deployment as soon as it is ready. */
-function isMakingRoom({ metadata, status }: PlacedPod, placed: readonly PlacedPod[]): boolean {
-  if (metadata.deletionTimestamp !== undefined) return true;
-  if (metadata.ownerReferences.some(({ kind }) => kind === "Job")) return true;
-  if (reportsReady(status.conditions)) return false;
+function isMakingRoom(pod: Pod, placed: readonly Pod[]): boolean {
+  const { metadata } = pod;
+  if (isTerminating(pod) || metadata.ownerReferences.some(({ kind }) => kind === "Job")) return true;
+  if (isReady(pod)) return false;
   return placed.some(
     ({ metadata: other }) =>
       other.generateName !== metadata.generateName &&
       getDeployment(other) === getDeployment(metadata) &&
-      other.creationTimestamp <= metadata.creationTimestamp,
+      (other.creationTimestamp ?? "") <= (metadata.creationTimestamp ?? ""),
   );
 }
 
 /** The names of a Deployment's pods begin with DEPLOYMENT-HASH-. */
-function getDeployment({ namespace, generateName }: PlacedPod["metadata"]): string {
+function getDeployment({ namespace, generateName }: Pod["metadata"]): string {
   return `${namespace}/${generateName.replace(/-[^-]+-$/, "")}`;
 }

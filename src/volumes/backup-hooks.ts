@@ -1,10 +1,10 @@
 import { createInterface } from "node:readline";
-import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { isFailure } from "../errors/failure.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
+import { listClaimNames, Pods } from "../kubernetes/model/pod.ts";
+import { list } from "../kubernetes/model/read.ts";
 import { openExec } from "../kubernetes/pod-exec.ts";
-import { readResource } from "../kubernetes/read-resource.ts";
 import { quoteLog } from "../support/quote.ts";
 
 const ANNOTATION = "castle.dev/backup-";
@@ -25,25 +25,6 @@ export interface Hook {
   readonly claims: readonly string[];
 }
 
-const podShape = z.object({
-  metadata: z.object({
-    namespace: z.string(),
-    name: z.string(),
-    annotations: z.record(z.string(), z.string()).default({}),
-  }),
-  spec: z.object({
-    containers: z.array(z.object({ name: z.string(), image: z.string().default("") })),
-    volumes: z
-      .array(z.object({ persistentVolumeClaim: z.object({ claimName: z.string() }).optional() }))
-      .default([]),
-  }),
-  status: z.object({
-    containerStatuses: z
-      .array(z.object({ name: z.string(), state: z.object({ running: z.object({}).optional() }) }))
-      .default([]),
-  }),
-});
-
 const DATABASE_IMAGE =
   /(?:^|\/)(?:postgres(?:ql)?|postgis|pgvector|pgvecto-rs|timescaledb|mysql|mariadb|mongo(?:db)?)(?:[:@]|$)/;
 
@@ -57,9 +38,8 @@ export async function listHooks(
   signal: AbortSignal,
   onDatabase?: (pod: string, claims: readonly string[]) => void,
 ): Promise<readonly Hook[]> {
-  const path = `/api/v1/pods?fieldSelector=${encodeURIComponent(`spec.nodeName=${node},status.phase=Running`)}`;
-  const { items } = await readResource(api, { path, shape: z.object({ items: z.array(podShape) }), signal });
-  return items.flatMap(({ metadata: { namespace, name: pod, annotations }, spec, status }) => {
+  const pods = await list(api, Pods, { fieldSelector: `spec.nodeName=${node},status.phase=Running`, signal });
+  return pods.flatMap(({ metadata: { namespace, name: pod, annotations }, spec, status }) => {
     const read = (name: string, fallback = "") => annotations[`${ANNOTATION}${name}`] ?? fallback;
     const [before, after, container] = [
       read("before"),
@@ -69,9 +49,7 @@ export async function listHooks(
     const isStopped = status.containerStatuses.some(
       ({ name, state }) => name === container && state.running === undefined,
     );
-    const claims = spec.volumes.flatMap(({ persistentVolumeClaim: used }) =>
-      used === undefined ? [] : `${namespace}/${used.claimName}`,
-    );
+    const claims = listClaimNames(spec).map((claim) => `${namespace}/${claim}`);
     if (before + after === "" && spec.containers.some(({ image }) => DATABASE_IMAGE.test(image)))
       onDatabase?.(`${namespace}/${pod}`, claims);
     if (before + after === "" || isStopped) return [];

@@ -1,9 +1,10 @@
 import { z } from "zod";
-import type { KubernetesApi } from "../kubernetes/api.ts";
-import { readIfExists, readResource } from "../kubernetes/read-resource.ts";
+import { defineKind } from "../kubernetes/model/kind.ts";
+import { text } from "../kubernetes/model/meta.ts";
+import { Services } from "../kubernetes/model/network.ts";
+import { type Api, list, listIfServed } from "../kubernetes/model/read.ts";
+import { PersistentVolumes, volumeSpecShape } from "../kubernetes/model/storage.ts";
 import { STORAGE_CLASS } from "./layout.ts";
-
-type Api = Pick<KubernetesApi, "call">;
 
 export const PROXMOX_DRIVER = "csi.proxmox.sinextra.dev";
 const LONGHORN_DRIVER = "driver.longhorn.io";
@@ -23,24 +24,10 @@ const EXTERNAL_DRIVERS: ReadonlySet<string> = new Set([
 ]);
 
 const stringsShape = z.record(z.string(), z.string()).optional();
-const termShape = z.looseObject({
-  matchExpressions: z.array(z.looseObject({ values: z.array(z.string()).optional() })).optional(),
-});
-
 /** Keeps the whole spec, and the metadata that is valid in another cluster. */
 export const volumeShape = z.object({
   metadata: z.object({ name: z.string(), labels: stringsShape, annotations: stringsShape }),
-  spec: z
-    .looseObject({
-      storageClassName: z.string(),
-      persistentVolumeReclaimPolicy: z.string(),
-      claimRef: z.object({ namespace: z.string(), name: z.string(), uid: z.string() }).partial(),
-      nodeAffinity: z.object({ required: z.object({ nodeSelectorTerms: z.array(termShape) }) }),
-      csi: z.looseObject({ driver: z.string(), volumeHandle: z.string(), volumeAttributes: stringsShape }),
-      nfs: z.looseObject({ server: z.string() }),
-      iscsi: z.looseObject({ targetPortal: z.string() }),
-    })
-    .partial(),
+  spec: volumeSpecShape,
   status: z.object({ phase: z.string().optional() }).optional(),
 });
 export type VolumeObject = z.infer<typeof volumeShape>;
@@ -57,9 +44,7 @@ export interface ForeignVolume {
 
 /** @throws CastleError kubernetes/… */
 export async function listForeignVolumes(api: Api, signal: AbortSignal): Promise<readonly ForeignVolume[]> {
-  const shape = z.object({ items: z.array(volumeShape) });
-  const { items } = await readResource(api, { path: "/api/v1/persistentvolumes", shape, signal });
-  return items
+  return (await list(api, { ...PersistentVolumes, shape: volumeShape }, { signal }))
     .filter(({ spec }) => spec.storageClassName !== STORAGE_CLASS || !("local" in spec))
     .map((object) => ({
       name: object.metadata.name,
@@ -80,13 +65,13 @@ export async function selectExternal(
   signal: AbortSignal,
 ): Promise<readonly ForeignVolume[]> {
   const hasServer = volumes.some(({ object }) => findServer(object) !== "");
-  const services = hasServer ? await listServiceAddresses(api, signal) : [];
+  const services = hasServer ? await list(api, Services, { signal }) : [];
   return volumes.filter(({ object }) => {
     const { metadata, spec } = object;
     const declared = metadata.annotations?.[EXTERNAL];
     if (declared !== undefined) return declared === "true";
     const server = findServer(object);
-    if (services.includes(server) || /\.svc(\.|$)/.test(server)) return false;
+    if (services.some((one) => one.spec.clusterIP === server) || /\.svc(\.|$)/.test(server)) return false;
     return spec.csi === undefined ? server !== "" : EXTERNAL_DRIVERS.has(spec.csi.driver);
   });
 }
@@ -95,14 +80,6 @@ export async function selectExternal(
 function findServer({ spec: { nfs, iscsi, csi } }: VolumeObject): string {
   const { server, source } = csi?.volumeAttributes ?? {};
   return /[^/:]+/.exec(nfs?.server ?? iscsi?.targetPortal ?? server ?? source ?? "")?.[0] ?? "";
-}
-
-async function listServiceAddresses(api: Api, signal: AbortSignal): Promise<readonly string[]> {
-  const shape = z.object({
-    items: z.array(z.object({ spec: z.object({ clusterIP: z.string().optional() }) })),
-  });
-  const { items } = await readResource(api, { path: "/api/v1/services", shape, signal });
-  return items.flatMap(({ spec }) => spec.clusterIP ?? []);
 }
 
 /**
@@ -135,12 +112,12 @@ export async function listLostVolumes(
     .map(({ name, claim }) => `${name} (${claim})`);
 }
 
+const LonghornReplicas = defineKind("longhorn.io/v1beta2", "Replica", {
+  spec: z.object({ volumeName: text, nodeID: text, healthyAt: text, failedAt: text }),
+});
+
 async function listHealthyReplicas(api: Api, signal: AbortSignal) {
-  const text = z.string().default("");
-  const spec = z.object({ volumeName: text, nodeID: text, healthyAt: text, failedAt: text });
-  const shape = z.object({ items: z.array(z.object({ spec })) });
-  const list = await readIfExists(api, { path: "/apis/longhorn.io/v1beta2/replicas", shape, signal });
-  return (list?.items ?? [])
+  return ((await listIfServed(api, LonghornReplicas, { signal })) ?? [])
     .map((item) => item.spec)
     .filter(({ healthyAt, failedAt }) => healthyAt !== "" && failedAt === "");
 }

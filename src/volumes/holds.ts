@@ -1,9 +1,10 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import { applyObjects } from "../kubernetes/apply.ts";
-import { changeIfExists, readResource } from "../kubernetes/read-resource.ts";
+import { CLUSTER_WIDE, defineKind, listPath } from "../kubernetes/model/kind.ts";
+import { Pods } from "../kubernetes/model/pod.ts";
+import { list, remove } from "../kubernetes/model/read.ts";
 import { interruptible } from "../support/interruptible.ts";
 import { poll } from "../support/poll.ts";
 import { sha256 } from "../support/sha256.ts";
@@ -21,8 +22,8 @@ export interface Hold {
 }
 
 const API_VERSION = "admissionregistration.k8s.io/v1";
-const POLICIES = `/apis/${API_VERSION}/validatingadmissionpolicies`;
-const BINDINGS = `/apis/${API_VERSION}/validatingadmissionpolicybindings`;
+const Policies = defineKind(API_VERSION, "ValidatingAdmissionPolicy", {}, CLUSTER_WIDE);
+const Bindings = defineKind(API_VERSION, "ValidatingAdmissionPolicyBinding", {}, CLUSTER_WIDE);
 const LABEL = "castle.dev/hold";
 const CLAIM = "castle.dev/claim";
 const COMMAND = "castle.dev/command";
@@ -30,19 +31,9 @@ const COMMAND = "castle.dev/command";
 const PROPAGATION_MS = 1_200;
 const EFFECT_TIMEOUT_MS = 30_000;
 
-const policiesShape = z.object({
-  items: z.array(
-    z.object({ metadata: z.object({ annotations: z.record(z.string(), z.string()).default({}) }) }),
-  ),
-});
-
 export async function listHolds(api: KubernetesApi, signal: AbortSignal): Promise<readonly Hold[]> {
-  const { items } = await readResource(api, {
-    path: `${POLICIES}?labelSelector=${LABEL}`,
-    shape: policiesShape,
-    signal,
-  });
-  return items.flatMap(({ metadata: { annotations } }) => {
+  const policies = await list(api, Policies, { labelSelector: LABEL, signal });
+  return policies.flatMap(({ metadata: { annotations } }) => {
     const claim = parseClaim(annotations[CLAIM] ?? "");
     return claim === undefined ? [] : [{ claim, command: annotations[COMMAND] ?? "" }];
   });
@@ -64,13 +55,11 @@ export async function releaseHolds(
   signal: AbortSignal,
 ): Promise<void> {
   if (holds.length === 0) return;
-  const remove = (kind: string, claim: Claim) =>
-    changeIfExists(api, { method: "DELETE", path: `${kind}/${holdName(claim)}`, signal });
-  for (const { claim } of holds) await remove(BINDINGS, claim);
+  for (const { claim } of holds) await remove(api, Bindings, { name: holdName(claim), signal });
   await waitForEffect(api, holds, false, signal);
   for (const { claim } of holds) {
     await wakeControllers(api, claim, signal);
-    await remove(POLICIES, claim);
+    await remove(api, Policies, { name: holdName(claim), signal });
   }
 }
 
@@ -131,7 +120,7 @@ async function waitForEffect(
   isHeld: boolean,
   signal: AbortSignal,
 ): Promise<void> {
-  const path = `/api/v1/namespaces/${STORAGE_NAMESPACE}/pods?dryRun=All`;
+  const path = `${listPath(Pods, { namespace: STORAGE_NAMESPACE })}?dryRun=All`;
   for (const { claim } of holds) {
     const name = holdName(claim);
     const pod = {

@@ -1,8 +1,9 @@
-import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
+import { isReady, isTerminating } from "../kubernetes/model/meta.ts";
+import { Pods } from "../kubernetes/model/pod.ts";
+import { list } from "../kubernetes/model/read.ts";
 import { type Exec, type ExecResult, collectOutput, openExec } from "../kubernetes/pod-exec.ts";
-import { readResource } from "../kubernetes/read-resource.ts";
 import { quoteMessage } from "../support/quote.ts";
 import { Secret } from "../support/secret.ts";
 import { sha256 } from "../support/sha256.ts";
@@ -64,25 +65,13 @@ fi
 sh -euc "$script" sh "$@" || exit
 exit ${EXIT.success}`;
 
-const podsShape = z.object({
-  items: z.array(
-    z.object({
-      metadata: z.object({ name: z.string(), deletionTimestamp: z.string().optional() }),
-      spec: z.object({ nodeName: z.string().optional() }),
-      status: z.object({
-        conditions: z.array(z.object({ type: z.string(), status: z.string() })).default([]),
-      }),
-    }),
-  ),
-});
-
 export async function listMovers(api: KubernetesApi, signal: AbortSignal): Promise<readonly Mover[]> {
-  const path = `/api/v1/namespaces/${STORAGE_NAMESPACE}/pods?labelSelector=${encodeURIComponent(MOVER_SELECTOR)}`;
-  const { items } = await readResource(api, { path, shape: podsShape, signal });
-  return items.flatMap(({ metadata, spec: { nodeName: node }, status: { conditions } }) => {
-    if (node === undefined || metadata.deletionTimestamp !== undefined) return [];
-    const ready = conditions.some(({ type, status }) => type === "Ready" && status === "True");
-    return [{ node, pod: metadata.name, ready }];
+  const pods = await list(api, Pods, { namespace: STORAGE_NAMESPACE, labelSelector: MOVER_SELECTOR, signal });
+  return pods.flatMap((pod) => {
+    const node = pod.spec.nodeName;
+    return node === undefined || isTerminating(pod)
+      ? []
+      : { node, pod: pod.metadata.name, ready: isReady(pod) };
   });
 }
 

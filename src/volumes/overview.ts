@@ -1,6 +1,6 @@
-import { z } from "zod";
 import type { KubernetesApi } from "../kubernetes/api.ts";
-import { readResource } from "../kubernetes/read-resource.ts";
+import { list } from "../kubernetes/model/read.ts";
+import { PersistentVolumeClaims } from "../kubernetes/model/storage.ts";
 import { type Consumer, listConsumers } from "./consumers.ts";
 import { type Hold, listHolds } from "./holds.ts";
 import { type Inventory, type InventoryOptions, type VolumeFolder, readInventory } from "./inventory.ts";
@@ -33,38 +33,25 @@ export interface Volume extends Readonly<Record<Area, readonly VolumeFolder[]>> 
   readonly hold: Hold | undefined;
 }
 
-const claimsShape = z.object({
-  items: z.array(
-    z.object({
-      metadata: z.object({ namespace: z.string(), name: z.string() }),
-      spec: z.object({
-        storageClassName: z.string().optional(),
-        volumeName: z.string().optional(),
-        resources: z.object({ requests: z.object({ storage: z.string() }) }),
-      }),
-    }),
-  ),
-});
-
 /** Also reads the disks of running nodes that the spec no longer has. */
 export async function readOverview(api: KubernetesApi, options: InventoryOptions): Promise<Overview> {
   const { signal } = options;
   const movers = await listMovers(api, signal);
   const nodes = [...new Set([...options.nodes, ...movers.map(({ node }) => node)])];
-  const [inventory, { items }, bindings, consumers, holds] = await Promise.all([
+  const [inventory, objects, bindings, consumers, holds] = await Promise.all([
     readInventory(api, { ...options, nodes }),
-    readResource(api, { path: "/api/v1/persistentvolumeclaims", shape: claimsShape, signal }),
+    list(api, PersistentVolumeClaims, { signal }),
     listPersistentVolumes(api, signal),
     listConsumers(api, signal),
     listHolds(api, signal),
   ]);
-  const claims = items
+  const claims = objects
     // A claim may get the default class although it names a volume of the user's own.
     .filter(
       ({ spec }) => spec.storageClassName === STORAGE_CLASS && (spec.volumeName ?? "pvc-").startsWith("pvc-"),
     )
     .map(({ metadata, spec }) => ({
-      claim: metadata,
+      claim: { namespace: metadata.namespace, name: metadata.name },
       requested: spec.resources.requests.storage,
       isBound: spec.volumeName !== undefined,
     }));

@@ -1,13 +1,16 @@
 import { randomUUID } from "node:crypto";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
-import type { ApiCall, KubernetesApi } from "../kubernetes/api.ts";
+import type { ApiCall } from "../kubernetes/api.ts";
+import { listPath, objectPath } from "../kubernetes/model/kind.ts";
+import { hasFinished, listClaimNames, Pods } from "../kubernetes/model/pod.ts";
+import { type Api, find, list } from "../kubernetes/model/read.ts";
 import {
-  changeIfExists,
-  readIfExists,
-  readResource,
-  unexpectedResponseError,
-} from "../kubernetes/read-resource.ts";
+  type PersistentVolumeClaim,
+  PersistentVolumeClaims,
+  PersistentVolumes,
+} from "../kubernetes/model/storage.ts";
+import { changeIfExists, unexpectedResponseError } from "../kubernetes/read-resource.ts";
 import {
   areaPath,
   type Claim,
@@ -19,46 +22,15 @@ import {
 } from "./layout.ts";
 import { isSameClaim } from "./names.ts";
 
-type Api = Pick<KubernetesApi, "call">;
-
 /** On a claim, with its UID: it has no data, so the provisioner may create an empty volume. */
 export const NEW_VOLUME = "castle.dev/new-volume";
 /** On a PersistentVolume: it may be deleted. */
 export const DELETABLE = "castle.dev/deletable";
 export const HOSTNAME = "kubernetes.io/hostname";
 
-const VOLUMES = "/api/v1/persistentvolumes";
+const VOLUMES = listPath(PersistentVolumes);
 /** Flux would take over, and then remove, the fields of a manager whose name starts with "castle". */
 const FIELD_MANAGER = "volume-binder";
-
-const metadataShape = z.object({
-  name: z.string(),
-  uid: z.string(),
-  deletionTimestamp: z.string().optional(),
-  annotations: z.record(z.string(), z.string()).default({}),
-});
-const termShape = z.object({ matchExpressions: z.array(z.object({ values: z.array(z.string()) })) });
-const volumeShape = z.object({
-  metadata: metadataShape,
-  spec: z.object({
-    storageClassName: z.literal(STORAGE_CLASS),
-    local: z.object({ path: z.string() }),
-    claimRef: z.object({ uid: z.string().optional() }).optional(),
-    nodeAffinity: z.object({ required: z.object({ nodeSelectorTerms: z.array(termShape) }) }),
-  }),
-});
-const claimShape = z.object({
-  metadata: metadataShape.extend({ namespace: z.string() }),
-  spec: z.object({
-    storageClassName: z.string().optional(),
-    volumeName: z.string().optional(),
-    volumeMode: z.string().optional(),
-    accessModes: z.array(z.string()),
-    resources: z.object({ requests: z.object({ storage: z.string() }) }),
-  }),
-  status: z.object({ capacity: z.object({ storage: z.string().optional() }).optional() }),
-});
-type ClaimObject = z.infer<typeof claimShape>;
 
 export interface PersistentVolume extends VolumeLocation {
   readonly name: string;
@@ -73,17 +45,15 @@ export async function listPersistentVolumes(
   api: Api,
   signal: AbortSignal,
 ): Promise<readonly PersistentVolume[]> {
-  const shape = z.object({ items: z.array(z.unknown()) });
-  const { items } = await readResource(api, { path: VOLUMES, shape, signal });
-  return items
-    .flatMap((item) => volumeShape.safeParse(item).data ?? [])
-    .flatMap(({ metadata: { name, uid, deletionTimestamp }, spec }) => {
-      const claim = parseClaim(spec.local.path.replace(`${areaPath("volumes")}/`, ""));
-      const node = spec.nodeAffinity.required.nodeSelectorTerms[0]?.matchExpressions[0]?.values[0];
-      if (claim === undefined || node === undefined) return [];
-      const isTerminating = deletionTimestamp !== undefined;
-      return [{ name, uid, claim, node, claimUid: spec.claimRef?.uid, isTerminating }];
-    });
+  const volumes = await list(api, PersistentVolumes, { signal });
+  return volumes.flatMap(({ metadata: { name, uid, deletionTimestamp }, spec }) => {
+    if (spec.storageClassName !== STORAGE_CLASS || spec.local === undefined) return [];
+    const claim = parseClaim(spec.local.path.replace(`${areaPath("volumes")}/`, ""));
+    const node = spec.nodeAffinity?.required.nodeSelectorTerms[0]?.matchExpressions?.[0]?.values?.[0];
+    if (claim === undefined || node === undefined) return [];
+    const isTerminating = deletionTimestamp !== undefined;
+    return [{ name, uid, claim, node, claimUid: spec.claimRef?.uid, isTerminating }];
+  });
 }
 
 export function selectByClaim<T extends VolumeLocation>(all: readonly T[], claim: Claim): readonly T[] {
@@ -96,7 +66,7 @@ export function selectByClaim<T extends VolumeLocation>(all: readonly T[], claim
  */
 export async function bindVolume(api: Api, location: VolumeLocation, signal: AbortSignal): Promise<void> {
   const { claim, node } = location;
-  const found = await readIfExists(api, { path: claimPath(claim), shape: claimShape, signal });
+  const found = await find(api, PersistentVolumeClaims, { ...claim, signal });
   const object = found !== undefined && isOurs(found) ? found : undefined;
   const volumes = selectByClaim(await listPersistentVolumes(api, signal), claim);
   const usable = volumes.filter((volume) => volume.node === node && !volume.isTerminating);
@@ -138,12 +108,11 @@ export async function deleteClaim(api: Api, claim: Claim, signal: AbortSignal): 
  * @returns a log line for each claim that was changed, or could not be
  */
 export async function bindWaitingClaims(api: Api, signal: AbortSignal): Promise<readonly string[]> {
-  const shape = z.object({ items: z.array(claimShape) });
-  const { items } = await readResource(api, { path: "/api/v1/persistentvolumeclaims", shape, signal });
-  const waiting = items.filter((object) => isOurs(object) && isWaiting(object));
+  const claims = await list(api, PersistentVolumeClaims, { signal });
+  const waiting = claims.filter((object) => isOurs(object) && isWaiting(object));
   if (waiting.length === 0) return [];
   const volumes = await listPersistentVolumes(api, signal);
-  const bind = async (object: ClaimObject) => {
+  const bind = async (object: PersistentVolumeClaim) => {
     const { uid, annotations } = object.metadata;
     const [volume, ...others] = selectByClaim(volumes, object.metadata);
     if (object.spec.volumeName !== undefined) {
@@ -177,21 +146,27 @@ export async function bindWaitingClaims(api: Api, signal: AbortSignal): Promise<
   return lines;
 }
 
-function isWaiting({ spec, status }: ClaimObject): boolean {
+function isWaiting({ spec, status }: PersistentVolumeClaim): boolean {
   const { storage } = spec.resources.requests;
   return spec.volumeName === undefined || (status.capacity?.storage ?? storage) !== storage;
 }
 
 /** Not a claim that got the default class but names a volume of the user's own. */
-function isOurs({ spec: { storageClassName, volumeMode, volumeName = "pvc-" } }: ClaimObject): boolean {
+function isOurs({
+  spec: { storageClassName, volumeMode, volumeName = "pvc-" },
+}: PersistentVolumeClaim): boolean {
   return storageClassName === STORAGE_CLASS && volumeMode !== "Block" && volumeName.startsWith("pvc-");
 }
 
-export function claimPath({ namespace, name }: Claim): string {
-  return `/api/v1/namespaces/${namespace}/persistentvolumeclaims/${name}`;
+function claimPath(claim: Claim): string {
+  return objectPath(PersistentVolumeClaims, claim);
 }
 
-function buildVolume(name: string, { claim, node }: VolumeLocation, object: ClaimObject | undefined) {
+function buildVolume(
+  name: string,
+  { claim, node }: VolumeLocation,
+  object: PersistentVolumeClaim | undefined,
+) {
   const matchExpressions = [{ key: HOSTNAME, operator: "In", values: [node] }];
   return {
     apiVersion: "v1",
@@ -208,7 +183,7 @@ function buildVolume(name: string, { claim, node }: VolumeLocation, object: Clai
 }
 
 /** Without a claim the size is one byte: Kubernetes would bind a larger volume to a claim of any class. */
-function buildBinding({ namespace, name }: Claim, object: ClaimObject | undefined) {
+function buildBinding({ namespace, name }: Claim, object: PersistentVolumeClaim | undefined) {
   return {
     claimRef: { apiVersion: "v1", kind: "PersistentVolumeClaim", namespace, name, uid: object?.metadata.uid },
     accessModes: object?.spec.accessModes ?? ["ReadWriteOnce"],
@@ -218,7 +193,7 @@ function buildBinding({ namespace, name }: Claim, object: ClaimObject | undefine
 
 async function bindClaim(
   api: Api,
-  object: ClaimObject,
+  object: PersistentVolumeClaim,
   volumeName: string,
   signal: AbortSignal,
 ): Promise<void> {
@@ -241,29 +216,21 @@ async function deleteVolume(api: Api, { name, uid }: PersistentVolume, signal: A
   await write(api, { ...call, body: { metadata: { uid, finalizers: null } } });
 }
 
-const podShape = z.object({
-  metadata: metadataShape,
-  spec: z.object({
-    nodeName: z.string().optional(),
-    volumes: z
-      .array(z.object({ persistentVolumeClaim: z.object({ claimName: z.string() }).optional() }))
-      .default([]),
-  }),
-  status: z.object({ phase: z.string() }),
-});
-
 /** A pod that was scheduled to the volume's previous node would wait there forever. */
 async function deleteMisplacedPods(
   api: Api,
   { claim, node }: VolumeLocation,
   signal: AbortSignal,
 ): Promise<void> {
-  const path = `/api/v1/namespaces/${claim.namespace}/pods`;
-  const { items } = await readResource(api, { path, shape: z.object({ items: z.array(podShape) }), signal });
-  for (const { metadata, spec, status } of items) {
-    if ((spec.nodeName ?? node) === node || ["Succeeded", "Failed"].includes(status.phase)) continue;
-    if (spec.volumes.some((volume) => volume.persistentVolumeClaim?.claimName === claim.name))
-      await write(api, { method: "DELETE", path: `${path}/${metadata.name}`, signal });
+  const { namespace } = claim;
+  for (const pod of await list(api, Pods, { namespace, signal })) {
+    if ((pod.spec.nodeName ?? node) === node || hasFinished(pod)) continue;
+    if (listClaimNames(pod.spec).includes(claim.name))
+      await write(api, {
+        method: "DELETE",
+        path: objectPath(Pods, { namespace, name: pod.metadata.name }),
+        signal,
+      });
   }
 }
 

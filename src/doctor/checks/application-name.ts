@@ -1,13 +1,9 @@
-import { z } from "zod";
+import { objectShape } from "../../kubernetes/model/meta.ts";
 import { APP_ANNOTATION } from "../../platform/app-names.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { findFluxOwner } from "../manifests/flux-objects.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
-
-const folderShape = z.object({
-  metadata: z.object({ annotations: z.object({ [APP_ANNOTATION]: z.string() }) }),
-});
 
 export function isPlatform({ labels }: Manifest): boolean {
   return labels["app.kubernetes.io/part-of"] === "castle";
@@ -17,7 +13,7 @@ export function isPlatform({ labels }: Manifest): boolean {
 export function nameApplication(manifest: Manifest, all: readonly Manifest[]): string {
   const chain = new Set([manifest]);
   for (const one of chain) {
-    const folder = folderShape.safeParse(one.body).data?.metadata.annotations[APP_ANNOTATION];
+    const folder = objectShape.safeParse(one.body).data?.metadata.annotations[APP_ANNOTATION];
     if (folder !== undefined) return folder;
     const wanted = findFluxOwner(one);
     const owner = wanted && all.find((other) => objectName(other) === objectName(wanted));

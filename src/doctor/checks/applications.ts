@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { isFetchingSource } from "../../gitops/flux-verdict.ts";
+import { isFetchingSource } from "../../flux/readiness.ts";
+import { conditions, findCondition, text } from "../../kubernetes/model/meta.ts";
 import { componentNames } from "../../platform/components.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import type { Check } from "../check.ts";
@@ -47,17 +48,10 @@ export const applications: Check = {
   },
 };
 
-const text = z.string().default("");
-const statusShape = z.object({
-  status: z.object({
-    conditions: z.array(z.object({ type: text, status: text, message: text, lastTransitionTime: text })),
-  }),
-});
+const statusShape = z.object({ status: z.object({ conditions }) });
 
-function findFalseCondition({ body }: Manifest, wanted: string) {
-  return statusShape
-    .safeParse(body)
-    .data?.status.conditions.find(({ type, status }) => type === wanted && status === "False");
+function findFalseCondition({ body }: Manifest, type: string) {
+  return findCondition(statusShape.safeParse(body).data, type, "False");
 }
 
 /** Milliseconds since the object stopped being Ready. */
@@ -68,7 +62,7 @@ function measureUnready(manifest: Manifest, at: Date): number {
 function checkCertificate(manifest: Manifest, at: Date): Finding | undefined {
   const ready = manifest.kind === "Certificate" ? findFalseCondition(manifest, "Ready") : undefined;
   if (ready === undefined || measureUnready(manifest, at) < ORDER_TIMEOUT_MS) return undefined;
-  const message = `it is not issued: ${quoteMessage(ready.message)}`;
+  const message = `it is not issued: ${quoteMessage(ready.message ?? "")}`;
   return { severity: "warning", object: objectName(manifest), message, fix: "castle certs" };
 }
 
@@ -78,7 +72,7 @@ function checkApiService(manifest: Manifest): Finding | undefined {
   return {
     severity: "critical",
     object: `APIService ${manifest.name}`,
-    message: `it is not available, so Kubernetes cannot finish deleting any namespace: ${quoteMessage(available.message)}`,
+    message: `it is not available, so Kubernetes cannot finish deleting any namespace: ${quoteMessage(available.message ?? "")}`,
     fix: `repair its pods, or remove the application and run: castle kubectl -- delete apiservice ${manifest.name}`,
   };
 }

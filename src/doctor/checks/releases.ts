@@ -1,14 +1,11 @@
-import { z } from "zod";
+import { hasLabels, isTerminating } from "../../kubernetes/model/meta.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
 import { SITE, siteNamespace } from "../../platform/site-names.ts";
 import type { Check } from "../check.ts";
 import type { Finding } from "../finding.ts";
-import { hasLabels, podTemplates } from "../manifests/pods.ts";
+import { selectObjects } from "../manifests/live-objects.ts";
+import { podTemplates } from "../manifests/pods.ts";
 import { objectName } from "../manifests/manifest.ts";
-
-const Pod = z.object({
-  metadata: z.object({ deletionTimestamp: z.string().optional() }),
-  spec: z.object({ containers: z.array(z.object({ name: z.string(), image: z.string() })) }),
-});
 
 export const releases: Check = {
   id: "releases",
@@ -22,6 +19,7 @@ export const releases: Check = {
     const unread = objects.unread.get("Deployment") ?? objects.unread.get("Pod");
     if (unread !== undefined) return { unknown: unread };
     const templates = podTemplates(objects.objects);
+    const pods = selectObjects(objects.objects, Pods).filter((pod) => !isTerminating(pod));
     return (castle.sites ?? []).flatMap(({ name }): Finding[] => {
       const wanted = git.images.get(name);
       if (wanted === undefined) return [];
@@ -29,26 +27,21 @@ export const releases: Check = {
       const deployment = `Deployment ${namespace}/${SITE}`;
       const template = templates.find(({ manifest }) => objectName(manifest) === deployment);
       if (template === undefined) return [wrongReleaseFinding(deployment, "it does not exist")];
-      const named = template.spec.containers.find((one) => one.name === SITE)?.image;
-      if (named !== wanted)
+      const own = pods.filter(
+        ({ manifest }) => manifest.namespace === namespace && hasLabels(manifest.labels, template.labels),
+      );
+      const findWrongRelease = ({ manifest, spec }: typeof template | (typeof pods)[number]) => {
+        const runs = spec.containers.find((one) => one.name === SITE)?.image;
+        if (runs === wanted) return [];
         return [
-          wrongReleaseFinding(deployment, `it runs ${named ?? "nothing"}, but Git specifies ${wanted}`),
+          wrongReleaseFinding(
+            objectName(manifest),
+            `it runs ${runs ?? "nothing"}, but Git specifies ${wanted}`,
+          ),
         ];
-      return objects.objects.flatMap((manifest): Finding[] => {
-        if (manifest.kind !== "Pod" || manifest.namespace !== namespace) return [];
-        if (!hasLabels(manifest.labels, template.labels)) return [];
-        const pod = Pod.safeParse(manifest.body).data;
-        if (pod === undefined || pod.metadata.deletionTimestamp !== undefined) return [];
-        const runs = pod.spec.containers.find((one) => one.name === SITE)?.image;
-        return runs === wanted
-          ? []
-          : [
-              wrongReleaseFinding(
-                `Pod ${namespace}/${manifest.name}`,
-                `it runs ${runs ?? "nothing"}, but Git specifies ${wanted}`,
-              ),
-            ];
-      });
+      };
+      const findings = findWrongRelease(template);
+      return findings.length > 0 ? findings : own.flatMap(findWrongRelease);
     });
   },
 };

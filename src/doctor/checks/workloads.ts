@@ -8,12 +8,15 @@ export const workloads: Check = {
   judge: ({ castle, cluster, objects }) => {
     if (cluster.silent !== undefined) return { unknown: cluster.silent };
     const system = listSystemWorkloads(castle.network, cluster);
+    // Operations wait for `system-workloads`, so it only counts ready pods, and their rollouts are judged here.
     return cluster.workloads
-      .filter((one) => one.ready < one.wanted && !system.includes(one))
-      .map(({ kind, namespace, name, wanted, ready }) => ({
+      .filter(
+        (one) => one.unfinishedRollout !== undefined || (one.ready < one.wanted && !system.includes(one)),
+      )
+      .map(({ kind, namespace, name, wanted, ready, unfinishedRollout }) => ({
         severity: ready === 0 ? ("critical" as const) : ("warning" as const),
         object: `${kind} ${namespace}/${name}`,
-        message: `${ready} of ${wanted} are ready`,
+        message: unfinishedRollout ?? `${ready} of ${wanted} are ready`,
         fix: `castle kubectl -- -n ${namespace} describe ${kind.toLowerCase()} ${name}`,
       }))
       .map((finding) => markApplication(finding, objects));

@@ -1,4 +1,4 @@
-import { measureAge } from "../age.ts";
+import { measureAge, measureSpan } from "../age.ts";
 import { type Crash, listCrashes } from "../crashes.ts";
 import type { DiagnosisBody, Disease, DoctorInput } from "../disease.ts";
 import { listLivePods } from "../manifests/live-pods.ts";
@@ -58,7 +58,7 @@ function explainCrash({ pod, container, end }: Crash, log: readonly string[]) {
       /^(?:Liveness|Startup) probe failed/.test(message) &&
       involvedObject.fieldPath?.endsWith(`{${container.name}}`) === true &&
       // The kubelet limits a pod's events, so the last one may be from an earlier attempt.
-      Number(end.startedAt) - Number(lastTimestamp) < 3 * STARTUP_MS,
+      measureSpan(lastTimestamp, end.startedAt) < 3 * STARTUP_MS,
   );
   if (probe !== undefined && STOPPED.has(end.exitCode)) {
     return {
@@ -84,6 +84,6 @@ function mayAwaitOtherPod(input: DoctorInput, { pod, end }: Crash): boolean {
     if (measureAge(input, created) >= STARTUP_MS || containers.some((one) => one.restartCount > 0))
       return false;
     const ready = conditions.find(({ type }) => type === "Ready");
-    return ready?.status !== "True" || Number(ready.lastTransitionTime) >= Number(end.finishedAt);
+    return ready?.status !== "True" || measureSpan(end.finishedAt, ready.lastTransitionTime) >= 0;
   });
 }

@@ -1,5 +1,6 @@
 import { componentNames } from "../../platform/components.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
+import { measureSpan } from "../age.ts";
 import type { DoctorInput, Disease, DiagnosisBody } from "../disease.ts";
 import { diagnoseFluxObject } from "../flux-failure.ts";
 import { indexWarnings } from "../manifests/events.ts";
@@ -38,7 +39,7 @@ function recallFailures(
     const source = sources.find(({ object }) => object === one.source);
     if (!one.verdict.words.startsWith("Progressing") || source?.revision === one.revision) return one;
     const event = findWarnings(one.manifest).find(
-      ({ lastTimestamp }) => Number(lastTimestamp) > Number(source?.since),
+      ({ lastTimestamp }) => measureSpan(source?.since, lastTimestamp) > 0,
     );
     if (event === undefined) return one;
     const { reason, message } = event;

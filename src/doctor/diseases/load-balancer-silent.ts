@@ -1,8 +1,9 @@
-import { z } from "zod";
-import { reportsReady } from "../../kubernetes/conditions.ts";
+import { isReady } from "../../kubernetes/model/meta.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
 import type { DoctorInput, Disease, DiagnosisBody } from "../disease.ts";
 import { addressPools, isAdvertised } from "../manifests/address-pools.ts";
 import { endpointsOf } from "../manifests/endpoints.ts";
+import { selectObjects } from "../manifests/live-objects.ts";
 import { podTemplates } from "../manifests/pods.ts";
 import { type ServiceObject, podsOf, services } from "../manifests/services.ts";
 import { findHolders } from "../address-holders.ts";
@@ -12,13 +13,6 @@ import { kubectlCommand } from "../remedy.ts";
 import { objectName } from "../manifests/manifest.ts";
 
 const EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers";
-const Pod = z.object({
-  spec: z.object({
-    nodeName: z.string().optional(),
-    containers: z.array(z.object({ args: z.array(z.string()).default([]) })).default([]),
-  }),
-  status: z.object({ conditions: z.array(z.object({ type: z.string(), status: z.string() })).default([]) }),
-});
 
 export const loadBalancerSilent: Disease = {
   id: "load-balancer-silent",
@@ -133,7 +127,14 @@ function findCause(
       : input.manifests.flatMap((one) => (one.kind === "Node" ? [one.name] : [])),
   );
   const nodes = input.manifests.filter((one) => one.kind === "Node" && endpointNodes.has(one.name));
-  const excluded = nodes.filter(({ labels }) => labels[EXCLUDED] !== undefined && !ignoresExclusion(input));
+  const pods = selectObjects(input.manifests, Pods).filter(
+    (pod) => pod.manifest.namespace === METALLB_NAMESPACE,
+  );
+  // MetalLB is configured to ignore the label if control planes run workloads.
+  const isIgnored = pods.some(({ spec }) =>
+    spec.containers.some(({ args }) => args.includes(IGNORES_EXCLUSION)),
+  );
+  const excluded = nodes.filter(({ labels }) => labels[EXCLUDED] !== undefined && !isIgnored);
   if (nodes.length > 0 && excluded.length === nodes.length) {
     const names = excluded.map((node) => node.name);
     return {
@@ -144,7 +145,10 @@ function findCause(
       command: kubectlCommand(input, `label node ${names[0] ?? ""} ${EXCLUDED}-`),
     };
   }
-  const speakers = listReadySpeakers(input, endpointNodes);
+  const speakers = pods
+    .filter((pod) => isReady(pod) && endpointNodes.has(pod.spec.nodeName ?? ""))
+    .map(({ metadata }) => metadata.name)
+    .filter((pod) => pod.includes("speaker"));
   if (speakers.length > 0 && !proved) return undefined;
   return {
     object: name,
@@ -159,22 +163,4 @@ function findCause(
     fix: "check the logs of the MetalLB speakers",
     command: kubectlCommand(input, "-n metallb-system logs -l app.kubernetes.io/name=speaker --tail=50"),
   };
-}
-
-/** MetalLB is configured to ignore the label if control planes run workloads. */
-function ignoresExclusion({ manifests }: DoctorInput): boolean {
-  return manifests.some(({ kind, namespace, body }) => {
-    if (kind !== "Pod" || namespace !== METALLB_NAMESPACE) return false;
-    const containers = Pod.safeParse(body).data?.spec.containers ?? [];
-    return containers.some(({ args }) => args.includes(IGNORES_EXCLUSION));
-  });
-}
-
-function listReadySpeakers({ manifests }: DoctorInput, nodes: ReadonlySet<string>): readonly string[] {
-  return manifests.flatMap(({ kind, namespace, name, body }) => {
-    if (kind !== "Pod" || namespace !== METALLB_NAMESPACE || !name.includes("speaker")) return [];
-    const pod = Pod.safeParse(body).data;
-    const isReady = pod !== undefined && reportsReady(pod.status.conditions);
-    return isReady && nodes.has(pod.spec.nodeName ?? "") ? [name] : [];
-  });
 }

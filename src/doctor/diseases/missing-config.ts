@@ -1,14 +1,14 @@
-import { z } from "zod";
 import { CONTAINER_CREATING } from "../../kubernetes/image-pulls.ts";
+import { Certificates } from "../../kubernetes/model/cert-manager.ts";
 import { SETTLE_MS, measureAge } from "../age.ts";
 import type { DiagnosisBody, Disease, DoctorInput } from "../disease.ts";
+import { selectObjects } from "../manifests/live-objects.ts";
 import { type LivePod, listLivePods } from "../manifests/live-pods.ts";
 import { objectName } from "../manifests/manifest.ts";
 import { type Reference, listReferences } from "../manifests/pod-references.ts";
 import { editCommand } from "../remedy.ts";
 
 const SETTING_UP: ReadonlySet<string> = new Set([CONTAINER_CREATING, "PodInitializing"]);
-const Certificate = z.object({ spec: z.object({ secretName: z.string() }) });
 
 export const missingConfig: Disease = {
   id: "missing-config",
@@ -54,12 +54,8 @@ function diagnoseReference(input: DoctorInput, pod: LivePod, reference: Referenc
         ),
       );
   }
-  const certificates = input.manifests.filter(
-    (one) =>
-      kind === "Secret" &&
-      one.kind === "Certificate" &&
-      one.namespace === namespace &&
-      Certificate.safeParse(one.body).data?.spec.secretName === name,
+  const certificates = selectObjects(input.manifests, Certificates).filter(
+    ({ manifest, spec }) => kind === "Secret" && manifest.namespace === namespace && spec.secretName === name,
   );
   return [
     {
@@ -67,7 +63,7 @@ function diagnoseReference(input: DoctorInput, pod: LivePod, reference: Referenc
         `${target} does not exist`,
         `create the ${kind} in namespace ${namespace}, or correct the reference in ${use}`,
       ),
-      explainedBy: certificates.map((one) => `certificate-stuck ${objectName(one)}`),
+      explainedBy: certificates.map(({ manifest }) => `certificate-stuck ${objectName(manifest)}`),
       isOnlySymptom: certificates.length > 0,
     },
   ];

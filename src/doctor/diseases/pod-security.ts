@@ -1,9 +1,12 @@
-import { z } from "zod";
-import { conditionShape } from "../../kubernetes/conditions.ts";
+import type { Event } from "../../kubernetes/model/core.ts";
+import { findCondition } from "../../kubernetes/model/meta.ts";
+import { countPods } from "../../kubernetes/model/rollout.ts";
+import { Jobs, WORKLOAD_KINDS } from "../../kubernetes/model/workload.ts";
 import { measureAge } from "../age.ts";
 import type { DiagnosisBody, Disease, DoctorInput } from "../disease.ts";
-import { type Warning, indexWarnings } from "../manifests/events.ts";
+import { indexWarnings } from "../manifests/events.ts";
 import { selectMap, selectValues } from "../manifests/fields.ts";
+import { parseObject } from "../manifests/live-objects.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
 import { podTemplates } from "../manifests/pods.ts";
 import { isSuspended, locate } from "../references/inventory.ts";
@@ -14,17 +17,6 @@ import { editCommand } from "../remedy.ts";
 const DENIED = /violates PodSecurity "([^"]+)": (.*)/s;
 const WORKLOADS: ReadonlySet<string> = new Set(["Deployment", "DaemonSet", "StatefulSet", "Job"]);
 
-const count = z.number().default(0);
-const Workload = z.object({
-  spec: z.object({ replicas: count }).prefault({}),
-  status: z.object({
-    conditions: z.array(conditionShape).default([]),
-    replicas: count,
-    desiredNumberScheduled: count,
-    currentNumberScheduled: count,
-    active: count,
-  }),
-});
 /** Events last an hour. A controller retries a rejected pod within 1000 s. */
 const RECENT_MS = 20 * 60_000;
 
@@ -84,18 +76,16 @@ function diagnoseFiles(input: DoctorInput): readonly DiagnosisBody[] {
 /** A Deployment has the error in a condition. Other workloads have events, which outlast the error. */
 function findCreateError(
   input: DoctorInput,
-  { kind, body }: Manifest,
-  warnings: readonly Warning[],
+  manifest: Manifest,
+  warnings: readonly Event[],
 ): string | undefined {
-  const workload = Workload.safeParse(body).data;
-  if (workload === undefined) return undefined;
-  const { spec, status } = workload;
-  const conditions = status.conditions.filter((one) => one.status === "True");
-  if (kind === "Deployment") return conditions.find(({ type }) => type === "ReplicaFailure")?.message;
-  const lacksPods =
-    kind === "Job"
-      ? status.active === 0 && conditions.length === 0
-      : status.replicas < spec.replicas || status.currentNumberScheduled < status.desiredNumberScheduled;
+  const [workload] = WORKLOAD_KINDS.flatMap((kind) => parseObject(manifest, kind) ?? []);
+  if (workload?.kind === "Deployment") return findCondition(workload, "ReplicaFailure", "True")?.message;
+  const pods = workload && countPods(workload);
+  const job = parseObject(manifest, Jobs)?.status;
+  const lacksPods = pods
+    ? pods.existing < pods.wanted
+    : job?.active === 0 && job.conditions.every(({ status }) => status !== "True");
   const event = warnings.find(({ reason }) => reason === "FailedCreate");
   return lacksPods && measureAge(input, event?.lastTimestamp) <= RECENT_MS ? event?.message : undefined;
 }

@@ -1,16 +1,15 @@
-import { z } from "zod";
+import { hasLabels } from "../../kubernetes/model/meta.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
 import { isNetworkAgent } from "../../kubernetes/network-agents.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { DoctorInput, Disease, DiagnosisBody } from "../disease.ts";
 import type { ExposedPort, Examination } from "../examination.ts";
+import { parseObject } from "../manifests/live-objects.ts";
 import { type Hop, traceHops } from "../open-ports.ts";
-import { hasLabels } from "../manifests/pods.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
 import { type ServiceObject, services } from "../manifests/services.ts";
 import { describeMac, findHolders } from "../address-holders.ts";
 import { kubectlCommand } from "../remedy.ts";
-
-const Pod = z.object({ spec: z.looseObject({ nodeName: z.string().optional() }) });
 
 /** Both ends are healthy: a node takes the connection, the pods listen, and the node does not forward to them. */
 export const serviceRules: Disease = {
@@ -103,9 +102,9 @@ function lostConnectionDiagnosis(
 
 /** The pod that writes a node's rules for Services. */
 function findProxy({ manifests }: DoctorInput, node: CastleNode, kubeProxy: boolean): Manifest | undefined {
-  return manifests.find(({ kind, labels, body }) => {
-    const spec = kind === "Pod" ? Pod.safeParse(body).data?.spec : undefined;
+  return manifests.find((manifest) => {
+    const spec = parseObject(manifest, Pods)?.spec;
     if (spec?.nodeName !== node.name) return false;
-    return kubeProxy ? hasLabels(labels, { "k8s-app": "kube-proxy" }) : isNetworkAgent(spec);
+    return kubeProxy ? hasLabels(manifest.labels, { "k8s-app": "kube-proxy" }) : isNetworkAgent(spec);
   });
 }

@@ -1,30 +1,26 @@
-import { z } from "zod";
+import type { Event } from "../../kubernetes/model/core.ts";
+import type { ObjectOf } from "../../kubernetes/model/kind.ts";
+import { isTerminating } from "../../kubernetes/model/meta.ts";
+import {
+  type PersistentVolumeClaim,
+  PersistentVolumeClaims,
+  StorageClasses,
+} from "../../kubernetes/model/storage.ts";
 import { findRefusal } from "../../kubernetes/unschedulable.ts";
 import { SETTLE_MS, measureAge } from "../age.ts";
 import type { DiagnosisBody, Disease, DoctorInput } from "../disease.ts";
-import { type Warning, indexWarnings } from "../manifests/events.ts";
+import { indexWarnings } from "../manifests/events.ts";
+import { parseObject, selectObjects } from "../manifests/live-objects.ts";
 import { type LivePod, listLivePods } from "../manifests/live-pods.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
-import { listClaims } from "../manifests/pod-references.ts";
 import { kubectlCommand } from "../remedy.ts";
 
 /** How long a provisioner may take without reporting an event. */
 const PROVISION_MS = 60_000;
 
-const PendingClaim = z.object({
-  metadata: z.object({
-    creationTimestamp: z.coerce.date().optional(),
-    deletionTimestamp: z.never().optional(),
-    annotations: z.record(z.string(), z.string()).default({}),
-  }),
-  spec: z.object({ storageClassName: z.string().optional(), volumeName: z.string().optional() }),
-  status: z.object({ phase: z.literal("Pending") }),
-});
-const StorageClass = z.object({ provisioner: z.string(), volumeBindingMode: z.string().optional() });
-
-interface Claim extends z.infer<typeof PendingClaim> {
+interface Claim extends PersistentVolumeClaim {
   readonly pods: readonly LivePod[];
-  readonly warning: Warning | undefined;
+  readonly warning: Event | undefined;
 }
 
 interface Explanation {
@@ -45,14 +41,13 @@ export const unboundClaim: Disease = {
     if (input.at === undefined) return [];
     const classes = input.manifests.filter(({ kind }) => kind === "StorageClass");
     const findWarnings = indexWarnings(input.manifests);
-    return input.manifests.flatMap((manifest): DiagnosisBody[] => {
-      const { kind, namespace, name, body } = manifest;
-      const claim = kind === "PersistentVolumeClaim" ? PendingClaim.safeParse(body).data : undefined;
-      if (claim === undefined || measureAge(input, claim.metadata.creationTimestamp) < SETTLE_MS) return [];
+    return selectObjects(input.manifests, PersistentVolumeClaims).flatMap((claim): DiagnosisBody[] => {
+      if (claim.status.phase !== "Pending" || isTerminating(claim)) return [];
+      if (measureAge(input, claim.metadata.creationTimestamp) < SETTLE_MS) return [];
+      const { manifest } = claim;
+      const { namespace, name } = manifest;
       const object = objectName(manifest);
-      const pods = listLivePods(input.manifests).filter(
-        (pod) => pod.manifest.namespace === namespace && listClaims(pod.manifest).includes(object),
-      );
+      const pods = listLivePods(input.manifests).filter(({ claims }) => claims.includes(object));
       const [warning] = findWarnings(manifest);
       const explanation = explainClaim(input, { ...claim, pods, warning }, classes);
       if (explanation === undefined) return [];
@@ -96,7 +91,10 @@ function explainClaim(
       fix: `${classes.length === 0 ? "install a storage provisioner, and " : ""}annotate a StorageClass with storageclass.kubernetes.io/is-default-class=true`,
     };
   }
-  const storageClass = StorageClass.safeParse(classes.find((one) => one.name === name)?.body).data;
+  const storageClass = parseObject(
+    classes.find((one) => one.name === name),
+    StorageClasses,
+  );
   if (storageClass === undefined) {
     return {
       why: `StorageClass ${name} does not exist`,
@@ -109,7 +107,7 @@ function explainClaim(
 function explainProvisioning(
   input: DoctorInput,
   { metadata, pods, warning }: Claim,
-  { provisioner, volumeBindingMode }: z.infer<typeof StorageClass>,
+  { provisioner, volumeBindingMode }: ObjectOf<typeof StorageClasses>,
 ): Explanation | undefined {
   const hasFailed = warning?.reason === "ProvisioningFailed" && !warning.message.startsWith("storageclass.");
   const started = [metadata.creationTimestamp];
@@ -119,7 +117,7 @@ function explainProvisioning(
       const refusals = pods.map(({ conditions }) => findRefusal(conditions)?.message ?? "");
       return refusals.some((one) => one.includes("persistent volumes to bind")) ? NO_VOLUME : undefined;
     }
-    started.push(...pods.map(({ created }) => created ?? undefined));
+    started.push(...pods.map(({ created }) => created));
   }
   if (provisioner === "kubernetes.io/no-provisioner") return NO_VOLUME;
   if (hasFailed) {

@@ -1,5 +1,6 @@
-import { z } from "zod";
+import { Nodes } from "../../kubernetes/model/core.ts";
 import type { DoctorInput, Disease, DiagnosisBody } from "../disease.ts";
+import { parseObject } from "../manifests/live-objects.ts";
 import type { Manifest } from "../manifests/manifest.ts";
 import { podTemplates } from "../manifests/pods.ts";
 import { editCommand } from "../remedy.ts";
@@ -8,11 +9,6 @@ import { parseVersion } from "../../support/version.ts";
 
 /** From the Kubernetes version skew policy. */
 const MAX_MINORS_BEHIND = 3;
-const NodeInfo = z.object({
-  status: z.object({
-    nodeInfo: z.object({ kubeletVersion: z.string(), kubeProxyVersion: z.string().optional() }),
-  }),
-});
 
 export const versionSkew: Disease = {
   id: "version-skew",
@@ -51,7 +47,7 @@ function findServerVersion({ examination }: DoctorInput): string | undefined {
 }
 
 function diagnoseNode(manifest: Manifest, server: string): DiagnosisBody[] {
-  const info = manifest.kind === "Node" ? NodeInfo.safeParse(manifest.body).data?.status.nodeInfo : undefined;
+  const info = parseObject(manifest, Nodes)?.status.nodeInfo;
   const wrong = info === undefined ? undefined : describeSkew(info.kubeletVersion, server);
   if (info === undefined || wrong === undefined) return [];
   return [

@@ -1,36 +1,12 @@
-import { z } from "zod";
-import { reportsReady } from "../../kubernetes/conditions.ts";
-import { daemonSetShape, isNetworkAgent } from "../../kubernetes/network-agents.ts";
+import { Leases, type Node, Nodes } from "../../kubernetes/model/core.ts";
+import { isReady } from "../../kubernetes/model/meta.ts";
+import { type Pod, Pods } from "../../kubernetes/model/pod.ts";
+import { assessRollout, isDegraded } from "../../kubernetes/model/rollout.ts";
+import { DaemonSets, Deployments, StatefulSets, type Workload } from "../../kubernetes/model/workload.ts";
+import { isNetworkAgent } from "../../kubernetes/network-agents.ts";
 import type { ClusterExamination, ClusterNodeState, PodState, WorkloadState } from "../examination.ts";
 import type { ClusterObjects, ObjectKind } from "../manifests/cluster-objects.ts";
-
-const metadata = z.object({
-  name: z.string(),
-  namespace: z.string().default(""),
-  labels: z.record(z.string(), z.string()).default({}),
-});
-const conditions = z
-  .array(z.object({ type: z.string(), status: z.string(), message: z.string().default("") }))
-  .default([]);
-
-const Node = z.object({
-  metadata,
-  spec: z.object({ unschedulable: z.boolean().default(false) }),
-  status: z.object({ conditions, nodeInfo: z.object({ kubeletVersion: z.string() }) }),
-});
-const Lease = z.object({ metadata, spec: z.object({ renewTime: z.string().optional() }) });
-const Pod = z.object({
-  metadata,
-  spec: z.object({ nodeName: z.string().optional() }),
-  status: z.object({ conditions }),
-});
-const DaemonSet = daemonSetShape.extend({ metadata });
-/** Deployments and StatefulSets. */
-const Replicated = z.object({
-  metadata,
-  spec: z.object({ replicas: z.number().default(1) }),
-  status: z.object({ readyReplicas: z.number().default(0) }),
-});
+import { selectObjects } from "../manifests/live-objects.ts";
 
 /** Without these the cluster as a whole counts as unknown. */
 const NEEDED = [
@@ -50,62 +26,48 @@ export function clusterState({
 }: ClusterObjects): ClusterExamination | { readonly silent: string } {
   const missing = NEEDED.find((kind) => unread.has(kind));
   if (missing !== undefined) return { silent: unread.get(missing) ?? "" };
-  const all = <T>(kind: ObjectKind, shape: z.ZodType<T>): readonly T[] =>
-    objects.flatMap((object) => (object.kind === kind ? (shape.safeParse(object.body).data ?? []) : []));
   const renewals = new Map(
-    all("Lease", Lease).map((lease) => [lease.metadata.name, lease.spec.renewTime] as const),
+    selectObjects(objects, Leases).map(({ metadata, spec }) => [metadata.name, spec.renewTime]),
   );
   return {
     version,
-    nodes: all("Node", Node).map((node) => nodeState(node, renewals.get(node.metadata.name))),
-    pods: all("Pod", Pod).map(podState),
-    workloads: [
-      ...all("DaemonSet", DaemonSet).map(
-        (one): WorkloadState => ({
-          ...workload("DaemonSet", one.metadata, one.status.desiredNumberScheduled, one.status.numberReady),
-          ...(isNetworkAgent(one.spec?.template.spec) ? { isNetworkAgent: true } : {}),
-        }),
-      ),
-      ...(["Deployment", "StatefulSet"] as const).flatMap((kind) =>
-        all(kind, Replicated).map(({ metadata, spec, status }) =>
-          workload(kind, metadata, spec.replicas, status.readyReplicas),
-        ),
-      ),
-    ],
+    nodes: selectObjects(objects, Nodes).map((node) => nodeState(node, renewals.get(node.metadata.name))),
+    pods: selectObjects(objects, Pods).map(podState),
+    workloads: [DaemonSets, Deployments, StatefulSets].flatMap((kind) =>
+      selectObjects<Workload>(objects, kind).map(workloadState),
+    ),
   };
 }
 
-function nodeState(
-  { metadata: { name }, spec, status }: z.infer<typeof Node>,
-  renewed: string | undefined,
-): ClusterNodeState {
+function nodeState(node: Node, renewed: string | undefined): ClusterNodeState {
   return {
-    name,
-    kubelet: status.nodeInfo.kubeletVersion,
-    unschedulable: spec.unschedulable,
-    ready: reportsReady(status.conditions),
-    troubles: status.conditions.filter(({ type, status: state }) =>
-      type === "Ready" ? state !== "True" : state === "True",
-    ),
+    name: node.metadata.name,
+    kubelet: node.status.nodeInfo.kubeletVersion,
+    unschedulable: node.spec.unschedulable,
+    ready: isReady(node),
+    troubles: node.status.conditions
+      .filter(({ type, status }) => (type === "Ready" ? status !== "True" : status === "True"))
+      .map(({ type, message = "" }) => ({ type, message })),
     renewed: renewed === undefined ? undefined : new Date(renewed),
   };
 }
 
-function podState({ metadata: { name, namespace, labels }, spec, status }: z.infer<typeof Pod>): PodState {
-  return {
-    namespace,
-    name,
-    labels,
-    node: spec.nodeName,
-    ready: reportsReady(status.conditions),
-  };
+function podState(pod: Pod): PodState {
+  const { namespace, name, labels } = pod.metadata;
+  return { namespace, name, labels, node: pod.spec.nodeName, ready: isReady(pod) };
 }
 
-function workload(
-  kind: WorkloadState["kind"],
-  { namespace, name }: z.infer<typeof metadata>,
-  wanted: number,
-  ready: number,
-): WorkloadState {
-  return { kind, namespace, name, wanted, ready };
+function workloadState(workload: Workload): WorkloadState {
+  const { kind, metadata, spec } = workload;
+  const rollout = assessRollout(workload);
+  const { wanted, ready, message } = rollout;
+  return {
+    kind,
+    namespace: metadata.namespace,
+    name: metadata.name,
+    wanted,
+    ready,
+    ...(isDegraded(rollout) && ready >= wanted ? { unfinishedRollout: message } : {}),
+    ...(kind === "DaemonSet" && isNetworkAgent(spec.template.spec) ? { isNetworkAgent: true } : {}),
+  };
 }

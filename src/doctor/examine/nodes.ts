@@ -22,7 +22,6 @@ import { DISK_PATH } from "../../volumes/layout.ts";
 import { readSlowDiskLines } from "./etcd-log.ts";
 import type { EtcdExamination, NodeExamination, NodeState } from "../examination.ts";
 import { isFailure, ignoreFailure } from "../../errors/failure.ts";
-import { reportsReady } from "../../kubernetes/conditions.ts";
 
 export interface ExamineSettings extends CallSettings {
   /** Also reads sockets, neighbor tables and logs, which only the doctor needs. */
@@ -81,7 +80,7 @@ async function readNodeState(
     diagnostics: warnings.map(({ id, spec }) => ({ id, message: spec.message })),
     staticPods: pods.map(({ id, spec }) => ({
       id,
-      ready: reportsReady(spec.conditions),
+      ready: spec.conditions.some(({ type, status }) => type === "Ready" && status === "True"),
     })),
     memory,
     disk: mebibytes(volume?.spec.size),

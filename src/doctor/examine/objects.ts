@@ -1,6 +1,40 @@
 import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
+import {
+  GitRepositories,
+  HelmCharts,
+  HelmReleases,
+  HelmRepositories,
+  Kustomizations,
+  OCIRepositories,
+} from "../../flux/model.ts";
+import {
+  CertificateRequests,
+  Certificates,
+  Challenges,
+  ClusterIssuers,
+  Issuers,
+  Orders,
+} from "../../kubernetes/model/cert-manager.ts";
+import { Events, Leases, Namespaces, Nodes, Secrets } from "../../kubernetes/model/core.ts";
+import {
+  CLUSTER_WIDE,
+  defineKind,
+  listPath,
+  type ResourceKind,
+  type Selection,
+} from "../../kubernetes/model/kind.ts";
+import {
+  EndpointSlices,
+  HTTPRoutes,
+  Ingresses,
+  IngressRoutes,
+  Services,
+} from "../../kubernetes/model/network.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import type { Api } from "../../kubernetes/model/read.ts";
+import { PersistentVolumeClaims, StorageClasses } from "../../kubernetes/model/storage.ts";
+import { CronJobs, DaemonSets, Deployments, Jobs, StatefulSets } from "../../kubernetes/model/workload.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import type { ClusterObjects, ObjectKind } from "../manifests/cluster-objects.ts";
 import { mapLimit } from "../../support/map-limit.ts";
@@ -8,70 +42,57 @@ import { manifestOf } from "../manifests/manifest.ts";
 
 type Item = Readonly<Record<string, unknown>>;
 
-interface ResourceQuery {
+interface ResourceQuery extends ResourceKind, Selection {
   readonly kind: ObjectKind;
-  readonly apiVersion: string;
-  /** The plural, with a query. */
-  readonly resource: string;
-  readonly namespace?: string;
   /** Selects the fields to keep; all by default. */
   readonly keep?: (item: Item) => Item;
 }
 
-function query(kind: ObjectKind, apiVersion: string, resource = `${kind.toLowerCase()}s`): ResourceQuery {
-  return { kind, apiVersion, resource };
-}
-
-const FLUX_SOURCES = "source.toolkit.fluxcd.io/v1";
-const NODES = query("Node", "v1");
-const STORAGE_CLASSES = query("StorageClass", "storage.k8s.io/v1", "storageclasses");
-const KUSTOMIZATIONS = query("Kustomization", "kustomize.toolkit.fluxcd.io/v1");
-
 const APPLICATION_QUERIES: readonly ResourceQuery[] = [
-  query("Pod", "v1"),
-  query("DaemonSet", "apps/v1"),
-  query("Deployment", "apps/v1"),
-  query("StatefulSet", "apps/v1"),
-  query("Certificate", "cert-manager.io/v1"),
-  query("GitRepository", FLUX_SOURCES, "gitrepositories"),
-  query("HelmRelease", "helm.toolkit.fluxcd.io/v2"),
+  Pods,
+  DaemonSets,
+  Deployments,
+  StatefulSets,
+  Certificates,
+  GitRepositories,
+  HelmReleases,
 ];
 
 /** Resources that explain application failures. Only the doctor needs them. */
 const CAUSE_QUERIES: readonly ResourceQuery[] = [
-  query("Event", "v1", "events?fieldSelector=type%3DWarning"),
-  query("PersistentVolumeClaim", "v1"),
-  { ...query("Job", "batch/v1"), keep: dropSpec },
-  { ...query("CronJob", "batch/v1"), keep: dropSpec },
-  query("HelmChart", FLUX_SOURCES),
-  query("HelmRepository", FLUX_SOURCES, "helmrepositories"),
-  query("OCIRepository", FLUX_SOURCES, "ocirepositories"),
+  { ...Events, fieldSelector: "type=Warning" },
+  PersistentVolumeClaims,
+  { ...Jobs, keep: dropSpec },
+  { ...CronJobs, keep: dropSpec },
+  HelmCharts,
+  HelmRepositories,
+  OCIRepositories,
 ];
 
 const HEALTH_QUERIES: readonly ResourceQuery[] = [
-  query("Namespace", "v1"),
-  NODES,
+  Namespaces,
+  Nodes,
   ...APPLICATION_QUERIES,
-  KUSTOMIZATIONS,
-  query("Service", "v1"),
-  { ...query("Secret", "v1", "secrets?fieldSelector=type%3Dkubernetes.io%2Ftls"), keep: dropPrivateKey },
-  query("EndpointSlice", "discovery.k8s.io/v1"),
-  { ...query("Lease", "coordination.k8s.io/v1"), namespace: "kube-node-lease" },
-  query("APIService", "apiregistration.k8s.io/v1"),
-  query("MutatingWebhookConfiguration", "admissionregistration.k8s.io/v1"),
-  query("ValidatingWebhookConfiguration", "admissionregistration.k8s.io/v1"),
-  query("Ingress", "networking.k8s.io/v1", "ingresses"),
-  query("IngressRoute", "traefik.io/v1alpha1"),
-  query("HTTPRoute", "gateway.networking.k8s.io/v1"),
-  query("Gateway", "gateway.networking.k8s.io/v1"),
-  query("ReferenceGrant", "gateway.networking.k8s.io/v1beta1"),
-  query("CertificateRequest", "cert-manager.io/v1"),
-  query("ClusterIssuer", "cert-manager.io/v1"),
-  query("Issuer", "cert-manager.io/v1"),
-  query("Challenge", "acme.cert-manager.io/v1"),
-  query("Order", "acme.cert-manager.io/v1"),
-  query("IPAddressPool", "metallb.io/v1beta1"),
-  query("L2Advertisement", "metallb.io/v1beta1"),
+  Kustomizations,
+  Services,
+  { ...Secrets, fieldSelector: "type=kubernetes.io/tls", keep: dropPrivateKey },
+  EndpointSlices,
+  { ...Leases, namespace: "kube-node-lease" },
+  defineKind("apiregistration.k8s.io/v1", "APIService", {}, CLUSTER_WIDE),
+  defineKind("admissionregistration.k8s.io/v1", "MutatingWebhookConfiguration", {}, CLUSTER_WIDE),
+  defineKind("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", {}, CLUSTER_WIDE),
+  Ingresses,
+  IngressRoutes,
+  HTTPRoutes,
+  defineKind("gateway.networking.k8s.io/v1", "Gateway", {}),
+  defineKind("gateway.networking.k8s.io/v1beta1", "ReferenceGrant", {}),
+  CertificateRequests,
+  ClusterIssuers,
+  Issuers,
+  Challenges,
+  Orders,
+  defineKind("metallb.io/v1beta1", "IPAddressPool", {}),
+  defineKind("metallb.io/v1beta1", "L2Advertisement", {}),
 ];
 
 /** Each concurrent call opens a connection, which is expensive for a control plane that has just started. */
@@ -86,13 +107,9 @@ const refusalShape = z.object({ message: z.string() });
  * @param thorough also reads what only a diagnosis needs
  * @throws CastleError kubernetes/unreachable, kubernetes/refused, command/interrupted
  */
-export async function readObjects(
-  api: KubernetesApi,
-  signal: AbortSignal,
-  thorough: boolean,
-): Promise<ClusterObjects> {
+export async function readObjects(api: Api, signal: AbortSignal, thorough: boolean): Promise<ClusterObjects> {
   const version = await readVersion(api, signal);
-  const queries = thorough ? [...HEALTH_QUERIES, ...CAUSE_QUERIES, STORAGE_CLASSES] : HEALTH_QUERIES;
+  const queries = thorough ? [...HEALTH_QUERIES, ...CAUSE_QUERIES, StorageClasses] : HEALTH_QUERIES;
   return { version, ...(await readLists(api, queries, signal)) };
 }
 
@@ -103,32 +120,27 @@ export interface NamespaceScope {
 }
 
 /** Like `readObjects`, but for one namespace. */
-export function readNamespace(
-  api: Pick<KubernetesApi, "call">,
-  { namespace, kustomization }: NamespaceScope,
-  signal: AbortSignal,
-) {
-  const resource = `kustomizations?fieldSelector=metadata.name%3D${kustomization}`;
+export function readNamespace(api: Api, { namespace, kustomization }: NamespaceScope, signal: AbortSignal) {
+  const fieldSelector = `metadata.name=${kustomization}`;
   const queries = [
-    NODES,
-    STORAGE_CLASSES,
+    Nodes,
+    StorageClasses,
     ...[...APPLICATION_QUERIES, ...CAUSE_QUERIES].map((one) => ({ namespace, ...one })),
-    ...(kustomization === undefined ? [] : [{ ...KUSTOMIZATIONS, namespace: FLUX_NAMESPACE, resource }]),
+    ...(kustomization === undefined ? [] : [{ ...Kustomizations, namespace: FLUX_NAMESPACE, fieldSelector }]),
   ];
   return readLists(api, queries, signal);
 }
 
 /** A kind that the cluster does not know has no objects. */
 async function readLists(
-  api: Pick<KubernetesApi, "call">,
+  api: Api,
   queries: readonly ResourceQuery[],
   signal: AbortSignal,
 ): Promise<Pick<ClusterObjects, "objects" | "unread">> {
   const unread = new Map<ObjectKind, string>();
-  const read = async ({ kind, apiVersion, resource, namespace, keep }: ResourceQuery) => {
-    const scope = namespace === undefined ? "" : `namespaces/${namespace}/`;
-    const path = `/${apiVersion === "v1" ? "api" : "apis"}/${apiVersion}/${scope}${resource}`;
-    const { status, body } = await api.call({ path, signal });
+  const read = async (query: ResourceQuery) => {
+    const { kind, apiVersion, keep } = query;
+    const { status, body } = await api.call({ path: listPath(query, query), signal });
     if (status === 404) return [];
     const list = status === 200 ? listShape.safeParse(body).data : undefined;
     if (list === undefined) {
@@ -143,7 +155,7 @@ async function readLists(
   return { objects: (await mapLimit(queries, PARALLEL_CALLS, read)).flat(), unread };
 }
 
-async function readVersion(api: KubernetesApi, signal: AbortSignal): Promise<string> {
+async function readVersion(api: Api, signal: AbortSignal): Promise<string> {
   const { status, body } = await api.call({ path: "/version", signal });
   const version = versionShape.safeParse(body).data;
   if (version !== undefined) return version.gitVersion;

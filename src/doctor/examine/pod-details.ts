@@ -1,6 +1,8 @@
-import { z } from "zod";
 import { isFailure } from "../../errors/failure.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { ConfigMaps, Secrets } from "../../kubernetes/model/core.ts";
+import { objectPath } from "../../kubernetes/model/kind.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import type { Api } from "../../kubernetes/model/read.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { type Crash, listCrashes } from "../crashes.ts";
@@ -17,9 +19,6 @@ const PARALLEL_CALLS = 6;
 const LOG_LINES = 10;
 const LOG_BYTES = 32_768;
 
-const values = z.record(z.string(), z.string()).default({});
-const contentShape = z.object({ data: values, binaryData: values });
-
 interface Content {
   readonly status: number;
   readonly data: Readonly<Record<string, string>>;
@@ -27,13 +26,13 @@ interface Content {
 
 /** Reads details of failing pods, skipping requests that fail or time out. */
 export async function readPodDetails(
-  api: Pick<KubernetesApi, "call">,
+  api: Api,
   input: Pick<DoctorInput, "at" | "manifests">,
   outer: AbortSignal,
 ): Promise<PodDetails> {
   const signal = abortAfter(outer, TIMEOUT_MS);
   const get = (path: string) =>
-    api.call({ path: `/api/v1/namespaces/${path}`, signal }).catch((error: unknown) => {
+    api.call({ path, signal }).catch((error: unknown) => {
       if (!outer.aborted && (signal.aborted || isFailure(error))) return { status: 0, body: undefined };
       throw error;
     });
@@ -46,8 +45,10 @@ export async function readPodDetails(
   const keys = new Map<string, readonly string[] | "absent">();
   const unique = [...new Map(references.map((one) => [objectName(one), one]))];
   await mapLimit(unique, PARALLEL_CALLS, async ([object, { kind, namespace, name }]) => {
-    const { status, body } = await get(`${namespace}/${kind.toLowerCase()}s/${encodeURIComponent(name)}`);
-    const { data = {}, binaryData } = contentShape.safeParse(body).data ?? {};
+    const { status, body } = await get(
+      objectPath(kind === "Secret" ? Secrets : ConfigMaps, { namespace, name: encodeURIComponent(name) }),
+    );
+    const { data = {}, binaryData } = ConfigMaps.shape.safeParse(body).data ?? {};
     contents.set(object, { status, data });
     if (status === 404) keys.set(object, "absent");
     if (status === 200) keys.set(object, Object.keys({ ...data, ...binaryData }));
@@ -90,5 +91,5 @@ function buildLogPath({ pod: { manifest }, container }: Crash): string {
     tailLines: String(LOG_LINES),
     limitBytes: String(LOG_BYTES),
   });
-  return `${manifest.namespace}/pods/${manifest.name}/log?${query.toString()}`;
+  return `${objectPath(Pods, manifest)}/log?${query.toString()}`;
 }

@@ -1,34 +1,8 @@
-import { z } from "zod";
+import { EndpointSlices } from "../../kubernetes/model/network.ts";
+import { parseObject } from "./live-objects.ts";
 import type { Manifest } from "./manifest.ts";
 import type { ServiceObject } from "./services.ts";
 import { objectName } from "./manifest.ts";
-
-const EndpointSlice = z.object({
-  metadata: z.object({ labels: z.record(z.string(), z.string()).default({}) }),
-  endpoints: z
-    .array(
-      z.object({
-        addresses: z.array(z.string()).default([]),
-        conditions: z.object({ ready: z.boolean().optional() }).default({}),
-        nodeName: z.string().optional(),
-        targetRef: z
-          .object({ kind: z.string(), name: z.string(), namespace: z.string().optional() })
-          .optional(),
-      }),
-    )
-    .nullish()
-    .transform((endpoints) => endpoints ?? []),
-  ports: z
-    .array(
-      z.object({
-        name: z.string().nullish(),
-        port: z.number().nullish(),
-        protocol: z.string().default("TCP"),
-      }),
-    )
-    .nullish()
-    .transform((ports) => ports ?? []),
-});
 
 const SERVICE_LABEL = "kubernetes.io/service-name";
 
@@ -51,9 +25,9 @@ export function endpointsOf(
   manifests: readonly Manifest[],
 ): readonly Endpoint[] {
   return manifests.flatMap((slice): Endpoint[] => {
-    if (slice.kind !== "EndpointSlice" || slice.namespace !== manifest.namespace) return [];
-    const found = EndpointSlice.safeParse(slice.body).data;
-    if (found?.metadata.labels[SERVICE_LABEL] !== manifest.name) return [];
+    if (slice.namespace !== manifest.namespace || slice.labels[SERVICE_LABEL] !== manifest.name) return [];
+    const found = parseObject(slice, EndpointSlices);
+    if (found === undefined) return [];
     const ports = new Map(
       found.ports.flatMap(({ name, port }) =>
         typeof port === "number" ? [[name ?? "", port] as const] : [],
@@ -66,7 +40,7 @@ export function endpointsOf(
               pod: `${targetRef.namespace ?? slice.namespace}/${targetRef.name}`,
               node: nodeName,
               address: addresses[0] ?? "",
-              ready: conditions.ready !== false,
+              ready: conditions.ready,
               slice: objectName(slice),
               ports,
             },

@@ -1,35 +1,22 @@
-import { z } from "zod";
+import { type Event, Events } from "../../kubernetes/model/core.ts";
+import { objectShape } from "../../kubernetes/model/meta.ts";
+import { selectObjects } from "./live-objects.ts";
 import { type Manifest, objectName } from "./manifest.ts";
 
-const Event = z.object({
-  reason: z.string().default(""),
-  message: z.string().default(""),
-  involvedObject: z.object({
-    kind: z.string(),
-    name: z.string(),
-    namespace: z.string().default("default"),
-    uid: z.string().optional(),
-    fieldPath: z.string().optional(),
-  }),
-  lastTimestamp: z.coerce.date().nullish(),
-});
-const Identified = z.object({ metadata: z.object({ uid: z.string() }) });
-
-export type Warning = z.infer<typeof Event>;
-
 /** @returns a lookup for an object's warning events, newest first, without those of an earlier object of its name */
-export function indexWarnings(manifests: readonly Manifest[]): (object: Manifest) => readonly Warning[] {
-  const events = manifests
-    .flatMap(({ kind, body }) => (kind === "Event" ? (Event.safeParse(body).data ?? []) : []))
-    .toSorted((one, other) => Number(other.lastTimestamp ?? 0) - Number(one.lastTimestamp ?? 0));
-  const byObject = new Map<string, Warning[]>();
+export function indexWarnings(manifests: readonly Manifest[]): (object: Manifest) => readonly Event[] {
+  const events = selectObjects(manifests, Events).toSorted((one, other) =>
+    (other.lastTimestamp ?? "").localeCompare(one.lastTimestamp ?? ""),
+  );
+  const byObject = new Map<string, Event[]>();
   for (const event of events) {
-    const name = objectName(event.involvedObject);
+    const { involvedObject } = event;
+    const name = objectName({ ...involvedObject, namespace: involvedObject.namespace || "default" });
     byObject.set(name, [...(byObject.get(name) ?? []), event]);
   }
   return (object) =>
     (byObject.get(objectName(object)) ?? []).filter(
       ({ involvedObject: { uid } }) =>
-        uid === undefined || uid === Identified.safeParse(object.body).data?.metadata.uid,
+        uid === undefined || uid === objectShape.safeParse(object.body).data?.metadata.uid,
     );
 }

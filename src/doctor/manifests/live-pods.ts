@@ -1,76 +1,37 @@
-import { z } from "zod";
-import { conditionShape } from "../../kubernetes/conditions.ts";
-import { type Warning, indexWarnings } from "./events.ts";
-import { lenientList } from "./lenient.ts";
+import type { Event } from "../../kubernetes/model/core.ts";
+import { type Condition, isReady, isTerminating, objectShape } from "../../kubernetes/model/meta.ts";
+import {
+  type ContainerStatus,
+  findOwner,
+  hasFinished,
+  listClaims,
+  listContainerStatuses,
+  type Pod,
+  Pods,
+} from "../../kubernetes/model/pod.ts";
+import { indexWarnings } from "./events.ts";
+import { selectObjects } from "./live-objects.ts";
 import { type Manifest, objectName } from "./manifest.ts";
 
-const Text = z.string().default("");
-const Time = z.coerce.date().nullish();
-const Termination = z.object({
-  exitCode: z.number(),
-  reason: Text,
-  message: Text,
-  startedAt: Time,
-  finishedAt: Time,
-});
-const State = z
-  .object({
-    waiting: z.object({ reason: Text, message: Text }).optional(),
-    running: z.object({ startedAt: Time }).optional(),
-    terminated: Termination.optional(),
-  })
-  .default({});
-const Status = z.object({
-  name: z.string(),
-  image: Text,
-  ready: z.boolean().default(false),
-  restartCount: z.number().default(0),
-  state: State,
-  lastState: State,
-});
-const Container = z.object({
-  name: z.string(),
-  image: Text,
-  restartPolicy: z.string().optional(),
-  resources: z.object({ limits: z.object({ memory: z.string().optional() }).optional() }).optional(),
-});
-const Pod = z.object({
-  metadata: z.object({ creationTimestamp: Time, deletionTimestamp: Time }),
-  spec: z
-    .object({
-      nodeName: Text,
-      restartPolicy: z.string().default("Always"),
-      initContainers: lenientList(Container),
-      containers: lenientList(Container),
-    })
-    .prefault({}),
-  status: z.object({
-    phase: Text,
-    conditions: lenientList(conditionShape.extend({ lastTransitionTime: Time })),
-    initContainerStatuses: lenientList(Status),
-    containerStatuses: lenientList(Status),
-  }),
-});
-const Owned = z.object({
-  metadata: z.object({ ownerReferences: lenientList(z.object({ kind: z.string(), name: z.string() })) }),
-});
-
-export type Termination = z.infer<typeof Termination>;
+export type Termination = NonNullable<ContainerStatus["state"]["terminated"]>;
 
 /** A pod that should be running: it has not finished and is not being deleted. */
 export interface LivePod {
   readonly manifest: Manifest;
   /** Its topmost owner, or the pod itself. */
   readonly workload: Manifest;
-  readonly created: Date | null | undefined;
+  readonly created: string | undefined;
   readonly node: string;
-  readonly conditions: z.infer<typeof Pod>["status"]["conditions"];
+  readonly conditions: readonly Condition[];
+  readonly isReady: boolean;
+  /** PersistentVolumeClaim NAMESPACE/NAME for each. */
+  readonly claims: readonly string[];
   readonly containers: readonly LiveContainer[];
   /** Newest first. */
-  readonly warnings: readonly Warning[];
+  readonly warnings: readonly Event[];
 }
 
-export interface LiveContainer extends z.infer<typeof Status> {
+export interface LiveContainer extends ContainerStatus {
   /** "container NAME" or "init container NAME" */
   readonly title: string;
   readonly memoryLimit: string | undefined;
@@ -94,24 +55,28 @@ export function listLiveContainers(manifests: readonly Manifest[]) {
 function parsePods(manifests: readonly Manifest[]): readonly LivePod[] {
   const byName = new Map(manifests.map((one) => [objectName(one), one]));
   const findWarnings = indexWarnings(manifests);
-  return manifests.flatMap((manifest) => {
-    const pod = manifest.kind === "Pod" ? Pod.safeParse(manifest.body).data : undefined;
-    if (pod === undefined || pod.metadata.deletionTimestamp) return [];
-    if (pod.status.phase === "Succeeded" || pod.status.phase === "Failed") return [];
+  return selectObjects(manifests, Pods).flatMap((pod) => {
+    if (isTerminating(pod) || hasFinished(pod)) return [];
+    const { manifest } = pod;
     return {
       manifest,
       workload: findWorkload(manifest, byName),
       created: pod.metadata.creationTimestamp,
-      node: pod.spec.nodeName,
+      node: pod.spec.nodeName ?? "",
       conditions: pod.status.conditions,
+      isReady: isReady(pod),
+      claims: listClaims(pod).map(({ name }) =>
+        objectName({ ...manifest, kind: "PersistentVolumeClaim", name }),
+      ),
       containers: describeContainers(pod),
       warnings: findWarnings(manifest),
     };
   });
 }
 
-function describeContainers({ spec, status }: z.infer<typeof Pod>): readonly LiveContainer[] {
-  return [...status.initContainerStatuses, ...status.containerStatuses].map((one) => {
+function describeContainers(pod: Pod): readonly LiveContainer[] {
+  const { spec, status } = pod;
+  return listContainerStatuses(pod).map((one) => {
     const isInit = status.initContainerStatuses.includes(one);
     const container = (isInit ? spec.initContainers : spec.containers).find(({ name }) => name === one.name);
     return {
@@ -125,14 +90,10 @@ function describeContainers({ spec, status }: z.infer<typeof Pod>): readonly Liv
 }
 
 function findWorkload(object: Manifest, byName: ReadonlyMap<string, Manifest>): Manifest {
-  const [owner] = Owned.safeParse(object.body).data?.metadata.ownerReferences ?? [];
+  const owner = findOwner(objectShape.safeParse(object.body).data ?? objectShape.parse({}));
   if (owner === undefined || owner.kind === "Node") return object;
-  const suffix = `-${object.labels["pod-template-hash"]}`;
-  const named = owner.name.endsWith(suffix)
-    ? { kind: "Deployment", name: owner.name.slice(0, -suffix.length) }
-    : owner;
   // For an operator's resource, such as a database, only the kind and name are known.
-  const unread = { ...object, ...named, body: {} };
+  const unread = { ...object, ...owner, body: {} };
   const workload = byName.get(objectName(unread)) ?? unread;
   return object.kind === "Pod" && workload.kind === "Job" ? findWorkload(workload, byName) : workload;
 }

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { lenientList } from "./lenient.ts";
-import { type Manifest, objectName } from "./manifest.ts";
+import type { Manifest } from "./manifest.ts";
 
 const Selector = z
   .object({
@@ -32,8 +32,6 @@ const Pod = z.object({
         Source.extend({
           name: z.string(),
           projected: z.object({ sources: lenientList(Source) }).optional(),
-          persistentVolumeClaim: z.object({ claimName: z.string() }).optional(),
-          ephemeral: z.object({}).optional(),
         }),
       ),
     })
@@ -85,13 +83,4 @@ export function listReferences(pod: Manifest): readonly Reference[] {
 export function listVariables(pod: Manifest) {
   const { initContainers, containers } = Pod.parse(pod.body).spec;
   return [...initContainers, ...containers].flatMap(({ env }) => env);
-}
-
-/** @returns PersistentVolumeClaim NAMESPACE/NAME for each */
-export function listClaims(pod: Manifest): readonly string[] {
-  return Pod.parse(pod.body)
-    .spec.volumes.flatMap(({ name, ephemeral, persistentVolumeClaim }) =>
-      ephemeral ? `${pod.name}-${name}` : (persistentVolumeClaim?.claimName ?? []),
-    )
-    .map((name) => objectName({ kind: "PersistentVolumeClaim", namespace: pod.namespace, name }));
 }

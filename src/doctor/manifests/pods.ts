@@ -113,14 +113,6 @@ export function declaresPort(pod: Manifest, port: number): boolean {
   return template !== undefined && listDeclaredPorts(template).some((one) => one.containerPort === port);
 }
 
-/** Whether an object has all the labels of a selector. */
-export function hasLabels(
-  labels: Readonly<Record<string, string>>,
-  wanted: Readonly<Record<string, string>>,
-): boolean {
-  return Object.entries(wanted).every(([key, value]) => labels[key] === value);
-}
-
 function isOwned({ body }: Manifest): boolean {
   const owners = z.object({ metadata: z.object({ ownerReferences: z.array(z.unknown()) }) }).safeParse(body);
   return (owners.data?.metadata.ownerReferences.length ?? 0) > 0;

@@ -1,8 +1,8 @@
 import { z } from "zod";
+import { hasLabels } from "../../kubernetes/model/meta.ts";
 import { lenientList } from "./lenient.ts";
 import type { Manifest } from "./manifest.ts";
 import type { PodTemplate } from "./pods.ts";
-import { hasLabels } from "./pods.ts";
 
 const ServicePort = z.object({
   name: z

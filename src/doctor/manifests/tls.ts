@@ -1,25 +1,9 @@
 import { X509Certificate } from "node:crypto";
-import { z } from "zod";
+import { Secrets } from "../../kubernetes/model/core.ts";
+import { Ingresses, IngressRoutes } from "../../kubernetes/model/network.ts";
+import { parseObject, selectObjects } from "./live-objects.ts";
 import type { Manifest } from "./manifest.ts";
 import { objectName } from "./manifest.ts";
-
-const TlsSecret = z.object({
-  type: z.literal("kubernetes.io/tls"),
-  data: z.object({ "tls.crt": z.string() }),
-});
-const Ingress = z.object({
-  spec: z.object({
-    tls: z
-      .array(z.object({ secretName: z.string().optional(), hosts: z.array(z.string()).default([]) }))
-      .default([]),
-  }),
-});
-const IngressRoute = z.object({
-  spec: z.object({
-    routes: z.array(z.object({ match: z.string().default("") })).default([]),
-    tls: z.object({ secretName: z.string().optional() }).optional(),
-  }),
-});
 
 export interface TlsSecret {
   readonly manifest: Manifest;
@@ -30,9 +14,8 @@ export interface TlsSecret {
 
 /** The TLS Secrets that contain a readable certificate. */
 export function tlsSecrets(manifests: readonly Manifest[]): readonly TlsSecret[] {
-  return manifests.flatMap((manifest): TlsSecret[] => {
-    const found = manifest.kind === "Secret" ? TlsSecret.safeParse(manifest.body).data : undefined;
-    const certificate = found === undefined ? undefined : read(found.data["tls.crt"]);
+  return selectObjects(manifests, Secrets).flatMap(({ manifest, type, data }): TlsSecret[] => {
+    const certificate = type === "kubernetes.io/tls" ? read(data["tls.crt"] ?? "") : undefined;
     if (certificate === undefined) return [];
     return [{ manifest, object: objectName(manifest), certificate }];
   });
@@ -57,17 +40,17 @@ export interface SecretUse {
 
 export function secretUses(manifests: readonly Manifest[]): readonly SecretUse[] {
   return manifests.flatMap((manifest): SecretUse[] => {
-    const { kind, namespace, body } = manifest;
+    const { kind, namespace } = manifest;
     if (kind === "Ingress") {
-      const tls = Ingress.safeParse(body).data?.spec.tls ?? [];
+      const tls = parseObject(manifest, Ingresses)?.spec.tls ?? [];
       return tls.flatMap(({ secretName, hosts }) =>
         secretName === undefined
           ? []
           : hosts.map((host) => ({ manifest, host, namespace, secret: secretName })),
       );
     }
-    if (kind !== "IngressRoute") return [];
-    const spec = IngressRoute.safeParse(body).data?.spec;
+
+    const spec = parseObject(manifest, IngressRoutes)?.spec;
     const secret = spec?.tls?.secretName;
     if (spec === undefined || secret === undefined) return [];
     const hosts = spec.routes.flatMap(({ match }) => hostsOf(match));

@@ -46,7 +46,7 @@ export const Leases = defineKind("coordination.k8s.io/v1", "Lease", {
 });
 
 /** The values are base64. */
-export const Secrets = defineKind("v1", "Secret", { data: strings });
+export const Secrets = defineKind("v1", "Secret", { type: text, data: strings });
 export const ConfigMaps = defineKind("v1", "ConfigMap", { data: strings, binaryData: strings });
 
 /** The entries of a Secret as text. */

@@ -49,10 +49,10 @@ export function groupPath(apiVersion: string): string {
   return apiVersion.includes("/") ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
 }
 
-type Location = Pick<ResourceKind, "apiVersion" | "plural" | "namespaced">;
+export type KindLocation = Pick<ResourceKind, "apiVersion" | "plural" | "namespaced">;
 
 export function listPath(
-  kind: Location,
+  kind: KindLocation,
   { namespace, labelSelector, fieldSelector }: Selection = {},
 ): string {
   const scope = kind.namespaced && namespace !== undefined ? `/namespaces/${namespace}` : "";
@@ -62,6 +62,6 @@ export function listPath(
   return `${groupPath(kind.apiVersion)}${scope}/${kind.plural}${query === "" ? "" : `?${query}`}`;
 }
 
-export function objectPath(kind: Location, { namespace = "default", name }: ObjectKey): string {
+export function objectPath(kind: KindLocation, { namespace = "default", name }: ObjectKey): string {
   return `${listPath(kind, { namespace })}/${name}`;
 }

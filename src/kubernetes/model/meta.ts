@@ -4,7 +4,7 @@ import { z } from "zod";
 export const text = z.string().default("");
 export const count = z.number().default(0);
 export const flag = z.boolean().default(false);
-export const strings = z.record(z.string(), z.string()).default({});
+export const strings = z.record(z.string(), z.string()).default({}).catch({});
 /** For a field whose absence has a meaning. */
 export const optionalText = z.string().optional();
 /** ISO 8601. The API server sends null for a time that is not set. */
@@ -31,7 +31,7 @@ export const metadataShape = z.object({
   labels: strings,
   annotations: strings,
   ownerReferences: listOf(z.object({ kind: text, name: text, uid: text, controller: flag })),
-  managedFields: listOf(z.object({ manager: text })),
+  managedFields: listOf(z.object({ manager: text, apiVersion: optionalText, subresource: optionalText })),
 });
 export type Metadata = z.infer<typeof metadataShape>;
 

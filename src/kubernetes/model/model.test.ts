@@ -75,17 +75,20 @@ describe("reading objects", () => {
   });
 });
 
+function build(spec: object, status: object) {
+  return {
+    metadata: { generation: 2 },
+    spec: { replicas: 2, ...spec },
+    status: { observedGeneration: 2, ...status },
+  };
+}
+
 describe("the state of a rollout", () => {
   const replicas = { replicas: 2, updatedReplicas: 2, readyReplicas: 2, availableReplicas: 2 };
   const deadline = {
     conditions: [{ type: "Progressing", status: "False", reason: "ProgressDeadlineExceeded" }],
   };
   const onDelete = { updateStrategy: { type: "OnDelete" } };
-  const build = (spec: object, status: object) => ({
-    metadata: { generation: 2 },
-    spec: { replicas: 2, ...spec },
-    status: { observedGeneration: 2, ...status },
-  });
 
   it.each([
     ["complete", "all pods are updated and available", {}],
@@ -97,6 +100,11 @@ describe("the state of a rollout", () => {
     ["failed", "it has missed its deadline", { replicas: 3, ...deadline }],
   ])("is %s for a Deployment if %s", (state, _, status) => {
     expect(assessRollout(Deployments.shape.parse(build({}, { ...replicas, ...status }))).state).toBe(state);
+  });
+
+  it("is progressing for a Deployment whose rollout is paused", () => {
+    const paused = Deployments.shape.parse(build({ paused: true }, { ...replicas, updatedReplicas: 0 }));
+    expect(assessRollout(paused).state).toBe("progressing");
   });
 
   it("is complete for a Deployment that is scaled to zero", () => {

@@ -43,7 +43,20 @@ export const Ingresses = defineKind("networking.k8s.io/v1", "Ingress", {
           http: z.object({ paths: listOf(z.object({ path: optionalText })) }).optional(),
         }),
       ),
-      tls: listOf(z.object({})),
+      tls: listOf(z.object({ secretName: optionalText, hosts: listOf(z.string()) })),
+    })
+    .prefault({}),
+});
+
+export const HTTPRoutes = defineKind("gateway.networking.k8s.io/v1", "HTTPRoute", {
+  spec: z.object({ hostnames: listOf(z.string()) }).prefault({}),
+});
+
+export const IngressRoutes = defineKind("traefik.io/v1alpha1", "IngressRoute", {
+  spec: z
+    .object({
+      routes: listOf(z.object({ match: text })),
+      tls: z.object({ secretName: optionalText }).nullish(),
     })
     .prefault({}),
 });

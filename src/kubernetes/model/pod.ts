@@ -69,6 +69,8 @@ export const Pods = defineKind("v1", "Pod", {
   status: z
     .object({
       phase: text,
+      podIP: text,
+      startTime: timestamp,
       conditions,
       initContainerStatuses: listOf(containerStatusShape),
       containerStatuses: listOf(containerStatusShape),
@@ -94,6 +96,14 @@ export function listClaimNames({ volumes }: PodSpec): readonly string[] {
   return volumes.flatMap(({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName ?? []);
 }
 
+/** The claims that a pod uses. That of an ephemeral volume is named after the pod, and is deleted with it. */
+export function listClaims({ metadata, spec }: Pod): readonly { name: string; isEphemeral: boolean }[] {
+  return spec.volumes.flatMap(({ name: volume, persistentVolumeClaim, ephemeral }) => {
+    const name = ephemeral === undefined ? persistentVolumeClaim?.claimName : `${metadata.name}-${volume}`;
+    return name === undefined ? [] : { name, isEphemeral: ephemeral !== undefined };
+  });
+}
+
 /** The object that created the pod. A ReplicaSet that a Deployment made is replaced by that Deployment. */
 export function findOwner({
   metadata: { ownerReferences, labels },
@@ -101,6 +111,13 @@ export function findOwner({
   const owner = ownerReferences.find(({ controller }) => controller) ?? ownerReferences[0];
   if (owner === undefined) return undefined;
   const suffix = `-${labels["pod-template-hash"]}`;
-  if (owner.name.endsWith(suffix)) return { kind: "Deployment", name: owner.name.slice(0, -suffix.length) };
+  if (owner.kind === "ReplicaSet" && owner.name.endsWith(suffix))
+    return { kind: "Deployment", name: owner.name.slice(0, -suffix.length) };
   return { kind: owner.kind, name: owner.name };
+}
+
+/** The workload that replaces the pod when it is deleted. */
+export function findWorkload(pod: Pod): ReturnType<typeof findOwner> {
+  const owner = findOwner(pod);
+  return /^(?:Deployment|ReplicaSet|StatefulSet|DaemonSet)$/.test(owner?.kind ?? "") ? owner : undefined;
 }

@@ -1,7 +1,14 @@
 import { z } from "zod";
 import type { KubernetesApi } from "../api.ts";
-import { METADATA_ONLY, readIfExists, readResource } from "../read-resource.ts";
-import { listPath, type ObjectKey, objectPath, type ResourceKind, type Selection } from "./kind.ts";
+import { changeIfExists, METADATA_ONLY, readIfExists, readResource } from "../read-resource.ts";
+import {
+  type KindLocation,
+  listPath,
+  type ObjectKey,
+  objectPath,
+  type ResourceKind,
+  type Selection,
+} from "./kind.ts";
 import { listOf, objectShape } from "./meta.ts";
 
 // Each of these throws CastleError kubernetes/refused, kubernetes/unreachable or command/interrupted.
@@ -65,9 +72,14 @@ export async function tryList<T>(
 }
 
 /** Lists objects without their content, which may be large or secret. */
-export async function listMetadata(api: Api, kind: ResourceKind, query: Selection & CallOptions) {
+export async function listMetadata(api: Api, kind: KindLocation, query: Selection & CallOptions) {
   const call = { ...toCall(listPath(kind, query), query), accept: METADATA_ONLY };
   return parseItems(objectShape, await readResource(api, { ...call, shape: listShape }));
+}
+
+/** Deletes an object that may be gone already. */
+export function remove(api: Api, kind: ResourceKind, key: ObjectKey & CallOptions): Promise<void> {
+  return changeIfExists(api, { ...toCall(objectPath(kind, key), key), method: "DELETE" });
 }
 
 const versionShape = z.object({ gitVersion: z.string() });

@@ -32,6 +32,8 @@ export function assessRollout(workload: Workload): Rollout {
   });
   if (ready < wanted) return result("unready", `${ready} of ${wanted} pods ready`);
   if (!isObserved) return result("progressing", "its controller has not seen the change yet");
+  if (workload.spec.paused && pods.updated < pods.existing)
+    return result("progressing", "its rollout is paused");
   // Old pods keep a workload available while its new ones fail.
   if (hasFailed || pods.updated < pods.existing - pods.kept)
     return result("outdated", "the pods of its new version are not ready");

@@ -12,7 +12,7 @@ export const PersistentVolumeClaims = defineKind("v1", "PersistentVolumeClaim", 
       resources: z.object({ requests: z.object({ storage: text }).prefault({}) }).prefault({}),
     })
     .prefault({}),
-  status: z.object({ capacity: z.object({ storage: optionalText }).optional() }).prefault({}),
+  status: z.object({ phase: text, capacity: z.object({ storage: optionalText }).optional() }).prefault({}),
 });
 export type PersistentVolumeClaim = ObjectOf<typeof PersistentVolumeClaims>;
 
@@ -46,7 +46,12 @@ export const PersistentVolumes = defineKind(
 );
 
 const STORAGE = "storage.k8s.io/v1";
-export const StorageClasses = defineKind(STORAGE, "StorageClass", { provisioner: text }, CLUSTER_WIDE);
+export const StorageClasses = defineKind(
+  STORAGE,
+  "StorageClass",
+  { provisioner: text, volumeBindingMode: text },
+  CLUSTER_WIDE,
+);
 export const VolumeAttachments = defineKind(
   STORAGE,
   "VolumeAttachment",

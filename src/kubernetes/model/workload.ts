@@ -8,6 +8,7 @@ const workloadFields = {
   spec: z
     .object({
       replicas: z.number().default(1),
+      paused: flag,
       selector: selectorShape.prefault({}),
       template: z.object({ spec: podSpecShape }).prefault({}),
       updateStrategy: z
@@ -46,7 +47,9 @@ export type ReplicaSet = ObjectOf<typeof ReplicaSets>;
 export type Workload = ObjectOf<typeof Deployments | typeof StatefulSets | typeof DaemonSets>;
 export const WORKLOAD_KINDS: readonly ResourceKind<Workload>[] = [Deployments, StatefulSets, DaemonSets];
 
-export const Jobs = defineKind("batch/v1", "Job", { status: z.object({ conditions }).prefault({}) });
+export const Jobs = defineKind("batch/v1", "Job", {
+  status: z.object({ conditions, active: count }).prefault({}),
+});
 export const CronJobs = defineKind("batch/v1", "CronJob", {
   spec: z.object({ suspend: flag }).prefault({}),
   status: z.object({ lastSuccessfulTime: timestamp }).prefault({}),

@@ -1,19 +1,12 @@
-import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { reportsReady } from "../../kubernetes/conditions.ts";
-import { readIfExists, readResource } from "../../kubernetes/read-resource.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { objectPath } from "../../kubernetes/model/kind.ts";
+import { isReady } from "../../kubernetes/model/meta.ts";
+import { find, list } from "../../kubernetes/model/read.ts";
 
 /** Marks the nodes that castle has cordoned for any restart, so that it uncordons no others. */
 const MARK = "castle.dev/upgrade";
-
-const nodeShape = z.object({
-  metadata: z.object({ name: z.string(), annotations: z.record(z.string(), z.string()).optional() }),
-  spec: z.object({ unschedulable: z.boolean().optional() }),
-  status: z
-    .object({ conditions: z.array(z.object({ type: z.string(), status: z.string() })).default([]) })
-    .prefault({}),
-});
 
 /** Marks a node unschedulable until `uncordonNode`. */
 export async function cordonNode(
@@ -21,20 +14,17 @@ export async function cordonNode(
   name: string,
   signal: AbortSignal,
 ): Promise<{ readonly isReady: boolean }> {
-  const node = await readIfExists(api, { path: `/api/v1/nodes/${name}`, shape: nodeShape, signal });
+  const node = await find(api, Nodes, { name, signal });
   if (node === undefined) return { isReady: false };
-  if (node.spec.unschedulable !== true)
+  if (!node.spec.unschedulable)
     await patchNode(api, name, { annotations: { [MARK]: "true" }, spec: { unschedulable: true } }, signal);
-  return { isReady: reportsReady(node.status.conditions) };
+  return { isReady: isReady(node) };
 }
 
 /** Names of the nodes that castle has cordoned, also in an earlier run. */
 export async function listCordoned(api: KubernetesApi, signal: AbortSignal): Promise<readonly string[]> {
-  const shape = z.object({ items: z.array(nodeShape) });
-  const { items } = await readResource(api, { path: "/api/v1/nodes", shape, signal });
-  return items.flatMap(({ metadata: { name, annotations } }) =>
-    annotations?.[MARK] === undefined ? [] : [name],
-  );
+  const nodes = await list(api, Nodes, { signal });
+  return nodes.flatMap(({ metadata }) => (MARK in metadata.annotations ? metadata.name : []));
 }
 
 /** Uncordons a node, but only if castle cordoned it. */
@@ -58,7 +48,7 @@ export async function patchNode(
 ): Promise<void> {
   const { status } = await api.call({
     method: "PATCH",
-    path: `/api/v1/nodes/${name}`,
+    path: objectPath(Nodes, { name }),
     body: { metadata: { annotations }, spec },
     contentType: "application/merge-patch+json",
     signal,

@@ -1,54 +1,12 @@
-import { z } from "zod";
 import type { Finding } from "../../doctor/finding.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { formatId, isMovable, podsShape } from "../../kubernetes/node-removal.ts";
-import { readResource } from "../../kubernetes/read-resource.ts";
+import { type Node, Nodes, PodDisruptionBudgets } from "../../kubernetes/model/core.ts";
+import type { ObjectOf } from "../../kubernetes/model/kind.ts";
+import { formatId, hasLabels, isTerminating, matchesSelector } from "../../kubernetes/model/meta.ts";
+import { type Pod, Pods } from "../../kubernetes/model/pod.ts";
+import { type Api, list } from "../../kubernetes/model/read.ts";
+import { isMovable } from "../../kubernetes/node-removal.ts";
 
-const BUDGETS = "/apis/policy/v1/poddisruptionbudgets";
-
-const labelsShape = z.record(z.string(), z.string()).default({});
-const count = z.number().default(0);
-const budgetShape = z.object({
-  metadata: z.object({ name: z.string(), namespace: z.string(), labels: labelsShape }),
-  spec: z
-    .object({
-      selector: z
-        .object({
-          matchLabels: labelsShape,
-          matchExpressions: z
-            .array(
-              z.object({ key: z.string(), operator: z.string(), values: z.array(z.string()).default([]) }),
-            )
-            .default([]),
-        })
-        .optional(),
-    })
-    .default({}),
-  status: z.object({ currentHealthy: count, desiredHealthy: count, expectedPods: count }).prefault({}),
-});
-const taintShape = z.object({
-  key: z.string().default(""),
-  value: z.string().default(""),
-  effect: z.string().default(""),
-});
-const nodeShape = z.object({
-  metadata: z.object({ name: z.string(), labels: labelsShape }),
-  spec: z.object({ taints: z.array(taintShape).default([]) }).prefault({}),
-});
-const { element: movableShape } = podsShape.shape.items;
-const podShape = movableShape.extend({
-  metadata: movableShape.shape.metadata.extend({ labels: labelsShape }),
-  spec: z
-    .object({
-      nodeName: z.string().optional(),
-      nodeSelector: labelsShape,
-      tolerations: z.array(taintShape.extend({ operator: z.string().default("Equal") })).default([]),
-    })
-    .prefault({}),
-});
-type Budget = z.infer<typeof budgetShape>;
-type Node = z.infer<typeof nodeShape>;
-type Pod = z.infer<typeof podShape>;
+type Budget = ObjectOf<typeof PodDisruptionBudgets>;
 
 interface Drains {
   /** Names of the nodes that are drained, one at a time. */
@@ -65,7 +23,7 @@ interface Drains {
  * assessed in advance: an operator may release them when the node is cordoned.
  */
 export async function findBlockingBudgets(
-  api: Pick<KubernetesApi, "call">,
+  api: Api,
   { drained, surge, ignored, signal }: Drains,
 ): Promise<readonly Finding[]> {
   const { budgets, nodes, pods } = await readBudgets(api, signal);
@@ -108,18 +66,14 @@ export interface NodeBudget {
 }
 
 /** NAMESPACE/NAME of the budgets that have a healthy pod. */
-export async function listHealthyBudgets(
-  api: Pick<KubernetesApi, "call">,
-  signal: AbortSignal,
-): Promise<readonly string[]> {
-  const shape = z.object({ items: z.array(budgetShape) });
-  const { items } = await readResource(api, { path: BUDGETS, shape, signal });
-  return items.filter(({ status }) => status.currentHealthy > 0).map(formatId);
+export async function listHealthyBudgets(api: Api, signal: AbortSignal): Promise<readonly string[]> {
+  const budgets = await list(api, PodDisruptionBudgets, { signal });
+  return budgets.filter(({ status }) => status.currentHealthy > 0).map(formatId);
 }
 
 /** The budgets of the pods that a drain has yet to evict. Storage comes last. */
 export async function listNodeBudgets(
-  api: Pick<KubernetesApi, "call">,
+  api: Api,
   node: string,
   signal: AbortSignal,
 ): Promise<readonly NodeBudget[]> {
@@ -143,19 +97,13 @@ export async function listNodeBudgets(
 }
 
 /** @param node whose pods are read; by default those of all nodes */
-async function readBudgets(api: Pick<KubernetesApi, "call">, signal: AbortSignal, node?: string) {
-  const list = async <T>(path: string, item: z.ZodType<T>) =>
-    (await readResource(api, { path, shape: z.object({ items: z.array(item) }), signal })).items;
+async function readBudgets(api: Api, signal: AbortSignal, node?: string) {
   const [budgets, nodes, pods] = await Promise.all([
-    list(BUDGETS, budgetShape),
-    list("/api/v1/nodes", nodeShape),
-    list(`/api/v1/pods${node === undefined ? "" : `?fieldSelector=spec.nodeName%3D${node}`}`, podShape),
+    list(api, PodDisruptionBudgets, { signal }),
+    list(api, Nodes, { signal }),
+    list(api, Pods, { fieldSelector: node && `spec.nodeName=${node}`, signal }),
   ]);
-  return {
-    budgets,
-    nodes,
-    pods: pods.filter((pod) => isMovable(pod) && pod.metadata.deletionTimestamp === undefined),
-  };
+  return { budgets, nodes, pods: pods.filter((pod) => isMovable(pod) && !isTerminating(pod)) };
 }
 
 function isOwn({ metadata }: Budget): boolean {
@@ -175,15 +123,7 @@ function canLose({ status: { expectedPods, desiredHealthy } }: Budget, lost: rea
 }
 
 function covers({ metadata, spec: { selector } }: Budget, { metadata: { namespace, labels } }: Pod): boolean {
-  if (selector === undefined || namespace !== metadata.namespace) return false;
-  return (
-    hasLabels(labels, selector.matchLabels) &&
-    selector.matchExpressions.every(({ key, operator, values }) => {
-      if (operator === "Exists" || operator === "DoesNotExist")
-        return key in labels === (operator === "Exists");
-      return values.some((value) => labels[key] === value) === (operator === "In");
-    })
-  );
+  return selector !== undefined && namespace === metadata.namespace && matchesSelector(labels, selector);
 }
 
 /** Built-in taints reflect a temporary node state, such as an interrupted drain. */
@@ -201,7 +141,7 @@ function fits({ spec: { nodeSelector, tolerations } }: Pod, { metadata, spec }: 
         ({ key, operator, value, effect }) =>
           ["", taint.key].includes(key) &&
           ["", taint.effect].includes(effect) &&
-          (operator !== "Equal" || value === taint.value),
+          (operator !== "Equal" || value === (taint.value ?? "")),
       ),
     )
   );
@@ -210,11 +150,4 @@ function fits({ spec: { nodeSelector, tolerations } }: Pod, { metadata, spec }: 
 /** Except for its name, the spare node's labels are unknown until it exists. */
 function fitsSpare({ spec }: Pod): boolean {
   return !("kubernetes.io/hostname" in spec.nodeSelector);
-}
-
-function hasLabels(
-  labels: Readonly<Record<string, string>>,
-  wanted: Readonly<Record<string, string>>,
-): boolean {
-  return Object.entries(wanted).every(([key, value]) => labels[key] === value);
 }

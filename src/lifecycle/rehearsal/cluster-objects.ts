@@ -3,6 +3,7 @@ import { z } from "zod";
 import type { Finding } from "../../doctor/finding.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { discoverKinds, type Kind, listObjects } from "../../kubernetes/kinds.ts";
+import { listOf, objectShape } from "../../kubernetes/model/meta.ts";
 import { type KubernetesObject, objectName } from "../../kubernetes/object.ts";
 import { unexpectedResponseError } from "../../kubernetes/read-resource.ts";
 import { mapLimit } from "../../support/map-limit.ts";
@@ -58,25 +59,8 @@ const TALOS = /^talos/;
 /** Field managers that indicate a user edit. A built-in object that they changed counts as the user's too. */
 const PEOPLE = /^(?:kubectl|kustomize-controller|helm|argocd|k9s|Mozilla)/;
 
-const objectShape = z.looseObject({
-  metadata: z.looseObject({
-    name: z.string(),
-    namespace: z.string().optional(),
-    labels: z.record(z.string(), z.string()).optional(),
-    annotations: z.record(z.string(), z.string()).optional(),
-    ownerReferences: z.array(z.unknown()).optional(),
-    managedFields: z
-      .array(
-        z.object({
-          manager: z.string().optional(),
-          apiVersion: z.string().optional(),
-          subresource: z.string().optional(),
-        }),
-      )
-      .default([]),
-  }),
-});
-const listShape = z.object({ items: z.array(objectShape).nullable() });
+const listShape = z.object({ items: listOf(objectShape.loose()) });
+type Item = z.infer<typeof listShape>["items"][number];
 
 export async function readContent(api: KubernetesApi, signal: AbortSignal): Promise<ClusterContent> {
   const kinds = (await discoverKinds(api, signal)).filter(({ kind }) => !OWN_KINDS.has(kind));
@@ -99,7 +83,7 @@ async function readKind(api: KubernetesApi, listed: Kind, signal: AbortSignal) {
   // A definition without a single served version, or one that was deleted meanwhile.
   if (answer.status === 404) return [];
   if (answer.status !== 200) throw unexpectedResponseError(path, answer);
-  const items = listShape.parse(answer.body).items ?? [];
+  const items = listShape.parse(answer.body).items;
   return items.map((item) => ({
     object: toDeclared(item, { kind, apiVersion }),
     isDeclared: isDeclared(item),
@@ -111,12 +95,10 @@ async function readKind(api: KubernetesApi, listed: Kind, signal: AbortSignal) {
   }));
 }
 
-type Item = z.infer<typeof objectShape>;
-
 function isDeclared({ metadata }: Item): boolean {
-  const { name, namespace = "", labels = {}, ownerReferences = [], managedFields } = metadata;
+  const { name, namespace, labels, ownerReferences, managedFields } = metadata;
   if (ownerReferences.length > 0 || OWN_NAME.test(name) || BOOTSTRAPPED in labels) return false;
-  const managers = managedFields.map(({ manager = "" }) => manager);
+  const managers = managedFields.map(({ manager }) => manager);
   const isOwn =
     OWN_NAMESPACES.has(namespace) ||
     OWN_NAMESPACES.has(name) ||
@@ -132,14 +114,14 @@ function toDeclared(
   identity: Pick<DeclaredObject, "apiVersion" | "kind">,
 ): DeclaredObject {
   const { status: _, ...declared } = content;
-  const { name, namespace, labels, annotations = {} } = metadata;
+  const { name, namespace, labels, annotations } = metadata;
   return {
     ...declared,
     ...identity,
     metadata: {
       name,
-      ...(namespace === undefined ? {} : { namespace }),
-      ...(labels === undefined ? {} : { labels }),
+      ...(namespace === "" ? {} : { namespace }),
+      ...(Object.keys(labels).length === 0 ? {} : { labels }),
       annotations: Object.fromEntries(Object.entries(annotations).filter(([key]) => !COUNTERS.test(key))),
     },
   };

@@ -104,6 +104,7 @@ function pods(isReady: boolean, waiting?: object) {
         metadata: {
           name: "cart-7f-x",
           namespace: "shop",
+          labels: { "pod-template-hash": "7f" },
           ownerReferences: [{ kind: "ReplicaSet", name: "cart-7f" }],
         },
         status: {

@@ -1,5 +1,4 @@
 import { join } from "node:path";
-import { z } from "zod";
 import type { Finding } from "../../doctor/finding.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { splitReference } from "../../gitops/edit/reference-parts.ts";
@@ -9,32 +8,19 @@ import { pullImage } from "../../image/image-pull.ts";
 import { blobFile } from "../../image/layout-image.ts";
 import type { RegistryClient, RegistryManifest } from "../../image/registry-client.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { readResource } from "../../kubernetes/read-resource.ts";
+import { listContainerStatuses, Pods } from "../../kubernetes/model/pod.ts";
+import { list } from "../../kubernetes/model/read.ts";
 import { machineArchitecture } from "../../support/architecture.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import { sha256 } from "../../support/sha256.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { CastleRun } from "../castle-run.ts";
 
-const containers = z.array(z.object({ name: z.string(), image: z.string() })).default([]);
-const statuses = z.array(z.object({ name: z.string(), imageID: z.string().default("") })).default([]);
-const podsShape = z.object({
-  items: z.array(
-    z.object({
-      spec: z.object({ containers, initContainers: containers }),
-      status: z.object({ containerStatuses: statuses, initContainerStatuses: statuses }),
-    }),
-  ),
-});
-
 /** Every image that runs in a cluster, as its manifests name it. An upgrade cannot lose one that was never pulled. */
 export async function listImages(api: KubernetesApi, signal: AbortSignal): Promise<readonly string[]> {
-  const { items } = await readResource(api, { path: "/api/v1/pods", shape: podsShape, signal });
-  const used = items.flatMap(({ spec, status }) => {
-    const pulled = [...status.initContainerStatuses, ...status.containerStatuses].filter(
-      ({ imageID }) => imageID !== "",
-    );
-    return [...spec.initContainers, ...spec.containers].filter(({ name }) =>
+  const used = (await list(api, Pods, { signal })).flatMap((pod) => {
+    const pulled = listContainerStatuses(pod).filter(({ imageID }) => imageID !== "");
+    return [...pod.spec.initContainers, ...pod.spec.containers].filter(({ name }) =>
       pulled.some((one) => one.name === name),
     );
   });

@@ -1,16 +1,8 @@
-import { z } from "zod";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { readResource, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+import { PodDisruptionBudgets } from "../../kubernetes/model/core.ts";
+import { formatId } from "../../kubernetes/model/meta.ts";
+import { list, remove } from "../../kubernetes/model/read.ts";
 import type { Workload } from "./workloads.ts";
-
-const budgetsShape = z.object({
-  items: z.array(
-    z.object({
-      metadata: z.object({ name: z.string(), namespace: z.string() }),
-      status: z.object({ currentHealthy: z.number(), expectedPods: z.number() }),
-    }),
-  ),
-});
 
 /**
  * Deletes the disruption budgets of workloads that do not run on a twin because an image or an external service is
@@ -24,23 +16,17 @@ export async function dropUnmetBudgets(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const troubled = [...workloads.values()].filter(({ trouble }) => trouble !== undefined);
-  const { items } = await readResource(twin, {
-    path: "/apis/policy/v1/poddisruptionbudgets",
-    shape: budgetsShape,
-    signal,
-  });
+  const budgets = await list(twin, PodDisruptionBudgets, { signal });
   // The status may lag behind pods that have just become ready.
-  const unmet = items.filter(
+  const unmet = budgets.filter(
     ({ metadata, status }) =>
       status.currentHealthy < status.expectedPods &&
       troubled.some(({ namespace }) => namespace === metadata.namespace),
   );
   return Promise.all(
-    unmet.map(async ({ metadata: { name, namespace } }) => {
-      const path = `/apis/policy/v1/namespaces/${namespace}/poddisruptionbudgets/${name}`;
-      const answer = await twin.call({ method: "DELETE", path, signal });
-      if (answer.status >= 300 && answer.status !== 404) throw unexpectedResponseError(path, answer);
-      return `PodDisruptionBudget ${namespace}/${name}: not all of its pods are running`;
+    unmet.map(async (budget) => {
+      await remove(twin, PodDisruptionBudgets, { ...budget.metadata, signal });
+      return `PodDisruptionBudget ${formatId(budget)}: not all of its pods are running`;
     }),
   );
 }

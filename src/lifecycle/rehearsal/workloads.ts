@@ -1,36 +1,12 @@
-import { z } from "zod";
 import type { Finding } from "../../doctor/finding.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { readResource } from "../../kubernetes/read-resource.ts";
+import { CONTAINER_CREATING } from "../../kubernetes/image-pulls.ts";
+import { Namespaces } from "../../kubernetes/model/core.ts";
+import { listPath } from "../../kubernetes/model/kind.ts";
+import { findCondition, isTerminating } from "../../kubernetes/model/meta.ts";
+import { findWorkload, type Pod, Pods } from "../../kubernetes/model/pod.ts";
+import { list } from "../../kubernetes/model/read.ts";
 import { tryPoll } from "../../support/poll.ts";
-
-const conditions = z
-  .array(z.object({ type: z.string(), status: z.string(), lastTransitionTime: z.string().nullish() }))
-  .default([]);
-const state = z.object({ reason: z.string().optional(), message: z.string().optional() });
-const podShape = z.object({
-  metadata: z.object({
-    name: z.string(),
-    namespace: z.string(),
-    deletionTimestamp: z.string().optional(),
-    ownerReferences: z.array(z.object({ kind: z.string(), name: z.string() })).default([]),
-  }),
-  status: z.object({
-    phase: z.string().optional(),
-    conditions,
-    containerStatuses: z
-      .array(
-        z.object({
-          image: z.string(),
-          restartCount: z.number().default(0),
-          state: z.object({ waiting: state.optional(), terminated: state.optional() }).default({}),
-          lastState: z.object({ terminated: state.optional() }).default({}),
-        }),
-      )
-      .default([]),
-  }),
-});
-type Pod = z.infer<typeof podShape>;
 
 /** The pods of one owner: a Deployment's ReplicaSet, a StatefulSet, a DaemonSet. */
 export interface Workload {
@@ -88,51 +64,45 @@ async function readWorkloads(
   api: KubernetesApi,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, Workload>> {
-  const shape = z.object({ items: z.array(podShape) });
-  const { items } = await readResource(api, { path: "/api/v1/pods", shape, signal });
   const workloads = new Map<string, Workload>();
-  for (const pod of items) {
-    const name = ownerName(pod);
-    if (name === undefined || pod.metadata.deletionTimestamp !== undefined) continue;
+  for (const pod of await list(api, Pods, { signal })) {
+    // One-off pods, such as those of Jobs, and the pods of the control plane have no workload.
+    const owner = findWorkload(pod);
+    if (owner === undefined || isTerminating(pod)) continue;
+    const name = `${owner.kind} ${pod.metadata.namespace}/${owner.name}`;
     const trouble = workloads.get(name)?.trouble ?? describeTrouble(pod);
     workloads.set(name, { name, namespace: pod.metadata.namespace, trouble });
   }
   return workloads;
 }
 
-/** Undefined for one-off pods, such as those of Jobs, and for the pods of the control plane. */
-function ownerName({ metadata: { namespace, ownerReferences } }: Pod): string | undefined {
-  const [owner] = ownerReferences;
-  if (owner?.kind === "ReplicaSet") return `Deployment ${namespace}/${owner.name.replace(/-[^-]+$/, "")}`;
-  if (owner?.kind !== "StatefulSet" && owner?.kind !== "DaemonSet") return undefined;
-  return `${owner.kind} ${namespace}/${owner.name}`;
-}
-
-function isSteady({ conditions: found, containerStatuses }: Pod["status"]): boolean {
-  const ready = found.find(({ type, status }) => type === "Ready" && status === "True");
+function isSteady(pod: Pod): boolean {
+  const ready = findCondition(pod, "Ready", "True");
   if (ready === undefined) return false;
   const since = Date.now() - Date.parse(ready.lastTransitionTime ?? "");
-  return containerStatuses.every(({ restartCount }) => restartCount === 0) || !(since < PROBATION_MS);
+  return (
+    pod.status.containerStatuses.every(({ restartCount }) => restartCount === 0) || !(since < PROBATION_MS)
+  );
 }
 
-function describeTrouble({ status }: Pod): string | undefined {
-  if (isSteady(status)) return undefined;
-  for (const { image, state: now, lastState } of status.containerStatuses) {
-    const { reason, message } = now.waiting ?? now.terminated ?? {};
-    if (reason === undefined || reason === "ContainerCreating") continue;
-    const cause = IMAGE_TROUBLE.test(reason) ? image : (lastState.terminated?.message ?? message ?? "");
+function describeTrouble(pod: Pod): string | undefined {
+  if (isSteady(pod)) return undefined;
+  for (const { image, state: now, lastState } of pod.status.containerStatuses) {
+    const { reason = "", message = "" } = now.waiting ?? now.terminated ?? {};
+    if (reason === "" || reason === CONTAINER_CREATING) continue;
+    const cause = IMAGE_TROUBLE.test(reason) ? image : lastState.terminated?.message || message;
     return cause === "" ? reason : `${reason}: ${cause.trim()}`;
   }
-  return status.phase === "Pending" ? "its pod is waiting for a node or a volume" : "its pod is not ready";
+  return pod.status.phase === "Pending"
+    ? "its pod is waiting for a node or a volume"
+    : "its pod is not ready";
 }
 
 /** Restarts every pod, except those of the control plane and of Talos. */
 export async function restartPods(api: KubernetesApi, signal: AbortSignal): Promise<void> {
-  const shape = z.object({ items: z.array(z.object({ metadata: z.object({ name: z.string() }) })) });
-  const { items } = await readResource(api, { path: "/api/v1/namespaces", shape, signal });
-  for (const { metadata } of items) {
+  for (const { metadata } of await list(api, Namespaces, { signal })) {
     if (metadata.name === "kube-system") continue;
-    await api.call({ method: "DELETE", path: `/api/v1/namespaces/${metadata.name}/pods`, signal });
+    await api.call({ method: "DELETE", path: listPath(Pods, { namespace: metadata.name }), signal });
   }
 }
 

@@ -1,13 +1,13 @@
 import type { Finding } from "../../doctor/finding.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { isMovable, podsShape } from "../../kubernetes/node-removal.ts";
-import { readResource } from "../../kubernetes/read-resource.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import { list } from "../../kubernetes/model/read.ts";
+import { isMovable } from "../../kubernetes/node-removal.ts";
 
 /** Pods that no controller recreates after their node is drained. */
 export async function findBarePods(api: KubernetesApi, signal: AbortSignal): Promise<readonly Finding[]> {
-  const path = `/api/v1/pods?fieldSelector=${encodeURIComponent("spec.nodeName!=")}`;
-  const { items } = await readResource(api, { path, shape: podsShape, signal });
-  const bare = items.filter((pod) => isMovable(pod) && (pod.metadata.ownerReferences ?? []).length === 0);
+  const pods = await list(api, Pods, { fieldSelector: "spec.nodeName!=", signal });
+  const bare = pods.filter((pod) => isMovable(pod) && pod.metadata.ownerReferences.length === 0);
   return bare.map(({ metadata }) => ({
     severity: "critical",
     object: `Pod ${metadata.namespace}/${metadata.name}`,

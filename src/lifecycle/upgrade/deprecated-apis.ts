@@ -1,8 +1,10 @@
-import { z } from "zod";
 import type { Finding } from "../../doctor/finding.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { unexpectedResponseError, METADATA_ONLY } from "../../kubernetes/read-resource.ts";
+import { groupPath, objectPath } from "../../kubernetes/model/kind.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import { listMetadata } from "../../kubernetes/model/read.ts";
+import { unexpectedResponseError } from "../../kubernetes/read-resource.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { minorOf } from "../../spec/versions.ts";
@@ -106,40 +108,19 @@ export function parseRequestedApis(metrics: string, to: number): readonly Remove
   );
 }
 
-const objectsShape = z.object({
-  items: z.array(
-    z.object({
-      metadata: z.object({
-        name: z.string(),
-        namespace: z.string().optional(),
-        managedFields: z
-          .array(z.object({ manager: z.string().optional(), apiVersion: z.string().optional() }))
-          .optional(),
-      }),
-    }),
-  ),
-});
-
 /** The clients that wrote objects in this version, according to managedFields. Read-only clients do not appear there. */
 async function listWriters(
   api: KubernetesApi,
   { apiVersion, resource }: RemovedApi,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const path = `${apiRoot(apiVersion)}/${resource}`;
-  const answer = await api.call({ path, accept: METADATA_ONLY, signal }).catch(ignoreFailure);
-  const { items } = objectsShape.safeParse(answer?.body).data ?? { items: [] };
-  return items.flatMap(({ metadata: { name, namespace, managedFields = [] } }) =>
-    managedFields.flatMap(({ manager = "", apiVersion: written }) =>
-      written === apiVersion
-        ? [`${manager} (${namespace === undefined ? name : `${namespace}/${name}`})`]
-        : [],
-    ),
+  const kind = { apiVersion, plural: resource, namespaced: false };
+  const objects = (await listMetadata(api, kind, { signal }).catch(ignoreFailure)) ?? [];
+  return objects.flatMap(({ metadata: { name, namespace, managedFields } }) =>
+    managedFields
+      .filter((entry) => entry.apiVersion === apiVersion)
+      .map(({ manager }) => `${manager} (${namespace === "" ? name : `${namespace}/${name}`})`),
   );
-}
-
-function apiRoot(apiVersion: string): string {
-  return `/${apiVersion.includes("/") ? "apis" : "api"}/${apiVersion}`;
 }
 
 const LOG_LINES = 20_000;
@@ -148,7 +129,7 @@ const LOG_TIMEOUT_MS = 20_000;
 
 /** Empty if it cannot be read: it only adds names. */
 async function readServerLog(api: KubernetesApi, { name }: CastleNode, signal: AbortSignal): Promise<string> {
-  const path = `/api/v1/namespaces/kube-system/pods/kube-apiserver-${name}/log?tailLines=${LOG_LINES}`;
+  const path = `${objectPath(Pods, { namespace: "kube-system", name: `kube-apiserver-${name}` })}/log?tailLines=${LOG_LINES}`;
   const answer = await api.call({ path, signal, timeout: LOG_TIMEOUT_MS }).catch(ignoreFailure);
   return answer?.status === 200 && typeof answer.body === "string" ? answer.body : "";
 }
@@ -166,7 +147,7 @@ export function findUserAgents(
     ...log.matchAll(/\bURI="([^"?]+)[^"]*" latency="[^"]*" userAgent="([^"]*)"/g),
   ];
   const agents = requests.flatMap(([, path = "", agent = ""]) => {
-    const isSame = path.startsWith(`${apiRoot(apiVersion)}/`) && path.split("/").includes(resource);
+    const isSame = path.startsWith(`${groupPath(apiVersion)}/`) && path.split("/").includes(resource);
     // The rest of it names the client's platform.
     const [name = ""] = agent.split(" ");
     return isSame && name !== "" ? [name] : [];

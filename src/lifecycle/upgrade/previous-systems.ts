@@ -1,6 +1,6 @@
-import { z } from "zod";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { readResource } from "../../kubernetes/read-resource.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { list } from "../../kubernetes/model/read.ts";
 import { patchNode } from "../drain/cordon.ts";
 
 /** The Talos that a node keeps in its other slot. Earlier versions of castle recorded only `before` and `after`. */
@@ -27,20 +27,11 @@ const ANNOTATIONS = {
   bootId: "castle.dev/install-boot-id",
 } as const;
 
-const nodesShape = z.object({
-  items: z.array(
-    z.object({
-      metadata: z.object({ name: z.string(), annotations: z.record(z.string(), z.string()).optional() }),
-    }),
-  ),
-});
-
 export async function listPreviousSystems(
   api: KubernetesApi,
   signal: AbortSignal,
 ): Promise<readonly PreviousSystem[]> {
-  const { items } = await readResource(api, { path: "/api/v1/nodes", shape: nodesShape, signal });
-  return items.flatMap(({ metadata: { name, annotations = {} } }) => {
+  return (await list(api, Nodes, { signal })).flatMap(({ metadata: { name, annotations } }) => {
     const read = (field: keyof typeof ANNOTATIONS) => annotations[ANNOTATIONS[field]];
     const [before, after] = [read("before"), read("after")];
     if (before === undefined || after === undefined) return [];

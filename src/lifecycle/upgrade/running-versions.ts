@@ -1,35 +1,14 @@
-import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { readResource } from "../../kubernetes/read-resource.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import { list } from "../../kubernetes/model/read.ts";
 import { versionOfImage } from "../../talos/component-images.ts";
 import { getVersion } from "../../talos/machine.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { findVipHolder, interruptionOrder } from "../infrastructure/vip-holder.ts";
 import { CONTROL_PLANE_COMPONENTS, type RunningNode } from "./components.ts";
-
-const nodesShape = z.object({
-  items: z.array(
-    z.object({
-      metadata: z.object({ name: z.string() }),
-      status: z.object({ nodeInfo: z.object({ kubeletVersion: z.string() }) }),
-    }),
-  ),
-});
-
-const podsShape = z.object({
-  items: z.array(
-    z.object({
-      spec: z.object({
-        nodeName: z.string().optional(),
-        containers: z.array(z.object({ name: z.string(), image: z.string() })),
-      }),
-    }),
-  ),
-});
-
-const selector = encodeURIComponent(`k8s-app in (${CONTROL_PLANE_COMPONENTS.join(",")})`);
 
 /**
  * The versions that every node of the cluster runs, in the order in which nodes are interrupted: control planes first,
@@ -70,15 +49,12 @@ async function readKubernetes(
   api: KubernetesApi,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, RunningNode["components"]>> {
+  const labelSelector = `k8s-app in (${CONTROL_PLANE_COMPONENTS.join(",")})`;
   const [nodes, pods] = await Promise.all([
-    readResource(api, { path: "/api/v1/nodes", shape: nodesShape, signal }),
-    readResource(api, {
-      path: `/api/v1/namespaces/kube-system/pods?labelSelector=${selector}`,
-      shape: podsShape,
-      signal,
-    }),
+    list(api, Nodes, { signal }),
+    list(api, Pods, { namespace: "kube-system", labelSelector, signal }),
   ]);
-  const components = pods.items.flatMap(({ spec: { nodeName, containers } }) =>
+  const components = pods.flatMap(({ spec: { nodeName, containers } }) =>
     containers.flatMap(({ name, image }) => {
       const component = CONTROL_PLANE_COMPONENTS.find((known) => known === name);
       const version = versionOfImage(image);
@@ -86,7 +62,7 @@ async function readKubernetes(
     }),
   );
   return new Map(
-    nodes.items.map(({ metadata: { name }, status }) => [
+    nodes.map(({ metadata: { name }, status }) => [
       name,
       {
         ...Object.fromEntries(

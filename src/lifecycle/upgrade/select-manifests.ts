@@ -1,5 +1,5 @@
-import { z } from "zod";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { objectShape } from "../../kubernetes/model/meta.ts";
 import { objectName } from "../../kubernetes/object.ts";
 import { readIfExists } from "../../kubernetes/read-resource.ts";
 import { Resources } from "../../kubernetes/resources.ts";
@@ -11,10 +11,6 @@ import { ignoreUnknownKind } from "../up/pod-network/plan.ts";
 /** Field managers that install from their own source. Labels are not reliable: a rendered chart has Helm's. */
 const INSTALLERS = /^(?:kustomize-controller|helm|flux|argocd|terraform|cilium$)/i;
 const RUNS_ONCE: ReadonlySet<string> = new Set(["Job", "Pod"]);
-
-const shape = z.object({
-  metadata: z.object({ managedFields: z.array(z.object({ manager: z.string().default("") })).default([]) }),
-});
 
 /**
  * The objects that an upgrade may apply: none that Git or Helm has taken over. Talos creates the user's objects itself, so
@@ -30,7 +26,8 @@ export async function selectManifests(
   const selected: TalosObject[] = [];
   for (const object of [...own, ...extra.filter(({ kind }) => !RUNS_ONCE.has(kind))]) {
     const path = await resources.path(object, signal).catch(ignoreUnknownKind);
-    const live = path === undefined ? undefined : await readIfExists(api, { path, shape, signal });
+    const live =
+      path === undefined ? undefined : await readIfExists(api, { path, shape: objectShape, signal });
     const installer = live?.metadata.managedFields.find(({ manager }) => INSTALLERS.test(manager))?.manager;
     const isOwn = own.includes(object);
     if (installer === undefined && (isOwn || live !== undefined)) selected.push(object);

@@ -1,9 +1,9 @@
-import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
-import { isFailure } from "../../errors/failure.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import { type Api, find } from "../../kubernetes/model/read.ts";
+import { isRolledOut } from "../../kubernetes/model/rollout.ts";
+import { DaemonSets, Deployments, type Workload } from "../../kubernetes/model/workload.ts";
 import { type KubernetesObject, objectName } from "../../kubernetes/object.ts";
-import { readIfExists } from "../../kubernetes/read-resource.ts";
 import { poll } from "../../support/poll.ts";
 import type { TalosObject } from "../../talos/kubernetes-components.ts";
 import { applyTalosManifests, readTalosManifests } from "../infrastructure/talos-manifests.ts";
@@ -27,13 +27,7 @@ export async function syncManifests(context: UpgradeContext): Promise<{ detail: 
 }
 
 /** The Talos daemon sets. Those of a user's manifests may be for some nodes only, or need a secret to be pulled. */
-const networkShape = z.object({
-  kind: z.literal("DaemonSet"),
-  metadata: z.object({ name: z.enum(["kube-flannel", "kube-proxy"]) }),
-  spec: z.object({
-    template: z.object({ spec: z.object({ containers: z.array(z.object({ image: z.string() })) }) }),
-  }),
-});
+const NETWORK_AGENTS: ReadonlySet<string> = new Set(["kube-flannel", "kube-proxy"]);
 
 /**
  * A DaemonSet stops a node's pod before the next one pulls its image, so a node would be without it for as long as the
@@ -43,9 +37,9 @@ async function pullNetworkImages(
   { run: { castle, signal }, clients }: UpgradeContext,
   manifests: readonly TalosObject[],
 ): Promise<void> {
-  const containers = manifests.flatMap(
-    (object) => networkShape.safeParse(object).data?.spec.template.spec.containers ?? [],
-  );
+  const containers = manifests
+    .filter(({ kind, metadata }) => kind === "DaemonSet" && NETWORK_AGENTS.has(metadata.name))
+    .flatMap((object) => DaemonSets.shape.parse(object).spec.template.spec.containers);
   await Promise.all(
     castle.nodes.map(async (node) => {
       const client = await clients.trusted(node);
@@ -54,30 +48,20 @@ async function pullNetworkImages(
   );
 }
 
-const workloadShape = z.object({
-  metadata: z.object({ generation: z.number() }),
-  spec: z.object({ replicas: z.number().optional() }),
-  status: z.object({
-    observedGeneration: z.number().optional(),
-    desiredNumberScheduled: z.number().optional(),
-    updatedNumberScheduled: z.number().optional(),
-    numberAvailable: z.number().optional(),
-    updatedReplicas: z.number().optional(),
-    availableReplicas: z.number().optional(),
-  }),
-});
-
-/** A rollout is complete when every pod is updated and available. */
-export function isRolledOut({ metadata, spec, status }: z.infer<typeof workloadShape>): boolean {
-  const wanted = status.desiredNumberScheduled ?? spec.replicas ?? 1;
-  const updated = status.updatedNumberScheduled ?? status.updatedReplicas ?? 0;
-  const available = status.numberAvailable ?? status.availableReplicas ?? 0;
-  return (status.observedGeneration ?? 0) >= metadata.generation && updated >= wanted && available >= wanted;
-}
-
-async function waitForRollout({ run, api }: UpgradeContext, object: KubernetesObject): Promise<void> {
-  const { signal, timeout } = run;
-  await poll(async () => ((await checkRollout(api, object, signal)) ? true : undefined), {
+/** Waits until every pod is updated and available, and no old one is left. */
+export async function waitForRollout(
+  {
+    run: { signal, timeout },
+    api,
+  }: { readonly run: Pick<UpgradeContext["run"], "signal" | "timeout">; readonly api: Api },
+  object: KubernetesObject,
+): Promise<void> {
+  const kind = object.kind === "DaemonSet" ? DaemonSets : Deployments;
+  const check = async () => {
+    const found = await find<Workload>(api, kind, { ...object.metadata, signal }).catch(ignoreFailure);
+    return found !== undefined && isRolledOut(found) ? true : undefined;
+  };
+  await poll(check, {
     interval: 1_000,
     timeout,
     signal,
@@ -87,20 +71,4 @@ async function waitForRollout({ run, api }: UpgradeContext, object: KubernetesOb
         hint: `castle kubectl -- -n ${object.metadata.namespace} describe ${object.kind.toLowerCase()} ${object.metadata.name}`,
       }),
   });
-}
-
-async function checkRollout(
-  api: KubernetesApi,
-  object: KubernetesObject,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const { kind, metadata } = object;
-  const path = `/apis/apps/v1/namespaces/${metadata.namespace ?? "default"}/${kind.toLowerCase()}s/${metadata.name}`;
-  try {
-    const found = await readIfExists(api, { path, shape: workloadShape, signal });
-    return found !== undefined && isRolledOut(found);
-  } catch (error) {
-    if (isFailure(error)) return false;
-    throw error;
-  }
 }

@@ -1,9 +1,10 @@
-import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { reportsReady } from "../../kubernetes/conditions.ts";
-import { readIfExists } from "../../kubernetes/read-resource.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { isReady } from "../../kubernetes/model/meta.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import { find } from "../../kubernetes/model/read.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { poll } from "../../support/poll.ts";
 import { activeConfig } from "../../talos/active-config.ts";
@@ -64,13 +65,6 @@ export async function configureImages(
   await applyConfig(client, withComponentImages(config, images), { mode: "NO_REBOOT", signal });
 }
 
-const nodeShape = z.object({
-  status: z.object({
-    nodeInfo: z.object({ kubeletVersion: z.string() }),
-    conditions: z.array(z.object({ type: z.string(), status: z.string() })).optional(),
-  }),
-});
-
 async function waitForKubelet(context: KubernetesContext, node: CastleNode, image: string): Promise<void> {
   const { run, clients, api } = context;
   const { signal } = run;
@@ -81,36 +75,12 @@ async function waitForKubelet(context: KubernetesContext, node: CastleNode, imag
       last = `Talos still runs ${spec?.spec.image ?? "none"}`;
       return false;
     }
-    const found = await readIfExists(api, { path: `/api/v1/nodes/${node.name}`, shape: nodeShape, signal });
-    const { nodeInfo, conditions = [] } = found?.status ?? { nodeInfo: undefined };
-    const isReady = reportsReady(conditions);
-    last = `the Node reports ${nodeInfo?.kubeletVersion ?? "nothing"}${isReady ? "" : " and is not Ready"}`;
-    return isReady && nodeInfo !== undefined && image.includes(`:${nodeInfo.kubeletVersion}`);
+    const found = await find(api, Nodes, { name: node.name, signal });
+    const version = found?.status.nodeInfo.kubeletVersion || "nothing";
+    last = `the Node reports ${version}${isReady(found) ? "" : " and is not Ready"}`;
+    return isReady(found) && image.includes(`:${version}`);
   });
 }
-
-const podShape = z.object({
-  metadata: z.object({ annotations: z.record(z.string(), z.string()).optional() }),
-  status: z
-    .object({
-      conditions: z.array(z.object({ type: z.string(), status: z.string() })).optional(),
-      containerStatuses: z
-        .array(
-          z.object({
-            restartCount: z.number(),
-            state: z
-              .object({
-                waiting: z
-                  .object({ reason: z.string().optional(), message: z.string().optional() })
-                  .optional(),
-              })
-              .optional(),
-          }),
-        )
-        .optional(),
-    })
-    .optional(),
-});
 
 /** Talos writes the version of the configuration that a static pod was made from into this annotation. */
 const CONFIG_VERSION = "talos.dev/config-version";
@@ -129,7 +99,6 @@ async function waitForStaticPod(
 ): Promise<void> {
   const { run, clients, api } = context;
   const { signal } = run;
-  const path = `/api/v1/namespaces/kube-system/pods/${component}-${node.name}`;
   let last = "";
   await waitUntilUpgraded(context, { node, what: component, describe: () => last }, async () => {
     const client = await clients.trusted(node);
@@ -138,26 +107,22 @@ async function waitForStaticPod(
       last = `Talos still runs ${config?.spec.image ?? "none"}`;
       return false;
     }
-    const pod = await readIfExists(api, { path, shape: podShape, signal });
-    if (pod?.metadata.annotations?.[CONFIG_VERSION] !== config.version) {
+    const pod = await find(api, Pods, {
+      namespace: "kube-system",
+      name: `${component}-${node.name}`,
+      signal,
+    });
+    if (pod?.metadata.annotations[CONFIG_VERSION] !== config.version) {
       last = "its pod is still the old one";
       return false;
     }
-    const { isReady, isHopeless, reason } = assessPod(pod.status);
-    last = reason;
-    if (isHopeless) throw upgradeFailedError(node, component, reason);
-    return isReady;
+    const [container] = pod.status.containerStatuses;
+    const { reason = "", message = "" } = container?.state.waiting ?? {};
+    last = reason === "" ? "its pod is not Ready" : `${reason}: ${message}`;
+    if (reason === "CrashLoopBackOff" && (container?.restartCount ?? 0) >= HOPELESS_RESTARTS)
+      throw upgradeFailedError(node, component, last);
+    return isReady(pod);
   });
-}
-
-function assessPod({ conditions = [], containerStatuses = [] }: z.infer<typeof podShape>["status"] = {}) {
-  const [container] = containerStatuses;
-  const { reason = "", message = "" } = container?.state?.waiting ?? {};
-  return {
-    isReady: reportsReady(conditions),
-    isHopeless: reason === "CrashLoopBackOff" && (container?.restartCount ?? 0) >= HOPELESS_RESTARTS,
-    reason: reason === "" ? "its pod is not Ready" : `${reason}: ${message}`,
-  };
 }
 
 interface Wait {

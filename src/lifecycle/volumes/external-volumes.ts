@@ -2,7 +2,11 @@ import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
-import { readResource, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+import { Namespaces } from "../../kubernetes/model/core.ts";
+import { listPath } from "../../kubernetes/model/kind.ts";
+import { get } from "../../kubernetes/model/read.ts";
+import { PersistentVolumes } from "../../kubernetes/model/storage.ts";
+import { unexpectedResponseError } from "../../kubernetes/read-resource.ts";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
 import {
@@ -95,7 +99,7 @@ async function createMissing(
   const taken = new Set(
     present.filter(({ object }) => object.status?.phase === "Bound").map(({ claim }) => claim),
   );
-  const path = "/api/v1/persistentvolumes?fieldManager=volume-binder";
+  const path = `${listPath(PersistentVolumes)}?fieldManager=volume-binder`;
   for (const volume of volumes) {
     const { metadata, spec } = volume;
     if (present.some(({ name }) => name === metadata.name)) continue;
@@ -128,8 +132,7 @@ function describeVolumes(volumes: readonly VolumeObject[]): string {
 }
 
 async function readClusterUid(api: KubernetesApi, signal: AbortSignal): Promise<string> {
-  const shape = z.object({ metadata: z.object({ uid: z.string() }) });
-  return (await readResource(api, { path: "/api/v1/namespaces/kube-system", shape, signal })).metadata.uid;
+  return (await get(api, Namespaces, { name: "kube-system", signal })).metadata.uid;
 }
 
 async function readSaved({ store }: StoreRun): Promise<Saved> {

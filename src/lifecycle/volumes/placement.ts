@@ -1,13 +1,8 @@
-import { z } from "zod";
-import { readResource } from "../../kubernetes/read-resource.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { get } from "../../kubernetes/model/read.ts";
 import { type VolumeLocation, formatClaim } from "../../volumes/layout.ts";
 import { type Overview, listVolumes } from "../../volumes/overview.ts";
 import { type VolumeAccess, listStoppablePods } from "./stop-workloads.ts";
-
-const nodeShape = z.object({
-  metadata: z.object({ labels: z.record(z.string(), z.string()) }),
-  spec: z.object({ taints: z.array(z.object({ key: z.string(), effect: z.string() })).default([]) }),
-});
 
 /**
  * Warns of the usual reasons why a pod cannot follow its volume to a node.
@@ -19,11 +14,7 @@ export async function checkPlacement(
   { claim, node }: VolumeLocation,
 ): Promise<void> {
   const { api, report, signal } = access;
-  const { metadata, spec } = await readResource(api, {
-    path: `/api/v1/nodes/${node}`,
-    shape: nodeShape,
-    signal,
-  });
+  const { metadata, spec } = await get(api, Nodes, { name: node, signal });
   const neighbors = listVolumes(overview).filter(
     (one) => one.claim.namespace === claim.namespace && one.claim.name !== claim.name,
   );

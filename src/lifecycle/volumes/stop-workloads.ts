@@ -1,7 +1,8 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { type Report, runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { changeIfExists } from "../../kubernetes/read-resource.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import { remove } from "../../kubernetes/model/read.ts";
 import { poll } from "../../support/poll.ts";
 import { type Consumer, listConsumers } from "../../volumes/consumers.ts";
 import { placeHolds, releaseHolds } from "../../volumes/holds.ts";
@@ -93,11 +94,7 @@ async function deletePods(
       if (left.length === 0) return true;
       for (const { claim, pod } of left.filter(({ isTerminating }) => !isTerminating)) {
         report({ type: "progress", id: "volume-stop", message: `waiting for ${pod}` });
-        await changeIfExists(api, {
-          method: "DELETE",
-          path: `/api/v1/namespaces/${claim.namespace}/pods/${pod}`,
-          signal,
-        });
+        await remove(api, Pods, { namespace: claim.namespace, name: pod, signal });
       }
       return undefined;
     },

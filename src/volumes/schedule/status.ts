@@ -1,6 +1,8 @@
-import { z } from "zod";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { readIfExists, readResource } from "../../kubernetes/read-resource.ts";
+import { listPath, objectPath } from "../../kubernetes/model/kind.ts";
+import { isOwnedBy } from "../../kubernetes/model/meta.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import { type Api, find, list } from "../../kubernetes/model/read.ts";
+import { CronJobs, Jobs } from "../../kubernetes/model/workload.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { STORAGE_NAMESPACE } from "../layout.ts";
 
@@ -10,9 +12,14 @@ export const SCHEDULE_NAME = "backup";
 export const SECTION_ANNOTATION = "castle.dev/backup";
 export const METRICS_PORT = 9808;
 
-const BATCH = `/apis/batch/v1/namespaces/${STORAGE_NAMESPACE}`;
-export const CRON_JOB_PATH = `${BATCH}/cronjobs/${SCHEDULE_NAME}`;
-export const PODS_PATH = `/api/v1/namespaces/${STORAGE_NAMESPACE}/pods`;
+const CRON_JOB = { namespace: STORAGE_NAMESPACE, name: SCHEDULE_NAME };
+/** Selects its Jobs and their pods. */
+export const SCHEDULED = {
+  namespace: STORAGE_NAMESPACE,
+  labelSelector: `app.kubernetes.io/name=${SCHEDULE_NAME}`,
+};
+export const CRON_JOB_PATH = objectPath(CronJobs, CRON_JOB);
+export const PODS_PATH = listPath(Pods, { namespace: STORAGE_NAMESPACE });
 export const SCHEDULE_SELECTOR = `labelSelector=app.kubernetes.io%2Fname%3D${SCHEDULE_NAME}`;
 
 export interface ScheduleStatus {
@@ -24,82 +31,49 @@ export interface ScheduleStatus {
   readonly failure: { readonly job: string; readonly reason: string } | undefined;
 }
 
-const time = z.coerce.date();
-const cronJobShape = z.object({
-  metadata: z.object({
-    uid: z.string(),
-    creationTimestamp: time,
-    annotations: z.record(z.string(), z.string()).default({}),
-  }),
-  spec: z.object({ suspend: z.boolean().default(false) }),
-  status: z.object({ lastSuccessfulTime: time.optional() }).default({}),
-});
-const metadata = z.object({
-  name: z.string(),
-  ownerReferences: z.array(z.object({ name: z.string(), uid: z.string() })).default([]),
-});
-const condition = z.object({ type: z.string(), message: z.string().default(""), lastTransitionTime: time });
-const jobsShape = z.object({
-  items: z.array(z.object({ metadata, status: z.object({ conditions: z.array(condition).default([]) }) })),
-});
-const terminated = z.object({
-  reason: z.string().optional(),
-  message: z.string().optional(),
-  finishedAt: time,
-});
-const containerStatuses = z.array(z.object({ state: z.object({ terminated: terminated.optional() }) }));
-const podsShape = z.object({
-  items: z.array(
-    z.object({ metadata, status: z.object({ containerStatuses: containerStatuses.default([]) }) }),
-  ),
-});
-
-type Api = Pick<KubernetesApi, "call">;
-
 /**
  * Reads the outcome of scheduled backups from their Jobs, so that a pod that was killed or never started counts too.
  * @returns undefined if the CronJob does not exist
  */
 export async function readScheduleStatus(api: Api, signal: AbortSignal): Promise<ScheduleStatus | undefined> {
-  const cronJob = await readIfExists(api, { path: CRON_JOB_PATH, shape: cronJobShape, signal });
+  const cronJob = await find(api, CronJobs, { ...CRON_JOB, signal });
   if (cronJob === undefined) return undefined;
-  const jobs = await readResource(api, {
-    path: `${BATCH}/jobs?${SCHEDULE_SELECTOR}`,
-    shape: jobsShape,
-    signal,
-  });
-  const conditions = jobs.items
-    .filter((job) => job.metadata.ownerReferences.some(({ uid }) => uid === cronJob.metadata.uid))
-    .flatMap((job) => job.status.conditions.map((one) => ({ job: job.metadata.name, ...one })))
-    .toSorted((one, other) => other.lastTransitionTime.getTime() - one.lastTransitionTime.getTime());
+  const conditions = (await list(api, Jobs, { ...SCHEDULED, signal }))
+    .filter((job) => isOwnedBy(job, cronJob))
+    .flatMap((job) =>
+      job.status.conditions.map((one) => ({
+        ...one,
+        job: job.metadata.name,
+        at: new Date(one.lastTransitionTime ?? 0),
+      })),
+    )
+    .toSorted((one, other) => other.at.getTime() - one.at.getTime());
+  const { lastSuccessfulTime } = cronJob.status;
   const succeeded =
-    conditions.find(({ type }) => type === "Complete")?.lastTransitionTime ??
-    cronJob.status.lastSuccessfulTime;
+    conditions.find(({ type }) => type === "Complete")?.at ??
+    (lastSuccessfulTime === undefined ? undefined : new Date(lastSuccessfulTime));
   const failed = conditions.find(
-    ({ type, lastTransitionTime }) =>
-      type === "Failed" && (succeeded === undefined || lastTransitionTime > succeeded),
+    ({ type, at }) => type === "Failed" && (succeeded === undefined || at > succeeded),
   );
   return {
     section: cronJob.metadata.annotations[SECTION_ANNOTATION],
     isSuspended: cronJob.spec.suspend,
-    installed: cronJob.metadata.creationTimestamp,
+    installed: new Date(cronJob.metadata.creationTimestamp ?? 0),
     succeeded,
     failure: failed && {
       job: failed.job,
-      reason: (await readReason(api, failed.job, signal)) ?? failed.message,
+      reason: (await readReason(api, failed.job, signal)) ?? failed.message ?? "",
     },
   };
 }
 
 /** The termination message of the Job's last pod. */
 async function readReason(api: Api, job: string, signal: AbortSignal): Promise<string | undefined> {
-  const path = `${PODS_PATH}?${SCHEDULE_SELECTOR}`;
-  const { items } = await readResource(api, { path, shape: podsShape, signal });
-  const [last] = items
+  const [last] = (await list(api, Pods, { ...SCHEDULED, signal }))
     .filter((pod) => pod.metadata.ownerReferences.some(({ name }) => name === job))
     .flatMap((pod) => pod.status.containerStatuses.flatMap(({ state }) => state.terminated ?? []))
-    .toSorted((one, other) => other.finishedAt.getTime() - one.finishedAt.getTime());
-  return last?.message?.replaceAll(/\s+/g, " ").trim() ?? last?.reason;
+    .toSorted((one, other) => (other.finishedAt ?? "").localeCompare(one.finishedAt ?? ""));
+  return last?.message.replaceAll(/\s+/g, " ").trim() || last?.reason || undefined;
 }
 
 export type ScheduleChange = "install" | "update" | "resume" | "remove";
