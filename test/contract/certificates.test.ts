@@ -199,6 +199,7 @@ describe.skipIf(!canRunLab)("certificates that a cluster is given", () => {
       isUpdating: false,
       source: "",
       verdict,
+      health: verdict,
     };
     const latest = async () => ({ sources: new Map(), components: new Map([["cert-manager", applied]]) });
     const context = {

@@ -1,8 +1,9 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
+import { Deployments } from "../../src/kubernetes/model/workload.ts";
 import { findFinalRefusals, findRefusal, SCHEDULER_RETRY_MS } from "../../src/kubernetes/unschedulable.ts";
 import { StalledWorkloads } from "../../src/lifecycle/platform/flux/stalled-workloads.ts";
 import { rolloutError, SchedulingWatcher } from "../../src/publish/delivery/rollout-fault.ts";
-import { listPods, type Workload } from "../../src/publish/delivery/workload.ts";
+import { listPods } from "../../src/publish/delivery/workload.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { useManualClock } from "../fixtures/manual-clock.ts";
 import { canRunLab } from "../fixtures/parts.ts";
@@ -12,10 +13,10 @@ const NODE = "/api/v1/nodes/worker";
 const PODS = "/api/v1/namespaces/default/pods";
 const EVENTS = "/api/v1/namespaces/default/events";
 const containers = [{ name: "web", image: "web", resources: { requests: { cpu: "1" } } }];
-const site: Workload = {
+const site = Deployments.shape.parse({
   metadata: { name: "web", namespace: "default", uid: "1" },
   spec: { selector: { matchLabels: { app: "web" } }, template: { spec: { containers } } },
-};
+});
 const ready = (status: string) => ({ status: { conditions: [{ type: "Ready", status }] } });
 
 describe.skipIf(!canRunLab)("a pod that the real scheduler refuses", () => {
@@ -33,7 +34,7 @@ describe.skipIf(!canRunLab)("a pod that the real scheduler refuses", () => {
   const place = (metadata: object) =>
     send("POST", PODS, { metadata, spec: { containers, nodeName: "worker" } });
   const readPods = () => listPods(server.api, site, signal);
-  const readRefusal = async () => findRefusal((await readPods())[0]?.status?.conditions ?? [])?.message;
+  const readRefusal = async () => findRefusal((await readPods())[0]?.status.conditions ?? [])?.message;
   const findFinal = async () => findFinalRefusals(server.api, await readPods(), signal);
 
   beforeEach(async () => {

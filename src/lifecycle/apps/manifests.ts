@@ -128,7 +128,7 @@ export interface ChartSettings {
   readonly insecure: boolean;
 }
 
-const SOURCE_KINDS = { oci: "OCIRepository", helm: "HelmRepository", git: "GitRepository" } as const;
+export const SOURCE_KINDS = { oci: "OCIRepository", helm: "HelmRepository", git: "GitRepository" } as const;
 const UPGRADE = "# To upgrade, change the next line and push.";
 
 /** The version or commit that a folder's files ask for. */

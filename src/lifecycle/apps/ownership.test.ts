@@ -14,8 +14,20 @@ import { describeRemoval, planRemoval, PRUNE } from "./plan-removal.ts";
 const { castle } = parseRack("registry.lan/castle");
 const { signal } = new AbortController();
 
+/** Every cluster serves these, even without objects. */
+const CORE_KINDS = [
+  "namespaces",
+  "secrets",
+  "configmaps",
+  "services",
+  "pods",
+  "persistentvolumeclaims",
+  "persistentvolumes",
+  "customresourcedefinitions",
+];
+
 async function open(lists: Parameters<typeof serveObjects>[0]) {
-  const api = serveObjects(lists);
+  const api = serveObjects({ ...Object.fromEntries(CORE_KINDS.map((plural) => [plural, []])), ...lists });
   return [
     { api, castle, name: "db", folder: `${castle.gitops?.path}/apps/db`, signal },
     await readClusterObjects(api, signal),

@@ -1,26 +1,21 @@
-import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
+import { isDeployedBy } from "../../flux/model.ts";
+import { ConfigMaps, Namespaces, Secrets } from "../../kubernetes/model/core.ts";
+import { Services } from "../../kubernetes/model/network.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import { find, listMetadata } from "../../kubernetes/model/read.ts";
+import { PersistentVolumeClaims } from "../../kubernetes/model/storage.ts";
 import { objectName } from "../../kubernetes/object.ts";
-import { readIfExists } from "../../kubernetes/read-resource.ts";
 import { APP_ANNOTATION, appKustomization, RESERVED_FOLDERS } from "../../platform/app-names.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import { siteNamespace } from "../../platform/site-names.ts";
 import { listRoutes } from "../../apps/addresses.ts";
-import {
-  type ClusterObjects,
-  type Deployer,
-  isDeployedBy,
-  listItems,
-  type Metadata,
-  metadataShape,
-} from "../../apps/cluster-objects.ts";
+import { type ClusterObjects, type Deployer, type Metadata } from "../../apps/cluster-objects.ts";
 import { describeApps } from "../../apps/list-apps.ts";
 import type { AppRun } from "./app-run.ts";
 
 /** On a namespace that `castle app remove` has yet to delete, with the application's name. */
 export const REMOVAL_ANNOTATION = "castle.dev/remove-with";
-
-export const objectShape = z.object({ metadata: metadataShape });
 
 /** A folder's Kustomization with the Flux objects below it, and a test for what they deploy. */
 export function findOwned(
@@ -66,11 +61,7 @@ export async function assertNameFree(run: Run, objects: ClusterObjects): Promise
   if (castle.sites?.some((site) => [site.name, siteNamespace(site.name)].includes(name))) {
     throw takenError(`The name ${name} belongs to a site in castle.yaml`);
   }
-  const namespace = await readIfExists(api, {
-    path: `/api/v1/namespaces/${name}`,
-    shape: objectShape,
-    signal,
-  });
+  const namespace = await find(api, Namespaces, { name, signal });
   if (
     (namespace?.metadata.annotations[REMOVAL_ANNOTATION] ?? namespace?.metadata.deletionTimestamp) !==
     undefined
@@ -99,8 +90,8 @@ export async function assertNameFree(run: Run, objects: ClusterObjects): Promise
 async function holdsOnlyCertificates({ api, signal }: Run, { name, labels }: Metadata): Promise<boolean> {
   if (name === "default" || Object.keys(labels).length > 1) return false;
   const lists = await Promise.all(
-    ["secrets", "configmaps", "services", "pods", "persistentvolumeclaims"].map((kind) =>
-      listItems(api, `/api/v1/namespaces/${name}/${kind}`, objectShape, signal),
+    [Secrets, ConfigMaps, Services, Pods, PersistentVolumeClaims].map((kind) =>
+      listMetadata(api, kind, { namespace: name, signal }),
     ),
   );
   const found = lists.flat().filter(({ metadata }) => metadata.name !== "kube-root-ca.crt");

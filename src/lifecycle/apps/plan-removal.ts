@@ -1,19 +1,15 @@
 import { posix } from "node:path";
-import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
-import {
-  type ClusterObjects,
-  type Deployer,
-  isDeployedBy,
-  listItems,
-  type Metadata,
-  metadataShape,
-} from "../../apps/cluster-objects.ts";
-import { METADATA_ONLY, readIfExists } from "../../kubernetes/read-resource.ts";
+import { type ClusterObjects, type Deployer, type Metadata } from "../../apps/cluster-objects.ts";
+import { isDeployedBy } from "../../flux/model.ts";
+import { CustomResourceDefinitions, Namespaces } from "../../kubernetes/model/core.ts";
+import { objectShape, text } from "../../kubernetes/model/meta.ts";
+import { type Api, find, list, listIfServed, listMetadata } from "../../kubernetes/model/read.ts";
+import { PersistentVolumeClaims, PersistentVolumes } from "../../kubernetes/model/storage.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import type { AppRun } from "./app-run.ts";
 import { assertNotSuspended } from "./flux.ts";
-import { findOwned, objectShape, REMOVAL_ANNOTATION } from "./ownership.ts";
+import { findOwned, REMOVAL_ANNOTATION } from "./ownership.ts";
 
 export const PRUNE = "kustomize.toolkit.fluxcd.io/prune";
 
@@ -26,25 +22,17 @@ export interface Removal {
   readonly volumes: { namespace: string; name: string; size: string; kept: boolean }[];
 }
 
-const claimShape = objectShape.extend({
-  spec: z.object({
-    volumeName: z.string().optional(),
-    resources: z.object({ requests: z.object({ storage: z.string() }) }),
-  }),
-});
-const volumeShape = objectShape.extend({ spec: z.object({ persistentVolumeReclaimPolicy: z.string() }) });
-
 /** @throws CastleError app/taken if another application would be deleted too, app/not-enabled */
 export async function planRemoval(
-  { api, name, signal }: Pick<AppRun, "name" | "signal"> & { readonly api: Pick<AppRun["api"], "call"> },
+  { api, name, signal }: Pick<AppRun, "name" | "signal"> & { readonly api: Api },
   objects: ClusterObjects,
 ): Promise<Removal> {
   const { deployers, isOwn } = findOwned(objects, name);
-  for (const one of deployers) assertNotSuspended(one.kind, one);
+  for (const one of deployers) assertNotSuspended(one);
   const [allNamespaces, claims, volumes] = await Promise.all([
-    listItems(api, "/api/v1/namespaces", objectShape, signal),
-    listItems(api, "/api/v1/persistentvolumeclaims", claimShape, signal),
-    listItems(api, "/api/v1/persistentvolumes", volumeShape, signal),
+    list(api, Namespaces, { signal }),
+    list(api, PersistentVolumeClaims, { signal }),
+    list(api, PersistentVolumes, { signal }),
   ]);
   const isPruned = findOwned(objects, name, prunesObjects).isOwn;
   const goes = (object: { metadata: Metadata }) => isPruned(object) && !isProtected(object.metadata);
@@ -89,40 +77,28 @@ export async function planRemoval(
   };
 }
 
-const DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-const definitionShape = objectShape.extend({
-  spec: z.object({
-    group: z.string(),
-    names: z.object({ plural: z.string() }),
-    versions: z.array(z.object({ name: z.string(), storage: z.boolean() })),
-  }),
-});
-const instanceShape = z.object({
-  kind: z.string(),
-  metadata: metadataShape.extend({ ownerReferences: z.array(z.unknown()).default([]) }),
-});
+const instanceShape = objectShape.extend({ kind: text });
 
 /** The objects that Kubernetes deletes with their definitions, except those that a controller created. */
 async function listInstances(
-  api: Pick<AppRun["api"], "call">,
+  api: Api,
   goes: (object: { metadata: Metadata }) => boolean,
   signal: AppRun["signal"],
 ) {
   // The schemas of all definitions can be tens of megabytes.
-  const shape = z.object({ items: z.array(objectShape) });
-  const all = await readIfExists(api, { path: DEFINITIONS, accept: METADATA_ONLY, shape, signal });
-  const definitions = (all?.items ?? []).filter(goes).filter(
+  const all = await listMetadata(api, CustomResourceDefinitions, { signal });
+  const definitions = all.filter(goes).filter(
     // Helm never deletes those of a chart's crds folder, and does not annotate them.
     ({ metadata: { labels, annotations } }) =>
       !("helm.toolkit.fluxcd.io/name" in labels) || "meta.helm.sh/release-name" in annotations,
   );
   const lists = await mapLimit(definitions, 4, async ({ metadata }) => {
-    const path = `${DEFINITIONS}/${metadata.name}`;
-    const definition = await readIfExists(api, { path, shape: definitionShape, signal });
+    const definition = await find(api, CustomResourceDefinitions, { name: metadata.name, signal });
     if (definition === undefined) return [];
     const { group, names, versions } = definition.spec;
-    const version = versions.find(({ storage }) => storage)?.name;
-    return listItems(api, `/apis/${group}/${version}/${names.plural}`, instanceShape, signal);
+    const apiVersion = `${group}/${versions.find(({ storage }) => storage)?.name}`;
+    const kind = { apiVersion, kind: "", plural: names.plural, namespaced: false, shape: instanceShape };
+    return (await listIfServed(api, kind, { signal })) ?? [];
   });
   return lists.flat().filter(({ metadata }) => metadata.ownerReferences.length === 0);
 }

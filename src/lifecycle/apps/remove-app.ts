@@ -1,14 +1,17 @@
-import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import type { ApiCall } from "../../kubernetes/api.ts";
-import { assessCondition, conditionShape } from "../../kubernetes/conditions.ts";
-import { changeIfExists, readIfExists } from "../../kubernetes/read-resource.ts";
-import { type Deployer, readClusterObjects } from "../../apps/cluster-objects.ts";
+import { assessCondition } from "../../kubernetes/conditions.ts";
+import { Namespaces } from "../../kubernetes/model/core.ts";
+import { objectPath } from "../../kubernetes/model/kind.ts";
+import { find } from "../../kubernetes/model/read.ts";
+import { objectName } from "../../kubernetes/object.ts";
+import { changeIfExists } from "../../kubernetes/read-resource.ts";
+import { readClusterObjects } from "../../apps/cluster-objects.ts";
 import { forgetWorkloadCertificates } from "../platform/certificates/workload-certificates.ts";
 import { type AppRun, waitInStep } from "./app-run.ts";
-import { checkFlux, requestFetch, watchFailure } from "./flux.ts";
+import { checkFlux, describeFailure, requestFetch } from "./flux.ts";
 import { commitFolder, readFolder } from "./folder.ts";
 import { REMOVAL_ANNOTATION } from "./ownership.ts";
 import { describeRemoval, planRemoval, PRUNE, type Removal } from "./plan-removal.ts";
@@ -64,48 +67,36 @@ async function changeNamespaces(
 ): Promise<void> {
   for (const name of names) {
     // Flux removes the fields of every manager whose name starts with "castle".
-    const path = `/api/v1/namespaces/${name}?fieldManager=app-removal`;
+    const path = `${objectPath(Namespaces, { name })}?fieldManager=app-removal`;
     await changeIfExists(api, { ...call, path, signal });
   }
 }
 
-function identify({ kind, metadata }: Deployer): string {
-  return `${kind} ${metadata.namespace}/${metadata.name}`;
-}
-
 async function waitForUninstall(run: AppRun, { deployers, namespaces }: Removal): Promise<void> {
-  const own = deployers.map(identify);
-  const noteFailure = watchFailure();
+  const own = deployers.map(objectName);
   await waitInStep(run, { id: "app-uninstall", title: "Removed by Flux" }, async () => {
     const { releases, kustomizations } = await readClusterObjects(run.api, run.signal);
     // The folder's Kustomization marks all its objects for deletion before it is deleted itself.
     const left = [...releases, ...kustomizations].find((one) =>
       one.metadata.deletionTimestamp === undefined
-        ? identify(one) === own[0]
-        : own.includes(identify(one)) || namespaces.includes(one.metadata.namespace),
+        ? objectName(one) === own[0]
+        : own.includes(objectName(one)) || namespaces.includes(one.metadata.namespace),
     );
-    if (left === undefined) return { detail: own.join(", ") || "nothing to remove" };
+    if (left === undefined) return { result: { detail: own.join(", ") || "nothing to remove" } };
     const { words } = assessCondition(left, "Ready");
-    noteFailure(
-      /^(?:Uninstall|Prune)Failed/.test(words) ? `${identify(left)}: ${words}` : await checkFlux(run),
-    );
-    return `${identify(left)} still exists`;
+    const failure = /^(?:Uninstall|Prune)Failed/.test(words)
+      ? `${objectName(left)}: ${words}`
+      : await checkFlux(run);
+    return { message: `${objectName(left)} still exists`, ...describeFailure(failure) };
   });
 }
-
-const namespaceShape = z.object({ status: z.object({ conditions: z.array(conditionShape).default([]) }) });
 
 async function waitForNamespace(run: AppRun, name: string): Promise<void> {
   const { api, signal } = run;
   await waitInStep(run, { id: `namespace-${name}`, title: "Namespace deleted" }, async () => {
-    const found = await readIfExists(api, {
-      path: `/api/v1/namespaces/${name}`,
-      shape: namespaceShape,
-      signal,
-    });
-    if (found === undefined) return { detail: name };
-    return (
-      found.status.conditions.findLast(({ status }) => status === "True")?.message ?? `${name} is terminating`
-    );
+    const found = await find(api, Namespaces, { name, signal });
+    if (found === undefined) return { result: { detail: name } };
+    const obstacle = found.status.conditions.findLast(({ status }) => status === "True");
+    return { message: obstacle?.message ?? `${name} is terminating` };
   });
 }

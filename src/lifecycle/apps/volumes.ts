@@ -1,8 +1,8 @@
 import { posix } from "node:path";
 import { parseAllDocuments } from "yaml";
-import { z } from "zod";
-import { listItems, metadataShape } from "../../apps/cluster-objects.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { list } from "../../kubernetes/model/read.ts";
+import { StorageClasses } from "../../kubernetes/model/storage.ts";
 import { sha256 } from "../../support/sha256.ts";
 import type { AppRun } from "./app-run.ts";
 
@@ -70,12 +70,7 @@ export function assertClaimsKept(
 
 /** @throws CastleError volume/no-storage */
 export async function assertDefaultClass({ api, signal }: AppRun): Promise<void> {
-  const classes = await listItems(
-    api,
-    "/apis/storage.k8s.io/v1/storageclasses",
-    z.object({ metadata: metadataShape }),
-    signal,
-  );
+  const classes = await list(api, StorageClasses, { signal });
   if (
     classes.some(
       ({ metadata }) => metadata.annotations["storageclass.kubernetes.io/is-default-class"] === "true",

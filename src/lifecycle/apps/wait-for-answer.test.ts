@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { serveObjects } from "../../../test/fixtures/app-cluster.ts";
 import { parseRack } from "../../../test/fixtures/rack-castle.ts";
+import { metadataShape } from "../../kubernetes/model/meta.ts";
 import { serverCertificate } from "../../lab/hypervisor/certificate.ts";
 import { listenOnLoopback } from "../../lab/lan/loopback.ts";
-import { metadataShape } from "../../apps/cluster-objects.ts";
 import { waitForAnswer } from "./wait-for-answer.ts";
 
 const GO_404 = "404 page not found\n";

@@ -1,6 +1,5 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
-import { FailureTimer } from "../../gitops/flux-client.ts";
 import type { CertificateProgress } from "../../kubernetes/certificate-progress.ts";
 import { readProgress } from "../platform/certificates/certificate-state.ts";
 import { FailedOrders, orderAgain } from "../platform/certificates/wait-for-certificates.ts";
@@ -68,7 +67,6 @@ export async function waitForAnswer(
   const orders = new FailedOrders((failed: CertificateProgress & { host: string }) =>
     orderAgain(api, failed, signal),
   );
-  const timer = new FailureTimer();
   const { status } = await waitInStep(run, { id: "app-answer", title: `Response from ${url}` }, async () => {
     const certificates = [...(await readProgress(api, signal)).values()].filter(({ hosts }) =>
       coversHost(hosts, host),
@@ -77,13 +75,14 @@ export async function waitForAnswer(
     if (certificate?.state === "failed") {
       if (await orders.findRefusal([{ ...certificate, host }]))
         throw certificateError(name, host, certificate.error);
-      return "certificate: ordering again";
+      return { message: "certificate: ordering again" };
     }
     if (certificate === undefined ? ordersCertificate : certificate.state === "pending") {
       const { message = "cert-manager has not created it yet" } = certificate ?? {};
-      if (!message.includes("no such host")) timer.reset();
-      else if (timer.hasLasted(ROUTE_TIMEOUT_MS)) throw certificateError(name, host, message);
-      return `certificate: ${message}`;
+      if (!message.includes("no such host"))
+        return { message: `certificate: ${message}`, hasRecovered: true };
+      const failure = { error: certificateError(name, host, message), gracePeriod: ROUTE_TIMEOUT_MS };
+      return { message: `certificate: ${message}`, failure };
     }
     const issuer = certificate === undefined ? selectIssuer(castle, host) : undefined;
     const answer =
@@ -93,15 +92,15 @@ export async function waitForAnswer(
             if (isFailure(error)) return error.message;
             throw error;
           });
-    if (typeof answer === "number") return { status: answer, detail: `HTTP ${answer}` };
-    if (!timer.hasLasted(ROUTE_TIMEOUT_MS)) return answer;
-    throw new CastleError("app/failed", {
+    if (typeof answer === "number") return { result: { status: answer, detail: `HTTP ${answer}` } };
+    const error = new CastleError("app/failed", {
       message: `${name} is running, but ${answer}`,
       hint:
         issuer === undefined
           ? `check in ${folder} that the Ingress has the class traefik and the right port`
           : `give its Ingress a tls section and the annotation cert-manager.io/cluster-issuer: ${issuer}, or disable the chart's Ingress in the values`,
     });
+    return { message: answer, failure: { error, gracePeriod: ROUTE_TIMEOUT_MS } };
   });
   return status;
 }

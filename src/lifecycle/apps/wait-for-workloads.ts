@@ -28,7 +28,8 @@ export function waitUntilReady(run: AppRun, earlier: readonly { readonly message
     const objects = await readClusterObjects(api, signal);
     // Certificates have their own wait.
     const app = describeApps({ ...objects, certificates: [] }, castle).find((one) => one.folder === folder);
-    if (app?.state === "ready") return { detail: app.version ?? "", version: app.version, objects };
+    if (app?.state === "ready")
+      return { result: { detail: app.version ?? "", version: app.version, objects } };
     if (performance.now() - diagnosedAt >= DIAGNOSIS_INTERVAL_MS) {
       const unready = await listUnreadyPods(api, signal, name);
       if (unready.some(({ reason }) => reason === CONTAINER_CREATING)) startedAt = performance.now();
@@ -50,6 +51,6 @@ export function waitUntilReady(run: AppRun, earlier: readonly { readonly message
           : ` (${pod.hasStarted ? "it is running but fails its readiness probe; is the port right?" : pod.reason})`;
       diagnosedAt = performance.now();
     }
-    return `${app?.message ?? app?.state ?? "Flux does not list it"}${pods}`;
+    return { message: `${app?.message ?? app?.state ?? "Flux does not list it"}${pods}` };
   });
 }

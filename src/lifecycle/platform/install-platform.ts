@@ -1,5 +1,6 @@
+import { Pods } from "../../kubernetes/model/pod.ts";
+import { tryList } from "../../kubernetes/model/read.ts";
 import { prepareLabAuthority } from "./lab-authority.ts";
-import { z } from "zod";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { OPTIONAL_WORKLOAD } from "../../platform/labels.ts";
@@ -165,42 +166,15 @@ async function restoreCertificatesStep(
   });
 }
 
-const podsShape = z.object({
-  items: z.array(
-    z.object({
-      status: z.object({
-        containerStatuses: z
-          .array(
-            z.object({
-              image: z.string(),
-              ready: z.boolean(),
-              state: z
-                .object({
-                  waiting: z
-                    .object({ reason: z.string().optional(), message: z.string().optional() })
-                    .optional(),
-                })
-                .optional(),
-            }),
-          )
-          .optional(),
-      }),
-    }),
-  ),
-});
-
 /** Warns if Grafana does not run. The cluster does not wait for it, because its image may be unavailable. */
 export async function reportOptionalWorkload(
   { castle, report, signal }: Pick<CastleRun, "castle" | "report" | "signal">,
   api: Pick<KubernetesApi, "call">,
 ): Promise<void> {
   if (!isMonitored(castle) || !hasGrafana(castle)) return;
-  const selector = encodeURIComponent(`app.kubernetes.io/name=${OPTIONAL_WORKLOAD}`);
-  const path = `/api/v1/namespaces/${MONITORING_NAMESPACE}/pods?labelSelector=${selector}`;
-  const { body } = await api.call({ path, signal });
-  const containers = (podsShape.safeParse(body).data?.items ?? []).flatMap(
-    ({ status }) => status.containerStatuses ?? [],
-  );
+  const labelSelector = `app.kubernetes.io/name=${OPTIONAL_WORKLOAD}`;
+  const pods = await tryList(api, Pods, { namespace: MONITORING_NAMESPACE, labelSelector, signal });
+  const containers = (pods ?? []).flatMap(({ status }) => status.containerStatuses);
   if (containers.some(({ ready }) => ready)) return;
   const { image = "its image", state } = containers[0] ?? {};
   const { reason, message } = state?.waiting ?? {};
@@ -208,6 +182,6 @@ export async function reportOptionalWorkload(
   report({
     type: "warning",
     message: `Grafana is not running yet, but the cluster works without it: ${image}${why === "" ? " is starting" : `: ${why}`}`,
-    hint: `castle kubectl -- -n ${MONITORING_NAMESPACE} describe pod -l app.kubernetes.io/name=${OPTIONAL_WORKLOAD}`,
+    hint: `castle kubectl -- -n ${MONITORING_NAMESPACE} describe pod -l ${labelSelector}`,
   });
 }

@@ -1,5 +1,7 @@
 import { ignoreSilentApi } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { ClusterIssuers } from "../../kubernetes/model/cert-manager.ts";
+import { objectPath } from "../../kubernetes/model/kind.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { buildDnsRecords } from "./dns-records.ts";
 import { listIssuers } from "../../platform/issuers.ts";
@@ -45,7 +47,7 @@ export async function renewLabAccounts(
   for (const { name } of listIssuers(castle, undefined)) {
     await api.call({
       method: "PATCH",
-      path: `/apis/cert-manager.io/v1/clusterissuers/${name}/status?fieldManager=castle`,
+      path: `${objectPath(ClusterIssuers, { name })}/status?fieldManager=castle`,
       contentType: "application/merge-patch+json",
       body: { status: { acme: { uri: null } } },
       signal,

@@ -1,8 +1,8 @@
-import { z } from "zod";
 import { isFailure } from "../../errors/failure.ts";
 import { parseImageName } from "../../image/image-name.ts";
 import { splitReference } from "../../gitops/edit/reference-parts.ts";
-import { readResource } from "../../kubernetes/read-resource.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import { list } from "../../kubernetes/model/read.ts";
 import { platformImages } from "../../platform/components.ts";
 import { ownImage } from "../../spec/defaults.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
@@ -72,22 +72,10 @@ async function isMissing(run: ImageRun, workload: Workload, image: string): Prom
   return !pods.some(({ status }) => status.containerStatuses.some(({ imageID }) => imageID !== ""));
 }
 
-const podsShape = z.object({
-  items: z.array(
-    z.object({
-      spec: z.object({ containers: z.array(z.object({ image: z.string() })) }),
-      status: z.object({
-        containerStatuses: z.array(z.object({ imageID: z.string().default("") })).default([]),
-      }),
-    }),
-  ),
-});
-
 /** Undefined if the cluster does not respond. */
 function listPods(run: ImageRun, workload: Workload, image: string) {
-  const path = `/api/v1/pods?labelSelector=${encodeURIComponent(`app.kubernetes.io/name=${workload}`)}`;
   return queryRunningCluster(run, async (api, signal) => {
-    const { items } = await readResource(api, { path, shape: podsShape, signal });
-    return items.filter(({ spec }) => spec.containers.some((container) => container.image === image));
+    const pods = await list(api, Pods, { labelSelector: `app.kubernetes.io/name=${workload}`, signal });
+    return pods.filter(({ spec }) => spec.containers.some((container) => container.image === image));
   });
 }

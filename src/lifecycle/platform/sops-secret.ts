@@ -1,7 +1,8 @@
-import { z } from "zod";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { OWN_LABELS, ownSecret } from "../../kubernetes/castle-secrets.ts";
+import { decodeSecret, Secrets } from "../../kubernetes/model/core.ts";
+import { tryFind } from "../../kubernetes/model/read.ts";
 import type { KubernetesObject } from "../../kubernetes/object.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import { SOPS_SECRET } from "../../platform/flux-sync.ts";
@@ -68,19 +69,12 @@ export async function saveOwnKeys(
   await runStep(report, step, () => Promise.resolve({ detail: added.join(", ") }));
 }
 
-const secretShape = z.object({ data: z.record(z.string(), z.string()).default({}) });
-
 /** The entries of a Secret in flux-system, as text. */
 export async function readFluxSecret(
   api: KubernetesApi,
   name: string,
   signal: AbortSignal,
 ): Promise<Readonly<Record<string, string>> | undefined> {
-  const path = `/api/v1/namespaces/${FLUX_NAMESPACE}/secrets/${name}`;
-  const { status, body } = await api.call({ path, signal });
-  if (status !== 200) return undefined;
-  const { data } = secretShape.parse(body);
-  return Object.fromEntries(
-    Object.entries(data).map(([key, text]) => [key, Buffer.from(text, "base64").toString("utf8")]),
-  );
+  const secret = await tryFind(api, Secrets, { namespace: FLUX_NAMESPACE, name, signal });
+  return secret && decodeSecret(secret);
 }

@@ -73,3 +73,9 @@ it("the platform is not healthy if the repository cannot be fetched", async () =
     healthy: false,
   });
 });
+
+it("a component is not ready while Flux repeats its failed health check", async () => {
+  const failed = { lastReconciledStatus: "HealthCheckFailed", metadata: { revision: NEW } };
+  const traefik = { ...progressing, lastAppliedRevision: NEW, lastAttemptedRevision: NEW, history: [failed] };
+  expect(await readStatus({ traefik })).toMatchObject({ healthy: false, ready: false, applying: false });
+});

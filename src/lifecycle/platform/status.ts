@@ -1,6 +1,7 @@
-import { z } from "zod";
 import type { App } from "../../apps/app.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
+import { Services } from "../../kubernetes/model/network.ts";
+import { tryFind } from "../../kubernetes/model/read.ts";
 import { listExpectedComponents } from "../../platform/components.ts";
 import { APPLY_TIMEOUT_MINUTES } from "../../platform/flux-sync.ts";
 import { ingressAddress, hasExternalIngress } from "../../platform/pool.ts";
@@ -100,31 +101,27 @@ export async function readPlatformStatus(
 function assessComponent({ sources, components }: FluxState, name: string, now: Date): ComponentStatus {
   const component = components.get(name);
   if (component === undefined) return { name, ready: false, applying: false, message: "not found" };
-  const { revision, verdict, current, isUpdating, source } = component;
+  const { revision, health, current, isUpdating, source } = component;
   const sinceFetch = now.getTime() - Date.parse(sources.get(source)?.fetchedAt ?? "");
   return {
     name,
     // During its check every minute, Flux does not report the component's health.
-    ready: verdict.kind !== "false" && current,
+    ready: health.kind !== "false" && current,
     // A controller that does not run reports no failure either.
     applying: isUpdating && sinceFetch < APPLY_TIMEOUT_MINUTES * 60_000,
     ...(revision === undefined ? {} : { revision }),
-    message: verdict.words,
+    message: health.words,
   };
 }
-
-const serviceShape = z.object({
-  status: z.object({
-    loadBalancer: z.object({ ingress: z.array(z.object({ ip: z.string() })).optional() }),
-  }),
-});
 
 export async function readIngressAddress(
   api: KubernetesApi,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const path = `/api/v1/namespaces/${TRAEFIK_NAMESPACE}/services/${TRAEFIK_SERVICE}`;
-  const { status, body } = await api.call({ path, signal });
-  if (status !== 200) return undefined;
-  return serviceShape.safeParse(body).data?.status.loadBalancer.ingress?.[0]?.ip;
+  const service = await tryFind(api, Services, {
+    namespace: TRAEFIK_NAMESPACE,
+    name: TRAEFIK_SERVICE,
+    signal,
+  });
+  return service?.status.loadBalancer.ingress[0]?.ip;
 }

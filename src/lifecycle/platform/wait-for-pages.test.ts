@@ -71,7 +71,14 @@ function podsThat(areReady: () => boolean): Pick<KubernetesApi, "call"> {
 
 function fluxWith(isMetallbThere: boolean): FluxState {
   const verdict = assessCondition({ metadata: {} }, "Ready");
-  const component = { revision: undefined, isOutdated: false, isUpdating: false, source: "", verdict };
+  const component = {
+    revision: undefined,
+    isOutdated: false,
+    isUpdating: false,
+    source: "",
+    verdict,
+    health: verdict,
+  };
   return {
     sources: new Map(),
     components: new Map([

@@ -1,11 +1,11 @@
 import { request } from "node:https";
-import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreSilentApi } from "../../errors/failure.ts";
 import type { StepResult } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { reportsReady } from "../../kubernetes/conditions.ts";
-import { readResource } from "../../kubernetes/read-resource.ts";
+import { isReady } from "../../kubernetes/model/meta.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import { list } from "../../kubernetes/model/read.ts";
 import { ingressAddress } from "../../platform/pool.ts";
 import { siteTrust } from "../../platform/site-trust.ts";
 import type { Castle, Site } from "../../spec/castle.ts";
@@ -45,17 +45,6 @@ interface PageTiming {
   /** Milliseconds for each page once the components in front of it and their pods are healthy. */
   readonly pageTimeout?: number;
 }
-
-const podsShape = z.object({
-  items: z.array(
-    z.object({
-      metadata: z.object({ namespace: z.string() }),
-      status: z.object({
-        conditions: z.array(z.object({ type: z.string(), status: z.string() })).default([]),
-      }),
-    }),
-  ),
-});
 
 /**
  * Requests every site's page by HTTPS at the ingress address, like a visitor on the cluster's network, and accepts only
@@ -146,8 +135,8 @@ class PathToPages {
     const now = performance.now();
     if (now - this.#examinedAt >= PODS_INTERVAL_MS) {
       this.#examinedAt = now;
-      const isReady = this.#areNodesReady && (await this.#isReady());
-      this.#readySince = isReady ? (this.#readySince ?? now) : undefined;
+      const isServing = this.#areNodesReady && (await this.#isReady());
+      this.#readySince = isServing ? (this.#readySince ?? now) : undefined;
     }
     return this.#readySince === undefined ? -1 : performance.now() - this.#readySince;
   }
@@ -155,15 +144,9 @@ class PathToPages {
   async #isReady(): Promise<boolean> {
     try {
       if (!allReady(await this.#watcher.latest(), this.#components)) return false;
-      const path = "/api/v1/pods?labelSelector=app.kubernetes.io%2Fpart-of%3Dcastle";
-      const { items } = await readResource(this.#watcher.api, {
-        path,
-        shape: podsShape,
-        signal: this.#signal,
-      });
-      return items
-        .filter(({ metadata }) => this.#namespaces.has(metadata.namespace))
-        .every(({ status }) => reportsReady(status.conditions));
+      const query = { labelSelector: "app.kubernetes.io/part-of=castle", signal: this.#signal };
+      const pods = await list(this.#watcher.api, Pods, query);
+      return pods.filter(({ metadata }) => this.#namespaces.has(metadata.namespace)).every(isReady);
     } catch (error) {
       return ignoreSilentApi(error) ?? false;
     }

@@ -13,11 +13,11 @@ describe("a cluster that is silent for a moment", () => {
     const advance = useManualClock();
     const began = performance.now();
     let wasAway = false;
-    const answer = await pollCluster(
+    const answer = await pollCluster<string>(
       async () => {
         advance(5);
-        if (performance.now() - began <= 2 * silence) return undefined;
-        if (wasAway) return "done";
+        if (performance.now() - began <= 2 * silence) return { message: "waiting" };
+        if (wasAway) return { result: "done" };
         wasAway = true;
         throw silent();
       },

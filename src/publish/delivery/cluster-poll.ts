@@ -1,5 +1,5 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { poll, type PollOptions } from "../../support/poll.ts";
+import { type Observation, waitForFlux, type WaitOptions } from "../../flux/wait.ts";
 
 /** Milliseconds without an answer that a restarting node or a moving address may cause. */
 const API_SILENCE_TIMEOUT_MS = 30_000;
@@ -7,50 +7,35 @@ const API_SILENCE_TIMEOUT_MS = 30_000;
 const POLL_INTERVAL_MS = 500;
 
 /**
- * Like `poll`, but tolerates a cluster that is unreachable for a while: the release depends on its commit, and not on
- * this connection.
- * @throws CastleError publish/unverified where it stays away or does not let us look
+ * Waits for a committed release. A cluster that cannot be read says nothing about the release, which depends on its
+ * commit and not on this connection.
+ * @throws CastleError publish/unverified if the cluster stays unreachable or denies access
  */
-export async function pollCluster<T>(
-  query: () => Promise<T | undefined>,
-  { silenceTimeout = API_SILENCE_TIMEOUT_MS, ...options }: PollOptions & { readonly silenceTimeout?: number },
+export function pollCluster<T>(
+  observe: () => Promise<Observation<T>>,
+  { silenceTimeout = API_SILENCE_TIMEOUT_MS, ...options }: WaitOptions & { readonly silenceTimeout?: number },
 ): Promise<T> {
-  let lastAnswer = performance.now();
-  let lastError: CastleError | undefined;
-  return poll(
-    async () => {
-      try {
-        const answer = await query();
-        lastAnswer = performance.now();
-        lastError = undefined;
-        return answer;
-      } catch (error) {
-        if (!(error instanceof CastleError)) throw error;
-        if (error.code === "kubernetes/refused") throw unverified(error);
-        if (error.code !== "kubernetes/unreachable") throw error;
-        if (performance.now() - lastAnswer >= silenceTimeout) throw unverified(error);
-        lastError = error;
-        return undefined;
-      }
+  return waitForFlux(observe, {
+    ...options,
+    onSilence: (error, duration) => {
+      if (duration >= silenceTimeout) throw unverified(error);
+      return undefined;
     },
-    { ...options, onTimeout: () => (lastError === undefined ? options.onTimeout() : unverified(lastError)) },
-  );
+    onTimeout: (last, silence) =>
+      silence === undefined ? options.onTimeout(last, silence) : unverified(silence),
+  }).catch((error: unknown) => {
+    throw error instanceof CastleError && error.code === "kubernetes/refused" ? unverified(error) : error;
+  });
 }
 
 /** The same for a single query. */
-export async function queryCluster<T>(query: () => Promise<T>, signal: AbortSignal): Promise<T> {
-  const look = async () => ({ found: await query() });
-  const { found } = await pollCluster(look, {
+export function queryCluster<T>(query: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  return pollCluster(async () => ({ result: await query() }), {
     interval: POLL_INTERVAL_MS,
     timeout: API_SILENCE_TIMEOUT_MS,
     signal,
-    onTimeout: unanswered,
+    onTimeout: () => new Error("the cluster query timed out without an error"),
   });
-  return found;
-}
-
-function unanswered(): Error {
-  return new Error("the cluster query timed out without an error");
 }
 
 function unverified(cause: CastleError): CastleError {

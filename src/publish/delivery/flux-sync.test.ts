@@ -1,15 +1,15 @@
 import { expect, it } from "vitest";
+import { GitRepositories, Kustomizations } from "../../flux/model.ts";
 import { findFluxSync, type FluxObjects } from "./flux-sync.ts";
 
 const namespace = "flux-system";
-const source = (name: string, branch = "main", url = "https://git.lan/k8s.git") => ({
-  metadata: { name, namespace },
-  spec: { url, ref: { branch } },
-});
-const kustomization = (name: string, path: string, from: string) => ({
-  metadata: { name, namespace },
-  spec: { path, sourceRef: { kind: "GitRepository", name: from } },
-});
+const source = (name: string, branch = "main", url = "https://git.lan/k8s.git") =>
+  GitRepositories.shape.parse({ metadata: { name, namespace }, spec: { url, ref: { branch } } });
+const kustomization = (name: string, path: string, from: string) =>
+  Kustomizations.shape.parse({
+    metadata: { name, namespace },
+    spec: { path, sourceRef: { kind: "GitRepository", name: from } },
+  });
 const remote = { url: "git@git.lan:k8s.git", branch: "main" };
 const FILE = "clusters/fortress/castle/sites/blog.yaml";
 const found = (objects: Omit<FluxObjects, "configured">, configured?: FluxObjects["configured"]) => {
@@ -76,6 +76,7 @@ const fail = (
 ) => ({
   ...one,
   status: {
+    ...one.status,
     lastAttemptedRevision: `main@sha1:${TIP}`,
     conditions: [{ type: "Ready", status: "False" as const, reason, message }],
   },

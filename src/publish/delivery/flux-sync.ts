@@ -1,21 +1,19 @@
 import { posix } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
-import type { RemoteName } from "../../gitops/failure.ts";
 import {
-  adviseOnFailure,
-  findFailedDependency,
-  type FluxGitRepository,
-  type FluxKustomization,
-  fluxListPath,
+  findReferenced,
   type FluxObject,
-  gitRepositoryList,
-  isUnknownKind,
-  kustomizationList,
-  readyCondition,
+  GitRepositories,
+  type GitRepository,
+  type Kustomization,
+  Kustomizations,
   revisionCommit,
-} from "../../gitops/flux-client.ts";
-import { assessCondition } from "../../kubernetes/conditions.ts";
-import { readIfExists } from "../../kubernetes/read-resource.ts";
+} from "../../flux/model.ts";
+import { adviseOnFailure, assessAttempt, findFailedDependency, isUnknownKind } from "../../flux/readiness.ts";
+import type { RemoteName } from "../../gitops/failure.ts";
+import { findCondition } from "../../kubernetes/model/meta.ts";
+import { listIfServed } from "../../kubernetes/model/read.ts";
+import { objectName } from "../../kubernetes/object.ts";
 import { poll } from "../../support/poll.ts";
 import { quoteMessage } from "../../support/quote.ts";
 import type { DeliveryCluster } from "./delivery.ts";
@@ -25,8 +23,8 @@ export const FLUX_GRACE_PERIOD_MS = 5_000;
 
 /** The Flux objects that apply a file of the repository. */
 export interface FluxSync {
-  readonly source: FluxGitRepository;
-  readonly kustomizations: readonly FluxKustomization[];
+  readonly source: GitRepository;
+  readonly kustomizations: readonly Kustomization[];
   /** Problems that this release may fix, or that do not keep it from being applied. */
   readonly warnings: readonly string[];
   /** The current error, if they cannot apply a release now; Flux retries by itself. */
@@ -35,8 +33,8 @@ export interface FluxSync {
 
 /** All sources and Kustomizations of a cluster. */
 export interface FluxObjects {
-  readonly sources: readonly FluxGitRepository[];
-  readonly kustomizations: readonly FluxKustomization[];
+  readonly sources: readonly GitRepository[];
+  readonly kustomizations: readonly Kustomization[];
   /** The GitRepository that follows the manifests; by default castle finds it by URL and branch. */
   readonly configured: DeliveryCluster["source"];
 }
@@ -46,11 +44,11 @@ export async function readFluxObjects(
   { api, source: configured }: DeliveryCluster,
   signal: AbortSignal,
 ): Promise<FluxObjects> {
-  const [sources, kustomizations] = await Promise.all([
-    readIfExists(api, { path: fluxListPath("GitRepository"), shape: gitRepositoryList, signal }),
-    readIfExists(api, { path: fluxListPath("Kustomization"), shape: kustomizationList, signal }),
+  const [sources = [], kustomizations = []] = await Promise.all([
+    listIfServed(api, GitRepositories, { signal }),
+    listIfServed(api, Kustomizations, { signal }),
   ]);
-  return { sources: sources?.items ?? [], kustomizations: kustomizations?.items ?? [], configured };
+  return { sources, kustomizations, configured };
 }
 
 /**
@@ -66,7 +64,7 @@ export function findFluxSync(
 ): FluxSync {
   const candidates = chooseSources(sources, remote, configured);
   const following = all.flatMap((kustomization) => {
-    const source = candidates.find((one) => isAppliedFrom(kustomization, one));
+    const source = findReferenced(candidates, kustomization, kustomization.spec.sourceRef);
     return source === undefined ? [] : [{ source, kustomization, depth: folderDepth(kustomization, file) }];
   });
   // Overlays and bases may be outside of the Kustomization's path, so any Kustomization of the repository may apply
@@ -74,7 +72,7 @@ export function findFluxSync(
   const nearest = following.toSorted((one, other) => other.depth - one.depth)[0];
   if (nearest === undefined) {
     throw fluxError(
-      `No Kustomization uses ${candidates.map(fluxObjectName).join(" or ")} as its source`,
+      `No Kustomization uses ${candidates.map(objectName).join(" or ")} as its source`,
       "flux get kustomizations -A",
     );
   }
@@ -90,8 +88,8 @@ export function findFluxSync(
     (one) =>
       configured !== undefined &&
       !kustomizations.includes(one) &&
-      posix.dirname(one.spec.path ?? "") === posix.dirname(nearest.kustomization.spec.path ?? "") &&
-      assessCondition(one, "Ready").kind === "false",
+      posix.dirname(one.spec.path) === posix.dirname(nearest.kustomization.spec.path) &&
+      assessAttempt(one).kind === "false",
   );
   const warnings = [
     ...kustomizations.flatMap(checkKustomization),
@@ -133,23 +131,12 @@ export async function waitForFluxSync(
   );
 }
 
-function isAppliedFrom(
-  { spec: { sourceRef }, metadata }: FluxKustomization,
-  source: FluxGitRepository,
-): boolean {
-  return (
-    sourceRef.kind === "GitRepository" &&
-    sourceRef.name === source.metadata.name &&
-    (sourceRef.namespace ?? metadata.namespace) === source.metadata.namespace
-  );
-}
-
 /** The sources of the repository's branch, else one of another branch. */
 function chooseSources(
-  sources: readonly FluxGitRepository[],
+  sources: readonly GitRepository[],
   remote: RemoteName,
   configured: DeliveryCluster["source"],
-): readonly FluxGitRepository[] {
+): readonly GitRepository[] {
   const named = sources.find(
     ({ metadata }) => metadata.name === configured?.name && metadata.namespace === configured.namespace,
   );
@@ -158,68 +145,64 @@ function chooseSources(
   const onBranch = following.filter(({ spec }) => (spec.ref?.branch ?? "master") === remote.branch);
   if (onBranch.length > 0) return onBranch;
   if (following.length > 0) return following.slice(0, 1);
-  const existing = sources.map((one) => `${fluxObjectName(one)} ${one.spec.url}`);
+  const existing = sources.map((one) => `${objectName(one)} ${one.spec.url}`);
   throw fluxError(
     `No GitRepository in the cluster follows ${remote.url}${existing.length === 0 ? ": Flux has none" : `; there are ${existing.join(", ")}`}`,
     "flux create source git, or fix gitops.repository",
   );
 }
 
-function isSameSource(one: FluxGitRepository, other: FluxGitRepository): boolean {
+function isSameSource(one: GitRepository, other: GitRepository): boolean {
   return (
     normalizeAddress(one.spec.url) === normalizeAddress(other.spec.url) &&
     one.spec.ref?.branch === other.spec.ref?.branch
   );
 }
 
-function checkSource(source: FluxGitRepository, { branch }: RemoteName): void {
+function checkSource(source: GitRepository, { branch }: RemoteName): void {
   const { spec } = source;
-  const isAppliedFrom = spec.ref?.branch;
-  if (isAppliedFrom !== branch) {
+  const followed = spec.ref?.branch;
+  if (followed !== branch) {
     throw fluxError(
-      `${fluxObjectName(source)} follows ${isAppliedFrom === undefined ? "no branch" : `the branch ${isAppliedFrom}`}, but castle commits to ${branch}`,
-      `set gitops.branch to ${isAppliedFrom ?? "the branch that Flux follows"}`,
+      `${objectName(source)} follows ${followed === undefined ? "no branch" : `the branch ${followed}`}, but castle commits to ${branch}`,
+      `set gitops.branch to ${followed ?? "the branch that Flux follows"}`,
     );
   }
-  if (spec.suspend === true)
-    throw fluxError(`${fluxObjectName(source)} is suspended`, resumeCommand("source git", source));
+  if (spec.suspend)
+    throw fluxError(`${objectName(source)} is suspended`, resumeCommand("source git", source));
 }
 
-function fetchError(source: FluxGitRepository): CastleError | undefined {
+function fetchError(source: GitRepository): CastleError | undefined {
   const reason = notReadyReason(source);
-  return reason === undefined ? undefined : fluxError(reason, describe("gitrepository", source));
+  return reason === undefined ? undefined : fluxError(reason, describeCommand(source));
 }
 
 /** The next release may fix unhealthy objects or a refused image, but not the other manifests. */
-function applyError(one: FluxKustomization, tip: string | undefined): CastleError | undefined {
+function applyError(one: Kustomization, tip: string | undefined): CastleError | undefined {
   const message = notReadyReason(one);
   if (message === undefined) return undefined;
-  const attempted = revisionCommit(one.status?.lastAttemptedRevision) ?? tip;
-  const { reason } = readyCondition(one) ?? {};
+  const attempted = revisionCommit(one.status.lastAttemptedRevision) ?? tip;
+  const { reason } = findCondition(one, "Ready") ?? {};
   const isWrong = reason === "BuildFailed" || isUnknownKind(message);
   if (reason !== "ArtifactFailed" && !(isWrong && attempted === (tip ?? attempted))) return undefined;
-  return fluxError(message, adviseOnFailure(message) ?? describe("kustomization", one));
+  return fluxError(message, adviseOnFailure(message) ?? describeCommand(one));
 }
 
-function checkKustomization(one: FluxKustomization): readonly string[] {
-  if (one.spec.suspend === true)
-    throw fluxError(`${fluxObjectName(one)} is suspended`, resumeCommand("kustomization", one));
+function checkKustomization(one: Kustomization): readonly string[] {
+  if (one.spec.suspend)
+    throw fluxError(`${objectName(one)} is suspended`, resumeCommand("kustomization", one));
   const reason = notReadyReason(one);
   return reason === undefined ? [] : [reason];
 }
 
 function notReadyReason(one: FluxObject): string | undefined {
-  const ready = readyCondition(one);
-  if (ready?.status !== "False") return undefined;
-  return `${fluxObjectName(one)} is not ready: ${ready.reason ?? ""}: ${quoteMessage(ready.message ?? "")}`;
+  const ready = findCondition(one, "Ready", "False");
+  if (ready === undefined) return undefined;
+  return `${objectName(one)} is not ready: ${ready.reason ?? ""}: ${quoteMessage(ready.message ?? "")}`;
 }
 
-function describe(kind: string, { metadata: { namespace, name } }: FluxObject): string {
-  return `kubectl -n ${namespace} describe ${kind} ${name}`;
-}
-
-export function fluxObjectName({ metadata: { namespace, name }, ...rest }: FluxObject): string {
-  return `${"url" in rest.spec ? "GitRepository" : "Kustomization"} ${namespace}/${name}`;
+function describeCommand({ kind, metadata: { namespace, name } }: FluxObject): string {
+  return `kubectl -n ${namespace} describe ${kind.toLowerCase()} ${name}`;
 }
 
 function resumeCommand(kind: string, { metadata: { namespace, name } }: FluxObject): string {
@@ -245,7 +228,7 @@ function normalizeAddress(url: string): string {
 }
 
 /** Length of the Kustomization's path if it contains the file, else -1. */
-function folderDepth({ spec: { path = "." } }: FluxKustomization, file: string): number {
+function folderDepth({ spec: { path } }: Kustomization, file: string): number {
   const folder = path.replace(/^(?:\.\/)+/, "").replace(/\/+$/, "");
   if (folder === "" || folder === ".") return 0;
   return file.startsWith(`${folder}/`) ? folder.length : -1;

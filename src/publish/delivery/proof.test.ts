@@ -6,6 +6,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import { afterEach, describe, expect, it } from "vitest";
 import { refusal, StubApi, type StubResponse } from "../../../test/fixtures/stub-api.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import { Deployments } from "../../kubernetes/model/workload.ts";
 import { provePods, provePublic } from "./proof.ts";
 import { createWebEndpoint, type SiteEndpoint } from "./site-endpoint.ts";
 
@@ -31,15 +33,15 @@ describe("a pod, asked through the API server", () => {
   async function prove(...first: readonly StubResponse[]) {
     const answers = [...first];
     cluster = await StubApi.open(() => answers.shift() ?? { body: text });
-    const pod = {
+    const pod = Pods.shape.parse({
       metadata: { name: "web-1", namespace: "blog", uid: "p" },
       spec: { containers: [{ name: "web", image: site.image }] },
       status: { containerStatuses: [{ name: "web", imageID: `x@${digest}` }] },
-    };
-    const workload = {
+    });
+    const workload = Deployments.shape.parse({
       metadata: { name: "web", namespace: "blog", uid: "d" },
       spec: { selector: {}, template: { spec: pod.spec } },
-    };
+    });
     return provePods({ site, signal }, { api: cluster.api }, [{ workload, pods: [pod] }], facts);
   }
 

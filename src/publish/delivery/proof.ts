@@ -3,6 +3,8 @@ import { gunzipSync } from "node:zlib";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { objectPath } from "../../kubernetes/model/kind.ts";
+import { type Pod, Pods } from "../../kubernetes/model/pod.ts";
 import { isApiServerError, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
 import { poll } from "../../support/poll.ts";
 import type { ReleaseFile } from "../release.ts";
@@ -12,7 +14,7 @@ import type { ReleaseFacts } from "./release-facts.ts";
 import type { RolledOutWorkload } from "./rollout.ts";
 import { findHomePage, sampleFiles, toUrlPath } from "./sample.ts";
 import type { HttpRequester, HttpResponse, SiteEndpoint } from "./site-endpoint.ts";
-import { findContainer, type Pod } from "./workload.ts";
+import { findContainer } from "./workload.ts";
 
 export interface PodProof {
   readonly namespace: string;
@@ -56,7 +58,7 @@ async function provePod(
   const { namespace, name } = pod.metadata;
   const subject = `Pod ${namespace}/${name}`;
   const container = findContainer(pod.spec, site.image);
-  const status = pod.status?.containerStatuses?.find((one) => one.name === container?.name);
+  const status = pod.status.containerStatuses.find((one) => one.name === container?.name);
   const imageId = status?.imageID ?? "";
   if (!facts.imageIds.some((digest) => imageId.endsWith(digest))) {
     throw wrongBytesError(
@@ -65,11 +67,10 @@ async function provePod(
     );
   }
   const port =
-    container?.ports?.find((one) => one.name === "http")?.containerPort ??
-    container?.ports?.[0]?.containerPort;
+    container?.ports.find((one) => one.name === "http")?.containerPort ?? container?.ports[0]?.containerPort;
   const request = createPodRequester(
     api,
-    `/api/v1/namespaces/${namespace}/pods/${name}${port === undefined ? "" : `:${port}`}/proxy`,
+    `${objectPath(Pods, pod.metadata)}${port === undefined ? "" : `:${port}`}/proxy`,
   );
   const files = sampleFiles(facts.files);
   await queryCluster(async () => {

@@ -3,7 +3,7 @@ import type { Delivery, DeliveryCluster, ReleaseName } from "./delivery.ts";
 import { findFluxSync, type FluxSync, readFluxObjects } from "./flux-sync.ts";
 import type { ManifestCommit } from "./manifest-commit.ts";
 import { type PodProof, provePods, provePublic, type PublicProof } from "./proof.ts";
-import { RevisionChecker, waitForKustomizations, waitForSource } from "./reconcile.ts";
+import { trackRelease, waitForKustomizations, waitForSource } from "./reconcile.ts";
 import { readReleaseFacts, type ReleaseFacts } from "./release-facts.ts";
 import { type RolledOutWorkload, waitForRollout } from "./rollout.ts";
 import type { DeliveryRun } from "./run.ts";
@@ -39,7 +39,7 @@ export async function proveRollout(
   pendingFacts.catch(() => {});
   let workloads: readonly RolledOutWorkload[] = [];
   await run.phase({ phase: "rollout", step: "rollout", title: "Rollout" }, async () => {
-    const revisions = new RevisionChecker(delivery, release, commit);
+    const tracker = trackRelease(delivery, release, commit);
     const found =
       sync ??
       (await queryCluster(
@@ -51,9 +51,9 @@ export async function proveRollout(
           ),
         delivery.signal,
       ));
-    await waitForSource(delivery, cluster, found, revisions);
-    await waitForKustomizations(delivery, cluster, found, revisions);
-    workloads = await waitForRollout(delivery, cluster, { release, place, sync: found, revisions });
+    await waitForSource(delivery, cluster, found, tracker);
+    await waitForKustomizations(delivery, cluster, found, tracker);
+    workloads = await waitForRollout(delivery, cluster, { release, place, sync: found, tracker });
     const pods = workloads.reduce((sum, one) => sum + one.pods.length, 0);
     return { detail: `${pods} ${pods === 1 ? "pod" : "pods"}` };
   });

@@ -3,6 +3,8 @@ import { isFailure } from "../../errors/failure.ts";
 import { pullScope } from "../../image/image-name.ts";
 import type { RegistryClient } from "../../image/registry-client.ts";
 import type { FoundCredentials } from "../../image/registry-credentials.ts";
+import { find } from "../../kubernetes/model/read.ts";
+import { type Deployment, Deployments } from "../../kubernetes/model/workload.ts";
 import {
   ensurePullSecret,
   type PullLogin,
@@ -12,7 +14,7 @@ import {
 import type { Delivery, DeliveryCluster, ReleaseName } from "./delivery.ts";
 import type { LiveRelease } from "./live-release.ts";
 import type { DeliveryRun } from "./run.ts";
-import { findWorkloads, readWorkload, type Workload } from "./workload.ts";
+import { findWorkloads } from "./workload.ts";
 
 /** The login for nodes to pull a private image. */
 export interface PullAccess {
@@ -115,7 +117,7 @@ async function findPullPlaces(
   const found =
     named === undefined
       ? await findWorkloads(api, site.image, signal)
-      : [await readWorkload(api, named, signal)].filter((one) => one !== undefined);
+      : [await find(api, Deployments, { ...named, signal })].filter((one) => one !== undefined);
   if (found.length === 0 && named !== undefined) {
     return [{ namespace: named.namespace, account: DEFAULT_ACCOUNT, name }];
   }
@@ -126,11 +128,11 @@ async function findPullPlaces(
 }
 
 /** The API server does not add the account's pull secrets to a pod that names its own. */
-function usesDefaultPullSecrets({ spec }: Workload, name: string): boolean {
-  const { imagePullSecrets = [] } = spec.template.spec;
+function usesDefaultPullSecrets({ spec }: Deployment, name: string): boolean {
+  const { imagePullSecrets } = spec.template.spec;
   return imagePullSecrets.length === 0 || imagePullSecrets.some((one) => one.name === name);
 }
 
-function toPullPlace({ metadata: { namespace }, spec }: Workload, name: string): PullSecretTarget {
+function toPullPlace({ metadata: { namespace }, spec }: Deployment, name: string): PullSecretTarget {
   return { namespace, account: spec.template.spec.serviceAccountName ?? DEFAULT_ACCOUNT, name };
 }

@@ -1,6 +1,8 @@
 import { beforeEach, expect, it, onTestFinished } from "vitest";
 import { useManualClock } from "../../../test/fixtures/manual-clock.ts";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
+import { CommitTracker } from "../../flux/commit-tracker.ts";
+import { GitRepositories, Kustomizations } from "../../flux/model.ts";
 import { readFluxObjects, waitForFluxSync } from "./flux-sync.ts";
 import { waitForKustomizations, waitForSource } from "./reconcile.ts";
 
@@ -8,12 +10,15 @@ const COMMIT = "c".repeat(40);
 const REVISION = `main@sha1:${COMMIT}`;
 const URL = "https://git.lan/k8s.git";
 const metadata = { name: "sites", namespace: "flux-system" };
-const source = { metadata, spec: { url: URL, ref: { branch: "main" } } };
-const kustomization = { metadata, spec: { sourceRef: { kind: "GitRepository", name: "sites" } } };
+const source = GitRepositories.shape.parse({ metadata, spec: { url: URL, ref: { branch: "main" } } });
+const kustomization = Kustomizations.shape.parse({
+  metadata,
+  spec: { sourceRef: { kind: "GitRepository", name: "sites" } },
+});
 
 const { signal } = new AbortController();
 const context = { now: () => new Date(), signal };
-const revisions = { holds: async (revision: string | undefined) => revision === COMMIT };
+const tracker = new CommitTracker({ fetchTip: async () => {}, isAncestor: async () => false }, COMMIT);
 const ready = (status: string, reason: string, message = "") => ({ type: "Ready", status, reason, message });
 
 let advance: (milliseconds: number) => void;
@@ -48,7 +53,7 @@ it("Flux may say no once, however late, and fetch the commit then", async () => 
   const cluster = await openFluxStub((at) =>
     at < 5_500 ? { condition: working } : at < 6_500 ? { condition: late } : fetched,
   );
-  const fetching = waitForSource(context, cluster, { source }, revisions);
+  const fetching = waitForSource(context, cluster, { source }, tracker);
   await expect(fetching).resolves.toBeUndefined();
 });
 
@@ -58,7 +63,7 @@ it("a lasting error is reported in seconds, with Flux' words", async () => {
     context,
     await openFluxStub(() => ({ condition: late })),
     { source },
-    revisions,
+    tracker,
   );
   await expect(refused).rejects.toMatchObject({
     code: "publish/flux",
@@ -77,14 +82,14 @@ it("what Flux could not apply at its first attempt may be applied at the next", 
     context,
     await openFluxStub(says),
     { kustomizations: [kustomization] },
-    revisions,
+    tracker,
   );
   await expect(taken).resolves.toBeUndefined();
 });
 
 it("repeated failures to apply are reported, also between two attempts", async () => {
   const cluster = await openFluxStub((at) => (at % 2_000 < 1_000 ? failed : { condition: working, status }));
-  const taken = waitForKustomizations(context, cluster, { kustomizations: [kustomization] }, revisions);
+  const taken = waitForKustomizations(context, cluster, { kustomizations: [kustomization] }, tracker);
   await expect(taken).rejects.toMatchObject({ message: expect.stringContaining("no such file") });
 });
 

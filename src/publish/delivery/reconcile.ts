@@ -1,25 +1,23 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { showsRelease } from "../../gitops/edit/image-edit.ts";
+import { CommitTracker } from "../../flux/commit-tracker.ts";
+import { FLUX_KINDS, type FluxObject, type Kustomization, Kustomizations } from "../../flux/model.ts";
 import {
   adviseOnFailure,
-  annotateReconcile,
-  FailureTimer,
+  assessAttempt,
   findFailedDependency,
-  type FluxKustomization,
-  fluxListPath,
-  type FluxObject,
-  fluxObjectPath,
-  gitRepositoryShape,
-  kustomizationList,
-  kustomizationShape,
-  readyCondition,
-  revisionCommit,
-} from "../../gitops/flux-client.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { readResource, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+  isWaitingForDependency,
+} from "../../flux/readiness.ts";
+import { requestReconcile } from "../../flux/request.ts";
+import type { Failure, Observation } from "../../flux/wait.ts";
+import { showsRelease } from "../../gitops/edit/image-edit.ts";
+import { objectPath } from "../../kubernetes/model/kind.ts";
+import { findCondition } from "../../kubernetes/model/meta.ts";
+import { type Api, get, list } from "../../kubernetes/model/read.ts";
+import { objectName } from "../../kubernetes/object.ts";
+import { unexpectedResponseError } from "../../kubernetes/read-resource.ts";
 import { pollCluster } from "./cluster-poll.ts";
 import type { Delivery, DeliveryCluster, ReleaseName } from "./delivery.ts";
-import { FLUX_GRACE_PERIOD_MS, fluxObjectName, type FluxSync } from "./flux-sync.ts";
+import { FLUX_GRACE_PERIOD_MS, type FluxSync } from "./flux-sync.ts";
 import { readLiveRelease } from "./live-release.ts";
 
 const POLL_INTERVAL_MS = 100;
@@ -32,45 +30,36 @@ const SELF_RECONCILE_MS = 1_000;
 const RECONCILE_TIMEOUT_MS = 60_000;
 
 type ReconcileContext = Pick<Delivery, "now" | "signal">;
-type RevisionCheck = Pick<RevisionChecker, "holds">;
+
+/** Follows our commit, and later ones that still name the release. Any other throws CastleError publish/superseded. */
+export function trackRelease(delivery: Delivery, release: ReleaseName, commit: string): CommitTracker {
+  return new CommitTracker(delivery.manifests.repository, commit, async (revision) => {
+    const { place } = await readLiveRelease(delivery, { commit: revision });
+    if (showsRelease(place, release)) return;
+    throw new CastleError("publish/superseded", {
+      message: `${release.tag} was superseded: the later commit ${revision.slice(0, 12)} specifies ${place.tag ?? place.digest ?? "another image"}`,
+      hint: "castle releases shows what is live",
+      details: { revision, commit, tag: place.tag },
+    });
+  });
+}
 
 /**
- * Makes Flux fetch at once, and waits until it has our commit. A handled request does not say which revision was
- * fetched.
- * @throws CastleError publish/flux with Flux' own words, publish/superseded, publish/unverified
+ * Makes Flux fetch at once, and waits until it has our commit.
+ * @throws CastleError publish/flux with Flux's own words, publish/superseded, publish/unverified
  */
 export async function waitForSource(
-  { now, signal }: ReconcileContext,
+  context: ReconcileContext,
   { api }: DeliveryCluster,
   { source }: Pick<FluxSync, "source">,
-  revisions: RevisionCheck,
+  commit: CommitTracker,
 ): Promise<void> {
-  const path = fluxObjectPath("GitRepository", source.metadata);
-  let requested = false;
-  let lastMessage = "no status yet";
-  const failure = new FailureTimer();
-  await pollCluster(
-    async () => {
-      const found = await readResource(api, { path, shape: gitRepositoryShape, signal });
-      if (await revisions.holds(revisionCommit(found.status?.artifact?.revision))) return true;
-      if (!requested) await requestReconcile(api, path, now(), signal);
-      requested = true;
-      const ready = readyCondition(found);
-      lastMessage = readyMessage(found) ?? lastMessage;
-      if (found.spec.suspend === true)
-        throw fluxStuckError(`${fluxObjectName(source)} was suspended in the meantime`);
-      // While Flux retries, the condition is Unknown, which does not clear the error.
-      if (ready?.status === "True") failure.reset();
-      if (ready?.status !== "False" || !failure.hasLasted(FLUX_GRACE_PERIOD_MS)) return undefined;
-      throw fluxStuckError(`${fluxObjectName(source)} cannot fetch the commit: ${lastMessage}`);
-    },
-    {
-      interval: POLL_INTERVAL_MS,
-      timeout: RECONCILE_TIMEOUT_MS,
-      signal,
-      onTimeout: () => fluxStuckError(`${fluxObjectName(source)} has not fetched the commit: ${lastMessage}`),
-    },
-  );
+  await reconcileObject(context, api, source, async (found) => {
+    if (await commit.isFetchedBy(found)) return { result: true };
+    const { kind, words } = assessAttempt(found);
+    if (kind !== "false") return { hasRecovered: kind === "true" };
+    return { failure: describeFailure(found, `cannot fetch the commit: ${words}`) };
+  });
 }
 
 /**
@@ -78,165 +67,87 @@ export async function waitForSource(
  * rollout's own check detects sooner.
  */
 export async function waitForKustomizations(
-  { now, signal }: ReconcileContext,
+  context: ReconcileContext,
   { api }: DeliveryCluster,
   { kustomizations }: Pick<FluxSync, "kustomizations">,
-  revisions: RevisionCheck,
+  commit: CommitTracker,
 ): Promise<void> {
-  await Promise.all(
-    kustomizations.map(async (one) => {
-      const path = fluxObjectPath("Kustomization", one.metadata);
-      const began = performance.now();
-      let requested = false;
-      let lastMessage = "no status yet";
-      const watcher = new ApplyWatcher(api, one, revisions, signal);
-      let refusedLast = -Infinity;
-      await pollCluster(
-        async () => {
-          const { found, progress } = await watcher.check();
-          if (progress === "applied") return true;
-          if (progress === "refused") refusedLast = performance.now();
-          // After an error, the next attempt first looks like a success, so it has to last longer than the failed one.
-          if (progress === "attempted" && performance.now() - refusedLast >= FLUX_GRACE_PERIOD_MS)
-            return true;
-          if (!requested && performance.now() - began > SELF_RECONCILE_MS) {
-            await requestReconcile(api, path, now(), signal);
-            requested = true;
-          }
-          lastMessage = readyMessage(found) ?? lastMessage;
-          if (found.spec.suspend === true)
-            throw fluxStuckError(`${fluxObjectName(one)} was suspended in the meantime`);
-          return undefined;
-        },
-        {
-          interval: POLL_INTERVAL_MS,
-          timeout: RECONCILE_TIMEOUT_MS,
-          signal,
-          onTimeout: () =>
-            fluxStuckError(`${fluxObjectName(one)} has not applied the commit: ${lastMessage}`),
-        },
-      );
-    }),
-  );
+  const waitFor = (kustomization: Kustomization) => {
+    let refusedAt = -Infinity;
+    return reconcileObject(context, api, kustomization, async (found) => {
+      const { stage, failure } = await assessApply(api, found, commit, context.signal);
+      if (stage === "refused") refusedAt = performance.now();
+      // After an error, the next attempt first looks like a success, so it has to last longer than the failed one.
+      const hasBegun = stage === "attempted" && performance.now() - refusedAt >= FLUX_GRACE_PERIOD_MS;
+      return stage === "applied" || hasBegun ? { result: true } : { failure };
+    });
+  };
+  await Promise.all(kustomizations.map(waitFor));
 }
 
-/** Follows the attempts of one Kustomization to apply our commit. */
-export class ApplyWatcher {
-  readonly #api: KubernetesApi;
-  readonly #path: string;
-  readonly #revisions: RevisionCheck;
-  readonly #signal: AbortSignal;
-  readonly #failure = new FailureTimer();
-
-  constructor(
-    api: KubernetesApi,
-    { metadata }: FluxKustomization,
-    revisions: RevisionCheck,
-    signal: AbortSignal,
-  ) {
-    this.#api = api;
-    this.#path = fluxObjectPath("Kustomization", metadata);
-    this.#revisions = revisions;
-    this.#signal = signal;
-  }
-
-  /** @throws CastleError publish/flux with the lasting error of the Kustomization, or of one that it depends on */
-  async check() {
-    const signal = this.#signal;
-    const found = await readResource(this.#api, { path: this.#path, shape: kustomizationShape, signal });
-    const progress = await readProgress(found, this.#revisions);
-    const failed =
-      progress === "refused" ? found : progress === "applied" ? undefined : await this.#findBlocker(found);
-    if (failed === undefined || !this.#failure.hasLasted(FLUX_GRACE_PERIOD_MS)) return { found, progress };
-    const cause = failed === found ? "" : `, because it depends on ${fluxObjectName(failed)}`;
-    throw fluxStuckError(`${fluxObjectName(found)} cannot apply the commit${cause}: ${readyMessage(failed)}`);
-  }
-
-  async #findBlocker(waiting: FluxKustomization): Promise<FluxKustomization | undefined> {
-    if (readyCondition(waiting)?.reason !== "DependencyNotReady") return undefined;
-    const path = fluxListPath("Kustomization");
-    const { items } = await readResource(this.#api, { path, shape: kustomizationList, signal: this.#signal });
-    return findFailedDependency(waiting, items);
-  }
-}
-
-/** The progress of Flux with our commit. */
-async function readProgress(
-  kustomization: FluxKustomization,
-  revisions: RevisionCheck,
-): Promise<"behind" | "attempted" | "refused" | "applied"> {
-  const { lastAppliedRevision, lastAttemptedRevision } = kustomization.status ?? {};
-  if (await revisions.holds(revisionCommit(lastAppliedRevision))) return "applied";
-  if (!(await revisions.holds(revisionCommit(lastAttemptedRevision)))) return "behind";
-  const ready = readyCondition(kustomization);
-  const isRefused =
-    ready?.status === "False" && /Build|Reconciliation|Artifact|Prune/.test(ready.reason ?? "");
-  return isRefused ? "refused" : "attempted";
-}
-
-function readyMessage(object: FluxObject): string | undefined {
-  const ready = readyCondition(object);
-  return ready === undefined ? undefined : `${ready.reason ?? ""}: ${ready.message ?? ""}`;
-}
-
-/** Makes Flux reconcile now. Without the permission for it, castle waits for Flux's next interval. */
-async function requestReconcile(
-  api: KubernetesApi,
-  path: string,
-  now: Date,
-  signal: AbortSignal,
-): Promise<void> {
-  const response = await annotateReconcile(api, path, now.toISOString(), signal);
-  if (response.status !== 200 && response.status !== 403) throw unexpectedResponseError(path, response);
-}
-
-function fluxStuckError(message: string): CastleError {
-  return new CastleError("publish/flux", {
-    message,
-    hint: adviseOnFailure(message) ?? "kubectl -n flux-system get gitrepositories,kustomizations",
+/** Observes an object until it has our commit, and requests one reconciliation if it needs one. */
+function reconcileObject(
+  { now, signal }: ReconcileContext,
+  api: Api,
+  object: FluxObject,
+  assess: (found: FluxObject) => Promise<Observation<true>>,
+): Promise<true> {
+  const kind = FLUX_KINDS[object.kind];
+  const isSource = object.kind === "GitRepository";
+  let requestAt = performance.now() + (isSource ? 0 : SELF_RECONCILE_MS);
+  const observe = async () => {
+    const found = await get(api, kind, { ...object.metadata, signal });
+    const observation = await assess(found);
+    if ("result" in observation) return observation;
+    if (performance.now() >= requestAt) {
+      const response = await requestReconcile(api, object, now().toISOString(), signal);
+      // Without the permission for it, castle waits for Flux's next interval.
+      if (response.status !== 200 && response.status !== 403)
+        throw unexpectedResponseError(objectPath(kind, object.metadata), response);
+      requestAt = Infinity;
+    }
+    if (found.spec.suspend) throw stuckError(object, "was suspended in the meantime");
+    return { ...observation, message: findCondition(found, "Ready") && assessAttempt(found).words };
+  };
+  return pollCluster(observe, {
+    interval: POLL_INTERVAL_MS,
+    timeout: RECONCILE_TIMEOUT_MS,
+    signal,
+    onTimeout: (last = "no status yet") =>
+      stuckError(object, `has not ${isSource ? "fetched" : "applied"} the commit: ${last}`),
   });
 }
 
-/**
- * Checks whether a revision contains our release: our commit, or a later one that still names it. Caches the results,
- * because each revision is checked many times.
- */
-export class RevisionChecker {
-  readonly #delivery: Delivery;
-  readonly #release: ReleaseName;
-  readonly #commit: string;
-  readonly #known = new Map<string, Promise<boolean>>();
+/** How far a Kustomization is with our commit, and its failure or that of one that it depends on. */
+export async function assessApply(
+  api: Api,
+  found: FluxObject,
+  commit: CommitTracker,
+  signal: AbortSignal,
+): Promise<{ readonly stage: "behind" | "attempted" | "refused" | "applied"; readonly failure?: Failure }> {
+  const stage = await commit.findStage(found);
+  const verdict = assessAttempt(found);
+  const reason = verdict.kind === "false" ? verdict.condition.reason : undefined;
+  if (stage === "attempted" && /Build|Reconciliation|Artifact|Prune/.test(reason ?? ""))
+    return { stage: "refused", failure: describeFailure(found, `cannot apply the commit: ${verdict.words}`) };
+  if (stage === "applied" || !isWaitingForDependency(found)) return { stage };
+  const failed = findFailedDependency<FluxObject>(found, await list(api, Kustomizations, { signal }));
+  if (failed === undefined) return { stage };
+  const cause = `because it depends on ${objectName(failed)}: ${assessAttempt(failed).words}`;
+  return { stage, failure: describeFailure(found, `cannot apply the commit, ${cause}`) };
+}
 
-  constructor(delivery: Delivery, release: ReleaseName, commit: string) {
-    this.#delivery = delivery;
-    this.#release = release;
-    this.#commit = commit;
-    this.#known.set(commit, Promise.resolve(true));
-  }
+function describeFailure(object: FluxObject, problem: string): Failure {
+  return {
+    error: stuckError(object, problem),
+    gracePeriod: FLUX_GRACE_PERIOD_MS,
+    object: objectName(object),
+  };
+}
 
-  /** @throws CastleError publish/superseded */
-  holds(revision: string | undefined): Promise<boolean> {
-    if (revision === undefined) return Promise.resolve(false);
-    const known = this.#known.get(revision) ?? this.#judge(revision);
-    this.#known.set(revision, known);
-    return known;
-  }
-
-  async #judge(revision: string): Promise<boolean> {
-    const { repository } = this.#delivery.manifests;
-    await repository.fetchTip();
-    if (!(await repository.isAncestor(this.#commit, revision))) {
-      // An older revision, or one of a branch that was rewritten.
-      if (await repository.isAncestor(revision, this.#commit)) return false;
-      this.#known.delete(revision);
-      return false;
-    }
-    const { place } = await readLiveRelease(this.#delivery, { commit: revision });
-    if (showsRelease(place, this.#release)) return true;
-    throw new CastleError("publish/superseded", {
-      message: `${this.#release.tag} was superseded: the later commit ${revision.slice(0, 12)} specifies ${place.tag ?? place.digest ?? "another image"}`,
-      hint: "castle releases shows what is live",
-      details: { revision, commit: this.#commit, tag: place.tag },
-    });
-  }
+function stuckError(object: FluxObject, problem: string): CastleError {
+  return new CastleError("publish/flux", {
+    message: `${objectName(object)} ${problem}`,
+    hint: adviseOnFailure(problem) ?? "kubectl -n flux-system get gitrepositories,kustomizations",
+  });
 }

@@ -1,16 +1,18 @@
-import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { CONTAINER_CREATING, hasStartedPull } from "../../kubernetes/image-pulls.ts";
+import { type Event, Events } from "../../kubernetes/model/core.ts";
+import { type Condition, findCondition, isOwnedBy, isReady } from "../../kubernetes/model/meta.ts";
+import type { Pod } from "../../kubernetes/model/pod.ts";
+import { type Api, list } from "../../kubernetes/model/read.ts";
+import type { Deployment, ReplicaSet } from "../../kubernetes/model/workload.ts";
 import { findFinalRefusals, SCHEDULER_RETRY_MS } from "../../kubernetes/unschedulable.ts";
-import { type Condition, isOwnedBy, isReady, type Pod, type ReplicaSet, type Workload } from "./workload.ts";
 
 /** A reason why a rollout cannot finish by itself. */
 export interface RolloutFault {
   readonly reason: string;
   readonly message: string;
   /** The affected pod; undefined if no pod was created. */
-  readonly pod?: Pod;
+  readonly pod?: Pod | undefined;
   /** What to change, where that is known. */
   readonly fix?: string | undefined;
 }
@@ -33,7 +35,7 @@ const FATAL_WAITING_REASONS = new Set([
  */
 export function findRolloutFault(own: ReplicaSet, pods: readonly Pod[]): RolloutFault | undefined {
   // The API server rejects the pods: Pod Security, a quota or a webhook.
-  const refused = replicaFailure(own);
+  const refused = findCondition(own, "ReplicaFailure", "True");
   if (refused !== undefined) {
     return { reason: refused.reason ?? "FailedCreate", message: refused.message ?? "" };
   }
@@ -44,30 +46,17 @@ export function findRolloutFault(own: ReplicaSet, pods: readonly Pod[]): Rollout
 }
 
 /** Whether there may be a problem, without another request. */
-export function hasProblem(workload: Workload, pods: readonly Pod[]): boolean {
-  return replicaFailure(workload) !== undefined || pods.some((pod) => podFault(pod) !== undefined);
-}
-
-function replicaFailure({ status }: Workload | ReplicaSet): Condition | undefined {
-  return status?.conditions?.find(({ type, status }) => type === "ReplicaFailure" && status === "True");
-}
-
-/** The Deployment's condition after its progress deadline; undefined before. */
-export function findMissedDeadline({ status }: Workload): Condition | undefined {
-  return status?.conditions?.find(
-    ({ type, status, reason }) =>
-      type === "Progressing" && status === "False" && reason === "ProgressDeadlineExceeded",
+export function hasProblem(workload: Deployment, pods: readonly Pod[]): boolean {
+  return (
+    findCondition(workload, "ReplicaFailure", "True") !== undefined ||
+    pods.some((pod) => podFault(pod) !== undefined)
   );
 }
 
 /** Whether one of the pods still waits for its image. */
-export async function isPulling(
-  api: KubernetesApi,
-  pods: readonly Pod[],
-  signal: AbortSignal,
-): Promise<boolean> {
+export async function isPulling(api: Api, pods: readonly Pod[], signal: AbortSignal): Promise<boolean> {
   const creating = pods.filter(({ status }) =>
-    status?.containerStatuses?.some(({ state }) => state?.waiting?.reason === CONTAINER_CREATING),
+    status.containerStatuses.some(({ state }) => state.waiting?.reason === CONTAINER_CREATING),
   );
   return (await Promise.all(creating.map(({ metadata }) => hasStartedPull(api, metadata, signal)))).includes(
     true,
@@ -83,11 +72,7 @@ export class SchedulingWatcher {
   /** When each pod's refusal became final, by uid. */
   #since = new Map<string, number>();
 
-  async findFault(
-    api: KubernetesApi,
-    pods: readonly Pod[],
-    signal: AbortSignal,
-  ): Promise<RolloutFault | undefined> {
+  async findFault(api: Api, pods: readonly Pod[], signal: AbortSignal): Promise<RolloutFault | undefined> {
     const now = performance.now();
     if (now - this.#checkedAt < SCHEDULING_INTERVAL_MS) return undefined;
     this.#checkedAt = now;
@@ -100,41 +85,28 @@ export class SchedulingWatcher {
 }
 
 export function deadlineFault({ message = "" }: Condition, pods: readonly Pod[]): RolloutFault {
-  const pod = pods.find((one) => !isReady(one));
-  return { reason: "ProgressDeadlineExceeded", message, ...(pod === undefined ? {} : { pod }) };
+  return { reason: "ProgressDeadlineExceeded", message, pod: pods.find((one) => !isReady(one)) };
 }
 
 function podFault(pod: Pod): RolloutFault | undefined {
-  for (const { state, restartCount = 0 } of pod.status?.containerStatuses ?? []) {
-    const { waiting, terminated } = state ?? {};
-    if (waiting?.reason !== undefined && FATAL_WAITING_REASONS.has(waiting.reason)) {
-      return { reason: waiting.reason, message: waiting.message ?? "", pod };
+  for (const { state, restartCount } of pod.status.containerStatuses) {
+    const { waiting, terminated } = state;
+    if (waiting !== undefined && FATAL_WAITING_REASONS.has(waiting.reason)) {
+      return { reason: waiting.reason, message: waiting.message, pod };
     }
     if (terminated !== undefined && restartCount > 0) {
-      const description = `exited with code ${terminated.exitCode ?? "?"} ${terminated.message ?? ""}`;
-      return { reason: terminated.reason ?? "Error", message: description.trim(), pod };
+      const description = `exited with code ${terminated.exitCode} ${terminated.message}`;
+      return { reason: terminated.reason || "Error", message: description.trim(), pod };
     }
   }
-  if (pod.status?.phase !== "Failed") return undefined;
+  if (pod.status.phase !== "Failed") return undefined;
   return { reason: "Failed", message: "the pod has failed", pod };
 }
 
-const eventsShape = z.object({
-  items: z.array(
-    z.object({
-      type: z.string().optional(),
-      reason: z.string().optional(),
-      message: z.string().optional(),
-      lastTimestamp: z.string().nullish(),
-      metadata: z.object({ creationTimestamp: z.string().optional() }),
-    }),
-  ),
-});
-
 /** The error, with the cluster's own events. */
 export async function rolloutError(
-  api: KubernetesApi,
-  { metadata: { namespace, name } }: Workload,
+  api: Api,
+  { metadata: { namespace, name } }: Deployment,
   { reason, message, pod, fix }: RolloutFault,
   signal: AbortSignal,
 ): Promise<CastleError> {
@@ -160,20 +132,11 @@ export async function rolloutError(
   });
 }
 
-async function readLastWarning(
-  api: KubernetesApi,
-  pod: Pod,
-  signal: AbortSignal,
-): Promise<string | undefined> {
+async function readLastWarning(api: Api, pod: Pod, signal: AbortSignal): Promise<string | undefined> {
   const { namespace, uid } = pod.metadata;
-  const query = new URLSearchParams({ fieldSelector: `involvedObject.uid=${uid},type=Warning` });
-  const { body } = await api.call({
-    path: `/api/v1/namespaces/${namespace}/events?${query.toString()}`,
-    signal,
-  });
-  const events = eventsShape.parse(body).items;
-  const at = (event: (typeof events)[number]) =>
-    event.lastTimestamp ?? event.metadata.creationTimestamp ?? "";
+  const fieldSelector = `involvedObject.uid=${uid},type=Warning`;
+  const events = await list(api, Events, { namespace, fieldSelector, signal });
+  const at = (event: Event) => event.lastTimestamp ?? event.metadata.creationTimestamp ?? "";
   const newest = events.toSorted((one, other) => (at(one) < at(other) ? 1 : -1));
   // The BackOff event only reports a delay; the event before it has the cause.
   return (newest.find(({ reason }) => reason !== "BackOff") ?? newest[0])?.message;

@@ -2,6 +2,8 @@ import { afterEach, describe, expect, it } from "vitest";
 import { useManualClock } from "../../../test/fixtures/manual-clock.ts";
 import { refusal, StubApi, type StubResponse } from "../../../test/fixtures/stub-api.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { CommitTracker } from "../../flux/commit-tracker.ts";
+import { GitRepositories, Kustomizations } from "../../flux/model.ts";
 import type { ImagePlace } from "../../gitops/edit/image-place.ts";
 import { isAppliedBy, waitForRollout } from "./rollout.ts";
 
@@ -12,8 +14,13 @@ const REVISION = "c".repeat(40);
 const COMMIT = "d".repeat(40);
 const flux = { name: "sites", namespace: "flux-system" };
 const sync = {
-  source: { metadata: flux, spec: { url: "https://git.lan/k8s.git" } },
-  kustomizations: [{ metadata: flux, spec: { sourceRef: { kind: "GitRepository", name: "sites" } } }],
+  source: GitRepositories.shape.parse({ metadata: flux, spec: { url: "https://git.lan/k8s.git" } }),
+  kustomizations: [
+    Kustomizations.shape.parse({
+      metadata: flux,
+      spec: { sourceRef: { kind: "GitRepository", name: "sites" } },
+    }),
+  ],
 };
 
 const spec = (image = NEW) => ({ containers: [{ name: "web", image }] });
@@ -37,6 +44,7 @@ function deployment({ image = NEW, conditions = [] as object[], ready = 0, by = 
       observedGeneration: 2,
       replicas: 1,
       updatedReplicas: ready,
+      readyReplicas: ready,
       availableReplicas: ready,
       conditions,
     },
@@ -63,7 +71,10 @@ function pod({ ready = true, of = "r2", waiting = undefined as string | undefine
       ownerReferences: [{ kind: "ReplicaSet", uid: of }],
     },
     spec: spec(),
-    status: { containerStatuses: [{ name: "web", ready, state }] },
+    status: {
+      conditions: [{ type: "Ready", status: ready ? "True" : "False" }],
+      containerStatuses: [{ name: "web", ready, state }],
+    },
   };
 }
 
@@ -109,19 +120,17 @@ describe("a rollout", () => {
       return "body" in answer ? answer : { body: answer };
     });
     const place: ImagePlace = { file: "blog.yaml", line: 1, kind: "field", name: IMAGE, spans: [], object };
-    const judge = {
-      holds: async (revision: string | undefined) => {
-        if (revision === REVISION) throw new CastleError("publish/superseded", { message: "another came" });
-        return revision === COMMIT;
-      },
-    };
+    const history = { fetchTip: async () => {}, isAncestor: async () => true };
+    const tracker = new CommitTracker(history, COMMIT, () =>
+      Promise.reject(new CastleError("publish/superseded", { message: "another came" })),
+    );
     const delivery = {
       site: { name: "blog", host: "blog.lan", image: IMAGE },
       signal: new AbortController().signal,
       timeout: 20_000,
       report: () => {},
     };
-    return waitForRollout(delivery, { api: cluster.api }, { release, place, sync, revisions: judge });
+    return waitForRollout(delivery, { api: cluster.api }, { release, place, sync, tracker });
   }
   const done = deployment({ ready: 1 });
 
@@ -222,16 +231,17 @@ describe("a rollout", () => {
 });
 
 const labels = (tool: string, name: string, namespace = "flux-system") => ({
-  [`${tool}.toolkit.fluxcd.io/name`]: name,
-  [`${tool}.toolkit.fluxcd.io/namespace`]: namespace,
+  labels: { [`${tool}.toolkit.fluxcd.io/name`]: name, [`${tool}.toolkit.fluxcd.io/namespace`]: namespace },
 });
-const production = [{ metadata: { name: "production", namespace: "flux-system" } }];
+const production = [
+  { kind: "Kustomization", metadata: { name: "production", namespace: "flux-system" } },
+] as const;
 
 it("is what comes from the Kustomization that applies the manifest, not staging beside it", () => {
   expect(isAppliedBy(labels("kustomize", "production"), production, undefined)).toBe(true);
   expect(isAppliedBy(labels("kustomize", "staging"), production, undefined)).toBe(false);
   expect(isAppliedBy(labels("kustomize", "production", "other"), production, undefined)).toBe(false);
-  expect(isAppliedBy(undefined, production, undefined)).toBe(false);
+  expect(isAppliedBy({ labels: {} }, production, undefined)).toBe(false);
 });
 
 it("is what comes from the Kustomization or the HelmRelease in which the image is named", () => {

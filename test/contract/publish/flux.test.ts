@@ -14,6 +14,7 @@ const condition = (status: string, message: string) => ({
   status,
   reason: "GitOperationFailed",
   message,
+  observedGeneration: 1,
   lastTransitionTime: "2026-01-01T00:00:00Z",
 });
 

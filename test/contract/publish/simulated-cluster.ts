@@ -71,6 +71,7 @@ export class SimulatedCluster {
           observedGeneration: 1,
           replicas: 1,
           updatedReplicas: ready,
+          readyReplicas: ready,
           availableReplicas: ready,
         };
         return { metadata: WEB, spec: { selector: {}, template }, status: { ...status, conditions } };
@@ -84,7 +85,8 @@ export class SimulatedCluster {
       case "pods": {
         const metadata = { name: `web-${tag}`, namespace: WEB.namespace, uid: `p-${tag}` };
         const containerStatuses = [{ name: "web", image, ready: !isRefused, imageID: image }];
-        return { metadata, spec: template.spec, status: { containerStatuses } };
+        const readiness = { type: "Ready", status: isRefused ? "False" : "True" };
+        return { metadata, spec: template.spec, status: { conditions: [readiness], containerStatuses } };
       }
       default:
         return undefined;

@@ -1,12 +1,16 @@
 import { X509Certificate } from "node:crypto";
-import { z } from "zod";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import { type CertificateProgress, describeCertificates } from "../../../kubernetes/certificate-progress.ts";
 import {
-  type CertificateProgress,
-  type CertManagerObjects,
-  describeCertificates,
-} from "../../../kubernetes/certificate-progress.ts";
-import { readIfExists } from "../../../kubernetes/read-resource.ts";
+  CertificateRequests,
+  Certificates,
+  Challenges,
+  ClusterIssuers,
+  Issuers,
+  Orders,
+} from "../../../kubernetes/model/cert-manager.ts";
+import { decodeSecret, Secrets } from "../../../kubernetes/model/core.ts";
+import type { ResourceKind } from "../../../kubernetes/model/kind.ts";
+import { type Api, listIfServed, tryFind } from "../../../kubernetes/model/read.ts";
 import { SITE_CERTIFICATE, siteNamespace } from "../../../platform/site-names.ts";
 import type { Castle } from "../../../spec/castle.ts";
 
@@ -41,8 +45,6 @@ interface ReadOptions {
   readonly now: Date;
   readonly signal?: AbortSignal | undefined;
 }
-
-type Api = Pick<KubernetesApi, "call">;
 
 const DAY_MS = 86_400_000;
 
@@ -111,46 +113,37 @@ function describeIssued(
   };
 }
 
-const secretShape = z.object({ data: z.object({ "tls.crt": z.base64() }) });
-
 /** The common name of the authority that signed it. */
 async function readIssuer(
   api: Api,
   secret: string,
   signal: AbortSignal | undefined,
 ): Promise<string | undefined> {
-  const [namespace, name] = secret.split("/");
-  const { body } = await api.call({ path: `/api/v1/namespaces/${namespace}/secrets/${name}`, signal });
-  const found = secretShape.safeParse(body).data;
-  if (found === undefined) return undefined;
-  const { issuer } = new X509Certificate(Buffer.from(found.data["tls.crt"], "base64"));
+  const [namespace, name = ""] = secret.split("/");
+  const found = await tryFind(api, Secrets, { namespace, name, signal });
+  const chain = found && decodeSecret(found)["tls.crt"];
+  if (chain === undefined) return undefined;
+  const { issuer } = new X509Certificate(chain);
   return /^CN=(.*)$/m.exec(issuer)?.[1] ?? issuer.replaceAll("\n", ", ");
 }
-
-const listShape = z.object({ items: z.array(z.unknown()) });
-const LISTS: Readonly<Record<Exclude<keyof CertManagerObjects, "certificates">, readonly string[]>> = {
-  requests: ["cert-manager.io/v1/certificaterequests"],
-  orders: ["acme.cert-manager.io/v1/orders"],
-  challenges: ["acme.cert-manager.io/v1/challenges"],
-  issuers: ["cert-manager.io/v1/clusterissuers", "cert-manager.io/v1/issuers"],
-};
 
 /** Keyed by the Secret's namespace/name; empty if cert-manager is not installed yet. */
 export async function readProgress(
   api: Api,
   signal: AbortSignal | undefined,
 ): Promise<ReadonlyMap<string, CertificateProgress>> {
-  const list = async (resource: string) =>
-    (await readIfExists(api, { path: `/apis/${resource}`, shape: listShape, signal }))?.items ?? [];
-  const certificates = await list("cert-manager.io/v1/certificates");
+  const list = async (...kinds: readonly ResourceKind[]) =>
+    (await Promise.all(kinds.map((kind) => listIfServed(api, kind, { signal })))).flatMap(
+      (items) => items ?? [],
+    );
+  const certificates = await list(Certificates);
   if (certificates.length === 0) return new Map();
-  const others = await Promise.all(
-    Object.entries(LISTS).map(async ([key, resources]) => [
-      key,
-      (await Promise.all(resources.map(list))).flat(),
-    ]),
-  );
-  const { requests = [], orders = [], challenges = [], issuers = [] } = Object.fromEntries(others);
+  const [requests, orders, challenges, issuers] = await Promise.all([
+    list(CertificateRequests),
+    list(Orders),
+    list(Challenges),
+    list(ClusterIssuers, Issuers),
+  ]);
   const found = describeCertificates({ certificates, requests, orders, challenges, issuers });
   return new Map(found.map((one) => [`${one.namespace}/${one.secret}`, one]));
 }

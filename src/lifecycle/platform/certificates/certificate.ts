@@ -1,10 +1,12 @@
 import { X509Certificate } from "node:crypto";
 import { z } from "zod";
+import { decodeSecret, Namespaces, Secrets } from "../../../kubernetes/model/core.ts";
+import { listPath, objectPath, type ObjectOf } from "../../../kubernetes/model/kind.ts";
+import { type Api, tryFind } from "../../../kubernetes/model/read.ts";
 import { certificatesIn } from "../../../spec/certificate.ts";
 import { Secret } from "../../../support/secret.ts";
 import { parseJson } from "../../../support/json.ts";
 import { CastleError } from "../../../errors/castle-error.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import {
   CERTIFICATE_LABELS,
   DIRECTORY_ANNOTATION,
@@ -72,11 +74,13 @@ export function isIssuedBy({ chain }: Pick<Certificate, "chain">, roots: string)
   );
 }
 
-const base64 = z.base64().transform((text) => Buffer.from(text, "base64").toString("utf8"));
-export const tlsSecretShape = z.object({
-  metadata: z.object({ annotations: z.record(z.string(), z.string()).default({}) }),
-  data: z.object({ "tls.crt": base64, "tls.key": base64 }),
-});
+/** The PEM in a TLS Secret, with its annotations. The Secret of a certificate that was never issued may hold anything. */
+export function parseTlsSecret(secret: ObjectOf<typeof Secrets> | undefined) {
+  if (secret === undefined) return undefined;
+  const { "tls.crt": chain, "tls.key": key } = decodeSecret(secret);
+  if (chain === undefined || key === undefined) return undefined;
+  return { chain, key, annotations: secret.metadata.annotations };
+}
 
 export interface SiteHost {
   readonly name: string;
@@ -89,18 +93,15 @@ export interface SiteHost {
  * @param issuer the issuer's name; castle's former ACME controller did not record one
  */
 export async function readClusterCertificate(
-  api: Pick<KubernetesApi, "call">,
+  api: Api,
   { name, host }: SiteHost,
   issuer: string,
   signal?: AbortSignal,
 ): Promise<Certificate | undefined> {
-  const path = `${secretsPath(name)}/${SITE_CERTIFICATE}`;
-  const { status, body } = await api.call({ path, signal });
-  const found = status === 200 ? tlsSecretShape.safeParse(body).data : undefined;
-  const { [DIRECTORY_ANNOTATION]: directory, [ISSUER_ANNOTATION]: from = issuer } =
-    found?.metadata.annotations ?? {};
+  const found = parseTlsSecret(await tryFind(api, Secrets, { ...locateSecret(name), signal }));
+  const { [DIRECTORY_ANNOTATION]: directory, [ISSUER_ANNOTATION]: from = issuer } = found?.annotations ?? {};
   if (found === undefined || directory === undefined || from !== issuer) return undefined;
-  return { host, directory, chain: found.data["tls.crt"], key: new Secret(found.data["tls.key"]) };
+  return { host, directory, chain: found.chain, key: new Secret(found.key) };
 }
 
 /**
@@ -108,20 +109,19 @@ export async function readClusterCertificate(
  * would order all of them again.
  */
 export async function adoptClusterCertificates(
-  api: Pick<KubernetesApi, "call">,
+  api: Api,
   sites: readonly SiteHost[],
   issuer: Pick<Issuer, "directory" | "name">,
   signal?: AbortSignal,
 ): Promise<void> {
   await Promise.all(
     sites.map(async ({ name }) => {
-      const path = `${secretsPath(name)}/${SITE_CERTIFICATE}`;
-      const { body } = await api.call({ path, signal });
-      const { annotations = {} } = tlsSecretShape.safeParse(body).data?.metadata ?? {};
+      const place = locateSecret(name);
+      const { annotations = {} } = parseTlsSecret(await tryFind(api, Secrets, { ...place, signal })) ?? {};
       if (annotations[DIRECTORY_ANNOTATION] !== issuer.directory || ISSUER_ANNOTATION in annotations) return;
       await api.call({
         method: "PATCH",
-        path: `${path}?fieldManager=castle`,
+        path: `${objectPath(Secrets, place)}?fieldManager=castle`,
         contentType: "application/merge-patch+json",
         body: { metadata: { annotations: issuerAnnotations(issuer.name), labels: CERTIFICATE_LABELS } },
         signal,
@@ -136,7 +136,7 @@ export async function adoptClusterCertificates(
  * @throws CastleError kubernetes/rejected, kubernetes/unreachable
  */
 export async function createTlsSecret(
-  api: Pick<KubernetesApi, "call">,
+  api: Api,
   { namespace, name }: { readonly namespace: string; readonly name: string },
   {
     chain,
@@ -147,7 +147,7 @@ export async function createTlsSecret(
   signal?: AbortSignal,
 ): Promise<boolean> {
   // Flux adds the rest of the namespace.
-  await createObject(api, "/api/v1/namespaces", { kind: "Namespace", metadata: { name: namespace } }, signal);
+  await createObject(api, listPath(Namespaces), { kind: "Namespace", metadata: { name: namespace } }, signal);
   const secret = {
     kind: "Secret",
     metadata: {
@@ -166,15 +166,15 @@ export async function createTlsSecret(
     type: "kubernetes.io/tls",
     data: { "tls.crt": encodeBase64(chain), "tls.key": encodeBase64(key.reveal()) },
   };
-  return createObject(api, `/api/v1/namespaces/${namespace}/secrets`, secret, signal);
+  return createObject(api, listPath(Secrets, { namespace }), secret, signal);
 }
 
-function secretsPath(site: string): string {
-  return `/api/v1/namespaces/${siteNamespace(site)}/secrets`;
+function locateSecret(site: string) {
+  return { namespace: siteNamespace(site), name: SITE_CERTIFICATE };
 }
 
 async function createObject(
-  api: Pick<KubernetesApi, "call">,
+  api: Api,
   path: string,
   object: { readonly kind: string; readonly metadata: { readonly name: string } },
   signal: AbortSignal | undefined,

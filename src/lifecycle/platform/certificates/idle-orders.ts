@@ -1,32 +1,18 @@
-import { z } from "zod";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import { conditionShape, reportsReady } from "../../../kubernetes/conditions.ts";
-import { readIfExists } from "../../../kubernetes/read-resource.ts";
-
-const ordersShape = z.object({
-  items: z.array(
-    z.object({
-      metadata: z.object({ name: z.string(), namespace: z.string(), uid: z.string() }),
-      spec: z.object({ issuerRef: z.object({ name: z.string(), kind: z.string().optional() }) }),
-      status: z.object({ state: z.string().optional() }).optional(),
-    }),
-  ),
-});
-const issuerShape = z.object({
-  status: z.object({ conditions: z.array(conditionShape).default([]) }).default({ conditions: [] }),
-});
-const ORDERS = "/apis/acme.cert-manager.io/v1";
+import { ClusterIssuers, Orders } from "../../../kubernetes/model/cert-manager.ts";
+import { objectPath } from "../../../kubernetes/model/kind.ts";
+import { isReady } from "../../../kubernetes/model/meta.ts";
+import { type Api, find, listIfServed } from "../../../kubernetes/model/read.ts";
 
 /**
  * If cert-manager processes an order just before its issuer is ready, it waits five seconds before it retries. Any
  * change to the order triggers an immediate retry.
  */
 export class IdleOrders {
-  readonly #api: Pick<KubernetesApi, "call">;
+  readonly #api: Api;
   readonly #signal: AbortSignal;
   readonly #woken = new Set<string>();
 
-  constructor(api: Pick<KubernetesApi, "call">, signal: AbortSignal) {
+  constructor(api: Api, signal: AbortSignal) {
     this.#api = api;
     this.#signal = signal;
   }
@@ -34,18 +20,14 @@ export class IdleOrders {
   /** Triggers one retry of each order that has not been sent to the CA, as soon as its issuer is ready. */
   async wake(): Promise<void> {
     const signal = this.#signal;
-    const found = await readIfExists(this.#api, { path: `${ORDERS}/orders`, shape: ordersShape, signal });
-    for (const { metadata, spec, status } of found?.items ?? []) {
-      const { name, namespace, uid } = metadata;
-      if ((status?.state ?? "") !== "" || this.#woken.has(uid)) continue;
-      if (spec.issuerRef.kind !== "ClusterIssuer") continue;
-      const path = `/apis/cert-manager.io/v1/clusterissuers/${spec.issuerRef.name}`;
-      const issuer = await readIfExists(this.#api, { path, shape: issuerShape, signal });
-      if (!reportsReady(issuer?.status.conditions ?? [])) continue;
-      this.#woken.add(uid);
+    for (const { metadata, spec, status } of (await listIfServed(this.#api, Orders, { signal })) ?? []) {
+      const { kind, name } = spec.issuerRef;
+      if (status.state !== "" || this.#woken.has(metadata.uid) || kind !== "ClusterIssuer") continue;
+      if (!isReady(await find(this.#api, ClusterIssuers, { name, signal }))) continue;
+      this.#woken.add(metadata.uid);
       await this.#api.call({
         method: "PATCH",
-        path: `${ORDERS}/namespaces/${namespace}/orders/${name}?fieldManager=castle`,
+        path: `${objectPath(Orders, metadata)}?fieldManager=castle`,
         contentType: "application/merge-patch+json",
         body: { metadata: { annotations: { "castle.dev/issuer": "ready" } } },
         signal,

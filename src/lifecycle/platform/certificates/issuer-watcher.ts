@@ -1,15 +1,8 @@
-import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import { conditionShape } from "../../../kubernetes/conditions.ts";
-import { readIfExists } from "../../../kubernetes/read-resource.ts";
-
-const issuerShape = z.object({
-  metadata: z
-    .object({ generation: z.number().optional(), resourceVersion: z.string().optional() })
-    .prefault({}),
-  status: z.object({ conditions: z.array(conditionShape).default([]) }).prefault({}),
-});
+import { ClusterIssuers } from "../../../kubernetes/model/cert-manager.ts";
+import { objectPath } from "../../../kubernetes/model/kind.ts";
+import { findCondition } from "../../../kubernetes/model/meta.ts";
+import { type Api, find } from "../../../kubernetes/model/read.ts";
 
 /** Permanent failures and their fixes. After a 4xx response, cert-manager does not even retry. */
 const REFUSALS: readonly (readonly [RegExp, string])[] = [
@@ -25,11 +18,11 @@ const REFUSALS: readonly (readonly [RegExp, string])[] = [
 
 /** Detects that an issuer cannot register an account with its CA. */
 export class IssuerWatcher {
-  readonly #api: Pick<KubernetesApi, "call">;
+  readonly #api: Api;
   readonly #signal: AbortSignal;
   #hasRetried = false;
 
-  constructor(api: Pick<KubernetesApi, "call">, signal: AbortSignal) {
+  constructor(api: Api, signal: AbortSignal) {
     this.#api = api;
     this.#signal = signal;
   }
@@ -41,12 +34,11 @@ export class IssuerWatcher {
    */
   async assertNotRefused(name: string): Promise<void> {
     const signal = this.#signal;
-    const path = `/apis/cert-manager.io/v1/clusterissuers/${name}`;
-    const issuer = await readIfExists(this.#api, { path, shape: issuerShape, signal });
+    const issuer = await find(this.#api, ClusterIssuers, { name, signal });
     if (issuer === undefined) return;
     const { generation, resourceVersion } = issuer.metadata;
-    const ready = issuer.status.conditions.find(({ type }) => type === "Ready");
-    if (ready?.status !== "False" || ready.observedGeneration !== generation) return;
+    const ready = findCondition(issuer, "Ready", "False");
+    if (ready === undefined || (ready.observedGeneration ?? 0) !== generation) return;
     const { message = "" } = ready;
     const [, fix] = REFUSALS.find(([words]) => words.test(message)) ?? [];
     if (fix === undefined) return;
@@ -59,7 +51,7 @@ export class IssuerWatcher {
     }
     const { status } = await this.#api.call({
       method: "PATCH",
-      path: `${path}/status?fieldManager=castle`,
+      path: `${objectPath(ClusterIssuers, { name })}/status?fieldManager=castle`,
       contentType: "application/merge-patch+json",
       body: { metadata: { resourceVersion }, status: { conditions: [] } },
       signal,

@@ -1,10 +1,10 @@
-import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
 import { blobId } from "../../../gitops/blob-id.ts";
 import type { Repository } from "../../../gitops/repository.ts";
 import type { TreeEntry } from "../../../gitops/tree-entry.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import { readIfExists } from "../../../kubernetes/read-resource.ts";
+import { CustomResourceDefinitions } from "../../../kubernetes/model/core.ts";
+import { find } from "../../../kubernetes/model/read.ts";
 import { generatedFolder, overridesFolder } from "../../../platform/flux-sync.ts";
 import { CERT_MANAGER, siteIssuer } from "../../../platform/issuers.ts";
 import { FORMER_COMPONENT } from "../../../platform/labels.ts";
@@ -54,13 +54,8 @@ function assertUntouched(overrides: readonly TreeEntry[]): void {
   });
 }
 
-const definitionShape = z.object({
-  metadata: z.object({ labels: z.record(z.string(), z.string()).default({}) }),
-});
-
 async function assertNoOther(api: KubernetesApi, signal: AbortSignal): Promise<void> {
-  const path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/certificates.cert-manager.io";
-  const found = await readIfExists(api, { path, shape: definitionShape, signal });
+  const found = await find(api, CustomResourceDefinitions, { name: "certificates.cert-manager.io", signal });
   if (found === undefined || found.metadata.labels["app.kubernetes.io/part-of"] === "castle") return;
   throw new CastleError("platform/foreign-cert-manager", {
     message:

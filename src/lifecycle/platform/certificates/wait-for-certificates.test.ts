@@ -103,6 +103,7 @@ it("the certificates of the spec before do not count", async () => {
       isUpdating: false,
       source: "sites",
       verdict,
+      health: verdict,
     };
     return { sources: new Map(), components: new Map([["sites", sites]]) };
   };

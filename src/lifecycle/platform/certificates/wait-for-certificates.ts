@@ -1,13 +1,13 @@
-import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import { readIfExists } from "../../../kubernetes/read-resource.ts";
+import { type Observation, waitForFlux } from "../../../flux/wait.ts";
+import { Certificates } from "../../../kubernetes/model/cert-manager.ts";
+import { objectPath } from "../../../kubernetes/model/kind.ts";
+import { type Api, find } from "../../../kubernetes/model/read.ts";
 import { CERT_MANAGER, siteIssuer } from "../../../platform/issuers.ts";
 import { ingressAddress } from "../../../platform/pool.ts";
 import { SITE, siteNamespace } from "../../../platform/site-names.ts";
 import { hasPublicAuthority, isProvedByDns } from "../../../spec/authority.ts";
 import type { Castle } from "../../../spec/castle.ts";
-import { poll } from "../../../support/poll.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import type { FluxWatcher } from "../flux/flux-wait.ts";
 import { type CertificateState, readCertificateStates } from "./certificate-state.ts";
@@ -24,7 +24,7 @@ const UNRESOLVED_TIMEOUT_MS = 15_000;
  * @throws CastleError platform/certificate-failed with the CA's error message, platform/host-unreachable,
  *   platform/stalled
  */
-export async function waitForCertificates(
+export function waitForCertificates(
   {
     castle,
     report,
@@ -32,12 +32,10 @@ export async function waitForCertificates(
     signal,
     timeout,
   }: Pick<CastleRun, "castle" | "report" | "now" | "signal" | "timeout">,
-  watcher: Pick<FluxWatcher, "latest"> & { readonly api: Pick<KubernetesApi, "call"> },
+  watcher: Pick<FluxWatcher, "latest"> & { readonly api: Api },
   save: () => Promise<unknown>,
 ): Promise<{ detail: string }> {
   const hosts = (castle.sites ?? []).map(({ host }) => host);
-  let last = "cert-manager has not started yet";
-  let unknownSince: number | undefined;
   let savedCount = 0;
   const orders = new FailedOrders(({ site }) =>
     orderAgain(watcher.api, { namespace: siteNamespace(site), name: SITE }, signal),
@@ -45,15 +43,13 @@ export async function waitForCertificates(
   const idle = new IdleOrders(watcher.api, signal);
   const issuer = siteIssuer(castle, undefined);
   const issuers = new IssuerWatcher(watcher.api, signal);
-  const check = async () => {
+  const observe = async (): Promise<Observation<{ detail: string }>> => {
     // Reading Flux's state ends the wait if something is stuck, such as an ingress without an address.
     const { components } = await watcher.latest();
     const sites = components.get("sites");
     // Until then the Certificates are from the previous spec, perhaps for another host or from another issuer.
-    if (sites?.revision !== undefined && !sites.current) {
-      last = "Flux has not applied the sites yet";
-      return undefined;
-    }
+    if (sites?.revision !== undefined && !sites.current)
+      return { message: "Flux has not applied the sites yet" };
     const [states] = await Promise.all([
       readCertificateStates(watcher.api, castle, { now: now(), signal }),
       idle.wake(),
@@ -65,55 +61,41 @@ export async function waitForCertificates(
     if (issuer !== undefined && valid < states.length && components.get(CERT_MANAGER)?.current === true) {
       await issuers.assertNotRefused(issuer.name);
     }
-    return { states, refused: await orders.findRefusal(states.filter(({ state }) => state === "failed")) };
+    const refused = await orders.findRefusal(states.filter(({ state }) => state === "failed"));
+    const waiting = states.filter(({ state }) => state !== "valid");
+    const [done, total] = [hosts.length - waiting.length, hosts.length];
+    report({ type: "progress", id: "certificates", message: `${done} of ${total}`, done, total });
+    if (waiting.length === 0) return { result: { detail: hosts.join(", ") } };
+    if (refused !== undefined) throw certificateError(castle, refused);
+    const message = waiting
+      .map((one) => `${one.host} is ${one.state}: ${one.error ?? one.message}`)
+      .join("; ");
+    const unknown = waiting.find((one) => /no such host/.test(one.message ?? ""));
+    if (unknown === undefined) return { message, hasRecovered: true };
+    return { message, failure: { error: lookupError(castle, unknown), gracePeriod: UNRESOLVED_TIMEOUT_MS } };
   };
-  await poll(
-    async () => {
-      const found = await check().catch((error: unknown) => {
-        if (!(error instanceof CastleError) || error.code !== "kubernetes/unreachable") throw error;
-        last = error.message;
-        return undefined;
-      });
-      if (found === undefined) return undefined;
-      const waiting = found.states.filter(({ state }) => state !== "valid");
-      const [done, total] = [hosts.length - waiting.length, hosts.length];
-      report({ type: "progress", id: "certificates", message: `${done} of ${total}`, done, total });
-      if (waiting.length === 0) return true;
-      last = waiting
-        .map(({ host, state, message, error }) => `${host} is ${state}: ${error ?? message}`)
-        .join("; ");
-      if (found.refused !== undefined) throw certificateError(castle, found.refused);
-      const unknown = waiting.find(({ message }) => /no such host/.test(message ?? ""));
-      unknownSince = unknown === undefined ? undefined : (unknownSince ?? performance.now());
-      if (unknown === undefined || performance.now() - (unknownSince ?? 0) < UNRESOLVED_TIMEOUT_MS)
-        return undefined;
-      throw lookupError(castle, unknown);
-    },
-    {
-      interval: POLL_INTERVAL_MS,
-      maxInterval: 5 * POLL_INTERVAL_MS,
-      timeout,
-      signal,
-      onTimeout: () =>
-        new CastleError("platform/certificate-failed", {
-          message: `Not all site certificates were issued within ${timeout / 1000} s: ${last}`,
-          hint: hosts.some((host) => isProvedByDns(castle, host))
-            ? "castle certs; if a DNS record does not propagate, check ingress.tls.recursiveNameservers"
-            : "castle certs",
-        }),
-    },
-  );
-  return { detail: hosts.join(", ") };
+  return waitForFlux(observe, {
+    interval: POLL_INTERVAL_MS,
+    maxInterval: 5 * POLL_INTERVAL_MS,
+    timeout,
+    signal,
+    onTimeout: (last = "cert-manager has not started yet") =>
+      new CastleError("platform/certificate-failed", {
+        message: `Not all site certificates were issued within ${timeout / 1000} s: ${last}`,
+        hint: hosts.some((host) => isProvedByDns(castle, host))
+          ? "castle certs; if a DNS record does not propagate, check ingress.tls.recursiveNameservers"
+          : "castle certs",
+      }),
+  });
 }
 
 /** Makes cert-manager retry the order immediately, ignoring its backoff. */
 export async function orderAgain(
-  api: Pick<KubernetesApi, "call">,
+  api: Api,
   { namespace, name }: { readonly namespace: string; readonly name: string },
   signal: AbortSignal,
 ): Promise<void> {
-  const path = `/apis/cert-manager.io/v1/namespaces/${namespace}/certificates/${name}`;
-  const found = await readIfExists(api, { path, shape: certificateShape, signal });
+  const found = await find(api, Certificates, { namespace, name, signal });
   const others = (found?.status.conditions ?? []).filter(({ type }) => type !== "Issuing");
   const issuing = {
     type: "Issuing",
@@ -124,16 +106,12 @@ export async function orderAgain(
   };
   await api.call({
     method: "PATCH",
-    path: `${path}/status?fieldManager=castle`,
+    path: `${objectPath(Certificates, { namespace, name })}/status?fieldManager=castle`,
     contentType: "application/merge-patch+json",
     body: { status: { conditions: [...others, issuing] } },
     signal,
   });
 }
-
-const certificateShape = z.object({
-  status: z.object({ conditions: z.array(z.looseObject({ type: z.string() })).default([]) }),
-});
 
 /** The errors that CAs return for a name that does not resolve. */
 const UNRESOLVED = /NXDOMAIN|no such host|no valid A/i;

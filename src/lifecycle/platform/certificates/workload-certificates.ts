@@ -1,7 +1,9 @@
 import { z } from "zod";
 import { isFailure } from "../../../errors/failure.ts";
-import { fluxObjectPath } from "../../../gitops/flux-client.ts";
-import { readIfExists } from "../../../kubernetes/read-resource.ts";
+import { Kustomizations } from "../../../flux/model.ts";
+import { Certificates } from "../../../kubernetes/model/cert-manager.ts";
+import { Namespaces, Secrets } from "../../../kubernetes/model/core.ts";
+import { find, listIfServed, tryFind } from "../../../kubernetes/model/read.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
 import { SYNC_NAME } from "../../../platform/flux-sync.ts";
 import { ISSUER_ANNOTATION, ISSUER_KIND } from "../../../platform/issuers.ts";
@@ -9,7 +11,7 @@ import { siteNamespace } from "../../../platform/site-names.ts";
 import type { SecretName } from "../../../secrets/store.ts";
 import { parseJson } from "../../../support/json.ts";
 import { Secret } from "../../../support/secret.ts";
-import { createTlsSecret, isIssuedBy, tlsSecretShape, validUntil } from "./certificate.ts";
+import { createTlsSecret, isIssuedBy, parseTlsSecret, validUntil } from "./certificate.ts";
 import type { CertificateContext } from "./saved-certificates.ts";
 
 /**
@@ -18,17 +20,6 @@ import type { CertificateContext } from "./saved-certificates.ts";
  */
 const FROM_GIT = ["kustomize.toolkit.fluxcd.io/name", "helm.toolkit.fluxcd.io/name"];
 
-const certificatesShape = z.object({
-  items: z.array(
-    z.object({
-      metadata: z.object({ namespace: z.string(), labels: z.record(z.string(), z.string()).default({}) }),
-      spec: z.object({
-        secretName: z.string(),
-        issuerRef: z.object({ name: z.string(), kind: z.string().optional() }),
-      }),
-    }),
-  ),
-});
 const savedShape = z.object({
   namespace: z.string(),
   secret: z.string(),
@@ -46,10 +37,9 @@ type Saved = z.infer<typeof savedShape>;
  */
 export async function saveWorkloadCertificates(context: CertificateContext): Promise<readonly string[]> {
   const { api, store, sites, issuer, now, roots, signal } = context;
-  const path = "/apis/cert-manager.io/v1/certificates";
-  const found = await readIfExists(api, { path, shape: certificatesShape, signal });
+  const found = await listIfServed(api, Certificates, { signal });
   const ofSites = new Set(sites.map(({ name }) => siteNamespace(name)));
-  const wanted = (found?.items ?? []).filter(
+  const wanted = (found ?? []).filter(
     ({ metadata: { namespace, labels }, spec: { issuerRef } }) =>
       !ofSites.has(namespace) &&
       FROM_GIT.some((label) => label in labels) &&
@@ -58,12 +48,9 @@ export async function saveWorkloadCertificates(context: CertificateContext): Pro
   );
   const newer = await Promise.all(
     wanted.map(async ({ metadata: { namespace }, spec: { secretName: secret } }) => {
-      const path = `/api/v1/namespaces/${namespace}/secrets/${secret}`;
-      // The Secret of a certificate that was never issued may hold anything.
-      const shape = tlsSecretShape.optional().catch(undefined);
-      const { metadata, data } = (await readIfExists(api, { path, shape, signal })) ?? {};
-      if (data === undefined || metadata?.annotations[ISSUER_ANNOTATION] !== issuer) return [];
-      const [chain, key] = [data["tls.crt"], data["tls.key"]];
+      const tls = parseTlsSecret(await find(api, Secrets, { namespace, name: secret, signal }));
+      if (tls?.annotations[ISSUER_ANNOTATION] !== issuer) return [];
+      const { chain, key } = tls;
       const name = storeName({ namespace, secret });
       const kept = parseSaved(await store.get(name));
       if (kept?.chain === chain || validUntil({ chain }, now) === undefined) return [];
@@ -78,17 +65,16 @@ export async function saveWorkloadCertificates(context: CertificateContext): Pro
 /** @returns the names of the Secrets that were put into the cluster, as namespace/name */
 export async function restoreWorkloadCertificates(context: CertificateContext): Promise<readonly string[]> {
   const { api, issuer, now, roots, signal } = context;
-  const exists = async (path: string) => (await api.call({ path, signal })).status === 200;
-  const sync = fluxObjectPath("Kustomization", { namespace: FLUX_NAMESPACE, name: SYNC_NAME });
+  const sync = { namespace: FLUX_NAMESPACE, name: SYNC_NAME, signal };
   const all = await readWorkloadCertificates(context);
-  const hasFlux = all.length > 0 && (await exists(sync));
+  const hasFlux = all.length > 0 && (await tryFind(api, Kustomizations, sync)) !== undefined;
   const restored = await Promise.all(
     all.map(async (saved) => {
       if (saved.issuer !== issuer || validUntil(saved, now) === undefined) return [];
       if (roots !== undefined && !isIssuedBy(saved, `${roots}\n${saved.roots ?? ""}`)) return [];
       const { namespace, secret, chain, key } = saved;
       // If Flux already runs, a missing namespace was removed with its application.
-      if (hasFlux && !(await exists(`/api/v1/namespaces/${namespace}`))) return [];
+      if (hasFlux && (await tryFind(api, Namespaces, { name: namespace, signal })) === undefined) return [];
       const made = await createTlsSecret(
         api,
         { namespace, name: secret },

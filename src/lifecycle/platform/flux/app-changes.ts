@@ -1,10 +1,12 @@
-import { isDeployedBy } from "../../../apps/cluster-objects.ts";
-import { readyCondition } from "../../../gitops/flux-client.ts";
+import { posix } from "node:path";
+import { type FluxObject, isDeployedBy } from "../../../flux/model.ts";
+import { hasLastRunSucceeded } from "../../../flux/readiness.ts";
+import { findCondition, isTerminating } from "../../../kubernetes/model/meta.ts";
+import { objectName } from "../../../kubernetes/object.ts";
 import { APP_ANNOTATION, APPS, appsFolder } from "../../../platform/app-names.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
 import { generatedFolder, overridesFolder } from "../../../platform/flux-sync.ts";
 import type { GitopsSettings } from "../../../spec/castle.ts";
-import { type AppObject, formatObject, isFolderRelease } from "./app-objects.ts";
 
 /** What a push changes for one GitRepository. */
 export interface Push {
@@ -18,7 +20,7 @@ interface Facts {
   readonly gitops: GitopsSettings;
   readonly components: readonly string[];
   /** Flux's objects at the start of the command. */
-  readonly before: readonly AppObject[];
+  readonly before: readonly FluxObject[];
   /** By the name of each GitRepository that follows the cluster's branch. */
   readonly pushes: ReadonlyMap<string, Push>;
   /** The files in PATH/apps after the push. */
@@ -38,7 +40,7 @@ export class AppChanges {
 
   /** The folders that belong to applications, each with a trailing slash. */
   listFolders(): readonly string[] {
-    const paths = this.#listApps(this.#facts.before).map(({ spec }) => spec.path);
+    const paths = this.#listApps(this.#facts.before).map(getFolder);
     return [this.#root ?? "", ...paths].filter((path) => path !== "");
   }
 
@@ -55,7 +57,7 @@ export class AppChanges {
   }
 
   /** Whether a folder's Kustomization may still have to be created or deleted. */
-  changesFolders(objects: readonly AppObject[]): boolean {
+  changesFolders(objects: readonly FluxObject[]): boolean {
     const [root, push] = [this.#root, this.#facts.pushes.get(APPS)];
     if (root === undefined || push === undefined) return false;
     if (push.paths === undefined) return true;
@@ -65,16 +67,15 @@ export class AppChanges {
     return names.some(([folder, file]) => {
       if (file === undefined) return !push.isFetched;
       const isDeployed = objects.some(
-        ({ metadata }) =>
-          metadata.annotations[APP_ANNOTATION] === folder && metadata.deletionTimestamp === undefined,
+        (one) => one.metadata.annotations[APP_ANNOTATION] === folder && !isTerminating(one),
       );
       return isDeployed !== this.#facts.files.some((path) => path.startsWith(`${root}${folder}/`));
     });
   }
 
   /** Those whose files were changed, and the working ones that may include a changed file from elsewhere. */
-  listKustomizations(objects: readonly AppObject[]): readonly AppObject[] {
-    const folders = this.#listApps([...this.#facts.before, ...objects]).map(({ spec }) => spec.path);
+  listKustomizations(objects: readonly FluxObject[]): readonly FluxObject[] {
+    const folders = this.#listApps([...this.#facts.before, ...objects]).map(getFolder);
     return this.#listApps(objects).filter((app) => {
       if (app.spec.suspend) return false;
       if (this.#isTouched(app, folders) || this.#findUnchanged(app) === undefined) return true;
@@ -88,25 +89,25 @@ export class AppChanges {
   }
 
   /** The HelmReleases of an affected Kustomization that the push may have changed. */
-  listReleases(app: AppObject, objects: readonly AppObject[]): readonly AppObject[] {
+  listReleases(app: FluxObject, objects: readonly FluxObject[]): readonly FluxObject[] {
     const isTouched = this.#isTouched(app, []);
     const isFolder = APP_ANNOTATION in app.metadata.annotations;
     return objects.filter(
       (one) =>
         one.kind === "HelmRelease" &&
         !one.spec.suspend &&
-        isDeployedBy(one.metadata, { ...app, kind: "Kustomization" }) &&
+        isDeployedBy(one.metadata, app) &&
         (this.#findUnchanged(one) === undefined || (isTouched && (isFolder || !this.#wasBroken(one)))),
     );
   }
 
   /** The affected Kustomizations that no longer exist. */
-  listRemoved(objects: readonly AppObject[]): readonly AppObject[] {
-    const present = new Set(objects.map(formatObject));
-    return this.#listApps(this.#facts.before).filter((app) => !present.has(formatObject(app)));
+  listRemoved(objects: readonly FluxObject[]): readonly FluxObject[] {
+    const present = new Set(objects.map(objectName));
+    return this.#listApps(this.#facts.before).filter((app) => !present.has(objectName(app)));
   }
 
-  #listApps(objects: readonly AppObject[]): readonly AppObject[] {
+  #listApps(objects: readonly FluxObject[]): readonly FluxObject[] {
     return objects.filter(
       (one) =>
         one.kind === "Kustomization" &&
@@ -115,14 +116,14 @@ export class AppChanges {
     );
   }
 
-  #findPush({ metadata, spec: { sourceRef } }: AppObject): Push | undefined {
+  #findPush({ metadata, spec: { sourceRef } }: FluxObject): Push | undefined {
     const isOwn =
       sourceRef?.kind === "GitRepository" && (sourceRef.namespace ?? metadata.namespace) === FLUX_NAMESPACE;
     return isOwn ? this.#facts.pushes.get(sourceRef.name) : undefined;
   }
 
-  #isTouched(app: AppObject, folders: readonly string[]): boolean {
-    const own = app.spec.path;
+  #isTouched(app: FluxObject, folders: readonly string[]): boolean {
+    const own = getFolder(app);
     const paths = this.#findPush(app)?.paths ?? [];
     return paths.some((path) => path.startsWith(own) && this.#findOwner(path, [own, ...folders]) === own);
   }
@@ -137,19 +138,26 @@ export class AppChanges {
   }
 
   /** The object at the start of the command, if its spec is still the same. */
-  #findUnchanged(object: AppObject): AppObject | undefined {
+  #findUnchanged(object: FluxObject): FluxObject | undefined {
     return this.#facts.before.find(
       (one) =>
-        formatObject(one) === formatObject(object) && one.metadata.generation === object.metadata.generation,
+        objectName(one) === objectName(object) && one.metadata.generation === object.metadata.generation,
     );
   }
 
-  #wasBroken(object: AppObject): boolean {
+  #wasBroken(object: FluxObject): boolean {
     const before = this.#findUnchanged(object) ?? object;
-    const { status } = readyCondition(before) ?? {};
-    // A Kustomization is Unknown during each of its runs.
-    return status === "Unknown"
-      ? before.status.history[0]?.lastReconciledStatus !== "ReconciliationSucceeded"
-      : status !== "True";
+    const { status } = findCondition(before, "Ready") ?? {};
+    return status === "Unknown" ? hasLastRunSucceeded(before) !== true : status !== "True";
   }
+}
+
+/** The HelmRelease that creates a Kustomization for each folder in PATH/apps. */
+export function isFolderRelease({ kind, metadata }: FluxObject): boolean {
+  return kind === "HelmRelease" && metadata.name === APPS && metadata.namespace === FLUX_NAMESPACE;
+}
+
+/** A Kustomization's path with a trailing slash; empty for the whole repository. */
+function getFolder({ spec }: FluxObject): string {
+  return posix.join("/", spec.path, "/").slice(1);
 }

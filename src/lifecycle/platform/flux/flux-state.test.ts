@@ -1,16 +1,5 @@
 import { expect, it } from "vitest";
-import { type FluxSource, findDueSources, isHandled } from "./flux-state.ts";
-
-it.each([
-  ["2026-12-17T14:22:12.100Z", true],
-  // A request that replaced ours, from a second castle reconcile or from flux on another machine.
-  ["2026-12-17T14:22:12.101Z", true],
-  ["2026-12-17T15:22:12.100000001+01:00", true],
-  ["2026-12-17T14:22:12.099Z", false],
-  [undefined, false],
-])("a request of 14:22:12.100 is carried out when Flux says %s: %s", (handled, done) => {
-  expect(isHandled(handled, "2026-12-17T14:22:12.100Z")).toBe(done);
-});
+import { type FluxSource, findDueSources } from "./flux-state.ts";
 
 const TIP = "a".repeat(40);
 const atTip: FluxSource = {

@@ -1,16 +1,16 @@
 import { CastleError } from "../../../errors/castle-error.ts";
 import {
-  annotateReconcile,
-  type FluxKustomization,
-  fluxListPath,
-  fluxObjectPath,
-  type FluxGitRepository,
-  gitRepositoryList,
-  kustomizationList,
+  FLUX_KINDS,
+  GitRepositories,
+  type GitRepository,
+  type Kustomization,
+  Kustomizations,
   revisionCommit,
-} from "../../../gitops/flux-client.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import { assessCondition, type Verdict } from "../../../kubernetes/conditions.ts";
+} from "../../../flux/model.ts";
+import { assessAttempt, assessFluxObject, hasLastRunSucceeded } from "../../../flux/readiness.ts";
+import { requestReconcile } from "../../../flux/request.ts";
+import type { Verdict } from "../../../kubernetes/conditions.ts";
+import { type Api, tryList } from "../../../kubernetes/model/read.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
 import { SYNC_NAME } from "../../../platform/flux-sync.ts";
 
@@ -43,13 +43,14 @@ export interface FluxComponent {
   readonly isSuspended?: boolean | undefined;
   /** The name of its GitRepository. */
   readonly source: string;
+  /** The result of the current attempt. */
   readonly verdict: Verdict;
+  /** Its readiness as the commands report it. */
+  readonly health: Verdict;
 }
 
 /** Error messages of Go's network packages, which Flux passes on. */
 const NETWORK_ERROR = /\blookup\b|dial tcp|timeout|deadline exceeded|connection reset/i;
-
-const SUCCEEDED = "ReconciliationSucceeded";
 
 /** The state that Flux reports. */
 export interface FluxState {
@@ -60,36 +61,33 @@ export interface FluxState {
 }
 
 /** @throws CastleError kubernetes/unreachable … ; a cluster without Flux has an empty state */
-export async function readFluxState(api: KubernetesApi, signal?: AbortSignal): Promise<FluxState> {
-  const read = async (kind: "GitRepository" | "Kustomization") => {
-    // From the API server's cache, perhaps some milliseconds old, because this is read often while etcd is busy.
-    const path = `${fluxListPath(kind, FLUX_NAMESPACE)}?resourceVersion=0`;
-    const { status, body } = await api.call({ path, signal });
-    return status === 200 ? body : undefined;
-  };
-  const [repositories, kustomizations] = await Promise.all([read("GitRepository"), read("Kustomization")]);
-  const sources = assessSources(gitRepositoryList.safeParse(repositories).data?.items ?? []);
-  return {
-    sources,
-    components: assessComponents(kustomizationList.safeParse(kustomizations).data?.items ?? [], sources),
-  };
+export async function readFluxState(api: Api, signal?: AbortSignal): Promise<FluxState> {
+  // From the API server's cache, perhaps some milliseconds old, because this is read often while etcd is busy.
+  const cache: Api = { call: (call) => api.call({ ...call, path: `${call.path}?resourceVersion=0` }) };
+  const query = { namespace: FLUX_NAMESPACE, signal };
+  const [repositories = [], kustomizations = []] = await Promise.all([
+    tryList(cache, GitRepositories, query),
+    tryList(cache, Kustomizations, query),
+  ]);
+  const sources = assessSources(repositories);
+  return { sources, components: assessComponents(kustomizations, sources) };
 }
 
-function assessSources(repositories: readonly FluxGitRepository[]): FluxState["sources"] {
+function assessSources(repositories: readonly GitRepository[]): FluxState["sources"] {
   const own = repositories.find(({ metadata }) => metadata.name === SYNC_NAME)?.spec;
   return new Map(
     repositories
       .filter(({ spec: { url, ref } }) => url === own?.url && ref?.branch === own.ref?.branch)
       .map((repository) => {
-        const { artifact, lastHandledReconcileAt } = repository.status ?? {};
-        const verdict = assessCondition(repository, "Ready");
+        const { artifact, lastHandledReconcileAt } = repository.status;
+        const verdict = assessAttempt(repository);
         const source: FluxSource = {
           revision: artifact?.revision,
           fetchedAt: artifact?.lastUpdateTime,
           handled: lastHandledReconcileAt,
           verdict,
           isAway: verdict.kind === "false" && NETWORK_ERROR.test(verdict.words),
-          isSuspended: repository.spec.suspend === true,
+          isSuspended: repository.spec.suspend,
         };
         return [repository.metadata.name, source] as const;
       }),
@@ -97,12 +95,12 @@ function assessSources(repositories: readonly FluxGitRepository[]): FluxState["s
 }
 
 function assessComponents(
-  kustomizations: readonly FluxKustomization[],
+  kustomizations: readonly Kustomization[],
   sources: FluxState["sources"],
 ): FluxState["components"] {
   return new Map(
     kustomizations.flatMap((kustomization) => {
-      const { kind, name, namespace = FLUX_NAMESPACE } = kustomization.spec.sourceRef;
+      const { kind, name = "", namespace = FLUX_NAMESPACE } = kustomization.spec.sourceRef ?? {};
       const isOwn = kind === "GitRepository" && namespace === FLUX_NAMESPACE;
       const source = isOwn ? sources.get(name) : undefined;
       // Other sources never have the cluster's revision.
@@ -111,12 +109,12 @@ function assessComponents(
         lastAppliedRevision: revision,
         lastAttemptedRevision: attempted,
         lastHandledReconcileAt: handled,
-      } = kustomization.status ?? {};
-      const verdict = assessCondition(kustomization, "Ready");
-      // During a retry the Ready condition is Unknown, and only the history shows the failure.
-      const lastResult = kustomization.status?.history?.[0]?.lastReconciledStatus ?? SUCCEEDED;
+      } = kustomization.status;
+      const verdict = assessAttempt(kustomization);
       const isBlocked =
-        verdict.kind === "false" || lastResult !== SUCCEEDED || kustomization.spec.suspend === true;
+        verdict.kind === "false" ||
+        hasLastRunSucceeded(kustomization) === false ||
+        kustomization.spec.suspend;
       const component: FluxComponent = {
         revision,
         current: revision !== undefined && revision === source.revision,
@@ -126,6 +124,7 @@ function assessComponents(
         isSuspended: kustomization.spec.suspend,
         source: name,
         verdict,
+        health: assessFluxObject(kustomization),
       };
       return [[kustomization.metadata.name, component] as const];
     }),
@@ -159,47 +158,23 @@ export function findDueSources(
   );
 }
 
-/** Asks Flux to fetch these sources now. @returns the request, for `isHandled` */
-export async function requestFetch(
-  api: KubernetesApi,
-  sources: readonly string[],
-  now: Date,
-  signal?: AbortSignal,
-): Promise<string> {
-  const at = now.toISOString();
-  await Promise.all(sources.map((name) => request(api, "GitRepository", { name, at, signal })));
-  return at;
-}
-
-/** An object stores only one request. A later one, from another client, replaces ours and has the same effect. */
-export function isHandled(handled: string | undefined, request: string): boolean {
-  return handled === request || Date.parse(handled ?? "") >= Date.parse(request);
-}
-
-/** Asks Flux to reconcile a component now instead of at its next interval. */
-export async function requestReconcile(
-  api: KubernetesApi,
-  name: string,
-  now: Date,
-  signal?: AbortSignal,
-): Promise<void> {
-  await request(api, "Kustomization", { name, at: now.toISOString(), signal });
-}
-
-async function request(
-  api: KubernetesApi,
+/** Asks Flux to fetch these sources or apply these components now. @returns the request, for `isHandled` */
+export async function reconcileNow(
+  api: Api,
   kind: "GitRepository" | "Kustomization",
-  {
-    name,
-    at,
-    signal,
-  }: { readonly name: string; readonly at: string; readonly signal: AbortSignal | undefined },
-): Promise<void> {
-  const path = fluxObjectPath(kind, { namespace: FLUX_NAMESPACE, name });
-  const { status } = await annotateReconcile(api, path, at, signal);
-  if (status < 300) return;
-  throw new CastleError("platform/not-installed", {
-    message: `The cluster has no ${path.split("/").slice(-2).join(" ")} in ${FLUX_NAMESPACE} (status ${status})`,
-    hint: "castle up",
-  });
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<string> {
+  const request = new Date().toISOString();
+  const send = async (name: string) => {
+    const metadata = { namespace: FLUX_NAMESPACE, name };
+    const { status } = await requestReconcile(api, { kind, metadata }, request, signal);
+    if (status < 300) return;
+    throw new CastleError("platform/not-installed", {
+      message: `The cluster has no ${FLUX_KINDS[kind].plural} ${name} in ${FLUX_NAMESPACE} (status ${status})`,
+      hint: "castle up",
+    });
+  };
+  await Promise.all(names.map(send));
+  return request;
 }

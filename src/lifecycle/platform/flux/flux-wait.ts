@@ -1,11 +1,8 @@
 import { CastleError } from "../../../errors/castle-error.ts";
 import { ignoreSilentApi } from "../../../errors/failure.ts";
-import {
-  adviseOnFailure,
-  FailureTimer,
-  isInvalidManifest,
-  isUnknownKind,
-} from "../../../gitops/flux-client.ts";
+import { adviseOnFailure, isInvalidManifest, isUnknownKind } from "../../../flux/readiness.ts";
+import { isHandled } from "../../../flux/request.ts";
+import { type Observation, waitForFlux } from "../../../flux/wait.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import type { Verdict } from "../../../kubernetes/conditions.ts";
 import { isPullingNameServer } from "../../../kubernetes/image-pulls.ts";
@@ -13,7 +10,7 @@ import { runStep } from "../../../journal/step.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
 import { SYNC_NAME } from "../../../platform/flux-sync.ts";
 import { FORMER_COMPONENT } from "../../../platform/labels.ts";
-import { poll, stretchInterval, tryPoll } from "../../../support/poll.ts";
+import { stretchInterval, tryPoll } from "../../../support/poll.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { quoteMessage } from "../../../support/quote.ts";
@@ -24,11 +21,9 @@ import {
   type FluxComponent,
   type FluxState,
   readFluxState,
-  isHandled,
-  requestFetch,
-  requestReconcile,
+  reconcileNow,
 } from "./flux-state.ts";
-import { StalledWorkloads } from "./stalled-workloads.ts";
+import { describeCommand, StalledWorkloads } from "./stalled-workloads.ts";
 
 /** Milliseconds between queries, and for how long a failure that Flux reports may be temporary. */
 const POLL_INTERVAL_MS = 300;
@@ -126,7 +121,7 @@ export async function fetchDueSources(
 ): Promise<void> {
   const { due, request } = await withApiRetry(run, async () => {
     const found = findDueSources(await watcher.latest(), names, tip);
-    return { due: found, request: await requestFetch(watcher.api, found, new Date(), run.signal) };
+    return { due: found, request: await reconcileNow(watcher.api, "GitRepository", found, run.signal) };
   });
   await waitForSources(run, watcher, due, request);
 }
@@ -152,7 +147,8 @@ export async function waitForSources(
   const revisions = await Promise.all(
     names.map((name) =>
       waitForVerdict(run, watcher, {
-        object: `GitRepository ${FLUX_NAMESPACE}/${name}`,
+        kind: "GitRepository",
+        name,
         isPulling,
         read: ({ sources }) => {
           const source = sources.get(name);
@@ -187,7 +183,8 @@ export async function waitForKustomizations(
     components.map((name) =>
       runStep(run.report, { id: `component-${name}`, title: `Flux: ${name}` }, async () => {
         await waitForVerdict(run, watcher, {
-          object: `Kustomization ${FLUX_NAMESPACE}/${name}`,
+          kind: "Kustomization",
+          name,
           isPulling: (failure) => watcher.isPulling(name, failure),
           read: (state) => {
             const found = state.components.get(name);
@@ -217,8 +214,9 @@ function isHopeless(component: FluxComponent | undefined, applying: number): boo
 }
 
 interface Wait<T> {
-  readonly object: string;
-  readonly isPulling?: (failure: string) => Promise<boolean>;
+  readonly kind: "GitRepository" | "Kustomization";
+  readonly name: string;
+  readonly isPulling: (failure: string) => Promise<boolean>;
   readonly read: (state: FluxState) => {
     readonly verdict: Verdict | undefined;
     readonly answer: T | undefined;
@@ -227,67 +225,47 @@ interface Wait<T> {
   };
 }
 
-async function waitForVerdict<T>(
+function waitForVerdict<T>(
   { signal, timeout }: WaitContext,
   watcher: FluxWatcher,
-  { object, read, isPulling }: Wait<T>,
+  { kind, name, read, isPulling }: Wait<T>,
 ): Promise<T> {
-  let last = "not found";
+  const object = `${kind} ${FLUX_NAMESPACE}/${name}`;
+  const command = describeCommand({ kind, metadata: { namespace: FLUX_NAMESPACE, name } });
   let waitsForImage = false;
-  const failure = new FailureTimer();
-  return poll(
-    async () => {
-      const state = await watcher.latest().catch((error: unknown) => {
-        // A node that goes down interrupts the connection, not the wait.
-        if (!(error instanceof CastleError) || error.code !== "kubernetes/unreachable") throw error;
-        last = error.message;
-        return undefined;
-      });
-      if (state === undefined) return undefined;
-      const { verdict, answer, gracePeriod } = read(state);
-      if (verdict === undefined) return undefined;
-      last = quoteMessage(verdict.words);
-      if (verdict.kind === "true") {
-        failure.reset();
-        return answer;
-      }
-      if (verdict.kind !== "false" || gracePeriod === undefined) return undefined;
-      // Flux reports a retry as progress, which does not reset the timer.
-      if (!verdict.final && !failure.hasLasted(gracePeriod)) return undefined;
-      waitsForImage = !verdict.final && (await isPulling?.(verdict.words)) === true;
-      if (waitsForImage) {
-        failure.reset();
-        return undefined;
-      }
-      throw new CastleError("kubernetes/not-ready", {
-        message: `${object} is not Ready: ${last}`,
-        hint: object.startsWith("GitRepository")
-          ? `run castle up to reapply the credentials from the secret store, or CASTLE_GIT_TOKEN=USER:TOKEN castle up to add credentials for a private HTTPS repository; ${describeCommand(object)}`
-          : (adviseOnFailure(verdict.words) ?? describeCommand(object)),
-        details: { object, condition: verdict.condition },
-      });
-    },
-    {
-      interval: watcher.interval,
-      timeout,
-      signal,
-      onTimeout: () =>
-        new CastleError("kubernetes/timed-out", {
-          message: `${object} did not reach the revision in Git within ${timeout / 1000} s: ${last}`,
-          hint: waitsForImage
-            ? "the nodes are still pulling images: run the command again, or use a longer --timeout"
-            : describeCommand(object),
-          details: { object },
-        }),
-    },
-  );
-}
-
-/** @param object KIND NAMESPACE/NAME */
-export function describeCommand(object: string): string {
-  const [kind = "", name = ""] = object.split(" ");
-  const [namespace, simple] = name.split("/");
-  return `castle kubectl -- -n ${namespace} describe ${kind.toLowerCase()} ${simple}`;
+  const observe = async (): Promise<Observation<T>> => {
+    const { verdict, answer, gracePeriod } = read(await watcher.latest());
+    if (verdict === undefined) return {};
+    if (verdict.kind === "true" && answer !== undefined) return { result: answer };
+    const message = quoteMessage(verdict.words);
+    if (verdict.kind !== "false" || gracePeriod === undefined)
+      return { message, hasRecovered: verdict.kind === "true" };
+    const { lastTransitionTime: _changed, lastUpdateTime: _updated, ...condition } = verdict.condition;
+    const error = new CastleError("kubernetes/not-ready", {
+      message: `${object} is not Ready: ${message}`,
+      hint:
+        kind === "GitRepository"
+          ? `run castle up to reapply the credentials from the secret store, or CASTLE_GIT_TOKEN=USER:TOKEN castle up to add credentials for a private HTTPS repository; ${command}`
+          : (adviseOnFailure(verdict.words) ?? command),
+      details: { object, condition },
+    });
+    if (verdict.final) throw error;
+    const isExcused = async () => (waitsForImage = await isPulling(verdict.words));
+    return { message, failure: { error, gracePeriod, isExcused } };
+  };
+  return waitForFlux(observe, {
+    interval: watcher.interval,
+    timeout,
+    signal,
+    onTimeout: (last = "not found") =>
+      new CastleError("kubernetes/timed-out", {
+        message: `${object} did not reach the revision in Git within ${timeout / 1000} s: ${last}`,
+        hint: waitsForImage
+          ? "the nodes are still pulling images: run the command again, or use a longer --timeout"
+          : command,
+        details: { object },
+      }),
+  });
 }
 
 /** Milliseconds between queries for components that can continue. */
@@ -304,12 +282,11 @@ export async function reconcileDependents(watcher: FluxWatcher, signal: AbortSig
     async () => {
       const { components } = await watcher.latest();
       const ready = [...components.values()].filter(({ current }) => current).length;
-      const waiting = [...components].filter(
-        ([name, { verdict }]) =>
-          verdict.words.startsWith("DependencyNotReady") && requested.get(name) !== ready,
+      const waiting = [...components].flatMap(([name, { verdict }]) =>
+        verdict.words.startsWith("DependencyNotReady") && requested.get(name) !== ready ? [name] : [],
       );
-      for (const [name] of waiting) requested.set(name, ready);
-      await Promise.all(waiting.map(([name]) => requestReconcile(watcher.api, name, new Date(), signal)));
+      for (const name of waiting) requested.set(name, ready);
+      await reconcileNow(watcher.api, "Kustomization", waiting, signal);
       return undefined;
     },
     { interval: REQUEST_INTERVAL_MS, timeout: Infinity, signal },

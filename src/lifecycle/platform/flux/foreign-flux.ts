@@ -1,28 +1,19 @@
-import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
+import { FLUX_KINDS } from "../../../flux/model.ts";
+import { type Api, listIfServed } from "../../../kubernetes/model/read.ts";
 import type { KubernetesObject } from "../../../kubernetes/object.ts";
-import { readIfExists } from "../../../kubernetes/read-resource.ts";
-import { fluxListPath } from "../../../gitops/flux-client.ts";
 
 const KINDS = ["Kustomization", "GitRepository"] as const;
 
-const metadata = z.object({
-  name: z.string(),
-  namespace: z.string(),
-  labels: z.record(z.string(), z.string()).default({}),
-});
-const listShape = z.object({ items: z.array(z.object({ metadata })) });
-
 /** The user's own Flux objects that have the names of castle's, as KIND/NAME. */
 export async function findForeignFlux(
-  api: Pick<KubernetesApi, "call">,
+  api: Api,
   wanted: readonly KubernetesObject[],
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const found = KINDS.map(async (kind) => {
-    const list = await readIfExists(api, { path: fluxListPath(kind), shape: listShape, signal });
-    return (list?.items ?? []).flatMap(({ metadata: { name, namespace, labels } }) => {
+    const list = await listIfServed(api, FLUX_KINDS[kind], { signal });
+    return (list ?? []).flatMap(({ metadata: { name, namespace, labels } }) => {
       const isWanted = wanted.some(
         (one) => one.kind === kind && one.metadata.name === name && one.metadata.namespace === namespace,
       );

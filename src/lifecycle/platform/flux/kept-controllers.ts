@@ -1,9 +1,11 @@
-import { z } from "zod";
-import { fluxListPath } from "../../../gitops/flux-client.ts";
+import { type Kustomization, Kustomizations } from "../../../flux/model.ts";
 import type { Repository } from "../../../gitops/repository.ts";
 import type { TreeEntry } from "../../../gitops/tree-entry.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import { readIfExists, readResource } from "../../../kubernetes/read-resource.ts";
+import { formatId } from "../../../kubernetes/model/meta.ts";
+import type { Container } from "../../../kubernetes/model/pod.ts";
+import { list, listIfServed } from "../../../kubernetes/model/read.ts";
+import { type Deployment, Deployments } from "../../../kubernetes/model/workload.ts";
 import { appsFolder, listTrees } from "../../../platform/app-names.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
 import { FLUX_EXTRAS, listExtraControllers } from "../../../platform/flux-extras.ts";
@@ -83,36 +85,18 @@ function keep(name: string, reason: string, deployment = `${FLUX_NAMESPACE}/${na
   return { name, deployment, reason };
 }
 
-const metadataShape = z.object({
-  name: z.string(),
-  namespace: z.string(),
-  labels: z.record(z.string(), z.string()).default({}),
-});
-const containerShape = z.object({ image: z.string(), args: z.array(z.string()).default([]) });
-const podShape = z.object({ spec: z.object({ containers: z.array(containerShape) }) });
-const deploymentList = z.object({
-  items: z.array(z.object({ metadata: metadataShape, spec: z.object({ template: podShape }) })),
-});
-const statusShape = z.object({
-  inventory: z.object({ entries: z.array(z.object({ id: z.string() })) }).optional(),
-});
-const inventoryList = z.object({
-  items: z.array(z.object({ metadata: metadataShape, status: statusShape.optional() })),
-});
-
 interface Cluster {
-  readonly deployments: z.infer<typeof deploymentList>["items"];
-  readonly kustomizations: z.infer<typeof inventoryList>["items"];
+  readonly deployments: readonly Deployment[];
+  readonly kustomizations: readonly Kustomization[];
 }
 
 /** Undefined: the cluster has no Flux yet. */
 async function readCluster(api: KubernetesApi, signal: AbortSignal): Promise<Cluster | undefined> {
   const [deployments, kustomizations] = await Promise.all([
-    readResource(api, { path: "/apis/apps/v1/deployments", shape: deploymentList, signal }),
-    readIfExists(api, { path: fluxListPath("Kustomization"), shape: inventoryList, signal }),
+    list(api, Deployments, { signal }),
+    listIfServed(api, Kustomizations, { signal }),
   ]);
-  if (kustomizations === undefined) return undefined;
-  return { deployments: deployments.items, kustomizations: kustomizations.items };
+  return kustomizations && { deployments, kustomizations };
 }
 
 function findInCluster({ name, component }: Controller, cluster: Cluster): OwnController | undefined {
@@ -120,23 +104,19 @@ function findInCluster({ name, component }: Controller, cluster: Cluster): OwnCo
   const id = `${FLUX_NAMESPACE}_${name}_apps_Deployment`;
   const owner = cluster.kustomizations.find(
     ({ metadata, status }) =>
-      metadata.name !== component && status?.inventory?.entries.some((entry) => entry.id === id) === true,
+      metadata.name !== component && status.inventory.entries.some((entry) => entry.id === id),
   );
-  if (owner !== undefined) return keep(name, `the Kustomization ${qualifyName(owner)} applies it`);
+  if (owner !== undefined) return keep(name, `the Kustomization ${formatId(owner)} applies it`);
   const others = cluster.deployments.filter(({ metadata }) => metadata.labels[COMPONENT_LABEL] !== component);
   const found =
-    others.find((one) => qualifyName(one) === `${FLUX_NAMESPACE}/${name}`) ??
+    others.find((one) => formatId(one) === `${FLUX_NAMESPACE}/${name}`) ??
     others.find(({ spec }) => spec.template.spec.containers.some((one) => servesCluster(one, name)));
   if (found === undefined) return undefined;
-  return keep(name, `the Deployment ${qualifyName(found)} is not managed by castle`, qualifyName(found));
-}
-
-function qualifyName({ metadata }: { readonly metadata: z.infer<typeof metadataShape> }): string {
-  return `${metadata.namespace}/${metadata.name}`;
+  return keep(name, `the Deployment ${formatId(found)} is not managed by castle`, formatId(found));
 }
 
 /** A shard, or a controller for one namespace, does not replace castle's. */
-function servesCluster({ image, args }: z.infer<typeof containerShape>, name: string): boolean {
+function servesCluster({ image, args }: Container, name: string): boolean {
   const isLimited = args.some((arg) => /^--watch-(?:all-namespaces=false|label-selector=[^!])/.test(arg));
   return !isLimited && new RegExp(`flux.*[/-]${name}(?:[:@]|$)`).test(image);
 }

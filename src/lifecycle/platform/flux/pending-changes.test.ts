@@ -19,6 +19,7 @@ const component = (name: string, revision: string): readonly [string, FluxCompon
     isUpdating: false,
     source: name,
     verdict: { kind: "true", words: "applied" },
+    health: { kind: "true", words: "applied" },
   },
 ];
 const state = (components: ReadonlyMap<string, FluxComponent>): Promise<FluxState> =>

@@ -1,12 +1,11 @@
 import { CastleError } from "../../../errors/castle-error.ts";
-import { revisionCommit } from "../../../gitops/flux-client.ts";
+import { type FluxObject, revisionCommit } from "../../../flux/model.ts";
 import type { Repository } from "../../../gitops/repository.ts";
 import { isAffected } from "../../../platform/affected-components.ts";
 import { appsFolder } from "../../../platform/app-names.ts";
 import { componentNames } from "../../../platform/components.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { AppChanges, type Push } from "./app-changes.ts";
-import type { AppObject } from "./app-objects.ts";
 import type { FluxState } from "./flux-state.ts";
 
 /** The changes in the cluster's repository that the cluster may not run yet. */
@@ -24,7 +23,7 @@ export async function findPendingChanges(
   castle: Castle,
   repository: Promise<Repository>,
   state: Promise<FluxState>,
-  objects: Promise<readonly AppObject[]>,
+  objects: Promise<readonly FluxObject[]>,
 ): Promise<PendingChanges> {
   const { gitops } = castle;
   if (gitops === undefined) throw new Error("expected gitops to be configured");

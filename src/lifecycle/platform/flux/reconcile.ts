@@ -1,4 +1,5 @@
 import { ignoreFailure } from "../../../errors/failure.ts";
+import { listFluxObjects } from "../../../flux/app-progress.ts";
 import type { Repository } from "../../../gitops/repository.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { runStep } from "../../../journal/step.ts";
@@ -6,8 +7,7 @@ import { SYNC_NAME } from "../../../platform/flux-sync.ts";
 import { componentNames } from "../../../platform/components.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { warnOfUnreadyApps } from "./unready-apps.ts";
-import { readAppObjects } from "./app-objects.ts";
-import { requestFetch, requestReconcile } from "./flux-state.ts";
+import { reconcileNow } from "./flux-state.ts";
 import { reconcileDependents, waitForKustomizations, waitForSources, FluxWatcher } from "./flux-wait.ts";
 import { findPendingChanges, type PendingChanges } from "./pending-changes.ts";
 import { waitForApps } from "./wait-for-apps.ts";
@@ -51,7 +51,7 @@ export async function reconcile(
       castle,
       repository,
       watcher.latest(),
-      readAppObjects(api, signal),
+      listFluxObjects(api, signal),
     );
     return { ...pending, detail: describeChanges(pending) };
   });
@@ -61,7 +61,7 @@ export async function reconcile(
     const needed = [...affected.map((name) => components.get(name)?.source ?? name), ...apps.listSources()];
     // Even without changes, this verifies that Flux can fetch the repository.
     const sources = needed.length === 0 ? [SYNC_NAME] : [...new Set(needed)];
-    const request = await requestFetch(api, sources, new Date(), signal);
+    const request = await reconcileNow(api, "GitRepository", sources, signal);
     return { detail: await waitForSources(run, watcher, sources, request) };
   });
   await applyNow(run, watcher, affected);
@@ -80,7 +80,7 @@ export async function reconcile(
     // Nothing waits for these. Definitions are left out, because they take an API server seconds.
     const rest = others.filter((name) => !awaited.includes(name) && !name.endsWith("-crds"));
     await Promise.all(
-      rest.map((name) => requestReconcile(api, name, new Date(), signal).catch(ignoreFailure)),
+      rest.map((name) => reconcileNow(api, "Kustomization", [name], signal).catch(ignoreFailure)),
     );
   }
   return { revision, components: pushed, unaffected, applied: [...pushed, ...awaited], suspended, removed };
@@ -92,11 +92,10 @@ async function applyNow(
   names: readonly string[],
 ): Promise<void> {
   if (names.length === 0) return;
-  const now = new Date();
-  await Promise.all(names.map((name) => requestReconcile(watcher.api, name, now, run.signal)));
+  const request = await reconcileNow(watcher.api, "Kustomization", names, run.signal);
   const done = new AbortController();
   const dependents = reconcileDependents(watcher, AbortSignal.any([run.signal, done.signal]));
-  await waitForKustomizations(run, watcher, names, now.toISOString()).finally(() => done.abort());
+  await waitForKustomizations(run, watcher, names, request).finally(() => done.abort());
   await dependents;
 }
 

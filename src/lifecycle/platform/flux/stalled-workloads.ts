@@ -1,8 +1,11 @@
-import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
-import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import { conditionShape } from "../../../kubernetes/conditions.ts";
 import { CONTAINER_CREATING, hasStartedPull, PULL_ERRORS } from "../../../kubernetes/image-pulls.ts";
+import { Events, selectEvents } from "../../../kubernetes/model/core.ts";
+import { formatId, isTerminating } from "../../../kubernetes/model/meta.ts";
+import { type Service, Services } from "../../../kubernetes/model/network.ts";
+import { type Pod, Pods } from "../../../kubernetes/model/pod.ts";
+import { type Api, tryList } from "../../../kubernetes/model/read.ts";
+import type { KubernetesObject } from "../../../kubernetes/object.ts";
 import { listUnreadyPods, retryFailedPulls } from "../../../kubernetes/unready-pods.ts";
 import { findFinalRefusals, SCHEDULER_RETRY_MS } from "../../../kubernetes/unschedulable.ts";
 import { COMPONENT_LABEL, OPTIONAL_WORKLOAD } from "../../../platform/labels.ts";
@@ -14,7 +17,7 @@ const CHECK_INTERVAL_MS = 1_500;
 /** Milliseconds for a pod to become ready after its image has arrived. */
 const START_TIMEOUT_MS = 90_000;
 
-const SELECTOR = `labelSelector=${encodeURIComponent(`app.kubernetes.io/part-of=castle,app.kubernetes.io/name!=${OPTIONAL_WORKLOAD}`)}`;
+const SELECTOR = `app.kubernetes.io/part-of=castle,app.kubernetes.io/name!=${OPTIONAL_WORKLOAD}`;
 
 /** Reasons for which a container waits forever. */
 const PERMANENT_ERRORS = new Set([
@@ -27,56 +30,6 @@ const PERMANENT_ERRORS = new Set([
 const LATE_KUBELET = /services have not yet been read|failed to sync \w+ cache/;
 const FAILED_PULL = /^Failed to pull image/;
 
-const metadata = z.object({ name: z.string(), namespace: z.string() });
-const containers = z
-  .array(
-    z.object({
-      name: z.string(),
-      image: z.string(),
-      state: z
-        .object({
-          waiting: z.object({ reason: z.string().optional(), message: z.string().optional() }).optional(),
-        })
-        .optional(),
-    }),
-  )
-  .optional();
-const podsShape = z.object({
-  items: z.array(
-    z.object({
-      metadata: metadata.extend({
-        labels: z.record(z.string(), z.string()).default({}),
-        deletionTimestamp: z.string().optional(),
-      }),
-      status: z
-        .object({ containerStatuses: containers, conditions: z.array(conditionShape).default([]) })
-        .optional(),
-    }),
-  ),
-});
-const servicesShape = z.object({
-  items: z.array(
-    z.object({
-      metadata: metadata.extend({ labels: z.record(z.string(), z.string()).optional() }),
-      spec: z.object({ type: z.string().optional() }),
-      status: z
-        .object({ loadBalancer: z.object({ ingress: z.array(z.unknown()).optional() }).optional() })
-        .optional(),
-    }),
-  ),
-});
-const eventsShape = z.object({
-  items: z.array(
-    z.object({
-      reason: z.string(),
-      message: z.string(),
-      /** The number of occurrences. */
-      count: z.number().nullish(),
-    }),
-  ),
-});
-type Events = z.infer<typeof eventsShape>["items"];
-
 interface StalledWorkload {
   /** Identifies the workload, whatever its message. */
   readonly key: string;
@@ -88,14 +41,6 @@ interface StalledWorkload {
   readonly timeout?: number;
 }
 
-interface CreatedPod {
-  readonly namespace: string;
-  readonly name: string;
-  readonly component: string | undefined;
-  /** The last check at which one of its containers was being created. */
-  readonly seenAt: number;
-}
-
 export interface StallOptions {
   readonly nodes?: Promise<unknown> | undefined;
   readonly isIgnored?: (component: string) => boolean;
@@ -104,11 +49,12 @@ export interface StallOptions {
 
 /** Finds workloads that are stuck, long before Flux's own timeout. */
 export class StalledWorkloads {
-  readonly #api: Pick<KubernetesApi, "call">;
+  readonly #api: Api;
   readonly #signal: AbortSignal;
   readonly #isIgnored: (component: string) => boolean;
   readonly #since = new Map<string, number>();
-  readonly #creating = new Map<string, CreatedPod>();
+  /** Pods with the last check at which one of their containers was being created. */
+  readonly #creating = new Map<string, { readonly pod: Pod; readonly seenAt: number }>();
   /** When the failed pulls of a component were retried. */
   readonly #retriedAt = new Map<string | undefined, number>();
   /** The time of the last check. */
@@ -122,7 +68,7 @@ export class StalledWorkloads {
    * @param now milliseconds, as in `assertProgress`
    */
   constructor(
-    api: Pick<KubernetesApi, "call">,
+    api: Api,
     signal: AbortSignal,
     { nodes = Promise.resolve(), isIgnored = () => false, now = performance.now() }: StallOptions = {},
   ) {
@@ -181,107 +127,81 @@ export class StalledWorkloads {
       ([name, at]) => name === (component ?? name) && this.#checkedAt - at < START_TIMEOUT_MS,
     );
     if (isRetrying) return true;
-    for (const pod of this.#creating.values()) {
-      if (component !== undefined && pod.component !== component) continue;
-      if (this.#checkedAt - pod.seenAt >= START_TIMEOUT_MS) continue;
-      if (await hasStartedPull(this.#api, pod, this.#signal)) return true;
+    for (const { pod, seenAt } of this.#creating.values()) {
+      if (component !== undefined && pod.metadata.labels[COMPONENT_LABEL] !== component) continue;
+      if (this.#checkedAt - seenAt >= START_TIMEOUT_MS) continue;
+      if (await hasStartedPull(this.#api, pod.metadata, this.#signal)) return true;
     }
     return false;
   }
 
   async #pods(): Promise<readonly StalledWorkload[]> {
-    const pods = podsShape.parse((await this.#get(`/api/v1/pods?${SELECTOR}`)) ?? { items: [] });
-    const items = pods.items.filter(
-      ({ metadata }) =>
-        metadata.deletionTimestamp === undefined && !this.#isIgnored(metadata.labels[COMPONENT_LABEL] ?? ""),
+    const all = await tryList(this.#api, Pods, { labelSelector: SELECTOR, signal: this.#signal });
+    const pods = (all ?? []).filter(
+      (pod) => !isTerminating(pod) && !this.#isIgnored(pod.metadata.labels[COMPONENT_LABEL] ?? ""),
     );
-    const waiting = items.flatMap(({ metadata, status }) =>
-      (status?.containerStatuses ?? []).map(({ state, ...container }) => {
-        const { reason = "", message = "" } = state?.waiting ?? {};
-        return { ...metadata, container, reason, message };
-      }),
-    );
-    for (const { namespace, name, labels, reason } of waiting) {
-      if (reason !== CONTAINER_CREATING) continue;
-      const component = labels[COMPONENT_LABEL];
-      this.#creating.set(`${namespace}/${name}`, { namespace, name, component, seenAt: this.#checkedAt });
-    }
-    const stalls = await Promise.all(
-      waiting.map(
-        async ({ name, namespace, container, reason, message }): Promise<readonly StalledWorkload[]> => {
-          const isPulling = PULL_ERRORS.has(reason);
-          if (!isPulling && !PERMANENT_ERRORS.has(reason)) return [];
-          if (LATE_KUBELET.test(message)) return [];
-          return [
-            {
-              key: `Pod ${namespace}/${name} ${container.name}`,
-              message: `Pod ${namespace}/${name} cannot start ${container.image}: ${reason}${message === "" ? "" : `: ${message}`}`,
-              hint: `castle kubectl -- -n ${namespace} describe pod ${name}`,
-              isSure: !isPulling || (await this.#failsAgain(namespace, name)),
-            },
-          ];
-        },
-      ),
-    );
-    const refused = this.#areNodesReady ? await this.#findUnschedulable(items) : [];
+    const stalls = await Promise.all(pods.map((pod) => this.#containers(pod)));
+    const refusals = this.#areNodesReady ? await findFinalRefusals(this.#api, pods, this.#signal) : [];
+    const refused = refusals.map(({ pod, message, fix }) => ({
+      key: `Pod ${formatId(pod)}`,
+      message: `Pod ${formatId(pod)} cannot be scheduled: ${message}`,
+      hint: fix ?? describeCommand(pod),
+      isSure: true,
+      timeout: SCHEDULER_RETRY_MS,
+    }));
     return [...stalls.flat(), ...refused];
   }
 
-  async #findUnschedulable(pods: z.infer<typeof podsShape>["items"]): Promise<readonly StalledWorkload[]> {
-    return (await findFinalRefusals(this.#api, pods, this.#signal)).map(({ pod, message, fix }) => {
-      const { namespace, name } = pod.metadata;
-      return {
-        key: `Pod ${namespace}/${name}`,
-        message: `Pod ${namespace}/${name} cannot be scheduled: ${message}`,
-        hint: fix ?? `castle kubectl -- -n ${namespace} describe pod ${name}`,
-        isSure: true,
-        timeout: SCHEDULER_RETRY_MS,
-      };
-    });
+  async #containers(pod: Pod): Promise<readonly StalledWorkload[]> {
+    const stalls: StalledWorkload[] = [];
+    for (const { name, image, state } of pod.status.containerStatuses) {
+      const { reason = "", message = "" } = state.waiting ?? {};
+      if (reason === CONTAINER_CREATING) this.#creating.set(formatId(pod), { pod, seenAt: this.#checkedAt });
+      const isPulling = PULL_ERRORS.has(reason);
+      if ((!isPulling && !PERMANENT_ERRORS.has(reason)) || LATE_KUBELET.test(message)) continue;
+      stalls.push({
+        key: `Pod ${formatId(pod)} ${name}`,
+        message: `Pod ${formatId(pod)} cannot start ${image}: ${reason}${message === "" ? "" : `: ${message}`}`,
+        hint: describeCommand(pod),
+        isSure: !isPulling || (await this.#failsAgain(pod)),
+      });
+    }
+    return stalls;
   }
 
-  async #failsAgain(namespace: string, pod: string): Promise<boolean> {
-    const failures = (await this.#events(namespace, "Pod", pod)).filter(({ message }) =>
-      FAILED_PULL.test(message),
-    );
-    return failures.reduce((sum, { count }) => sum + (count ?? 1), 0) > 1;
+  async #failsAgain(pod: Pod): Promise<boolean> {
+    const failures = (await this.#events(pod)).filter(({ message }) => FAILED_PULL.test(message));
+    return failures.reduce((sum, { count }) => sum + count, 0) > 1;
   }
 
   async #services(): Promise<readonly StalledWorkload[]> {
-    const { items } = servicesShape.parse((await this.#get(`/api/v1/services?${SELECTOR}`)) ?? { items: [] });
-    const pending = items.filter(
-      ({ metadata: { labels }, spec, status }) =>
-        // The user's own load balancer may get its pool later.
-        labels?.[PROVIDER_LABEL] === undefined &&
-        spec.type === "LoadBalancer" &&
-        (status?.loadBalancer?.ingress ?? []).length === 0,
-    );
-    const stalls = await Promise.all(
-      pending.map(async ({ metadata: { name, namespace } }): Promise<readonly StalledWorkload[]> => {
-        const events = await this.#events(namespace, "Service", name);
-        const refusal = events.findLast(({ reason }) => reason === "AllocationFailed");
-        if (refusal === undefined) return [];
-        return [
-          {
-            key: `Service ${namespace}/${name}`,
-            message: `Service ${namespace}/${name} was not assigned an address: ${refusal.reason}: ${refusal.message}`,
-            hint: "castle kubectl -- get services -A shows what uses the pool's addresses; to add more, extend loadBalancer.pool in castle.yaml",
-            isSure: true,
-          },
-        ];
-      }),
-    );
-    return stalls.flat();
+    const services = await tryList(this.#api, Services, { labelSelector: SELECTOR, signal: this.#signal });
+    const stalls: StalledWorkload[] = [];
+    for (const service of services ?? []) {
+      const { metadata, spec, status } = service;
+      if (spec.type !== "LoadBalancer" || status.loadBalancer.ingress.length > 0) continue;
+      // The user's own load balancer may get its pool later.
+      if (PROVIDER_LABEL in metadata.labels) continue;
+      const refusal = (await this.#events(service)).findLast(({ reason }) => reason === "AllocationFailed");
+      if (refusal === undefined) continue;
+      stalls.push({
+        key: `Service ${formatId(service)}`,
+        message: `Service ${formatId(service)} was not assigned an address: ${refusal.reason}: ${refusal.message}`,
+        hint: "castle kubectl -- get services -A shows what uses the pool's addresses; to add more, extend loadBalancer.pool in castle.yaml",
+        isSure: true,
+      });
+    }
+    return stalls;
   }
 
-  async #events(namespace: string, kind: string, name: string): Promise<Events> {
-    const selector = encodeURIComponent(`involvedObject.kind=${kind},involvedObject.name=${name}`);
-    const found = await this.#get(`/api/v1/namespaces/${namespace}/events?fieldSelector=${selector}`);
-    return eventsShape.safeParse(found).data?.items ?? [];
+  async #events({ kind, metadata }: Pod | Service) {
+    return (
+      (await tryList(this.#api, Events, { ...selectEvents(kind, metadata), signal: this.#signal })) ?? []
+    );
   }
+}
 
-  async #get(path: string): Promise<unknown> {
-    const { status, body } = await this.#api.call({ path, signal: this.#signal });
-    return status === 200 ? body : undefined;
-  }
+/** The command that shows an object with its events. */
+export function describeCommand({ kind, metadata }: Pick<KubernetesObject, "kind" | "metadata">): string {
+  return `castle kubectl -- -n ${metadata.namespace} describe ${kind.toLowerCase()} ${metadata.name}`;
 }

@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from "vitest";
 import { z } from "zod";
 import { StubApi } from "../../../../test/fixtures/stub-api.ts";
+import { listFluxObjects } from "../../../flux/app-progress.ts";
 import { APP_ANNOTATION, APPS } from "../../../platform/app-names.ts";
 import { AppChanges } from "./app-changes.ts";
-import { readAppObjects } from "./app-objects.ts";
 import { waitForApps } from "./wait-for-apps.ts";
 
 const { signal } = new AbortController();
@@ -69,7 +69,7 @@ async function push(paths: readonly string[], states: readonly Cluster[], files 
   const changes = new AppChanges({
     gitops: { branch: "main", path: "k8s" },
     components: [],
-    before: await readAppObjects(stub.api, signal),
+    before: await listFluxObjects(stub.api, signal),
     pushes: new Map([[APPS, { paths, isFetched: false }]]),
     files,
   });

@@ -1,14 +1,15 @@
 import { CastleError } from "../../../errors/castle-error.ts";
-import { ignoreSilentApi } from "../../../errors/failure.ts";
-import { adviseOnFailure } from "../../../gitops/flux-client.ts";
+import { AppProgress, listFluxObjects, type Obstacle } from "../../../flux/app-progress.ts";
+import type { FluxObject } from "../../../flux/model.ts";
+import { adviseOnFailure } from "../../../flux/readiness.ts";
+import { waitForFlux } from "../../../flux/wait.ts";
 import { runStep } from "../../../journal/step.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import { poll } from "../../../support/poll.ts";
+import { isTerminating } from "../../../kubernetes/model/meta.ts";
+import { objectName } from "../../../kubernetes/object.ts";
 import type { CastleRun } from "../../castle-run.ts";
-import type { AppChanges } from "./app-changes.ts";
-import { type AppObject, formatObject, isFolderRelease, readAppObjects } from "./app-objects.ts";
-import { AppProgress, type Obstacle } from "./app-progress.ts";
-import { describeCommand } from "./flux-wait.ts";
+import { type AppChanges, isFolderRelease } from "./app-changes.ts";
+import { describeCommand } from "./stalled-workloads.ts";
 
 type WaitRun = Pick<CastleRun, "signal" | "timeout" | "report">;
 
@@ -26,11 +27,11 @@ export async function waitForApps(
 ): Promise<{ readonly applied: readonly string[]; readonly removed: readonly string[] }> {
   if (changes.listSources().length === 0) return { applied: [], removed: [] };
   const progress = new AppProgress(api, run.signal);
-  const checkAll = async (objects: readonly AppObject[], all: readonly AppObject[], isLast: boolean) =>
+  const checkAll = async (objects: readonly FluxObject[], all: readonly FluxObject[], isLast: boolean) =>
     (await Promise.all(objects.map((one) => progress.check(one, all, isLast)))).filter(
       (one) => one !== undefined,
     );
-  const checkApps = async (all: readonly AppObject[], isLast: boolean) => {
+  const checkApps = async (all: readonly FluxObject[], isLast: boolean) => {
     const apps = changes.listKustomizations(all).map(async (app) => {
       const obstacle = await progress.check(app, all, isLast);
       return obstacle === undefined ? checkAll(changes.listReleases(app, all), all, isLast) : [obstacle];
@@ -38,7 +39,7 @@ export async function waitForApps(
     const leftovers = changes
       .listRemoved(all)
       .flatMap((app) => changes.listReleases(app, all))
-      .filter(({ metadata }) => metadata.deletionTimestamp !== undefined);
+      .filter(isTerminating);
     return (await Promise.all([...apps, checkAll(leftovers, all, isLast)])).flat();
   };
   return runStep(run.report, STEP, async () => {
@@ -60,33 +61,31 @@ export async function waitForApps(
 function waitUntilClear(
   { signal, timeout, report }: WaitRun,
   api: KubernetesApi,
-  findObstacles: (all: readonly AppObject[]) => Promise<readonly Obstacle[]>,
-): Promise<readonly AppObject[]> {
-  let last = "the Kubernetes API does not respond";
-  const check = async () => {
-    const all = await readAppObjects(api, signal);
+  findObstacles: (all: readonly FluxObject[]) => Promise<readonly Obstacle[]>,
+): Promise<readonly FluxObject[]> {
+  const observe = async () => {
+    const all = await listFluxObjects(api, signal);
     const obstacles = await findObstacles(all);
-    if (obstacles.length === 0) return all;
+    if (obstacles.length === 0) return { result: all };
     const failed = obstacles.find(({ state }) => state === "failed");
     if (failed !== undefined) {
-      const object = formatObject(failed.object);
+      const object = objectName(failed.object);
       throw new CastleError("kubernetes/not-ready", {
         message: `An application failed: ${object} is not Ready: ${failed.words}`,
-        hint: adviseOnFailure(failed.words) ?? describeCommand(object),
+        hint: adviseOnFailure(failed.words) ?? describeCommand(failed.object),
         details: { object },
       });
     }
-    const message = obstacles.map(({ object, words }) => `${formatObject(object)}: ${words}`).join("; ");
-    if (message !== last) report({ type: "progress", id: STEP.id, message });
-    last = message;
-    return undefined;
+    return { message: obstacles.map(({ object, words }) => `${objectName(object)}: ${words}`).join("; ") };
   };
-  return poll(() => check().catch(ignoreSilentApi), {
+  return waitForFlux(observe, {
     interval: 250,
     maxInterval: 1_500,
     timeout,
     signal,
-    onTimeout: () =>
+    onProgress: (message) => report({ type: "progress", id: STEP.id, message }),
+    onSilence: () => undefined,
+    onTimeout: (last = "the Kubernetes API does not respond") =>
       new CastleError("kubernetes/timed-out", {
         message: `Flux did not finish reconciling the applications within ${timeout / 1000} s: ${last}`,
         hint: "castle doctor shows the cause",

@@ -1,10 +1,9 @@
-import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
-import { fluxListPath } from "../../../gitops/flux-client.ts";
+import { Kustomizations } from "../../../flux/model.ts";
 import { RECORD_FILE } from "../../../gitops/folder-record.ts";
 import type { StepEvent } from "../../../journal/step.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
-import { readIfExists } from "../../../kubernetes/read-resource.ts";
+import { listIfServed } from "../../../kubernetes/model/read.ts";
 import {
   APP_ANNOTATION,
   APPS,
@@ -93,22 +92,10 @@ export function assertFoldersExist(gitops: GitopsSettings, paths: Paths, running
   });
 }
 
-const metadataShape = z.object({
-  annotations: z
-    .object({ [APP_ANNOTATION]: z.string() })
-    .partial()
-    .optional(),
-});
-const shape = z.object({ items: z.array(z.object({ metadata: metadataShape })) });
-
 export async function readRunningFolders(
   api: KubernetesApi,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const list = await readIfExists(api, {
-    path: fluxListPath("Kustomization", FLUX_NAMESPACE),
-    shape,
-    signal,
-  });
-  return (list?.items ?? []).flatMap(({ metadata }) => metadata.annotations?.[APP_ANNOTATION] ?? []);
+  const found = await listIfServed(api, Kustomizations, { namespace: FLUX_NAMESPACE, signal });
+  return (found ?? []).flatMap(({ metadata }) => metadata.annotations[APP_ANNOTATION] ?? []);
 }

@@ -1,6 +1,6 @@
 import { CastleError } from "../../../errors/castle-error.ts";
+import { Kustomizations } from "../../../flux/model.ts";
 import type { RemoteName } from "../../../gitops/failure.ts";
-import { fluxObjectPath, kustomizationShape } from "../../../gitops/flux-client.ts";
 import {
   type HandEditsFound,
   publishFolder,
@@ -8,6 +8,7 @@ import {
   type RenamedFolders,
 } from "../../../gitops/generated-folder.ts";
 import type { Repository } from "../../../gitops/repository.ts";
+import { tryFind } from "../../../kubernetes/model/read.ts";
 import { appsFolder } from "../../../platform/app-names.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
 import { generatedFolder, overridesFolder, SYNC_NAME } from "../../../platform/flux-sync.ts";
@@ -85,9 +86,8 @@ type QueryRun = Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal"
 
 function readCurrentPath(run: QueryRun): Promise<string | undefined> {
   return queryRunningCluster(run, async (api, signal) => {
-    const path = fluxObjectPath("Kustomization", { namespace: FLUX_NAMESPACE, name: SYNC_NAME });
-    const { body } = await api.call({ path, signal });
-    return kustomizationShape.safeParse(body).data?.spec.path;
+    const sync = await tryFind(api, Kustomizations, { namespace: FLUX_NAMESPACE, name: SYNC_NAME, signal });
+    return sync?.spec.path;
   });
 }
 

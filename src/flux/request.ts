@@ -1,0 +1,29 @@
+import type { ApiResponse } from "../kubernetes/api.ts";
+import { objectPath } from "../kubernetes/model/kind.ts";
+import type { Api } from "../kubernetes/model/read.ts";
+import { FLUX_KINDS, type FluxKey } from "./model.ts";
+
+/**
+ * Requests that Flux reconciles an object now instead of at its next interval. The caller checks the status.
+ * @param request the current time in ISO 8601, for `isHandled`
+ */
+export function requestReconcile(
+  api: Api,
+  { kind, metadata }: FluxKey,
+  request: string,
+  signal: AbortSignal | undefined,
+): Promise<ApiResponse> {
+  return api.call({
+    method: "PATCH",
+    // Flux removes the fields of every manager whose name starts with "castle".
+    path: `${objectPath(FLUX_KINDS[kind], metadata)}?fieldManager=requested-by-castle`,
+    body: { metadata: { annotations: { "reconcile.fluxcd.io/requestedAt": request } } },
+    contentType: "application/merge-patch+json",
+    signal,
+  });
+}
+
+/** An object stores only one request. A later one, from another client, replaces ours and has the same effect. */
+export function isHandled(handled: string | undefined, request: string): boolean {
+  return handled === request || Date.parse(handled ?? "") >= Date.parse(request);
+}
