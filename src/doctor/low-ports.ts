@@ -1,17 +1,12 @@
-import { z } from "zod";
+import { Nodes } from "../kubernetes/model/core.ts";
 import type { DoctorInput } from "./disease.ts";
+import { selectObjects } from "./manifests/live-objects.ts";
 import { isPortOpenInPods } from "./open-ports.ts";
 import { type Container, type PodTemplate, isNonRoot, mayBindLowPorts } from "./manifests/pods.ts";
 
 /** The first port that any user may listen on, by the kernel's own default. */
 const FIRST_FREE_PORT = 1024;
 const SYSCTL = "net.ipv4.ip_unprivileged_port_start";
-
-const Node = z.object({
-  status: z.object({
-    nodeInfo: z.object({ containerRuntimeVersion: z.string(), kubeletVersion: z.string().default("") }),
-  }),
-});
 
 /** Why a non-root container cannot bind a port; undefined if it can. */
 export function explainRefusedPort(
@@ -39,11 +34,9 @@ function explainPort(input: DoctorInput, { spec }: PodTemplate, port: number): s
  * assumed when checking files.
  */
 function findStrictRuntime({ manifests }: DoctorInput): string | undefined {
-  return manifests.flatMap(({ kind, body }) => {
-    const info = kind === "Node" ? Node.safeParse(body).data?.status.nodeInfo : undefined;
-    if (info === undefined || /\+(k3s|rke2)/.test(info.kubeletVersion)) return [];
-    return /^(containerd:\/\/1\.|cri-o:)/.test(info.containerRuntimeVersion)
-      ? [info.containerRuntimeVersion]
-      : [];
-  })[0];
+  return selectObjects(manifests, Nodes)
+    .map(({ status }) => status.nodeInfo)
+    .filter(({ kubeletVersion }) => !/\+(k3s|rke2)/.test(kubeletVersion))
+    .find(({ containerRuntimeVersion }) => /^(containerd:\/\/1\.|cri-o:)/.test(containerRuntimeVersion))
+    ?.containerRuntimeVersion;
 }

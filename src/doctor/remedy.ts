@@ -1,7 +1,9 @@
-import { z } from "zod";
+import { Kustomizations } from "../flux/model.ts";
+import { objectShape } from "../kubernetes/model/meta.ts";
 import { APP_ANNOTATION } from "../platform/app-names.ts";
 import type { DoctorInput } from "./disease.ts";
 import { findFluxOwner } from "./manifests/flux-objects.ts";
+import { parseObject } from "./manifests/live-objects.ts";
 import { type Manifest, objectName } from "./manifests/manifest.ts";
 
 const CLUSTER_WIDE: ReadonlySet<string> = new Set(["Namespace", "Node"]);
@@ -68,9 +70,6 @@ interface GitOrigin {
   readonly path: string | undefined;
 }
 
-const Annotations = z.object({ metadata: z.object({ annotations: z.record(z.string(), z.string()) }) });
-const Path = z.object({ spec: z.object({ path: z.string() }) });
-
 /** Names the application that an object belongs to, and its folder in Git. */
 export function describeApplication(input: RemedyInput, manifest: Manifest): string | undefined {
   const kustomization = manifest.kind === "Kustomization" ? manifest : findKustomization(input, manifest);
@@ -90,12 +89,12 @@ function findKustomization({ manifests = [] }: RemedyInput, manifest: Manifest):
   return next?.kind === "Kustomization" ? next : undefined;
 }
 
-function readFolder({ body }: Manifest): string {
-  return (Path.safeParse(body).data?.spec.path ?? "").replace(/^\.?\/+/, "") || ".";
+function readFolder(manifest: Manifest): string {
+  return (parseObject(manifest, Kustomizations)?.spec.path ?? "").replace(/^\.?\/+/, "") || ".";
 }
 
 function readAnnotation({ body }: Manifest, name: string): string | undefined {
-  return Annotations.safeParse(body).data?.metadata.annotations[name];
+  return objectShape.safeParse(body).data?.metadata.annotations[name];
 }
 
 function findGitOrigin(input: RemedyInput, manifest: Manifest): GitOrigin | undefined {

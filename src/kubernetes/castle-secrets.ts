@@ -1,7 +1,11 @@
+import { z } from "zod";
+import { CastleError } from "../errors/castle-error.ts";
 import type { KubernetesApi } from "./api.ts";
 import { Secrets } from "./model/core.ts";
-import { listMetadata } from "./model/read.ts";
+import { listPath } from "./model/kind.ts";
+import { listOf, objectShape } from "./model/meta.ts";
 import type { KubernetesObject } from "./object.ts";
+import { METADATA_ONLY } from "./read-resource.ts";
 
 export interface ClusterSecret {
   readonly namespace: string;
@@ -42,8 +46,20 @@ export async function listCastleSecrets(
   api: KubernetesApi,
   signal?: AbortSignal,
 ): Promise<readonly ClusterSecret[]> {
-  return (await listMetadata(api, Secrets, { labelSelector: SELECTOR, signal }))
-    .map(({ metadata: { namespace, name, creationTimestamp: created = "" } }) => ({
+  const { status, body } = await api.call({
+    path: listPath(Secrets, { labelSelector: SELECTOR }),
+    accept: METADATA_ONLY,
+    signal,
+  });
+  if (status !== 200) {
+    throw new CastleError("kubernetes/rejected", {
+      message: `The Kubernetes API failed to list Secrets: status ${status}`,
+    });
+  }
+  return z
+    .object({ items: listOf(objectShape) })
+    .parse(body)
+    .items.map(({ metadata: { namespace, name, creationTimestamp: created = "" } }) => ({
       namespace,
       name,
       created,

@@ -32,7 +32,13 @@ export const Nodes = defineKind(
         conditions,
         addresses: listOf(z.object({ type: text, address: text })),
         nodeInfo: z
-          .object({ kubeletVersion: text, architecture: text, machineID: text, osImage: text })
+          .object({
+            kubeletVersion: text,
+            containerRuntimeVersion: text,
+            architecture: text,
+            machineID: text,
+            osImage: text,
+          })
           .prefault({}),
       })
       .prefault({}),

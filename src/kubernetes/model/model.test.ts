@@ -107,6 +107,11 @@ describe("the state of a rollout", () => {
     expect(assessRollout(paused).state).toBe("progressing");
   });
 
+  it("is progressing for a StatefulSet whose surplus pod is stopping", () => {
+    const shrinking = StatefulSets.shape.parse(build({}, { ...replicas, replicas: 3 }));
+    expect(assessRollout(shrinking).state).toBe("progressing");
+  });
+
   it("is complete for a Deployment that is scaled to zero", () => {
     expect(assessRollout(Deployments.shape.parse(build({ replicas: 0 }, {}))).state).toBe("complete");
   });

@@ -34,8 +34,10 @@ export function assessRollout(workload: Workload): Rollout {
   if (!isObserved) return result("progressing", "its controller has not seen the change yet");
   if (workload.spec.paused && pods.updated < pods.existing)
     return result("progressing", "its rollout is paused");
+  // A StatefulSet that scales down counts a stopping pod as existing, but not as updated.
+  const staying = workload.kind === "StatefulSet" ? Math.min(pods.existing, wanted) : pods.existing;
   // Old pods keep a workload available while its new ones fail.
-  if (hasFailed || pods.updated < pods.existing - pods.kept)
+  if (hasFailed || pods.updated < staying - pods.kept)
     return result("outdated", "the pods of its new version are not ready");
   if (pods.updated < wanted - pods.kept || pods.available < wanted)
     return result("progressing", "not all of its pods are available yet");

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { Nodes } from "../../kubernetes/model/core.ts";
 import type { SecretStore } from "../../secrets/store.ts";
 import { parseJson } from "../../support/json.ts";
 
@@ -44,6 +45,4 @@ export const settingsShape = z.object({
 
 export type ScheduleSettings = z.infer<typeof settingsShape>;
 
-export const nodeShape = z.object({
-  status: z.object({ nodeInfo: z.object({ machineID: z.string(), osImage: z.string() }) }),
-});
+export const nodeShape = Nodes.shape;
