@@ -4,11 +4,11 @@ import { Kustomizations } from "./model.ts";
 
 const [OLDER, OURS, LATER, REWRITTEN] = ["a".repeat(40), "b".repeat(40), "c".repeat(40), "f".repeat(40)];
 const BRANCH = [OLDER, OURS, LATER];
+const isAncestor = async (one: string, other: string) =>
+  BRANCH.includes(one) && BRANCH.indexOf(one) <= BRANCH.indexOf(other);
 
 function track() {
   const fetchTip = vi.fn(async () => {});
-  const isAncestor = async (one: string, other: string) =>
-    BRANCH.includes(one) && BRANCH.indexOf(one) <= BRANCH.indexOf(other);
   const tracker = new CommitTracker({ fetchTip, isAncestor }, OURS);
   const findStage = (applied: string, attempted: string) => {
     const status = {

@@ -7,6 +7,7 @@ const error = new CastleError("kubernetes/not-ready", { message: "it failed" });
 const silence = new CastleError("kubernetes/unreachable", { message: "no response" });
 const fail = (more: Partial<Failure> = {}) => ({ failure: { error, gracePeriod: 5_000, ...more } });
 const done = { result: "done" };
+const onTimeout = (last?: string) => new Error(`timed out: ${last}`);
 
 /** Makes one observation every three seconds, and repeats the last one. @returns the result or the error's message */
 function observe(steps: readonly (Observation<string> | Error)[], options: Partial<WaitOptions> = {}) {
@@ -18,7 +19,6 @@ function observe(steps: readonly (Observation<string> | Error)[], options: Parti
     if (step instanceof Error) throw step;
     return step;
   };
-  const onTimeout = (last?: string) => new Error(`timed out: ${last}`);
   return waitForFlux(next, { interval: 1, timeout: 60_000, onTimeout, ...options }).catch(
     ({ message }: Error) => message,
   );

@@ -1,6 +1,6 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { CommitTracker } from "../../flux/commit-tracker.ts";
-import { FLUX_KINDS, type FluxKey, Kustomizations, revisionCommit } from "../../flux/model.ts";
+import { FLUX_KINDS, type FluxObject, Kustomizations, revisionCommit } from "../../flux/model.ts";
 import { assessAttempt } from "../../flux/readiness.ts";
 import { requestReconcile } from "../../flux/request.ts";
 import type { Pending } from "../../flux/wait.ts";
@@ -38,11 +38,7 @@ export async function checkFlux({ api, castle, signal }: AppRun): Promise<string
   return undefined;
 }
 
-export function assertNotSuspended({
-  kind,
-  metadata,
-  spec,
-}: FluxKey & { readonly spec: { readonly suspend: boolean } }): void {
+export function assertNotSuspended({ kind, metadata, spec }: FluxObject): void {
   if (!spec.suspend) return;
   const { namespace, name } = metadata;
   throw new CastleError("app/not-enabled", {

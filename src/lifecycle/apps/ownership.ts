@@ -1,6 +1,7 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { isDeployedBy } from "../../flux/model.ts";
+import { type Deployer, isDeployedBy } from "../../flux/model.ts";
 import { ConfigMaps, Namespaces, Secrets } from "../../kubernetes/model/core.ts";
+import type { Metadata } from "../../kubernetes/model/meta.ts";
 import { Services } from "../../kubernetes/model/network.ts";
 import { Pods } from "../../kubernetes/model/pod.ts";
 import { find, listMetadata } from "../../kubernetes/model/read.ts";
@@ -10,7 +11,7 @@ import { APP_ANNOTATION, appKustomization, RESERVED_FOLDERS } from "../../platfo
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import { siteNamespace } from "../../platform/site-names.ts";
 import { listRoutes } from "../../apps/addresses.ts";
-import { type ClusterObjects, type Deployer, type Metadata } from "../../apps/cluster-objects.ts";
+import type { ClusterObjects } from "../../apps/cluster-objects.ts";
 import { describeApps } from "../../apps/list-apps.ts";
 import type { AppRun } from "./app-run.ts";
 

@@ -1,9 +1,9 @@
 import { posix } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
-import { type ClusterObjects, type Deployer, type Metadata } from "../../apps/cluster-objects.ts";
-import { isDeployedBy } from "../../flux/model.ts";
+import type { ClusterObjects } from "../../apps/cluster-objects.ts";
+import { type Deployer, isDeployedBy } from "../../flux/model.ts";
 import { CustomResourceDefinitions, Namespaces } from "../../kubernetes/model/core.ts";
-import { objectShape, text } from "../../kubernetes/model/meta.ts";
+import { isTerminating, type Metadata, objectShape, text } from "../../kubernetes/model/meta.ts";
 import { type Api, find, list, listIfServed, listMetadata } from "../../kubernetes/model/read.ts";
 import { PersistentVolumeClaims, PersistentVolumes } from "../../kubernetes/model/storage.ts";
 import { mapLimit } from "../../support/map-limit.ts";
@@ -39,9 +39,7 @@ export async function planRemoval(
   const namespaces = allNamespaces
     .filter((one) => goes(one) || one.metadata.annotations[REMOVAL_ANNOTATION] === name)
     .map(({ metadata }) => metadata.name);
-  const active = [...objects.kustomizations, ...objects.releases].filter(
-    ({ metadata }) => metadata.deletionTimestamp === undefined,
-  );
+  const active = [...objects.kustomizations, ...objects.releases].filter((one) => !isTerminating(one));
   for (const object of [...active, ...objects.workloads, ...claims]) {
     const { metadata } = object;
     if (!namespaces.includes(metadata.namespace) || isOwn(object)) continue;
@@ -114,10 +112,7 @@ function isProtected({ labels, annotations }: Metadata): boolean {
   );
 }
 
-function prunesObjects({
-  metadata,
-  spec: { prune = true, deletionPolicy = "MirrorPrune" },
-}: Deployer): boolean {
+function prunesObjects({ metadata, spec: { prune, deletionPolicy } }: Deployer): boolean {
   return !isProtected(metadata) && (deletionPolicy === "MirrorPrune" ? prune : deletionPolicy !== "Orphan");
 }
 

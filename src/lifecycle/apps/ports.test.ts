@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { metadataShape } from "../../apps/cluster-objects.ts";
+import { Services } from "../../kubernetes/model/network.ts";
 import { selectBackend, selectPort } from "./ports.ts";
 
 it.each([
@@ -19,11 +19,10 @@ it.each([
 ])("selects from the Services %j", (lines, wanted, expected) => {
   const services = lines.map((line) => {
     const [service, name, port] = line.split(" ");
-    return {
-      metadata: metadataShape.parse({ name: service, namespace: "a" }),
+    return Services.shape.parse({
+      metadata: { name: service, namespace: "a" },
       spec: { ports: [{ name, port: Number(port) }] },
-      status: { loadBalancer: { ingress: [] } },
-    };
+    });
   });
   expect(selectBackend(services, wanted)?.service).toBe(expected);
 });

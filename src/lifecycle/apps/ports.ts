@@ -1,4 +1,4 @@
-import type { Service } from "../../apps/cluster-objects.ts";
+import type { Service } from "../../kubernetes/model/network.ts";
 import type { Backend } from "./manifests.ts";
 
 /** The most likely first. */

@@ -1,8 +1,8 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
+import { assessAttempt } from "../../flux/readiness.ts";
 import { runStep } from "../../journal/step.ts";
 import type { ApiCall } from "../../kubernetes/api.ts";
-import { assessCondition } from "../../kubernetes/conditions.ts";
 import { Namespaces } from "../../kubernetes/model/core.ts";
 import { objectPath } from "../../kubernetes/model/kind.ts";
 import { find } from "../../kubernetes/model/read.ts";
@@ -83,7 +83,7 @@ async function waitForUninstall(run: AppRun, { deployers, namespaces }: Removal)
         : own.includes(objectName(one)) || namespaces.includes(one.metadata.namespace),
     );
     if (left === undefined) return { result: { detail: own.join(", ") || "nothing to remove" } };
-    const { words } = assessCondition(left, "Ready");
+    const { words } = assessAttempt(left);
     const failure = /^(?:Uninstall|Prune)Failed/.test(words)
       ? `${objectName(left)}: ${words}`
       : await checkFlux(run);

@@ -136,8 +136,11 @@ async function readLastWarning(api: Api, pod: Pod, signal: AbortSignal): Promise
   const { namespace, uid } = pod.metadata;
   const fieldSelector = `involvedObject.uid=${uid},type=Warning`;
   const events = await list(api, Events, { namespace, fieldSelector, signal });
-  const at = (event: Event) => event.lastTimestamp ?? event.metadata.creationTimestamp ?? "";
-  const newest = events.toSorted((one, other) => (at(one) < at(other) ? 1 : -1));
+  const newest = events.toSorted((one, other) => (getTime(one) < getTime(other) ? 1 : -1));
   // The BackOff event only reports a delay; the event before it has the cause.
   return (newest.find(({ reason }) => reason !== "BackOff") ?? newest[0])?.message;
+}
+
+function getTime(event: Event): string {
+  return event.lastTimestamp ?? event.metadata.creationTimestamp ?? "";
 }

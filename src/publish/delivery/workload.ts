@@ -33,11 +33,13 @@ export async function findNewestReplicaSet(
   workload: Deployment,
   signal: AbortSignal,
 ): Promise<ReplicaSet | undefined> {
-  const revision = ({ metadata }: ReplicaSet) =>
-    Number(metadata.annotations["deployment.kubernetes.io/revision"] ?? 0);
   return (await list(api, ReplicaSets, { ...selectOwn(workload), signal }))
     .filter((one) => isOwnedBy(one, workload))
-    .toSorted((one, other) => revision(other) - revision(one))[0];
+    .toSorted((one, other) => getRevision(other) - getRevision(one))[0];
+}
+
+function getRevision({ metadata }: ReplicaSet): number {
+  return Number(metadata.annotations["deployment.kubernetes.io/revision"] ?? 0);
 }
 
 function selectOwn({ metadata: { namespace }, spec }: Deployment) {

@@ -1,10 +1,10 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { z } from "zod";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { readLayoutImage } from "../../image/layout-image.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { readResource } from "../../kubernetes/read-resource.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { list } from "../../kubernetes/model/read.ts";
 import { versions } from "../../versions.ts";
 import { findHugoOnPath, readHugoVersion } from "../build/find-hugo.ts";
 import { isHugoSite } from "../build/hugo-settings.ts";
@@ -74,17 +74,11 @@ async function selectBase(
   return (await pullOfficialBase(host, nodes?.architecture ?? (await readArchitecture(api, signal)))).base;
 }
 
-const nodesShape = z.object({
-  items: z.array(z.object({ status: z.object({ nodeInfo: z.object({ architecture: z.string() }) }) })),
-});
-
 /** amd64, unless the cluster reports only arm64 nodes. An account for publishing may not be allowed to list them. */
 async function readArchitecture(api: KubernetesApi | undefined, signal: AbortSignal): Promise<Architecture> {
   if (api === undefined) return "amd64";
-  const nodes = await readResource(api, { path: "/api/v1/nodes", shape: nodesShape, signal }).catch(
-    ignoreFailure,
-  );
-  const found = new Set(nodes?.items.map(({ status }) => status.nodeInfo.architecture));
+  const nodes = await list(api, Nodes, { signal }).catch(ignoreFailure);
+  const found = new Set(nodes?.map(({ status }) => status.nodeInfo.architecture));
   return found.has("arm64") && !found.has("amd64") ? "arm64" : "amd64";
 }
 

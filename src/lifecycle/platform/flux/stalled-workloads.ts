@@ -52,7 +52,7 @@ export class StalledWorkloads {
   readonly #api: Api;
   readonly #signal: AbortSignal;
   readonly #isIgnored: (component: string) => boolean;
-  readonly #since = new Map<string, number>();
+  #since = new Map<string, number>();
   /** Pods with the last check at which one of their containers was being created. */
   readonly #creating = new Map<string, { readonly pod: Pod; readonly seenAt: number }>();
   /** When the failed pulls of a component were retried. */
@@ -88,9 +88,7 @@ export class StalledWorkloads {
     if (now - this.#checkedAt < CHECK_INTERVAL_MS) return;
     this.#checkedAt = now;
     const found = (await Promise.all([this.#pods(), this.#services()])).flat();
-    const keys = new Set(found.map(({ key }) => key));
-    for (const key of this.#since.keys()) if (!keys.has(key)) this.#since.delete(key);
-    for (const { key } of found) if (!this.#since.has(key)) this.#since.set(key, now);
+    this.#since = new Map(found.map(({ key }) => [key, this.#since.get(key) ?? now]));
     const lasting = found.filter(
       ({ key, isSure, timeout = STALL_TIMEOUT_MS }) =>
         isSure && now - (this.#since.get(key) ?? now) >= timeout,
