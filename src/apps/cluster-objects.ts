@@ -1,20 +1,16 @@
-import { z } from "zod";
 import { HelmReleases, Kustomizations } from "../flux/model.ts";
 import { Certificates } from "../kubernetes/model/cert-manager.ts";
 import type { ObjectOf, ResourceKind } from "../kubernetes/model/kind.ts";
-import { listOf } from "../kubernetes/model/meta.ts";
 import { HTTPRoutes, Ingresses, IngressRoutes, Services } from "../kubernetes/model/network.ts";
 import { type Api, listIfServed } from "../kubernetes/model/read.ts";
 import { WORKLOAD_KINDS } from "../kubernetes/model/workload.ts";
-import { readIfExists } from "../kubernetes/read-resource.ts";
 
-export { type Deployer, isDeployedBy } from "../flux/model.ts";
+export type { Deployer } from "../flux/model.ts";
 export { metadataShape } from "../kubernetes/model/meta.ts";
 export type Metadata = Omit<Service["metadata"], "ownerReferences">;
 export type Service = Pick<ObjectOf<typeof Services>, "metadata" | "status"> & {
   spec: Omit<ObjectOf<typeof Services>["spec"], "type">;
 };
-export const fluxShape = Kustomizations.shape.omit({ kind: true });
 
 export type ClusterObjects = Awaited<ReturnType<typeof readClusterObjects>>;
 
@@ -51,14 +47,4 @@ export async function readClusterObjects(api: Api, signal: AbortSignal | undefin
     certificates,
     workloads: workloads.flat(),
   };
-}
-
-/** A kind that the cluster does not have has no items. */
-export async function listItems<T>(
-  api: Api,
-  path: string,
-  item: z.ZodType<T>,
-  signal: AbortSignal | undefined,
-): Promise<T[]> {
-  return (await readIfExists(api, { path, shape: z.object({ items: listOf(item) }), signal }))?.items ?? [];
 }

@@ -6,15 +6,6 @@ import { type Condition, conditionShape } from "./model/meta.ts";
 import { type KubernetesObject, objectName } from "./object.ts";
 import { Resources } from "./resources.ts";
 
-export { type Condition, conditionShape };
-
-/** Whether a Node or a Pod reports that it is Ready. */
-export function reportsReady(
-  conditions: readonly { readonly type: string; readonly status: string }[],
-): boolean {
-  return conditions.some(({ type, status }) => type === "Ready" && status === "True");
-}
-
 const observedShape = z.object({
   metadata: z.object({ generation: z.number().optional() }),
   status: z
