@@ -1,16 +1,9 @@
 import { HelmReleases, Kustomizations } from "../flux/model.ts";
 import { Certificates } from "../kubernetes/model/cert-manager.ts";
-import type { ObjectOf, ResourceKind } from "../kubernetes/model/kind.ts";
+import type { ResourceKind } from "../kubernetes/model/kind.ts";
 import { HTTPRoutes, Ingresses, IngressRoutes, Services } from "../kubernetes/model/network.ts";
 import { type Api, listIfServed } from "../kubernetes/model/read.ts";
 import { WORKLOAD_KINDS } from "../kubernetes/model/workload.ts";
-
-export type { Deployer } from "../flux/model.ts";
-export { metadataShape } from "../kubernetes/model/meta.ts";
-export type Metadata = Omit<Service["metadata"], "ownerReferences">;
-export type Service = Pick<ObjectOf<typeof Services>, "metadata" | "status"> & {
-  spec: Omit<ObjectOf<typeof Services>["spec"], "type">;
-};
 
 export type ClusterObjects = Awaited<ReturnType<typeof readClusterObjects>>;
 
