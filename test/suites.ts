@@ -1,5 +1,5 @@
 import { longSuites } from "./long-suites.ts";
-import { BARE, CHROMIUM, PLATFORM, STORAGE, type Suite } from "./suite.ts";
+import { PLATFORM, type Suite } from "./suite.ts";
 
 const FLUX = ["source-controller", "kustomize-controller", "helm-controller"];
 const API_SERVER = ["etcd", "kube-apiserver"];
@@ -50,7 +50,7 @@ const regularSuites: readonly Suite[] = [
       "src/lab/{daemon,lan,machine,uplink}/**",
       "{parts,src/parts}/**",
       "src/cli/commands/{lab/*,parts.*}",
-      "src/cli/prerequisites.ts",
+      "src/context/prerequisites.ts",
       "src/context/{lab,lab-uplink,parts}.ts",
     ],
     sets: BARE,
@@ -69,7 +69,7 @@ const regularSuites: readonly Suite[] = [
       "test/e2e/publish",
     ],
     covers: [
-      "src/{publish,image,gitops}/**",
+      "src/{publish,image,gitops,flux}/**",
       "src/cli/commands/{publish,init}.*",
       "src/context/publish-target.ts",
       "src/lifecycle/up/own-images.ts",
@@ -89,7 +89,7 @@ const regularSuites: readonly Suite[] = [
     covers: [
       "src/platform/*",
       "examples/**/*.yaml",
-      "src/{secrets,gitops,lifecycle/platform}/**",
+      "src/{secrets,gitops,flux,lifecycle/platform}/**",
       "src/cli/commands/{certs,login,reconcile,secrets}.*",
       "src/context/{manifests,platform-inputs,secret-store}.ts",
       "parts/{cert-manager,flux,metallb,pebble,traefik}/**",
@@ -101,7 +101,7 @@ const regularSuites: readonly Suite[] = [
     name: "apps",
     tests: ["test/contract/apps-folder", "test/contract/flux", "test/e2e/apps"],
     covers: [
-      "src/{apps,doctor/diseases,lifecycle/apps,lab/uplink}/**",
+      "src/{apps,flux,doctor/diseases,lifecycle/apps,lab/uplink}/**",
       "src/{platform,cli/commands}/app*",
       "src/platform/{flux*,metrics-server.ts}",
     ],
@@ -178,7 +178,7 @@ const regularSuites: readonly Suite[] = [
     covers: [
       "src/{backup,lifecycle/backup,lifecycle/lock}/**",
       "src/cli/commands/{backup,restore}.*",
-      "src/cli/throwaway-castle.ts",
+      "src/context/{throwaway-castle,backup-proof,restore-health,restore-volumes}.ts",
       "src/context/backups.ts",
     ],
     sets: PLATFORM,
@@ -208,6 +208,7 @@ const regularSuites: readonly Suite[] = [
     covers: [
       "src/lifecycle/{upgrade,drain,rehearsal}/**",
       "src/cli/commands/upgrade*",
+      "src/context/upgrade/**",
       "src/lab/{daemon/system*,hypervisor/boot-slots,machine/guest-agent}.ts",
       "src/versions.ts",
     ],

@@ -2,6 +2,7 @@ import { CastleError } from "../errors/castle-error.ts";
 import type { ExitCode } from "../errors/exit-code.ts";
 import type { Report, StepEvent } from "../journal/step.ts";
 import { FREE_DISK, isDiskFull } from "../support/disk-full.ts";
+import { askYesNo } from "./confirm.ts";
 import type { CommandLine, Context } from "./context.ts";
 import type { API_VERSION, DocumentData, DocumentKind } from "./documents.ts";
 import type { OutputFormat } from "./flags.ts";
@@ -40,11 +41,9 @@ export function createCommand<Flags extends object, Args extends readonly unknow
     const insecureRegistries = typeof hosts === "string" ? hosts.split(",").map((host) => host.trim()) : [];
     const progress = openProgress(this, output);
     try {
-      const result = await work(
-        { ...this, insecureRegistries, report: progress.report, pauseProgress: progress.pause },
-        flags,
-        ...args,
-      );
+      const context = { ...this, insecureRegistries, report: progress.report, pauseProgress: progress.pause };
+      const ask = (question: string) => askYesNo(context, question);
+      const result = await work({ ...context, ask }, flags, ...args);
       progress.stop();
       if (result.kind !== "Passed") printResult(this, output, result);
     } catch (thrown) {

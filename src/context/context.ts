@@ -20,6 +20,8 @@ export interface HostContext {
   readonly uid: number;
   /** Hosts of registries that use plain HTTP, from --insecure-registry. */
   readonly insecureRegistries?: readonly string[];
+  /** Asks the user a yes-or-no question; without a terminal, the answer is no. */
+  readonly ask?: (question: string) => Promise<boolean>;
   /** Receives the progress and the warnings of the command. */
   readonly report: Report;
 }

@@ -1,8 +1,8 @@
 import { dirname, join } from "node:path";
 import { parseImageName } from "../image/image-name.ts";
 import { openRegistry } from "../image/open-registry.ts";
+import type { ImageRecipe } from "../image/recipe.ts";
 import { RegistryClient } from "../image/registry-client.ts";
-import type { ImageRecipe } from "../parts/image-recipe.ts";
 import { listRenderParts } from "../parts/manifest-parts.ts";
 import { partSets } from "../parts/part-sets.ts";
 import { ownImageParts } from "../parts/rack-parts.ts";

@@ -1,3 +1,4 @@
+import { getLab } from "../spec/lab.ts";
 import type { DoctorInput } from "./disease.ts";
 
 /** Messages from containerd, CRI-O, Flux and common registries. The first match wins. */
@@ -28,7 +29,8 @@ export function classifyDownloadError(message: string): DownloadError | undefine
 
 /** The value of hypervisor.lab.internet; undefined if the cluster is not known to be a lab. */
 export function getLabInternet({ castle }: DoctorInput): boolean | "images" | undefined {
-  return castle?.hypervisor.kind === "lab" ? (castle.hypervisor.internet ?? true) : undefined;
+  const lab = castle && getLab(castle);
+  return lab && (lab.internet ?? true);
 }
 
 export const ENABLE_INTERNET = "set hypervisor.lab.internet to true in castle.yaml and run castle up";

@@ -1,4 +1,3 @@
-import type { Secret } from "../support/secret.ts";
 import { KubernetesApi } from "./api.ts";
 import { ConfigMaps, Leases, type Node, Nodes } from "./model/core.ts";
 import { objectPath } from "./model/kind.ts";
@@ -20,8 +19,6 @@ export interface ClusterNode {
 }
 
 export interface Cluster {
-  /** Ends its connections. */
-  close(): void;
   /** @throws CastleError kubernetes/unreachable, kubernetes/refused */
   nodes(signal?: AbortSignal): Promise<readonly ClusterNode[]>;
   /** When each node's kubelet last reported, by the node's clock: the Node object says Ready long after a power cut. */
@@ -43,9 +40,8 @@ const AUTHORITY = objectPath(ConfigMaps, { namespace: "kube-system", name: "kube
 const APPROVAL =
   "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/system-bootstrap-approve-node-client-csr";
 
-/** castle's queries to the cluster that a kubeconfig names. */
-export function connectCluster(kubeconfig: Secret): Cluster {
-  const api = new KubernetesApi(kubeconfig);
+/** castle's queries to a cluster's nodes. */
+export function createClusterReader(api: KubernetesApi): Cluster {
   const timeout = CALL_TIMEOUT_MS;
   return {
     nodes: async (signal) => (await list(api, Nodes, { signal, timeout })).map(clusterNode),
@@ -64,7 +60,6 @@ export function connectCluster(kubeconfig: Secret): Cluster {
       return !found.includes(undefined);
     },
     version: (signal) => readServerVersion(api, { signal, timeout }),
-    close: () => api.close(),
   };
 }
 

@@ -1,13 +1,11 @@
 import { ignoreSilentApi } from "../errors/failure.ts";
 import { tryPoll } from "../support/poll.ts";
 import { type Node, Nodes } from "./model/core.ts";
-import { objectPath } from "./model/kind.ts";
 import { findCondition, isReady } from "./model/meta.ts";
 import { type Api, find, list } from "./model/read.ts";
 import { Deployments } from "./model/workload.ts";
 
-const NAME_SERVER = { namespace: "kube-system", name: "coredns" };
-export const COREDNS = objectPath(Deployments, NAME_SERVER);
+export const COREDNS = { namespace: "kube-system", name: "coredns" };
 
 const POLL_INTERVAL_MS = 250;
 /** How long after the nodes are Ready a custom CNI or DNS server is assumed to work. */
@@ -40,7 +38,7 @@ export function waitForPodNetwork(api: Api, wait: NetworkWait): Promise<void> {
 /** Waits until pods have a name server. */
 export function waitForNames(api: Api, wait: NetworkWait): Promise<void> {
   return waitUntil(wait, async () => {
-    const found = await find(api, Deployments, { ...NAME_SERVER, signal: wait.signal });
+    const found = await find(api, Deployments, { ...COREDNS, signal: wait.signal });
     return (found?.status.readyReplicas ?? 0) > 0;
   });
 }

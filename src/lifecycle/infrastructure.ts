@@ -36,7 +36,6 @@ export interface PlatformEndpoints {
 
 /** What a cluster runs on: the providers of its machines, its network, and the services there. */
 export interface Infrastructure {
-  readonly kind: "lab" | "rack";
   readonly provider: SelectProvider;
   /** The lab's daemon, for operations that the Proxmox API lacks; undefined on a rack. */
   readonly lab?: LabControl;

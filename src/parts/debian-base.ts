@@ -1,12 +1,4 @@
-/** A minimal Debian userland: which packages it is unpacked from and what of them is left out. */
-export interface DebianBase {
-  readonly packages: readonly string[];
-  /**
-   * Paths below the tree that nothing on a node reads: manuals, translations, tools with libraries of their own. They are
-   * written for amd64 and translated for arm64.
-   */
-  readonly drop: readonly string[];
-}
+import type { DebianBase } from "../image/recipe.ts";
 
 const runtimeLibraries = [
   "libacl1",

@@ -3,8 +3,8 @@ import { dirname, join } from "node:path";
 import { type ImageRuntime, writeImageLayout } from "../image/image-layout.ts";
 import type { Layer } from "../image/layer.ts";
 import { writeLayer } from "../image/layer-writer.ts";
+import type { ImageRecipe } from "../image/recipe.ts";
 import type { TarEntry } from "../image/tar-entry.ts";
-import type { ImageRecipe } from "./image-recipe.ts";
 
 export interface ImageAssembly {
   readonly recipe: ImageRecipe;

@@ -1,4 +1,4 @@
-import type { ImageRecipe } from "./image-recipe.ts";
+import type { ImageRecipe } from "../image/recipe.ts";
 import type { PartRecipe, PartSet } from "./part.ts";
 
 /** The part for one image in the lab's registry. */

@@ -2,6 +2,7 @@ import { chmod, cp, link, mkdir, readdir, rename, rm, stat, symlink } from "node
 import { basename, join } from "node:path";
 import type { Layer } from "../image/layer.ts";
 import { writeLayer } from "../image/layer-writer.ts";
+import type { ImageRecipe } from "../image/recipe.ts";
 import { treeEntries } from "../image/tree-entries.ts";
 import { mediaTypes } from "../image/descriptor.ts";
 import { run } from "../support/run.ts";
@@ -11,7 +12,6 @@ import { unpackDebian } from "./debian-tree.ts";
 import type { GoToolchain } from "./go-toolchain.ts";
 import { copyHostNode } from "./host-node.ts";
 import { assembleImage } from "./image-assembly.ts";
-import type { ImageRecipe } from "./image-recipe.ts";
 import { writeNginxBase } from "./nginx-base.ts";
 import { assembleNodeRootfs, type NodePieces } from "./node-rootfs.ts";
 import { type Part, runsOnHost, singleProgram, type VmImage } from "./part.ts";

@@ -1,5 +1,5 @@
+import type { ImageRecipe } from "../image/recipe.ts";
 import type { ADD_ONS } from "../platform/component.ts";
-import type { ImageRecipe } from "./image-recipe.ts";
 import type { Wheel } from "./wheel.ts";
 
 /**

@@ -1,10 +1,10 @@
+import type { ImageRecipe } from "../image/recipe.ts";
 import { versions } from "../versions.ts";
 import { NODE_IMAGE, PROVISIONER_IMAGE, RESTIC_IMAGE } from "../volumes/images.ts";
 import { busyboxBase, resticBase } from "./debian-base.ts";
 import { goProgram } from "./go-program.ts";
 import { HOST_NODE_LIBRARIES } from "./host-node.ts";
 import { imagePart } from "./image-part.ts";
-import type { ImageRecipe } from "./image-recipe.ts";
 import type { PartRecipe } from "./part.ts";
 
 /** The official images are based on Alpine, whose BusyBox has all of these. */

@@ -3,10 +3,11 @@ import { copyFile, cp, mkdir, readdir, readFile, rename, rm, symlink, writeFile 
 import { join } from "node:path";
 import { writeImageLayout } from "../image/image-layout.ts";
 import { writeLayer } from "../image/layer-writer.ts";
+import type { DebianBase } from "../image/recipe.ts";
 import { treeEntries } from "../image/tree-entries.ts";
 import { schematicId } from "../talos/schematic.ts";
 import { run } from "../support/run.ts";
-import { type DebianBase, vmInstallerBase, vmKernelBase, vmNodeBase } from "./debian-base.ts";
+import { vmInstallerBase, vmKernelBase, vmNodeBase } from "./debian-base.ts";
 import { type DebianTreeOptions, makeFolders, unpackDebian } from "./debian-tree.ts";
 import { installTalos, type NodePieces } from "./node-rootfs.ts";
 import type { VmImage } from "./part.ts";

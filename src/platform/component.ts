@@ -1,4 +1,4 @@
-import type { ImageRecipe } from "../parts/image-recipe.ts";
+import type { ImageRecipe } from "../image/recipe.ts";
 import type { Castle } from "../spec/castle.ts";
 import type { Manifest } from "./manifest.ts";
 import type { PlatformContext } from "./platform-context.ts";

@@ -1,5 +1,6 @@
 import { isIP } from "node:net";
 import type { Castle } from "./castle.ts";
+import { hasLabServices } from "./lab.ts";
 
 /** Reserved names, and those that home networks commonly use although nobody can register them. */
 const PRIVATE_ZONES = (
@@ -15,7 +16,7 @@ export function isPrivateName(host: string): boolean {
 export function hasPublicAuthority({ hypervisor, ingress }: Castle): boolean {
   if (ingress?.tls === undefined) return false;
   const { acme, ca } = ingress.tls;
-  if (acme.startsWith("letsencrypt")) return hypervisor.kind !== "lab";
+  if (acme.startsWith("letsencrypt")) return !hasLabServices({ hypervisor });
   const host = acme.split(/[/:]+/)[1] ?? "";
   return ca === undefined && isIP(host) === 0 && !isPrivateName(host);
 }

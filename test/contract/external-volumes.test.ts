@@ -57,7 +57,7 @@ describe.skipIf(!canRunLab)("external volumes, from one real API server to the n
   it("reserves them for their claims, even if the empty cluster was saved first", async () => {
     await createVolume(next, "older", { ...nfs, claimRef: { namespace: "blog", name: "newer", uid: "2" } });
     await saveExternalVolumes(run, next.api);
-    await restoreExternalVolumes(run, next.kubeconfig);
+    await restoreExternalVolumes(run, next.api);
     const specs = await readSpecs(next);
     expect(Object.keys(specs)).toEqual(["database", "media", "newer", "older", "released"]);
     expect(specs).toMatchObject({ media: nfs, database: disk });
@@ -73,7 +73,7 @@ describe.skipIf(!canRunLab)("external volumes, from one real API server to the n
     const path = `${VOLUMES}/media`;
     await next.api.call({ method: "DELETE", path });
     await next.api.call({ ...PATCH, path, body: { metadata: { finalizers: null } } });
-    await restoreExternalVolumes(run, next.kubeconfig);
+    await restoreExternalVolumes(run, next.api);
     expect(await readSpecs(next)).not.toHaveProperty("media");
     await saveExternalVolumes(run, next.api);
     expect((await run.store.get("external-volumes"))?.reveal()).not.toContain('"media"');
@@ -88,9 +88,9 @@ describe.skipIf(!canRunLab)("external volumes, from one real API server to the n
         body: { metadata: { name: attacher }, spec },
       });
     }
-    await restoreExternalVolumes(run, next.kubeconfig);
+    await restoreExternalVolumes(run, next.api);
     expect((await next.api.call({ path: ATTACHMENTS })).body).toHaveProperty("items.length", 2);
-    await restoreExternalVolumes({ ...run, snapshot: new Uint8Array() }, next.kubeconfig);
+    await restoreExternalVolumes({ ...run, snapshot: new Uint8Array() }, next.api);
     const { body } = await next.api.call({ path: ATTACHMENTS });
     expect(body).toMatchObject({ items: [{ spec: { attacher: "other.example" } }] });
   });

@@ -248,7 +248,7 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
       timeout: 500,
       report: (event: StepEvent) => void events.push(event),
     };
-    await expect(raisePodNetwork(waiting, server.kubeconfig, () => Promise.resolve())).rejects.toMatchObject({
+    await expect(raisePodNetwork(waiting, server, () => Promise.resolve())).rejects.toMatchObject({
       code: "lifecycle/timed-out",
       hint: expect.stringContaining("network.bootstrap"),
     });

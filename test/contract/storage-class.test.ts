@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { applyObjects } from "../../src/kubernetes/apply.ts";
 import { reconcileStorage } from "../../src/lifecycle/up/storage.ts";
 import { buildAgent } from "../../src/volumes/agent-bundle.ts";
-import { buildStorageObjects, NAMESPACE_OBJECT } from "../../src/volumes/manifests.ts";
+import { buildStorageObjects, NAMESPACE_OBJECT } from "../../src/volumes/storage-class.ts";
 import {
   bindVolume,
   bindWaitingClaims,
@@ -159,7 +159,7 @@ describe.skipIf(!canRunLab)("the storage class on a real API server", () => {
 
   it("is removed when the spec has no storage", async () => {
     const castle = parseCastle("castle: home\nhypervisor: lab");
-    await reconcileStorage({ castle, signal, timeout: 30_000, report: () => undefined }, server.kubeconfig);
+    await reconcileStorage({ castle, signal, timeout: 30_000, report: () => undefined }, server.api);
     for (const kind of [
       "storage.k8s.io/v1/storageclasses",
       "apps/v1/daemonsets",

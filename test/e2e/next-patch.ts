@@ -1,8 +1,8 @@
 import { setMaxListeners } from "node:events";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { createBackupTools } from "../../src/cli/commands/upgrade-backup.ts";
-import { createUpgradeTools } from "../../src/cli/commands/upgrade-tools.ts";
+import { createBackupTools } from "../../src/context/upgrade/backup.ts";
+import { createUpgradeTools } from "../../src/context/upgrade/tools.ts";
 import { changeCastle } from "../../src/context/change-castle.ts";
 import { openParts } from "../../src/context/parts.ts";
 import { loadCastle } from "../../src/context/spec-file.ts";

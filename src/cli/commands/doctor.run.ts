@@ -16,6 +16,7 @@ import { type ReadPath, readPath } from "../../doctor/repository/read.ts";
 import { putNetworkFirst } from "../../doctor/diseases/pod-network.ts";
 import { findUnexplained } from "../../doctor/unexplained.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
 import { scanForGhosts } from "../../lifecycle/ghosts/scan.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import { Secret } from "../../support/secret.ts";
@@ -70,7 +71,10 @@ async function collectFindings(
 async function diagnoseCluster(context: Context, kubeconfig: string): Promise<Findings> {
   const secret = new Secret(await readText(context, kubeconfig));
   const at = context.now();
-  const objects = await examineCluster(secret, { at, thorough: true, signal: context.signal });
+  const api = new KubernetesApi(secret);
+  const objects = await examineCluster(api, { at, thorough: true, signal: context.signal }).finally(() =>
+    api.close(),
+  );
   if (objects.silent === undefined) return diagnoseInput(createDoctorInput(objects, undefined, at));
   throw new CastleError("kubernetes/unreachable", {
     message: `${kubeconfig}: ${objects.silent}`,

@@ -22,7 +22,7 @@ import { formatBytes } from "../../support/format.ts";
 import { confirm } from "../confirm.ts";
 import type { OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
-import { offerTools } from "../prerequisites.ts";
+import { offerTools } from "../../context/prerequisites.ts";
 import { formatTable } from "../table.ts";
 
 type ListFlags = PartsFlags & OutputFlags;

@@ -22,7 +22,7 @@ import { type SpecWarning, warnings } from "../../spec/warnings.ts";
 import type { FileFlags, OutputFlags, RegistryFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import type { Context } from "../context.ts";
-import { ensureTerraform } from "../prerequisites.ts";
+import { ensureTerraform } from "../../context/prerequisites.ts";
 
 interface PlanFlags extends FileFlags, OutputFlags, RegistryFlags {
   readonly installTools: boolean;

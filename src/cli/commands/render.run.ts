@@ -24,7 +24,7 @@ import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { loadAgent } from "../../volumes/agent-bundle.ts";
-import { buildStorageObjects, NAMESPACE_OBJECT } from "../../volumes/manifests.ts";
+import { buildStorageObjects, NAMESPACE_OBJECT } from "../../volumes/storage-class.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { exists } from "../../support/exists.ts";

@@ -11,19 +11,21 @@ import { isolateRestoredRack } from "../../context/lab-uplink.ts";
 import { openRestore, writeMissingFiles } from "../../context/restore-files.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
+import type { VolumesToRestore } from "../../lifecycle/backup/restore-disks.ts";
 import { type DataLoss, findDataLoss, readInstalledTalos, restore } from "../../lifecycle/backup/restore.ts";
 import { parseHistory } from "../../lifecycle/backup/read-etcd.ts";
 import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
 import { assertBackupCni } from "../../lifecycle/up/pod-network/guard.ts";
-import { formatElapsed } from "../../support/format.ts";
+import { formatBytes, formatElapsed } from "../../support/format.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
+import { sumBytes, type VolumeRestore } from "../../volumes/restore-plan.ts";
 import { confirm } from "../confirm.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { addLostVolumes, findLostVolumes } from "../lost-volumes.ts";
 import { collectWarnings, createCommand, formatWarnings } from "../output.ts";
-import { ensurePrerequisites } from "../prerequisites.ts";
-import { checkRestoredCastle } from "./restore-health.ts";
-import { checkVolumes, formatVolumePlan, formatVolumeResults, type VolumeFlags } from "./restore-volumes.ts";
+import { ensurePrerequisites } from "../../context/prerequisites.ts";
+import { checkRestoredCastle } from "../../context/restore-health.ts";
+import { checkVolumes, type VolumeFlags } from "../../context/restore-volumes.ts";
 
 interface RestoreFlags extends FileFlags, OutputFlags, YesFlags, VolumeFlags {
   readonly from?: string;
@@ -224,5 +226,29 @@ function formatKeys(keys: readonly string[], what: string): readonly string[] {
   if (keys.length === 0) return [];
   return [
     `${keys.length} ${what}: ${keys.slice(0, MAX_SHOWN_NAMES).join(", ")}${keys.length > MAX_SHOWN_NAMES ? " …" : ""}.`,
+  ];
+}
+
+function formatVolumePlan(volumes: VolumesToRestore | undefined): readonly string[] {
+  if (volumes === undefined) return [];
+  return [
+    `Volumes in the backup (${formatBytes(sumBytes(volumes.held))}): ${volumes.held.map(({ claim }) => claim).join(", ")}.`,
+    volumes.overwrite
+      ? "They replace the data on the disks: everything written to them since the backup is lost."
+      : "Volumes missing from the data disks are restored. The others keep their data, unless you add --overwrite-volumes.",
+  ];
+}
+
+function formatVolumeResults(results: readonly VolumeRestore[], backup: string): readonly string[] {
+  const outcomes = {
+    restored: "restored to",
+    replaced: "replaced on",
+    kept: "not restored: it keeps its data on",
+  };
+  return [
+    ...results.map(({ source, node, action }) => `Volume ${source.claim} was ${outcomes[action]} ${node}.`),
+    ...(results.some(({ action }) => action === "kept")
+      ? [`To use the backup's data instead: castle volumes restore NAME --from ${backup}`]
+      : []),
   ];
 }

@@ -11,7 +11,7 @@ import { formatElapsed } from "../../support/format.ts";
 import type { Context } from "../context.ts";
 import type { BudgetFlags, FileFlags, OutputFlags, RegistryFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
-import { ensurePrerequisites } from "../prerequisites.ts";
+import { ensurePrerequisites } from "../../context/prerequisites.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
 import { askYesNo } from "../confirm.ts";
 import { takeRecoveryList, warnOfTrackedKeys } from "../recovery-list.ts";

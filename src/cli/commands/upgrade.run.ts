@@ -22,7 +22,7 @@ import { formatElapsed } from "../../support/format.ts";
 import type { Context } from "../context.ts";
 import type { BudgetFlags, FileFlags, OutputFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
-import { createBackupTools } from "./upgrade-backup.ts";
+import { createBackupTools } from "../../context/upgrade/backup.ts";
 import {
   describeRehearsal,
   formatPlan,
@@ -30,8 +30,8 @@ import {
   formatVersions,
   type Preparation,
 } from "./upgrade-output.ts";
-import { rehearseOnTwin } from "./upgrade-rehearsal.ts";
-import { createUpgradeTools } from "./upgrade-tools.ts";
+import { rehearseOnTwin } from "../../context/upgrade/rehearsal.ts";
+import { createUpgradeTools } from "../../context/upgrade/tools.ts";
 
 interface UpgradeFlags extends BudgetFlags, FileFlags, OutputFlags {
   readonly dryRun: boolean;

@@ -2,6 +2,7 @@ import { ingressAddress } from "../../platform/pool.ts";
 import { parseAddress, parseCidr } from "../../spec/address.ts";
 import { hasPublicAuthority, isProvedByDns } from "../../spec/authority.ts";
 import type { Castle } from "../../spec/castle.ts";
+import { hasLabServices } from "../../spec/lab.ts";
 import type { Disease, DiagnosisBody } from "../disease.ts";
 import type { NameAnswer } from "../examination.ts";
 
@@ -36,10 +37,7 @@ export const siteName: Disease = {
             `the ingress is at ${ingress}`,
           ],
           fix: `add an A record: ${name.host} → ${ingress}${outside}`,
-          command:
-            castle.hypervisor.kind === "lab"
-              ? "castle up"
-              : `at your name server: ${name.host}. A ${ingress}`,
+          command: hasLabServices(castle) ? "castle up" : `at your name server: ${name.host}. A ${ingress}`,
         },
       ];
     });

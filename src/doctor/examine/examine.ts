@@ -22,25 +22,28 @@ import { isFailure } from "../../errors/failure.ts";
 const QUESTION_TIMEOUT_MS = { health: 4_000, diagnosis: 15_000 } as const;
 
 /** Queries the nodes, the API, the network, Git and the secret store in parallel, and marks unresponsive sources. */
-export async function examine(probes: Probes): Promise<Examination> {
+export function examine(probes: Probes): Promise<Examination> {
+  const api = probes.kubeconfig && new KubernetesApi(probes.kubeconfig);
+  return querySources(probes, api).finally(() => api?.close());
+}
+
+async function querySources(probes: Probes, api: KubernetesApi | undefined): Promise<Examination> {
   const { castle, at, talos, kubeconfig, git, store, thorough, signal } = probes;
   const timeout = questionTimeout(probes);
   const objects =
-    kubeconfig === undefined
+    api === undefined
       ? Promise.resolve({ silent: "the secret store has no kubeconfig" })
-      : examineCluster(kubeconfig, probes);
+      : examineCluster(api, probes);
   const [nodes, clusterObjects, nameServers, lan, servers, gitState, storeState, schedule] =
     await Promise.all([
       Promise.all(castle.nodes.map((node) => queryNode(probes, node))),
       objects,
-      kubeconfig === undefined
-        ? []
-        : queryNameServers(kubeconfig, objects, { signal, timeout }, findPatchedDomain(castle)),
+      api === undefined ? [] : queryNameServers(api, objects, { signal, timeout }, findPatchedDomain(castle)),
       answerInTime<LanExamination>({ signal, timeout }, (until) => examineLan(probes, objects, until)),
       examineServers(probes, timeout),
       git === undefined ? undefined : answerInTime({ signal, timeout }, git),
       thorough ? answerInTime({ signal, timeout }, store) : { silent: "it was not queried" },
-      examineSchedule(probes),
+      examineSchedule(probes, api),
     ]);
   const cluster = clusterObjects.silent === undefined ? clusterState(clusterObjects) : clusterObjects;
   const pods = cluster.silent === undefined ? cluster.pods : [];
@@ -88,29 +91,26 @@ async function queryNode(probes: Probes, node: CastleNode): Promise<NodeExaminat
   });
 }
 
-async function examineSchedule(probes: Probes): Promise<Examination["schedule"]> {
-  const { castle, kubeconfig, signal } = probes;
+async function examineSchedule(
+  probes: Probes,
+  api: KubernetesApi | undefined,
+): Promise<Examination["schedule"]> {
+  const { castle, signal } = probes;
   if (castle.backup?.schedule === undefined) return undefined;
-  if (kubeconfig === undefined) return { silent: "the secret store has no kubeconfig" };
-  const api = new KubernetesApi(kubeconfig);
+  if (api === undefined) return { silent: "the secret store has no kubeconfig" };
   const limit = { signal, timeout: questionTimeout(probes) };
-  return answerInTime(limit, (until) => readScheduleStatus(api, until)).finally(() => api.close());
+  return answerInTime(limit, (until) => readScheduleStatus(api, until));
 }
 
-/** Examines any cluster, using only its kubeconfig. */
+/** Examines any cluster, using only its Kubernetes API. */
 export async function examineCluster(
-  kubeconfig: Secret,
+  api: KubernetesApi,
   { at, thorough, signal }: Pick<Probes, "at" | "thorough" | "signal">,
 ): Promise<ClusterObjects | { readonly silent: string }> {
-  const api = new KubernetesApi(kubeconfig);
-  try {
-    const timeout = questionTimeout({ thorough });
-    const read = await answerInTime({ signal, timeout }, (until) => readObjects(api, until, thorough));
-    if (!thorough || read.silent !== undefined) return read;
-    return { ...read, details: await readPodDetails(api, { manifests: read.objects, at }, signal) };
-  } finally {
-    api.close();
-  }
+  const timeout = questionTimeout({ thorough });
+  const read = await answerInTime({ signal, timeout }, (until) => readObjects(api, until, thorough));
+  if (!thorough || read.silent !== undefined) return read;
+  return { ...read, details: await readPodDetails(api, { manifests: read.objects, at }, signal) };
 }
 
 /** Marks a query that fails or times out as `silent`. Rethrows internal errors and interruptions. */

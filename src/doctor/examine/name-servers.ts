@@ -1,7 +1,6 @@
 import type { Duplex } from "node:stream";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { openPodPort } from "../../kubernetes/pod-port.ts";
-import type { Secret } from "../../support/secret.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { listReadyDnsPods } from "../cluster-dns.ts";
 import type { NameServerAnswer } from "../examination.ts";
@@ -16,7 +15,7 @@ const MIN_ANSWER_MS = 2_000;
 
 /** Queries each cluster DNS pod for the API server's name, from inside the pod's network. */
 export async function queryNameServers(
-  kubeconfig: Secret,
+  api: KubernetesApi,
   cluster: Promise<ClusterObjects | { readonly silent: string }>,
   { signal, timeout }: { readonly signal: AbortSignal; readonly timeout: number },
   domain = "cluster.local",
@@ -24,16 +23,11 @@ export async function queryNameServers(
   const deadline = abortAfter(signal, timeout);
   const objects = await cluster;
   if (objects.silent !== undefined) return [];
-  const api = new KubernetesApi(kubeconfig);
-  try {
-    return await Promise.all(
-      listReadyDnsPods(objects.objects).map(({ pod }) =>
-        queryNameServer(api, pod, domain, { signal, deadline }),
-      ),
-    );
-  } finally {
-    api.close();
-  }
+  return await Promise.all(
+    listReadyDnsPods(objects.objects).map(({ pod }) =>
+      queryNameServer(api, pod, domain, { signal, deadline }),
+    ),
+  );
 }
 
 async function queryNameServer(

@@ -2,6 +2,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { siteIssuer } from "../../platform/issuers.ts";
 import { ingressAddress } from "../../platform/pool.ts";
 import type { Castle } from "../../spec/castle.ts";
+import { hasLabServices } from "../../spec/lab.ts";
 import { label } from "../../spec/schema-parts.ts";
 
 const HOST = new RegExp(String.raw`^(?=.{1,253}$)(?!.*\.\d+$)${label}(?:\.${label})+$`);
@@ -14,10 +15,9 @@ export function selectHost(castle: Castle, name: string, given: string | undefin
       hint: "add ingress with ingress.address or loadBalancer.pool to castle.yaml, then: castle up",
     });
   }
-  const wildcard =
-    castle.hypervisor.kind === "lab"
-      ? `*.${castle.name}.lan`
-      : castle.ingress.hosts?.find((host) => host.startsWith("*."));
+  const wildcard = hasLabServices(castle)
+    ? `*.${castle.name}.lan`
+    : castle.ingress.hosts?.find((host) => host.startsWith("*."));
   const host = given?.toLowerCase() ?? wildcard?.replace("*", name);
   if (host !== undefined && HOST.test(host)) return host;
   throw new CastleError("command/usage", {
@@ -44,5 +44,5 @@ export function needsHairpin(castle: Castle, host: string): boolean {
   const dns = castle.ingress?.tls?.dns;
   const isProvedByDns =
     dns !== undefined && (dns.zones?.some((zone) => `.${host}`.endsWith(`.${zone}`)) ?? true);
-  return castle.hypervisor.kind !== "lab" && selectIssuer(castle, host) !== undefined && !isProvedByDns;
+  return !hasLabServices(castle) && selectIssuer(castle, host) !== undefined && !isProvedByDns;
 }

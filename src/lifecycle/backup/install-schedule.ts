@@ -1,14 +1,15 @@
-import { z } from "zod";
 import { sealConfiguration } from "../../backup/archive.ts";
+import { Nodes, Secrets } from "../../kubernetes/model/core.ts";
+import { find, list } from "../../kubernetes/model/read.ts";
 import { buildMetrics, buildSchedule } from "../../volumes/schedule/manifests.ts";
-import { FILES, nodeShape, type S3Access, type ScheduleSettings } from "../../volumes/schedule/settings.ts";
-import { CRON_JOB_PATH, SCHEDULE_NAME } from "../../volumes/schedule/status.ts";
+import { FILES, type S3Access, type ScheduleSettings } from "../../volumes/schedule/settings.ts";
+import { CRON_JOB_PATH } from "../../volumes/schedule/status.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { applyObjects } from "../../kubernetes/apply.ts";
 import { OWN_LABELS } from "../../kubernetes/castle-secrets.ts";
 import type { KubernetesObject } from "../../kubernetes/object.ts";
-import { readIfExists, readResource, changeIfExists } from "../../kubernetes/read-resource.ts";
+import { changeIfExists } from "../../kubernetes/read-resource.ts";
 import { Resources } from "../../kubernetes/resources.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
@@ -19,13 +20,12 @@ import { sha256 } from "../../support/sha256.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { createSnapshotCredentials } from "../../talos/etcd-credentials.ts";
 import { loadAgent } from "../../volumes/agent-bundle.ts";
-import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
-import { NAMESPACE_OBJECT } from "../../volumes/manifests.ts";
+import { NAMESPACE_OBJECT } from "../../volumes/storage-class.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { reachFromPods } from "../infrastructure.ts";
 import { readSecrets } from "./create-backup.ts";
 import { nameHypervisor } from "../../backup/origin.ts";
-import { type Protection, saveProtection, SECRET_PATH } from "./protection.ts";
+import { type Protection, saveProtection, SCHEDULE_SECRET } from "./protection.ts";
 
 interface ScheduleInputs {
   /** The text of castle.yaml. */
@@ -35,11 +35,7 @@ interface ScheduleInputs {
   readonly volumesKey: Secret | undefined;
 }
 
-const SECRET = {
-  apiVersion: "v1",
-  kind: "Secret",
-  metadata: { name: SCHEDULE_NAME, namespace: STORAGE_NAMESPACE },
-};
+const SECRET = { apiVersion: "v1", kind: "Secret", metadata: SCHEDULE_SECRET };
 const MAX_SECRET_BYTES = 1024 ** 2;
 /** Annotations of the Secret. Its content differs each time it is generated, so it is compared by its inputs. */
 const [INPUTS, MACHINES] = ["castle.dev/inputs", "castle.dev/machine-ids"];
@@ -83,10 +79,7 @@ export async function removeSchedule(
 }
 
 async function readAnnotations(api: KubernetesApi, signal: AbortSignal) {
-  const shape = z.object({
-    metadata: z.object({ annotations: z.record(z.string(), z.string()).default({}) }),
-  });
-  return (await readIfExists(api, { path: SECRET_PATH, shape, signal }))?.metadata.annotations;
+  return (await find(api, Secrets, { ...SCHEDULE_SECRET, signal }))?.metadata.annotations;
 }
 
 /** What castle.yaml and this key ask for. */
@@ -111,11 +104,7 @@ async function buildSettings(
   const { castle, signal } = run;
   const { id: cluster, authority } = clusterIdentity(bundle);
   const storageNodes = listStorageNodes(castle).map(({ name }) => name);
-  const nodes = await readResource(api, {
-    path: "/api/v1/nodes",
-    shape: z.object({ items: z.array(nodeShape) }),
-    signal,
-  });
+  const nodes = await list(api, Nodes, { signal });
   return {
     manifest: { castle: castle.name, cluster, authority, talos: castle.talos.version },
     ...(await planProtection(run, access)),
@@ -124,7 +113,7 @@ async function buildSettings(
     volumesKey: volumesKey?.reveal(),
     controlPlanes: controlPlanes(castle).map(({ name, address }) => ({ name, address })),
     storageNodes,
-    machineIds: nodes.items.map(({ status }) => status.nodeInfo.machineID),
+    machineIds: nodes.map(({ status }) => status.nodeInfo.machineID),
   };
 }
 

@@ -1,10 +1,10 @@
 import { join, resolve } from "node:path";
 import { readFile } from "node:fs/promises";
-import { z } from "zod";
 import { splitReference } from "../../gitops/edit/reference-parts.ts";
 import { isSameImage } from "../../image/image-name.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { readResource } from "../../kubernetes/read-resource.ts";
+import { list } from "../../kubernetes/model/read.ts";
+import { ReplicaSets } from "../../kubernetes/model/workload.ts";
 import type { UnreadyWorkload } from "../../kubernetes/unready-workloads.ts";
 import { platformImages } from "../../platform/components.ts";
 import { SITE, siteNamespace } from "../../platform/site-names.ts";
@@ -80,25 +80,13 @@ function describeWorkload(workload: UnreadyWorkload): MissingWorkload {
   return { object, message, command: `${kubectl} ${action}` };
 }
 
-const replicaSetsShape = z.object({
-  items: z.array(
-    z.object({
-      spec: z.object({
-        replicas: z.number(),
-        template: z.object({ spec: z.object({ containers: z.array(z.object({ image: z.string() })) }) }),
-      }),
-    }),
-  ),
-});
-
 /** Whether the site runs the placeholder although it once ran a release. */
 async function hasLostRelease(
   { castle, signal }: RestoredCastle,
   api: Pick<KubernetesApi, "call">,
   site: Site,
 ): Promise<boolean> {
-  const path = `/apis/apps/v1/namespaces/${siteNamespace(site.name)}/replicasets`;
-  const { items } = await readResource(api, { path, shape: replicaSetsShape, signal });
+  const items = await list(api, ReplicaSets, { namespace: siteNamespace(site.name), signal });
   const findUsing = (name: string) =>
     items.filter(({ spec }) =>
       spec.template.spec.containers.some(({ image }) => isSameImage(splitReference(image).name, name)),

@@ -1,7 +1,8 @@
 import { keepsAll } from "../../backup/retention.ts";
 import { z } from "zod";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { readIfExists } from "../../kubernetes/read-resource.ts";
+import { Secrets } from "../../kubernetes/model/core.ts";
+import { find } from "../../kubernetes/model/read.ts";
 import type { SecretStore } from "../../secrets/store.ts";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
@@ -9,7 +10,7 @@ import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
 import { FILES, type S3Access, settingsShape } from "../../volumes/schedule/settings.ts";
 import { SCHEDULE_NAME } from "../../volumes/schedule/status.ts";
 
-export const SECRET_PATH = `/api/v1/namespaces/${STORAGE_NAMESPACE}/secrets/${SCHEDULE_NAME}`;
+export const SCHEDULE_SECRET = { namespace: STORAGE_NAMESPACE, name: SCHEDULE_NAME };
 
 const protectionShape = settingsShape.pick({ place: true, s3: true, retention: true, recipient: true });
 
@@ -22,8 +23,7 @@ export async function readProtection(
   api: Pick<KubernetesApi, "call">,
   signal: AbortSignal,
 ): Promise<Protection | undefined> {
-  const shape = z.object({ data: z.record(z.string(), z.string()) });
-  const installed = (await readIfExists(api, { path: SECRET_PATH, shape, signal }))?.data[FILES.settings];
+  const installed = (await find(api, Secrets, { ...SCHEDULE_SECRET, signal }))?.data[FILES.settings];
   return installed === undefined
     ? readSavedProtection(store)
     : parseProtection(Buffer.from(installed, "base64").toString());

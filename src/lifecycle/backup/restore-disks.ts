@@ -3,6 +3,9 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { asSubsteps } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { objectPath } from "../../kubernetes/model/kind.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
 import { changeIfExists } from "../../kubernetes/read-resource.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { type Consumer, listConsumers } from "../../volumes/consumers.ts";
@@ -56,13 +59,13 @@ async function deleteObstacles(
   plan: readonly VolumeRestore[],
   consumers: readonly Consumer[],
 ): Promise<void> {
-  const remove = (path: string) => changeIfExists(api, { method: "DELETE", path: `/api/v1/${path}`, signal });
+  const remove = (path: string) => changeIfExists(api, { method: "DELETE", path, signal });
   // A StatefulSet does not replace its pod while that pod's node exists.
   for (const node of new Set(plan.map(({ source }) => source.node)))
-    if (!castle.nodes.some(({ name }) => name === node)) await remove(`nodes/${node}`);
+    if (!castle.nodes.some(({ name }) => name === node)) await remove(objectPath(Nodes, { name: node }));
   for (const { claim, pod, isManaged } of consumers) {
     if (isManaged || selectByClaim(plan, claim)[0]?.action !== "replaced") continue;
-    await remove(`namespaces/${claim.namespace}/pods/${pod}`);
+    await remove(objectPath(Pods, { namespace: claim.namespace, name: pod }));
     report({
       type: "warning",
       message: `The pod ${claim.namespace}/${pod} was deleted to replace its volume ${claim.name}`,

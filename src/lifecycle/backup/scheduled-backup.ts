@@ -1,17 +1,21 @@
 import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { FILES, nodeShape, type ScheduleSettings, settingsShape } from "../../volumes/schedule/settings.ts";
-import { PODS_PATH, SCHEDULE_SELECTOR } from "../../volumes/schedule/status.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { objectPath } from "../../kubernetes/model/kind.ts";
+import { isTerminating } from "../../kubernetes/model/meta.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import { get, list, readServerVersion } from "../../kubernetes/model/read.ts";
+import { FILES, type ScheduleSettings, settingsShape } from "../../volumes/schedule/settings.ts";
 import { createS3Storage, parseS3Address } from "../../backup/storage/s3/s3.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { readResource } from "../../kubernetes/read-resource.ts";
 import { parseJson } from "../../support/json.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { Secret } from "../../support/secret.ts";
+import { SCHEDULED } from "../../volumes/schedule/status.ts";
 import { type WrittenBackup, writeBackup } from "../../volumes/write-backup.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
@@ -57,21 +61,13 @@ export async function takeScheduledBackup(run: ScheduledRun): Promise<WrittenBac
 }
 
 async function readNodeInfo({ api, signal }: ScheduledRun, node: string) {
-  return (await readResource(api, { path: `/api/v1/nodes/${node}`, shape: nodeShape, signal })).status
-    .nodeInfo;
+  return (await get(api, Nodes, { name: node, signal })).status.nodeInfo;
 }
 
 /** A pod on a dead node stays Terminating. Its Job would not finish, and no new one would start. */
 async function deleteLostPods(api: KubernetesApi, signal: AbortSignal): Promise<void> {
-  const pod = z.object({
-    metadata: z.object({ name: z.string(), deletionTimestamp: z.string().optional() }),
-  });
-  const shape = z.object({ items: z.array(pod) });
-  const { items } = await readResource(api, { path: `${PODS_PATH}?${SCHEDULE_SELECTOR}`, shape, signal });
-  for (const { metadata } of items) {
-    if (metadata.deletionTimestamp === undefined) continue;
-    await api.call({ method: "DELETE", path: `${PODS_PATH}/${metadata.name}?gracePeriodSeconds=0`, signal });
-  }
+  for (const { metadata } of (await list(api, Pods, { ...SCHEDULED, signal })).filter(isTerminating))
+    await api.call({ method: "DELETE", path: `${objectPath(Pods, metadata)}?gracePeriodSeconds=0`, signal });
 }
 
 async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<WrittenBackup> {
@@ -83,11 +79,7 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
     () => readSnapshot(run, settings),
   );
   // An upgrade that has stopped halfway has not updated the settings.
-  const version = await readResource(api, {
-    path: "/version",
-    shape: z.object({ gitVersion: z.string() }),
-    signal,
-  });
+  const kubernetes = await readServerVersion(api, { signal });
   const [, talos = settings.manifest.talos] =
     /\((v.+)\)/.exec((await readNodeInfo(run, node.name)).osImage) ?? [];
   const manifest = {
@@ -95,7 +87,7 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
     ...settings.manifest,
     taken: now().toISOString(),
     talos,
-    kubernetes: version.gitVersion,
+    kubernetes,
     etcd: { revision: String(history.revision), objects: history.objects },
   } as const;
   const storage = await openStorage(run, settings);

@@ -3,6 +3,7 @@ import { REGISTRY, type Keys } from "../../backup/snapshot/history.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
+import { listOf, objectShape } from "../../kubernetes/model/meta.ts";
 import { METADATA_ONLY } from "../../kubernetes/read-resource.ts";
 import { discoverKinds, type Kind, listObjects } from "../../kubernetes/kinds.ts";
 import type { Secret } from "../../support/secret.ts";
@@ -17,11 +18,7 @@ export interface ServedObjects {
   readonly unseen: readonly string[];
 }
 
-const listShape = z.object({
-  items: z
-    .array(z.object({ metadata: z.object({ name: z.string(), namespace: z.string().optional() }) }))
-    .nullable(),
-});
+const listShape = z.object({ items: listOf(objectShape) });
 
 /** Kinds that etcd stores under another name. Source: k8s.io/kubernetes, pkg/registry. */
 const ETCD_PREFIXES: Readonly<Record<string, string>> = {
@@ -75,8 +72,8 @@ async function listKind(
   const { status, body } = await listObjects(api, kind, { accept: METADATA_ONLY, signal });
   const list = status === 200 ? listShape.safeParse(body).data : undefined;
   if (list === undefined) return { refusal: `status ${status}` };
-  const found = (list.items ?? []).map(({ metadata: { name, namespace } }) =>
-    namespace === undefined || namespace === "" ? name : `${namespace}/${name}`,
+  const found = list.items.map(({ metadata: { name, namespace } }) =>
+    namespace === "" ? name : `${namespace}/${name}`,
   );
   return {
     names: new Set(registryPrefixes(kind).flatMap((place) => found.map((name) => `${place}${name}`))),

@@ -7,7 +7,8 @@ import type {
   NodeReport,
   RegisteredNode,
 } from "../../ghosts/membership-report.ts";
-import { connectCluster } from "../../kubernetes/cluster.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
+import { createClusterReader } from "../../kubernetes/cluster.ts";
 import { kubeletTrusts } from "../../kubernetes/kubelet-trust.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { parseVersion } from "../../support/version.ts";
@@ -90,8 +91,10 @@ async function queryKubernetes(
   budget: TimeBudget,
 ): Promise<readonly RegisteredNode[] | undefined> {
   if (kubeconfig === undefined) return undefined;
-  const cluster = connectCluster(kubeconfig);
-  const nodes = await cluster.nodes(budget.signalFor()).finally(() => cluster.close());
+  const api = new KubernetesApi(kubeconfig);
+  const nodes = await createClusterReader(api)
+    .nodes(budget.signalFor())
+    .finally(() => api.close());
   return nodes.map(({ name, address, ready }) => ({ name, address, ready }));
 }
 

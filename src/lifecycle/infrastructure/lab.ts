@@ -33,7 +33,6 @@ export function createLabInfrastructure(
   const reach = (address: string, port: number) =>
     control.call("forward", { name: `${address}:${port}`, targets: [{ address, port }] });
   return {
-    kind: "lab",
     provider: selectProviders({
       endpoint: descriptor.api.endpoint,
       token: new Secret(descriptor.api.token),

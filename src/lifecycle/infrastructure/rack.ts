@@ -1,5 +1,5 @@
 import { selectProviders } from "../../machines/providers.ts";
-import type { EndpointTrust } from "../../machines/proxmox/connection.ts";
+import type { EndpointTrust } from "../../machines/providers.ts";
 import { API_PORT, listApiAddresses } from "../../spec/control-planes.ts";
 import type { Castle, ProxmoxHypervisor } from "../../spec/castle.ts";
 import type { Secret } from "../../support/secret.ts";
@@ -26,7 +26,6 @@ export function createRackInfrastructure(
 ): Infrastructure {
   const { endpoint, hosts, datastore, imageDatastore, bridge } = hypervisor;
   return {
-    kind: "rack",
     provider: selectProviders({
       endpoint,
       get token() {

@@ -3,7 +3,7 @@ import { needsAgent } from "../../doctor/pod-network.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { type AgentCount, readNetworkAgents } from "../../kubernetes/network-agents.ts";
-import { type ClusterNode, connectCluster } from "../../kubernetes/cluster.ts";
+import { type ClusterNode, createClusterReader } from "../../kubernetes/cluster.ts";
 import type { Castle, CastleNode, Role } from "../../spec/castle.ts";
 import type { Secret } from "../../support/secret.ts";
 import { etcdMembers, etcdStatus } from "../../talos/etcd.ts";
@@ -64,12 +64,10 @@ export interface StatusSources {
 /** The current state of the cluster, from all sources in parallel. Those that do not respond are reported as silent. */
 export async function readCastleStatus(sources: StatusSources): Promise<CastleStatus> {
   const { castle } = sources;
-  const [machines, talos, cluster, podNetwork, platform] = await Promise.all([
+  const [machines, talos, [cluster, podNetwork, platform] = []] = await Promise.all([
     readPowers(sources, castle.nodes),
     readTalos(sources),
-    readCluster(sources),
-    readPodNetwork(sources),
-    readPlatform(sources),
+    readKubernetes(sources),
   ]);
   const nodes = castle.nodes.map((node, index): NodeStatus => {
     const state = talos[index];
@@ -114,19 +112,6 @@ export async function readCastleStatus(sources: StatusSources): Promise<CastleSt
 
 function isNetworkReady({ network }: Castle, agents: AgentCount | undefined): boolean {
   return agents !== undefined && agents.ready >= Math.max(agents.wanted, needsAgent(network) ? 1 : 0);
-}
-
-async function readPodNetwork({ castle, kubeconfig, signal }: StatusSources) {
-  if (castle.network.cni === "flannel" || kubeconfig === undefined) return undefined;
-  const api = new KubernetesApi(kubeconfig);
-  return readNetworkAgents(api, signal)
-    .catch(ignoreFailure)
-    .finally(() => api.close());
-}
-
-async function readPlatform({ castle, kubeconfig, now, signal }: StatusSources) {
-  if (castle.gitops === undefined || kubeconfig === undefined) return undefined;
-  return readPlatformStatus(castle, kubeconfig, { now, signal }).catch(ignoreFailure);
 }
 
 interface TalosState {
@@ -197,19 +182,20 @@ async function etcdRole(
   return own.leader === member.id ? "leader" : "voter";
 }
 
-async function readCluster({
-  kubeconfig,
-  signal,
-}: StatusSources): Promise<{ version: string; nodes: readonly ClusterNode[] } | undefined> {
+async function readKubernetes({ castle, kubeconfig, now, signal }: StatusSources) {
   if (kubeconfig === undefined) return undefined;
-  try {
-    const cluster = connectCluster(kubeconfig);
-    const answers = Promise.all([cluster.version(signal), cluster.nodes(signal)]);
-    const [current, nodes] = await answers.finally(() => cluster.close());
-    return { version: current, nodes };
-  } catch (error) {
-    return ignoreFailure(error);
-  }
+  const api = new KubernetesApi(kubeconfig);
+  return Promise.all([
+    readCluster(api, signal).catch(ignoreFailure),
+    castle.network.cni === "flannel" ? undefined : readNetworkAgents(api, signal).catch(ignoreFailure),
+    castle.gitops && readPlatformStatus(castle, api, { now, signal }).catch(ignoreFailure),
+  ]).finally(() => api.close());
+}
+
+async function readCluster(api: KubernetesApi, signal: AbortSignal) {
+  const cluster = createClusterReader(api);
+  const [version, nodes] = await Promise.all([cluster.version(signal), cluster.nodes(signal)]);
+  return { version, nodes };
 }
 
 function kubernetesState(node: ClusterNode | undefined): NodeStatus["kubernetes"] {

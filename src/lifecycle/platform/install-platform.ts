@@ -1,5 +1,6 @@
 import { Pods } from "../../kubernetes/model/pod.ts";
 import { tryList } from "../../kubernetes/model/read.ts";
+import { hasLabServices } from "../../spec/lab.ts";
 import { prepareLabAuthority } from "./lab-authority.ts";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
@@ -7,7 +8,6 @@ import { OPTIONAL_WORKLOAD } from "../../platform/labels.ts";
 import { hasGrafana } from "../../platform/monitoring/monitoring.ts";
 import { ingressAddress, hasExternalIngress } from "../../platform/pool.ts";
 import { isMonitored, MONITORING_NAMESPACE } from "../../spec/monitoring.ts";
-import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { PlatformEndpoints } from "../infrastructure.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
@@ -38,71 +38,66 @@ export interface PlatformResult {
 
 /**
  * Installs Flux and waits until everything in Git is running: components, certificates, pages.
- * @param cluster the administrator's kubeconfig for this machine; `nodes` resolves once every node is Ready
+ * @param cluster `nodes` resolves once every node is Ready
  */
 export async function installPlatform(
   run: CastleRun,
   preparation: Promise<PreparedPlatform>,
-  { access, nodes }: { readonly access: Promise<Secret>; readonly nodes: Promise<unknown> },
+  { api, nodes }: { readonly api: KubernetesApi; readonly nodes: Promise<unknown> },
   elapsed: () => number,
 ): Promise<PlatformResult> {
-  const [prepared, kubeconfig] = await Promise.all([preparation, access]);
+  const prepared = await preparation;
   const { manifests, endpoints, publication } = prepared;
   const { castle, report, store, signal, isRestore = false } = run;
-  const api = new KubernetesApi(kubeconfig);
-  try {
-    const tolerated = isRestore ? ["sites"] : [];
-    const watcher = new FluxWatcher(api, signal, { nodes, tolerated });
-    const certificates = await restoreCertificatesStep(run, api, endpoints);
-    const { installed, startComponents } = await runStep(report, { id: "flux", title: "Flux" }, async () => {
-      const secrets = [...(await buildFluxSecrets(run, prepared.access)), ...prepared.secrets];
-      const sites = (castle.sites ?? []).map(({ name }) => name);
-      await withApiRetry(run, () => restorePullSecrets({ sites, store, signal }, api));
-      await withApiRetry(run, () => watcher.retryPulls());
-      // A new lab serves only the current images, and the backup may be from an older castle.
-      const mayLackImages = isRestore && castle.hypervisor.kind === "lab";
-      const checkMove = () => checkAppsFollow(run, api, prepared);
-      const flux = await installFlux(
-        run,
-        api,
-        { flux: manifests.flux, secrets, mayLackImages, checkMove },
-        nodes,
-      );
-      // Then the other components' pods cannot start either, until Flux has replaced them.
-      if (mayLackImages && flux.installed > 0) tolerated.push(...manifests.components);
-      return {
-        ...flux,
-        detail: flux.installed === 0 ? "already installed" : `${flux.installed} objects installed`,
-      };
-    });
-    const source = { id: "source", title: "Repository fetched by Flux" };
-    const { detail: revision } = await runStep(report, source, async () => {
-      const wasInstalled = installed < manifests.flux.length;
-      if (wasInstalled)
-        await fetchDueSources(run, watcher, manifests.components, { ...publication, isRestored: isRestore });
-      return { detail: await waitForSources(run, watcher, manifests.components, undefined) };
-    }).catch(async (error: unknown) => {
-      // This lets Flux continue automatically once the cause is fixed.
-      await startComponents().catch(() => undefined);
-      throw error;
-    });
-    await startComponents();
-    const done = new AbortController();
-    const folder = holdFluxFolder(api, manifests.flux, AbortSignal.any([signal, done.signal]));
-    const restored = isRestore
-      ? nodes.then(() => waitAfterRestore(run, watcher, manifests.components))
-      : undefined;
-    const components = (restored ?? waitForKustomizations(run, watcher, manifests.components)).finally(() =>
-      done.abort(),
+  const tolerated = isRestore ? ["sites"] : [];
+  const watcher = new FluxWatcher(api, signal, { nodes, tolerated });
+  const certificates = await restoreCertificatesStep(run, api, endpoints);
+  const { installed, startComponents } = await runStep(report, { id: "flux", title: "Flux" }, async () => {
+    const secrets = [...(await buildFluxSecrets(run, prepared.access)), ...prepared.secrets];
+    const sites = (castle.sites ?? []).map(({ name }) => name);
+    await withApiRetry(run, () => restorePullSecrets({ sites, store, signal }, api));
+    await withApiRetry(run, () => watcher.retryPulls());
+    // A new lab serves only the current images, and the backup may be from an older castle.
+    const mayLackImages = isRestore && hasLabServices(castle);
+    const checkMove = () => checkAppsFollow(run, api, prepared);
+    const flux = await installFlux(
+      run,
+      api,
+      { flux: manifests.flux, secrets, mayLackImages, checkMove },
+      nodes,
     );
-    const pages = waitForSites(run, watcher, certificates, { nodes, restored, components }).then(elapsed);
-    await Promise.all([components.then(() => prepareLabAuthority(run, api)), pages, folder]);
-    await withApiRetry(run, () => reportOptionalWorkload(run, api));
-    const urls = await run.infrastructure.siteUrls(castle.sites ?? [], ingressAddress(castle));
-    return { revision, pages: await pages, urls };
-  } finally {
-    api.close();
-  }
+    // Then the other components' pods cannot start either, until Flux has replaced them.
+    if (mayLackImages && flux.installed > 0) tolerated.push(...manifests.components);
+    return {
+      ...flux,
+      detail: flux.installed === 0 ? "already installed" : `${flux.installed} objects installed`,
+    };
+  });
+  const source = { id: "source", title: "Repository fetched by Flux" };
+  const { detail: revision } = await runStep(report, source, async () => {
+    const wasInstalled = installed < manifests.flux.length;
+    if (wasInstalled)
+      await fetchDueSources(run, watcher, manifests.components, { ...publication, isRestored: isRestore });
+    return { detail: await waitForSources(run, watcher, manifests.components, undefined) };
+  }).catch(async (error: unknown) => {
+    // This lets Flux continue automatically once the cause is fixed.
+    await startComponents().catch(() => undefined);
+    throw error;
+  });
+  await startComponents();
+  const done = new AbortController();
+  const folder = holdFluxFolder(api, manifests.flux, AbortSignal.any([signal, done.signal]));
+  const restored = isRestore
+    ? nodes.then(() => waitAfterRestore(run, watcher, manifests.components))
+    : undefined;
+  const components = (restored ?? waitForKustomizations(run, watcher, manifests.components)).finally(() =>
+    done.abort(),
+  );
+  const pages = waitForSites(run, watcher, certificates, { nodes, restored, components }).then(elapsed);
+  await Promise.all([components.then(() => prepareLabAuthority(run, api)), pages, folder]);
+  await withApiRetry(run, () => reportOptionalWorkload(run, api));
+  const urls = await run.infrastructure.siteUrls(castle.sites ?? [], ingressAddress(castle));
+  return { revision, pages: await pages, urls };
 }
 
 /** The cluster may not have responded before the push, and another branch may have fewer applications. */

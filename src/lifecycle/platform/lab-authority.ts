@@ -2,6 +2,7 @@ import { ignoreSilentApi } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { ClusterIssuers } from "../../kubernetes/model/cert-manager.ts";
 import { objectPath } from "../../kubernetes/model/kind.ts";
+import { hasLabServices } from "../../spec/lab.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { buildDnsRecords } from "./dns-records.ts";
 import { listIssuers } from "../../platform/issuers.ts";
@@ -13,7 +14,7 @@ type Run = Pick<CastleRun, "castle" | "infrastructure" | "signal">;
 
 /** Lets a lab's certificate authority serve the applications that are in the cluster. */
 export async function prepareLabAuthority(run: Run, api: Pick<KubernetesApi, "call">): Promise<void> {
-  if (run.infrastructure.kind !== "lab") return;
+  if (!hasLabServices(run.castle)) return;
   const hosts = readClusterObjects(api, run.signal).then((objects) => announceHosts(run, objects));
   await Promise.all([hosts, renewLabAccounts(run, api)]).catch(ignoreSilentApi);
 }
@@ -40,10 +41,10 @@ export async function announceHosts(
  * issuer's status has no account; an account that still exists stays the same.
  */
 export async function renewLabAccounts(
-  { castle, infrastructure, signal }: Run,
+  { castle, signal }: Run,
   api: Pick<KubernetesApi, "call">,
 ): Promise<void> {
-  if (infrastructure.kind !== "lab") return;
+  if (!hasLabServices(castle)) return;
   for (const { name } of listIssuers(castle, undefined)) {
     await api.call({
       method: "PATCH",

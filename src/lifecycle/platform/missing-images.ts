@@ -55,7 +55,7 @@ async function isMissing(run: ImageRun, workload: Workload, image: string): Prom
   if (imageSources === undefined || (await imageSources.hasPart(`image-${workload}`))) return false;
   const isPushing = ownImages !== undefined;
   // The plan for a new rack creates everything in either case, so it does not ask the registry.
-  if (!isPushing && infrastructure.kind === "rack" && (await store.get("kubeconfig")) === undefined)
+  if (!isPushing && infrastructure.lab === undefined && (await store.get("kubeconfig")) === undefined)
     return false;
   const { name, tag = "" } = splitReference(image);
   try {

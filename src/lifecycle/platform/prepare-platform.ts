@@ -4,6 +4,7 @@ import type { Repository } from "../../gitops/repository.ts";
 import { RegistryClient } from "../../image/registry-client.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesObject } from "../../kubernetes/object.ts";
+import { hasLabServices } from "../../spec/lab.ts";
 import type { CastleRun, PlatformInputs } from "../castle-run.ts";
 import type { PlatformEndpoints } from "../infrastructure.ts";
 import { parseImageReference } from "../../image/image-reference.ts";
@@ -101,7 +102,7 @@ export async function pushPlaceholder(
   { provideBase, ...content }: PlatformInputs["placeholder"],
   registry: RegistryClient,
 ): Promise<void> {
-  if (castle.hypervisor.kind !== "lab" && (castle.sites ?? []).length === 0) return;
+  if (!hasLabServices(castle) && (castle.sites ?? []).length === 0) return;
   const { repository, reference } = parseImageReference(platformImages(castle).placeholder);
   if ((await registry.digest(repository, reference)) !== undefined) return;
   const folder = join(home.images, repository);

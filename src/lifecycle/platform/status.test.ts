@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { INGRESS, platformCastle } from "../../../test/fixtures/examination/platform.ts";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
 import { componentNames } from "../../platform/components.ts";
 import { readPlatformStatus } from "./status.ts";
 
@@ -44,7 +45,10 @@ async function readStatus({ traefik = {}, source = succeeded, suspend = false, s
   onTestFinished(() => stub.close());
   const now = new Date(Date.parse(FETCHED) + seconds * 1_000);
   const { signal } = new AbortController();
-  const { healthy, components } = await readPlatformStatus(castle, stub.kubeconfig, { now, signal });
+  const api = new KubernetesApi(stub.kubeconfig);
+  const { healthy, components } = await readPlatformStatus(castle, api, { now, signal }).finally(() =>
+    api.close(),
+  );
   return { healthy, ...components.find(({ name }) => name === "traefik") };
 }
 

@@ -7,7 +7,6 @@ import { APPLY_TIMEOUT_MINUTES } from "../../platform/flux-sync.ts";
 import { ingressAddress, hasExternalIngress } from "../../platform/pool.ts";
 import { TRAEFIK_NAMESPACE, TRAEFIK_SERVICE } from "../../platform/traefik.ts";
 import type { Castle } from "../../spec/castle.ts";
-import type { Secret } from "../../support/secret.ts";
 import { readCertificateStates } from "./certificates/certificate-state.ts";
 import { type FluxState, readFluxState } from "./flux/flux-state.ts";
 import { readApplications } from "./flux/unready-apps.ts";
@@ -47,55 +46,48 @@ export interface PlatformStatus {
 /** The current state of Flux, the ingress and the certificates. @throws CastleError kubernetes/… */
 export async function readPlatformStatus(
   castle: Castle,
-  kubeconfig: Secret,
+  api: KubernetesApi,
   { now, signal }: { readonly now: Date; readonly signal: AbortSignal },
 ): Promise<PlatformStatus> {
-  const api = new KubernetesApi(kubeconfig);
-  try {
-    const [flux, address, certificates, applications] = await Promise.all([
-      readFluxState(api, signal),
-      readIngressAddress(api, signal),
-      readCertificateStates(api, castle, { now, signal }),
-      readApplications({ castle, signal }, api),
-    ]);
-    const names = listExpectedComponents(castle, flux.sources);
-    const all = names.flatMap((name) => flux.sources.get(name) ?? []);
-    const latest = all.toSorted((one, other) =>
-      (other.fetchedAt ?? "").localeCompare(one.fetchedAt ?? ""),
-    )[0];
-    const refused = all.find(({ verdict }) => verdict.kind === "false");
-    const wanted = castle.ingress === undefined ? undefined : ingressAddress(castle);
-    const takesAny = wanted === undefined && hasExternalIngress(castle);
-    const states = names.map((name) => assessComponent(flux, name, now));
-    const sites = (castle.sites ?? []).map(
-      ({ name, host }): SiteStatus => ({
-        name,
-        host,
-        url: siteUrl(host),
-        certificate: certificates.find((one) => one.host === host)?.state ?? "none",
-      }),
-    );
-    return {
-      healthy:
-        // A source is not Ready while it stores a new revision.
-        latest?.revision !== undefined &&
-        refused === undefined &&
-        states.every(({ ready, applying }) => ready || applying) &&
-        (takesAny ? address !== undefined : address === wanted) &&
-        sites.every(({ certificate }) => certificate === "valid" || certificate === "none"),
-      ...(latest?.revision === undefined ? {} : { revision: latest.revision }),
-      source: (refused ?? latest)?.verdict.words ?? "not found",
-      components: states,
-      ingress: {
-        ...(wanted === undefined ? {} : { wanted }),
-        ...(address === undefined ? {} : { address }),
-      },
-      sites,
-      ...(applications === undefined ? {} : { applications }),
-    };
-  } finally {
-    api.close();
-  }
+  const [flux, address, certificates, applications] = await Promise.all([
+    readFluxState(api, signal),
+    readIngressAddress(api, signal),
+    readCertificateStates(api, castle, { now, signal }),
+    readApplications({ castle, signal }, api),
+  ]);
+  const names = listExpectedComponents(castle, flux.sources);
+  const all = names.flatMap((name) => flux.sources.get(name) ?? []);
+  const latest = all.toSorted((one, other) => (other.fetchedAt ?? "").localeCompare(one.fetchedAt ?? ""))[0];
+  const refused = all.find(({ verdict }) => verdict.kind === "false");
+  const wanted = castle.ingress === undefined ? undefined : ingressAddress(castle);
+  const takesAny = wanted === undefined && hasExternalIngress(castle);
+  const states = names.map((name) => assessComponent(flux, name, now));
+  const sites = (castle.sites ?? []).map(
+    ({ name, host }): SiteStatus => ({
+      name,
+      host,
+      url: siteUrl(host),
+      certificate: certificates.find((one) => one.host === host)?.state ?? "none",
+    }),
+  );
+  return {
+    healthy:
+      // A source is not Ready while it stores a new revision.
+      latest?.revision !== undefined &&
+      refused === undefined &&
+      states.every(({ ready, applying }) => ready || applying) &&
+      (takesAny ? address !== undefined : address === wanted) &&
+      sites.every(({ certificate }) => certificate === "valid" || certificate === "none"),
+    ...(latest?.revision === undefined ? {} : { revision: latest.revision }),
+    source: (refused ?? latest)?.verdict.words ?? "not found",
+    components: states,
+    ingress: {
+      ...(wanted === undefined ? {} : { wanted }),
+      ...(address === undefined ? {} : { address }),
+    },
+    sites,
+    ...(applications === undefined ? {} : { applications }),
+  };
 }
 
 function assessComponent({ sources, components }: FluxState, name: string, now: Date): ComponentStatus {

@@ -1,65 +1,49 @@
 import { runStep } from "../../journal/step.ts";
-import type { CastleNode } from "../../spec/castle.ts";
+import type { CastleNode, Role } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { MachineStartup } from "../infrastructure/machine-startup.ts";
-import type { NodeClients } from "../infrastructure/node-clients.ts";
+import { updateEmptyMachine } from "../infrastructure/machines.ts";
+import { PowerControl } from "../infrastructure/power-control.ts";
+import { FoundControlPlanes } from "./bootstrap.ts";
 import { type ConfigureContext, configureNode } from "./configure-node.ts";
-import { type CastleIdentity, getNodeConfig } from "./identity.ts";
+import { getNodeConfig } from "./identity.ts";
 import { JoinQueue } from "./join-queue.ts";
-import type { RollResult } from "./rolling-update.ts";
+import { assertClusterMatches } from "./preconditions.ts";
+import { rollChanges, type RollResult } from "./rolling-update.ts";
+import { type OpenIdentity, saveKubeconfig } from "./talos-phases.ts";
 
-interface Hooks extends Pick<ConfigureContext, "powerOn" | "onFound" | "prepareEmpty"> {
-  readonly startup: MachineStartup;
-  /** Updates nodes that have a configuration already. */
-  readonly roll: (nodes: readonly CastleNode[]) => Promise<RollResult>;
-}
+/** Configures new nodes and updates the others, before anything waits for health. */
+export class NodeConfiguration {
+  readonly found: FoundControlPlanes;
+  readonly #run: CastleRun;
+  readonly #startup: MachineStartup;
+  readonly #machines: Promise<unknown>;
+  #hasMachines = false;
+  #joinQueue: JoinQueue | undefined;
 
-interface Configuration {
-  /** The control planes match the spec. */
-  readonly planes: Promise<unknown>;
-  /** All nodes do. Resolves to those that got their first configuration. */
-  readonly added: Promise<readonly CastleNode[]>;
-}
-
-/**
- * Configures new nodes and updates the others, before anything waits for health. Control planes do not wait for
- * workers: a worker's API responds only after a working control plane has signed its certificate.
- */
-export function configureAll(
-  run: CastleRun,
-  identity: Promise<CastleIdentity>,
-  clients: Promise<NodeClients>,
-  { startup, roll, ...hooks }: Hooks,
-): Configuration {
-  // In a lab all of them share the processors, and would try to join etcd at the same time.
-  const isStaggered = run.infrastructure.lab !== undefined;
-  const queue = clients.then((opened) => new JoinQueue(run, opened, { isStaggered }));
-  const configureRole = async (role: CastleNode["role"], before?: Promise<unknown>) => {
-    const [made, opened, joinQueue] = await Promise.all([identity, clients, queue]);
-    const whenRunning = async (name: string) => {
-      await Promise.allSettled([startup.whenRunning(name), before]);
-    };
-    const context = { run, clients: opened, joinQueue, whenRunning, ...hooks };
-    const nodes = run.castle.nodes.filter((node) => node.role === role);
-    const outcomes = await Promise.all(
-      nodes.map(async (node) => {
-        const outcome = await configureNode(context, node, getNodeConfig(made, node));
-        startup.markConfigured(node.name);
-        return outcome;
-      }),
+  /** @param machines resolves once all machines exist. Each node is configured as soon as its own machine runs. */
+  constructor(run: CastleRun, startup: MachineStartup, machines: Promise<unknown>) {
+    this.found = new FoundControlPlanes(run.castle);
+    this.#run = run;
+    this.#startup = startup;
+    this.#machines = machines;
+    machines.then(
+      () => (this.#hasMachines = true),
+      () => undefined,
     );
-    await before;
-    const rolled = await roll(nodes.filter((_, index) => outcomes[index] !== "new"));
-    return { ...rolled, added: nodes.filter((_, index) => outcomes[index] === "new") };
-  };
-  const planes = configureRole("controlplane");
-  const both = Promise.all([planes, configureRole("worker", planes)]);
-  const report = async () => {
-    await Promise.race([clients, both]);
+  }
+
+  /** They do not wait for workers: a worker's API responds only after a working control plane has signed its certificate. */
+  configureControlPlanes(identity: OpenIdentity): Promise<RoleResult> {
+    return this.#configureRole(identity, "controlplane");
+  }
+
+  /** Configures the workers, and reports the step for all nodes. @returns those that got their first configuration */
+  async configureAll(identity: OpenIdentity, planes: Promise<RoleResult>): Promise<readonly CastleNode[]> {
     const step = { id: "configure", title: "Machine configurations applied" };
-    const { added } = await runStep(run.report, step, async () => {
-      startup.reportProgress();
-      const [first, second] = await both;
+    const { added } = await runStep(this.#run.report, step, async () => {
+      this.#startup.reportProgress();
+      const [first, second] = await Promise.all([planes, this.#configureRole(identity, "worker", planes)]);
       const nodes = [...first.added, ...second.added];
       const counts = {
         new: nodes.length,
@@ -72,6 +56,58 @@ export function configureAll(
       return { added: nodes, detail: parts.join(", ") || "no changes", incomplete: counts.deferred > 0 };
     });
     return added;
-  };
-  return { planes, added: report() };
+  }
+
+  /** Updates nodes that have a configuration already, one at a time. */
+  async roll(
+    { configs, clients, isChecked }: OpenIdentity,
+    nodes: readonly CastleNode[],
+  ): Promise<RollResult> {
+    const run = this.#run;
+    if (nodes.length === 0) return { changed: 0, deferred: 0 };
+    await this.#machines;
+    // Its machines were off when this run began.
+    if (!isChecked) await assertClusterMatches(run);
+    const beforeDrain = () => saveKubeconfig(run, clients);
+    return rollChanges({ run, clients, configs: configs.nodes, beforeDrain }, nodes);
+  }
+
+  async #configureRole(identity: OpenIdentity, role: Role, before?: Promise<unknown>): Promise<RoleResult> {
+    const [run, startup, { clients }] = [this.#run, this.#startup, identity];
+    const power = new PowerControl(run);
+    // In a lab all of them share the processors, and would try to join etcd at the same time.
+    this.#joinQueue ??= new JoinQueue(run, clients, { isStaggered: run.infrastructure.lab !== undefined });
+    const context: ConfigureContext = {
+      run,
+      clients,
+      joinQueue: this.#joinQueue,
+      onFound: this.found.add,
+      whenRunning: async (name) => {
+        await Promise.allSettled([startup.whenRunning(name), before]);
+      },
+      // A machine that stops after all were started was reset by an interrupted run.
+      powerOn: async (node) => {
+        if (this.#hasMachines && (await power.state(node)) === "stopped") await power.on(node);
+      },
+      prepareEmpty: (node) => updateEmptyMachine(run, node, this.#machines),
+    };
+    const nodes = run.castle.nodes.filter((node) => node.role === role);
+    const outcomes = await Promise.all(
+      nodes.map(async (node) => {
+        const outcome = await configureNode(context, node, getNodeConfig(identity, node));
+        startup.markConfigured(node.name);
+        return outcome;
+      }),
+    );
+    await before;
+    const rolled = await this.roll(
+      identity,
+      nodes.filter((_, index) => outcomes[index] !== "new"),
+    );
+    return { ...rolled, added: nodes.filter((_, index) => outcomes[index] === "new") };
+  }
+}
+
+interface RoleResult extends RollResult {
+  readonly added: readonly CastleNode[];
 }

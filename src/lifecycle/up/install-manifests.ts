@@ -1,7 +1,6 @@
 import { ignoreFailure } from "../../errors/failure.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { tryPoll } from "../../support/poll.ts";
-import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { applyTalosManifests, readTalosManifests } from "../infrastructure/talos-manifests.ts";
@@ -18,16 +17,11 @@ const TIMEOUT_MS = 20_000;
 export async function installManifests(
   run: Pick<CastleRun, "castle" | "signal">,
   clients: NodeClients,
-  access: Secret,
+  api: KubernetesApi,
 ): Promise<void> {
-  const api = new KubernetesApi(access);
   const apply = () =>
     readTalosManifests(run, clients)
       .then(({ own }) => applyTalosManifests(api, own, run.signal))
       .then(() => true, ignoreFailure);
-  try {
-    await tryPoll(apply, { interval: POLL_INTERVAL_MS, timeout: TIMEOUT_MS, signal: run.signal });
-  } finally {
-    api.close();
-  }
+  await tryPoll(apply, { interval: POLL_INTERVAL_MS, timeout: TIMEOUT_MS, signal: run.signal });
 }

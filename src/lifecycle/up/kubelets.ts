@@ -1,9 +1,9 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreSilentApi } from "../../errors/failure.ts";
-import { type Cluster, connectCluster } from "../../kubernetes/cluster.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
+import { type Cluster, createClusterReader } from "../../kubernetes/cluster.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { poll, tryPoll } from "../../support/poll.ts";
-import type { Secret } from "../../support/secret.ts";
 import { measureSkew } from "../../talos/clock.ts";
 import { kubePrismStatuses } from "../../talos/kinds.ts";
 import { getResource } from "../../talos/resources.ts";
@@ -44,19 +44,17 @@ export async function restartLateKubelets(
  */
 export async function waitForAdmission(
   run: Pick<CastleRun, "castle">,
-  access: Secret,
+  api: KubernetesApi,
   signal: AbortSignal,
 ): Promise<readonly CastleNode[]> {
-  const cluster = connectCluster(access);
-  const late = await poll(() => findUnregisteredNodes(run, cluster, signal), {
+  const cluster = createClusterReader(api);
+  return poll(() => findUnregisteredNodes(run, cluster, signal), {
     interval: 250,
     timeout: ADMISSION_TIMEOUT_MS,
     signal,
     onTimeout: () =>
       new CastleError("lifecycle/timed-out", { message: "the cluster did not admit any node" }),
   }).catch(() => []);
-  cluster.close();
-  return late;
 }
 
 /** The nodes that have not registered; undefined while the cluster does not accept nodes yet. */

@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
 import { fakeCastles, respondWith } from "../../../test/fixtures/talos/fake-castle.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
 import { allNodesReady } from "./kubernetes.ts";
 
 const raised = fakeCastles();
@@ -35,7 +36,9 @@ it("a node that Kubernetes calls Ready from before a power cut is not, until its
   }));
   const nodes = run.castle.nodes.filter(({ name }) => names.includes(name));
   const two = { ...run, castle: { ...run.castle, nodes } };
-  expect(await allNodesReady(two, clients, api.kubeconfig)).toEqual({ detail: "2 nodes" });
+  const client = new KubernetesApi(api.kubeconfig);
+  onTestFinished(() => client.close());
+  expect(await allNodesReady(two, clients, client)).toEqual({ detail: "2 nodes" });
   expect(looks).toBe(4);
   expect(reports.map((report) => report.type === "progress" && report.done)).toEqual([1, 1, 1, 2]);
 });

@@ -1,7 +1,8 @@
+import { KubernetesApi } from "../../kubernetes/api.ts";
 import { API_PORT, controlPlanes, apiAddress, describeApiAddress } from "../../spec/control-planes.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { apiAnswers } from "../../kubernetes/api-probe.ts";
-import { type ClusterNode, connectCluster } from "../../kubernetes/cluster.ts";
+import { type ClusterNode, createClusterReader } from "../../kubernetes/cluster.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { poll, tryPoll } from "../../support/poll.ts";
 import type { Secret } from "../../support/secret.ts";
@@ -68,11 +69,11 @@ const CONTAINERD_HALF_STARTED = "unknown service runtime.v1.RuntimeService";
 export async function allNodesReady(
   run: CastleRun,
   clients: NodeClients,
-  access: Secret,
+  api: KubernetesApi,
 ): Promise<{ detail: string }> {
   const { castle, report, signal } = run;
   const timeout = PULL_TIMEOUT_FACTOR * run.timeout;
-  const cluster = connectCluster(access);
+  const cluster = createClusterReader(api);
   let notReady: readonly NodeNotReady[] = castle.nodes.map((node) => ({
     node,
     why: `${node.name}: the API did not respond`,
@@ -103,7 +104,7 @@ export async function allNodesReady(
     return notReady.length === 0 ? true : undefined;
   };
   const pace = { interval: 250, maxInterval: 1_000, timeout, signal };
-  if ((await tryPoll(check, pace).finally(() => cluster.close())) === true) {
+  if ((await tryPoll(check, pace)) === true) {
     const { length } = castle.nodes;
     return { detail: `${length} ${length === 1 ? "node" : "nodes"}` };
   }

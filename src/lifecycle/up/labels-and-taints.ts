@@ -1,11 +1,12 @@
-import { z } from "zod";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
-import { readResource, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+import { type Node, Nodes } from "../../kubernetes/model/core.ts";
+import { objectPath } from "../../kubernetes/model/kind.ts";
+import { list } from "../../kubernetes/model/read.ts";
+import { unexpectedResponseError } from "../../kubernetes/read-resource.ts";
 import type { ValueChange } from "../../machines/plan.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { canTalosSetLabel } from "../../spec/node-labels.ts";
-import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 
@@ -13,19 +14,7 @@ import { withApiRetry } from "../infrastructure/cluster-access.ts";
 const OWNED_LABELS = "castle.dev/labels";
 const OWNED_TAINTS = "castle.dev/taints";
 
-const strings = z.record(z.string(), z.string()).default({});
-const taintShape = z.looseObject({ key: z.string(), value: z.string().optional(), effect: z.string() });
-const nodeShape = z.object({
-  metadata: z.object({
-    name: z.string(),
-    resourceVersion: z.string(),
-    labels: strings,
-    annotations: strings,
-  }),
-  spec: z.object({ taints: z.array(taintShape).default([]) }).prefault({}),
-});
-const nodesShape = z.object({ items: z.array(nodeShape) });
-type Taint = Pick<z.infer<typeof taintShape>, "key" | "value" | "effect">;
+type Taint = Pick<Node["spec"]["taints"][number], "key" | "value" | "effect">;
 
 interface NodeUpdate {
   readonly name: string;
@@ -37,30 +26,25 @@ interface NodeUpdate {
 /** Sets the labels and taints that a node may not set on itself: Kubernetes accepts them only from an administrator. */
 export async function applyLabelsAndTaints(
   run: Pick<CastleRun, "castle" | "report" | "signal" | "timeout">,
-  kubeconfig: Secret,
+  api: KubernetesApi,
 ): Promise<void> {
   const { castle, report, signal } = run;
-  const api = new KubernetesApi(kubeconfig);
   const plan = () => planLabelsAndTaints(api, castle.nodes, signal);
   // After a conflict with another writer, the Nodes are read again.
   const apply = async () => {
     for (const { name, patch: body } of await plan()) {
-      const path = `/api/v1/nodes/${name}`;
+      const path = objectPath(Nodes, { name });
       const contentType = "application/merge-patch+json";
       const answer = await api.call({ method: "PATCH", path, body, contentType, signal });
       if (answer.status !== 200) throw unexpectedResponseError(path, answer);
     }
   };
-  try {
-    const updates = await withApiRetry(run, plan);
-    if (updates.length === 0) return;
-    await runStep(report, { id: "labels", title: "Labels and taints" }, async () => {
-      await withApiRetry(run, apply);
-      return { detail: updates.map(({ name }) => name).join(", ") };
-    });
-  } finally {
-    api.close();
-  }
+  const updates = await withApiRetry(run, plan);
+  if (updates.length === 0) return;
+  await runStep(report, { id: "labels", title: "Labels and taints" }, async () => {
+    await withApiRetry(run, apply);
+    return { detail: updates.map(({ name }) => name).join(", ") };
+  });
 }
 
 /** The updates that the registered nodes need. */
@@ -69,14 +53,13 @@ export async function planLabelsAndTaints(
   nodes: readonly CastleNode[],
   signal: AbortSignal,
 ): Promise<readonly NodeUpdate[]> {
-  const { items } = await readResource(api, { path: "/api/v1/nodes", shape: nodesShape, signal });
-  return items.flatMap((found) => {
+  return (await list(api, Nodes, { signal })).flatMap((found) => {
     const node = nodes.find(({ name }) => name === found.metadata.name);
     return node === undefined ? [] : (planUpdate(node, found) ?? []);
   });
 }
 
-function planUpdate(node: CastleNode, { metadata, spec }: z.infer<typeof nodeShape>): NodeUpdate | undefined {
+function planUpdate(node: CastleNode, { metadata, spec }: Node): NodeUpdate | undefined {
   const labels = compareEntries(
     new Map(Object.entries(metadata.labels)),
     new Map(Object.entries(node.labels).filter(([key]) => !canTalosSetLabel(node, key))),

@@ -1,15 +1,18 @@
-import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { applyObjects } from "../../kubernetes/apply.ts";
-import { changeIfExists, readResource } from "../../kubernetes/read-resource.ts";
+import { Namespaces } from "../../kubernetes/model/core.ts";
+import { get, list } from "../../kubernetes/model/read.ts";
+import { countPods, isRolledOut } from "../../kubernetes/model/rollout.ts";
+import { StorageClasses } from "../../kubernetes/model/storage.ts";
+import { DaemonSets, Deployments } from "../../kubernetes/model/workload.ts";
+import { changeIfExists } from "../../kubernetes/read-resource.ts";
 import { Resources } from "../../kubernetes/resources.ts";
 import { listUnreadyPods, retryFailedPulls } from "../../kubernetes/unready-pods.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { poll } from "../../support/poll.ts";
-import type { Secret } from "../../support/secret.ts";
 import { planAdoption } from "../../volumes/adoption.ts";
 import { loadAgent } from "../../volumes/agent-bundle.ts";
 import { listHolds, releaseHolds } from "../../volumes/holds.ts";
@@ -29,7 +32,7 @@ import {
   NAMESPACE_OBJECT,
   PROVISIONER,
   PROVISIONER_NAME,
-} from "../../volumes/manifests.ts";
+} from "../../volumes/storage-class.ts";
 import { runInMover } from "../../volumes/mover.ts";
 import { bindVolume, listPersistentVolumes } from "../../volumes/persistent-volumes.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -51,23 +54,16 @@ type StorageRun = Pick<
 const STEP = { id: "storage", title: "Storage class and volumes" };
 
 /** Installs the storage class and binds claims to the data on the disks, or removes a class that the spec no longer has. */
-export async function reconcileStorage(run: StorageRun, kubeconfig: Secret): Promise<void> {
-  const api = new KubernetesApi(kubeconfig);
-  try {
-    if (listStorageNodes(run.castle).length > 0)
-      await runStep(run.report, STEP, () => installStorage(run, api));
-    else if (run.snapshot === undefined) await withApiRetry(run, () => removeStorage(run, api));
-  } finally {
-    api.close();
-  }
+export async function reconcileStorage(run: StorageRun, api: KubernetesApi): Promise<void> {
+  if (listStorageNodes(run.castle).length > 0)
+    await runStep(run.report, STEP, () => installStorage(run, api));
+  else if (run.snapshot === undefined) await withApiRetry(run, () => removeStorage(run, api));
 }
 
 async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ detail: string }> {
   const { castle, report, signal } = run;
   const nodes = listStorageNodes(castle).map(({ name }) => name);
-  const { metadata } = await withApiRetry(run, () =>
-    readResource(api, { path: "/api/v1/namespaces/kube-system", shape: uidShape, signal }),
-  );
+  const { metadata } = await withApiRetry(run, () => get(api, Namespaces, { name: "kube-system", signal }));
   const marker = adoptedMarker(metadata.uid);
   const objects = buildStorageObjects(listStorageNodes(castle), await loadAgent("binder"), metadata.uid);
   await withApiRetry(run, async () => {
@@ -78,7 +74,7 @@ async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ de
   // A restored etcd reports pods as ready that do not run yet: only a command in each mover shows that it works.
   const waitForDisks = () =>
     waitForWorkload(run, api, MOVER, async () =>
-      (await isRolledOut(api, `daemonsets/${MOVER}`, signal)) ? readDisks(api, { nodes, signal }) : undefined,
+      (await areMoversUpdated(api, signal)) ? readDisks(api, { nodes, signal }) : undefined,
     );
   if (run.restoreVolumes !== undefined) {
     await waitForDisks();
@@ -106,7 +102,9 @@ async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ de
     run,
     api,
     PROVISIONER,
-    async () => (await isRolledOut(api, `deployments/${PROVISIONER}`, signal)) || undefined,
+    async () =>
+      isRolledOut(await get(api, Deployments, { namespace: STORAGE_NAMESPACE, name: PROVISIONER, signal })) ||
+      undefined,
   );
   const found = disks.flatMap(({ volumes }) => volumes).length;
   return { detail: `${found} ${found === 1 ? "volume" : "volumes"}` };
@@ -151,27 +149,11 @@ async function reserveBackedUpVolumes(
   });
 }
 
-const uidShape = z.object({ metadata: z.object({ uid: z.string() }) });
-const count = z.number().default(0);
-const rolloutShape = z.object({
-  kind: z.string(),
-  metadata: z.object({ generation: count }),
-  status: z.object({
-    observedGeneration: count,
-    desiredNumberScheduled: count,
-    updatedNumberScheduled: count,
-    readyReplicas: count,
-    unavailableReplicas: count,
-  }),
-});
-
-async function isRolledOut(api: KubernetesApi, workload: string, signal: AbortSignal): Promise<boolean> {
-  const path = `/apis/apps/v1/namespaces/${STORAGE_NAMESPACE}/${workload}`;
-  const { kind, metadata, status } = await readResource(api, { path, shape: rolloutShape, signal });
-  if (status.observedGeneration < metadata.generation) return false;
-  return kind === "DaemonSet"
-    ? status.updatedNumberScheduled >= status.desiredNumberScheduled
-    : status.readyReplicas > 0 && status.unavailableReplicas === 0;
+/** Their readiness is not awaited, because a command in each of them follows. */
+async function areMoversUpdated(api: KubernetesApi, signal: AbortSignal): Promise<boolean> {
+  const movers = await get(api, DaemonSets, { namespace: STORAGE_NAMESPACE, name: MOVER, signal });
+  const { updated, wanted } = countPods(movers);
+  return movers.status.observedGeneration >= movers.metadata.generation && updated >= wanted;
 }
 
 function waitForWorkload<T>(
@@ -208,18 +190,8 @@ function waitForWorkload<T>(
   return poll(attempt, { interval: 500, maxInterval: 2_000, timeout, signal, onTimeout });
 }
 
-const classShape = z.object({
-  metadata: z.object({ name: z.string(), annotations: z.record(z.string(), z.string()).default({}) }),
-  provisioner: z.string(),
-});
-
-async function listClasses(api: KubernetesApi, signal: AbortSignal) {
-  const shape = z.object({ items: z.array(classShape) });
-  return (await readResource(api, { path: "/apis/storage.k8s.io/v1/storageclasses", shape, signal })).items;
-}
-
 async function warnOfOtherDefaults({ report, signal }: StorageRun, api: KubernetesApi): Promise<void> {
-  for (const { metadata } of await listClasses(api, signal)) {
+  for (const { metadata } of await list(api, StorageClasses, { signal })) {
     if (metadata.name === STORAGE_CLASS || metadata.annotations[DEFAULT_CLASS] !== "true") continue;
     report({
       type: "warning",
@@ -231,7 +203,10 @@ async function warnOfOtherDefaults({ report, signal }: StorageRun, api: Kubernet
 
 /** The class is deleted last, so that the next run finishes an interrupted removal. */
 async function removeStorage({ report, signal }: StorageRun, api: KubernetesApi): Promise<void> {
-  if (!(await listClasses(api, signal)).some(({ provisioner }) => provisioner === PROVISIONER_NAME)) return;
+  if (
+    !(await list(api, StorageClasses, { signal })).some(({ provisioner }) => provisioner === PROVISIONER_NAME)
+  )
+    return;
   await runStep(report, STEP, async () => {
     const resources = new Resources(api);
     for (const object of buildStorageObjects([], await loadAgent("binder"))) {

@@ -69,25 +69,20 @@ export async function saveVolumesBeforeWipe(
 /** Creates the saved volumes in a new cluster, each reserved for its claim. Has to run before anything creates claims. */
 export async function restoreExternalVolumes(
   run: StoreRun & Pick<CastleRun, "report" | "timeout" | "snapshot">,
-  kubeconfig: Secret,
+  api: KubernetesApi,
 ): Promise<void> {
   const { report, signal } = run;
   const { cluster, volumes } = await readSaved(run);
-  const api = new KubernetesApi(kubeconfig);
-  try {
-    if (run.snapshot !== undefined) await withApiRetry(run, () => deleteCsiAttachments(api, signal));
-    if (volumes.length === 0 || cluster === (await withApiRetry(run, () => readClusterUid(api, signal))))
-      return;
-    await runStep(report, { id: "external-volumes", title: "External volumes restored" }, () =>
-      withApiRetry(run, async () => {
-        await createMissing(api, volumes, signal);
-        await saveExternalVolumes(run, api);
-        return { detail: describeVolumes(volumes) };
-      }),
-    );
-  } finally {
-    api.close();
-  }
+  if (run.snapshot !== undefined) await withApiRetry(run, () => deleteCsiAttachments(api, signal));
+  if (volumes.length === 0 || cluster === (await withApiRetry(run, () => readClusterUid(api, signal))))
+    return;
+  await runStep(report, { id: "external-volumes", title: "External volumes restored" }, () =>
+    withApiRetry(run, async () => {
+      await createMissing(api, volumes, signal);
+      await saveExternalVolumes(run, api);
+      return { detail: describeVolumes(volumes) };
+    }),
+  );
 }
 
 async function createMissing(

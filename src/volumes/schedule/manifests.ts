@@ -3,7 +3,7 @@ import type { Castle } from "../../spec/castle.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { type Agent, UNPRIVILEGED } from "../agent-bundle.ts";
 import { STORAGE_NAMESPACE } from "../layout.ts";
-import { buildAccount } from "../manifests.ts";
+import { buildAccount } from "../storage-class.ts";
 import { FILES, SETTINGS_FOLDER } from "./settings.ts";
 import { METRICS_PORT, SCHEDULE_NAME, SECTION_ANNOTATION } from "./status.ts";
 

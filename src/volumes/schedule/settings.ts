@@ -1,5 +1,4 @@
 import { z } from "zod";
-import { Nodes } from "../../kubernetes/model/core.ts";
 import type { SecretStore } from "../../secrets/store.ts";
 import { parseJson } from "../../support/json.ts";
 
@@ -44,5 +43,3 @@ export const settingsShape = z.object({
 });
 
 export type ScheduleSettings = z.infer<typeof settingsShape>;
-
-export const nodeShape = Nodes.shape;

@@ -1,4 +1,4 @@
-import { listPath, objectPath } from "../../kubernetes/model/kind.ts";
+import { objectPath } from "../../kubernetes/model/kind.ts";
 import { isOwnedBy } from "../../kubernetes/model/meta.ts";
 import { Pods } from "../../kubernetes/model/pod.ts";
 import { type Api, find, list } from "../../kubernetes/model/read.ts";
@@ -19,8 +19,6 @@ export const SCHEDULED = {
   labelSelector: `app.kubernetes.io/name=${SCHEDULE_NAME}`,
 };
 export const CRON_JOB_PATH = objectPath(CronJobs, CRON_JOB);
-export const PODS_PATH = listPath(Pods, { namespace: STORAGE_NAMESPACE });
-export const SCHEDULE_SELECTOR = `labelSelector=app.kubernetes.io%2Fname%3D${SCHEDULE_NAME}`;
 
 export interface ScheduleStatus {
   readonly section: string | undefined;

@@ -25,7 +25,7 @@ import { writeFileAtomic } from "../../../support/write-file.ts";
 import type { Context } from "../../context.ts";
 import type { FileFlags, OutputFlags } from "../../flags.ts";
 import { createCommand, type ResultOf } from "../../output.ts";
-import { ensureLabParts } from "../../prerequisites.ts";
+import { ensureLabParts } from "../../../context/prerequisites.ts";
 import { formatTable } from "../../table.ts";
 
 interface UpFlags extends FileFlags, OutputFlags {

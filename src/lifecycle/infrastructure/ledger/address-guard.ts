@@ -1,10 +1,9 @@
 import { CastleError } from "../../../errors/castle-error.ts";
-import { connectCluster } from "../../../kubernetes/cluster.ts";
+import { type Cluster, createClusterReader } from "../../../kubernetes/cluster.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
-import { readCredentials } from "../../../talos/talosconfig.ts";
 import { ignoreFailure } from "../../../errors/failure.ts";
 import type { CastleRun } from "../../castle-run.ts";
-import { localKubeconfig } from "../client-config.ts";
+import { withClusterAccess } from "../cluster-access.ts";
 import { NodeClients } from "../node-clients.ts";
 import { PowerControl } from "../power-control.ts";
 import { hasAddress, readMembers } from "../etcd/membership.ts";
@@ -95,30 +94,22 @@ async function findAllStaleReferences(
   run: CastleRun,
   leases: readonly QuarantinedLease[],
 ): Promise<ReadonlyMap<QuarantinedLease, readonly string[]>> {
-  const [talosconfig, kubeconfig] = await Promise.all([
-    run.store.get("talosconfig"),
-    run.store.get("kubeconfig"),
-  ]);
-  if (talosconfig === undefined) return new Map(leases.map((lease) => [lease, []]));
-  const clients = new NodeClients(run, readCredentials(talosconfig));
-  const cluster =
-    kubeconfig === undefined ? undefined : connectCluster(await localKubeconfig(run, kubeconfig));
-  try {
-    const queries = leases.map(
-      async (lease) => [lease, await findStaleReferences({ run, clients, cluster }, lease)] as const,
+  if ((await run.store.get("talosconfig")) === undefined) return new Map(leases.map((lease) => [lease, []]));
+  return withClusterAccess(run, async ({ clients, api }) => {
+    const context = { run, clients, cluster: api && createClusterReader(api) };
+    return new Map(
+      await Promise.all(
+        leases.map(async (lease) => [lease, await findStaleReferences(context, lease)] as const),
+      ),
     );
-    return new Map(await Promise.all(queries));
-  } finally {
-    clients.close();
-    cluster?.close();
-  }
+  });
 }
 
 interface QueryContext {
   readonly run: CastleRun;
   readonly clients: NodeClients;
-  /** From `connectCluster`; undefined: there is no cluster. */
-  readonly cluster: ReturnType<typeof connectCluster> | undefined;
+  /** Undefined: there is no cluster. */
+  readonly cluster: Cluster | undefined;
 }
 
 /**

@@ -1,7 +1,7 @@
-import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
 import { ignoreFailure } from "../../../errors/failure.ts";
-import { readResource } from "../../../kubernetes/read-resource.ts";
+import { Nodes } from "../../../kubernetes/model/core.ts";
+import { list } from "../../../kubernetes/model/read.ts";
 import type { Machine } from "../../../machines/provider.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { controlPlanes } from "../../../spec/control-planes.ts";
@@ -12,8 +12,6 @@ import { askProviders, unmanagedError } from "../providers.ts";
 import { readLedger } from "./ledger.ts";
 
 type Sources = Pick<CastleRun, "castle" | "home" | "infrastructure" | "store" | "signal">;
-
-const nodesShape = z.object({ items: z.array(z.object({ metadata: z.object({ name: z.string() }) })) });
 
 /**
  * The machines of nodes that castle.yaml no longer lists with their name and VM ID, under the names of these nodes. The
@@ -27,12 +25,10 @@ export async function findUnlistedMachines(run: Sources): Promise<readonly Machi
   const [names, { unfinished }, nodes] = await Promise.all([
     askProviders(run, async ({ manager }) => [...((await manager?.readNodeNames(home)) ?? [])]),
     readLedger(home),
-    queryRunningCluster(run, (api, until) =>
-      readResource(api, { path: "/api/v1/nodes", shape: nodesShape, signal: until }),
-    ),
+    queryRunningCluster(run, (api, until) => list(api, Nodes, { signal: until })),
   ]);
   const unclaimed = new Set([
-    ...(nodes?.items ?? []).map(({ metadata }) => metadata.name),
+    ...(nodes ?? []).map(({ metadata }) => metadata.name),
     ...(unfinished?.verb === "scale" ? unfinished.leaving : []),
   ]);
   for (const { name } of tagged.filter(isListed)) unclaimed.delete(name);

@@ -40,7 +40,6 @@ async function labRun() {
         { ...hypervisor, bridge: "", insecure: false },
         () => new Secret(""),
       ),
-      kind: "lab" as const,
       platform: () => Promise.resolve(platform),
     },
     store: memoryStore(),

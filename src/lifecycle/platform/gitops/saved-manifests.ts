@@ -3,6 +3,7 @@ import { isFailure } from "../../../errors/failure.ts";
 import { RECORD_FILE } from "../../../gitops/folder-record.ts";
 import type { Repository } from "../../../gitops/repository.ts";
 import { runStep } from "../../../journal/step.ts";
+import { hasLabServices } from "../../../spec/lab.ts";
 import { exists } from "../../../support/exists.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { openRepository, readGitAccess } from "./git-access.ts";
@@ -46,13 +47,8 @@ export async function saveManifests(
 }
 
 /** Whether the GitOps repository belongs to the lab and is deleted with it. */
-export function isLabRepository({
-  castle,
-  infrastructure,
-}: Pick<CastleRun, "castle" | "infrastructure">): boolean {
-  return (
-    infrastructure.kind === "lab" && castle.gitops !== undefined && castle.gitops.repository === undefined
-  );
+export function isLabRepository({ castle }: Pick<CastleRun, "castle">): boolean {
+  return hasLabServices(castle) && castle.gitops !== undefined && castle.gitops.repository === undefined;
 }
 
 /** Restores the user's part of the former lab's repository in a new one. A damaged copy is only a warning. */

@@ -3,6 +3,8 @@ import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { applyObjects } from "../../../kubernetes/apply.ts";
 import { ownSecret } from "../../../kubernetes/castle-secrets.ts";
 import { installRelease, readRevision } from "../../../kubernetes/helm.ts";
+import { Namespaces } from "../../../kubernetes/model/core.ts";
+import { tryFind } from "../../../kubernetes/model/read.ts";
 import { Resources } from "../../../kubernetes/resources.ts";
 import type { BootstrapChart } from "../../../spec/castle.ts";
 import type { Secret } from "../../../support/secret.ts";
@@ -73,7 +75,7 @@ async function applyBootstrap(run: InstallRun, cluster: Cluster, { manifests, ch
 
 /** Talos enforces the baseline policy outside kube-system, which no CNI meets. */
 async function ensureNamespace(api: KubernetesApi, name: string, signal: AbortSignal): Promise<void> {
-  if ((await api.call({ path: `/api/v1/namespaces/${name}`, signal })).status === 200) return;
+  if ((await tryFind(api, Namespaces, { name, signal })) !== undefined) return;
   const metadata = { name, labels: { "pod-security.kubernetes.io/enforce": "privileged" } };
   await applyObjects(api, [{ apiVersion: "v1", kind: "Namespace", metadata }], { signal });
 }

@@ -1,12 +1,15 @@
 import { readFile, stat } from "node:fs/promises";
 import { resolve } from "node:path";
-import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { PARALLEL_CALLS } from "../../../kubernetes/apply.ts";
 import { readRevision } from "../../../kubernetes/helm.ts";
+import { decodeSecret, Secrets } from "../../../kubernetes/model/core.ts";
+import { type Metadata, objectShape } from "../../../kubernetes/model/meta.ts";
+import { find, listMetadata } from "../../../kubernetes/model/read.ts";
+import { DaemonSets, Deployments } from "../../../kubernetes/model/workload.ts";
 import { readNetworkAgents } from "../../../kubernetes/network-agents.ts";
-import { METADATA_ONLY, readIfExists, readResource } from "../../../kubernetes/read-resource.ts";
+import { readIfExists } from "../../../kubernetes/read-resource.ts";
 import { Resources } from "../../../kubernetes/resources.ts";
 import { buildCiliumValues } from "../../../platform/cilium-values.ts";
 import { CILIUM_RELEASE } from "../../../platform/cilium.ts";
@@ -56,25 +59,6 @@ export function describeBootstrap({ manifests: { length }, chart }: Bootstrap): 
   ];
 }
 
-const texts = z.record(z.string(), z.string()).default({});
-const objectShape = z.object({
-  metadata: z.object({
-    name: z.string(),
-    labels: texts,
-    annotations: texts,
-    managedFields: z.array(z.object({ manager: z.string().default("") })).default([]),
-  }),
-});
-type LiveObject = z.infer<typeof objectShape>;
-const listShape = z.object({ items: z.array(objectShape).nullable() });
-const recordShape = z.object({
-  data: z
-    .record(
-      z.string(),
-      z.string().transform((text) => atob(text)),
-    )
-    .default({}),
-});
 const RELEASE_NAME = "meta.helm.sh/release-name";
 
 type PlanRun = Pick<CastleRun, "castle" | "charts" | "signal">;
@@ -82,11 +66,10 @@ type PlanRun = Pick<CastleRun, "castle" | "charts" | "signal">;
 /** The part of the bootstrap that must be applied: what is new in the spec, unless something else manages it by now. */
 export async function planBootstrap(run: PlanRun, api: KubernetesApi): Promise<BootstrapPlan> {
   const { castle, signal } = run;
-  const path = `/api/v1/namespaces/${RECORD.namespace}/secrets/${RECORD.name}`;
-  const secret = await readIfExists(api, { path, shape: recordShape, signal });
+  const secret = await find(api, Secrets, { ...RECORD, signal });
   const hasAgents = (await readNetworkAgents(api, signal)).wanted > 0;
   // A network that was deleted is installed again.
-  const last = hasAgents && secret !== undefined ? secret.data : {};
+  const last = hasAgents && secret !== undefined ? decodeSecret(secret) : {};
   const [plain, release] = await Promise.all([planManifests(run, api, last), planChart(run, api, last)]);
   const manager = release.manager ?? plain.manager;
   if (hasAgents && secret === undefined && castle.network.cni !== "cilium")
@@ -154,7 +137,7 @@ async function hashLocalChart({ charts }: PlanRun, chart: BootstrapChart) {
 
 /** @param helm whether a Helm release counts; it does not for castle's own */
 function findManager(
-  objects: readonly (LiveObject | undefined)[],
+  objects: readonly ({ readonly metadata: Metadata } | undefined)[],
   { helm = false } = {},
 ): string | undefined {
   const marks = objects
@@ -189,16 +172,9 @@ async function listWorkloads(
   signal: AbortSignal,
 ) {
   const lists = await Promise.all(
-    ["daemonsets", "deployments"].map((kind) =>
-      readResource(api, {
-        path: `/apis/apps/v1/namespaces/${namespace}/${kind}`,
-        shape: listShape,
-        accept: METADATA_ONLY,
-        signal,
-      }),
-    ),
+    [DaemonSets, Deployments].map((kind) => listMetadata(api, kind, { namespace, signal })),
   );
   return lists
-    .flatMap(({ items }) => items ?? [])
+    .flat()
     .filter(({ metadata }) => metadata.name === release || metadata.annotations[RELEASE_NAME] === release);
 }

@@ -1,10 +1,11 @@
-import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
 import { ignoreSilentApi } from "../../../errors/failure.ts";
 import { runStep } from "../../../journal/step.ts";
 import { KubernetesApi } from "../../../kubernetes/api.ts";
+import { find } from "../../../kubernetes/model/read.ts";
+import { countPods } from "../../../kubernetes/model/rollout.ts";
+import { DaemonSets, Deployments } from "../../../kubernetes/model/workload.ts";
 import { COREDNS, listReadyNodes } from "../../../kubernetes/pod-network.ts";
-import { readIfExists } from "../../../kubernetes/read-resource.ts";
 import { listUnreadyPods } from "../../../kubernetes/unready-pods.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { talosInstallsManifests } from "../../../spec/patch-facts.ts";
@@ -29,11 +30,10 @@ type NetworkRun = Pick<
  */
 export async function raisePodNetwork<Nodes>(
   run: NetworkRun,
-  kubeconfig: Secret,
+  { api, kubeconfig }: { readonly api: KubernetesApi; readonly kubeconfig: Secret },
   waitForNodes: () => Promise<Nodes>,
 ): Promise<Nodes> {
   const { castle, report, signal } = run;
-  const api = new KubernetesApi(kubeconfig);
   const { nodes } = await runStep(report, STEP, async () => {
     const detail = hasBootstrap(castle)
       ? await installPodNetwork(run, { api, kubeconfig })
@@ -42,11 +42,11 @@ export async function raisePodNetwork<Nodes>(
     const ready = await waitForNodes();
     if (castle.network.cni === "cilium") await waitUntil(run, api, () => areAgentsReady(run, api));
     if (castle.network.coreDns) {
-      await spreadNameServers(run, kubeconfig, Promise.resolve());
+      await spreadNameServers(run, api, Promise.resolve());
       await waitUntil(run, api, () => hasNameServer(api, signal));
     }
     return { nodes: ready, detail };
-  }).finally(() => api.close());
+  });
   return nodes;
 }
 
@@ -71,37 +71,22 @@ async function announceWait(run: NetworkRun, api: KubernetesApi): Promise<string
   return "your own";
 }
 
-const count = z.number().default(0);
-const agentsShape = z.object({
-  metadata: z.object({ generation: count }),
-  spec: z.object({ updateStrategy: z.object({ type: z.string() }) }),
-  status: z.object({
-    observedGeneration: count,
-    desiredNumberScheduled: count,
-    updatedNumberScheduled: count,
-    numberReady: count,
-  }),
-});
-
 async function areAgentsReady({ castle, signal }: NetworkRun, api: KubernetesApi): Promise<boolean> {
-  const path = "/apis/apps/v1/namespaces/kube-system/daemonsets/cilium";
-  const agents = await readIfExists(api, { path, shape: agentsShape, signal });
+  const agents = await find(api, DaemonSets, { namespace: "kube-system", name: "cilium", signal });
   if (agents === undefined) return false;
-  const { metadata, spec, status } = agents;
   // Kubernetes may still list a node that is gone.
-  const wanted = Math.min(status.desiredNumberScheduled, castle.nodes.length);
-  const isUpdated = spec.updateStrategy.type === "OnDelete" || status.updatedNumberScheduled >= wanted;
-  return status.observedGeneration >= metadata.generation && isUpdated && status.numberReady >= wanted;
+  const wanted = Math.min(agents.status.desiredNumberScheduled, castle.nodes.length);
+  const { updated, kept, ready } = countPods(agents);
+  return (
+    agents.status.observedGeneration >= agents.metadata.generation &&
+    updated + kept >= wanted &&
+    ready >= wanted
+  );
 }
-
-const nameServersShape = z.object({
-  spec: z.object({ replicas: count }),
-  status: z.object({ readyReplicas: count }),
-});
 
 /** CoreDNS is ready once its pod has an address and has reached the API through a Service. */
 async function hasNameServer(api: KubernetesApi, signal: AbortSignal): Promise<boolean> {
-  const found = await readIfExists(api, { path: COREDNS, shape: nameServersShape, signal });
+  const found = await find(api, Deployments, { ...COREDNS, signal });
   return found === undefined || found.spec.replicas === 0 || found.status.readyReplicas > 0;
 }
 

@@ -1,10 +1,10 @@
 import { openBackup } from "../../backup/archive.ts";
-import { readBackup } from "../../context/backups.ts";
-import { inspectCastle } from "../../context/change-castle.ts";
-import type { CastleContext } from "../../context/context.ts";
-import { assertRoot } from "../../context/lab.ts";
-import { openLabRegistry } from "../../context/platform-inputs.ts";
-import { loadUserIdentity } from "../../context/secret-store.ts";
+import { readBackup } from "../backups.ts";
+import { inspectCastle } from "../change-castle.ts";
+import type { CastleContext } from "../context.ts";
+import { assertRoot } from "../lab.ts";
+import { openLabRegistry } from "../platform-inputs.ts";
+import { loadUserIdentity } from "../secret-store.ts";
 import { openRegistry } from "../../image/open-registry.ts";
 import { asSubsteps, type Report, runStep } from "../../journal/step.ts";
 import { assertBootable, assertRunsCilium } from "../../lab/host-kernel.ts";
@@ -19,10 +19,9 @@ import { requireApi } from "../../lifecycle/upgrade/running-versions.ts";
 import { runWithVersions } from "../../lifecycle/upgrade/versions-edit.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { hasLabServices } from "../../spec/lab.ts";
-import type { Context } from "../context.ts";
 import { withThrowawayCastle } from "../throwaway-castle.ts";
-import { takeBackup } from "./upgrade-backup.ts";
-import { createUpgradeTools } from "./upgrade-tools.ts";
+import { takeBackup } from "./backup.ts";
+import { createUpgradeTools } from "./tools.ts";
 
 interface RehearsalOptions {
   readonly plan: Pick<UpgradePlan, "running" | "targets">;
@@ -39,7 +38,7 @@ interface RehearsalOptions {
  * @throws CastleError lab/not-root, lab/kernel-too-old, parts/…
  */
 export async function rehearseOnTwin(
-  context: Context & CastleContext,
+  context: CastleContext,
   { plan, until, spare, ignoredBudgets, timeout }: RehearsalOptions,
 ): Promise<Rehearsal> {
   assertRoot(context);

@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { rm } from "node:fs/promises";
-import { changeCastle } from "../context/change-castle.ts";
-import { type CastleContext, labFoldersFor } from "../context/context.ts";
-import { labExists } from "../context/lab.ts";
+import { changeCastle } from "./change-castle.ts";
+import { type CastleContext, labFoldersFor } from "./context.ts";
+import { labExists } from "./lab.ts";
 import { runStep } from "../journal/step.ts";
 import { closeLab } from "../lab/daemon/close.ts";
 import { assertBootable } from "../lab/host-kernel.ts";
@@ -11,7 +11,6 @@ import { castleHome } from "../lifecycle/home.ts";
 import { withLocalLock } from "../lifecycle/lock/local-lock.ts";
 import type { Castle } from "../spec/castle.ts";
 import { getLab } from "../spec/lab.ts";
-import type { Context } from "./context.ts";
 import { ensureCastleParts } from "./prerequisites.ts";
 
 interface ThrowawayOptions {
@@ -32,9 +31,9 @@ interface ThrowawayOptions {
  * removed afterward.
  */
 export async function withThrowawayCastle<T>(
-  context: Context & CastleContext,
+  context: CastleContext,
   { castle, folder: name, command, verb, installTools, timeout }: ThrowawayOptions,
-  work: (run: CastleRun, throwaway: Context & CastleContext) => Promise<T>,
+  work: (run: CastleRun, throwaway: CastleContext) => Promise<T>,
 ): Promise<T> {
   assertBootable(castle.talos.version, () => `run the command without --${verb}`);
   const home = await castleHome(context.folder, context.castle.name);

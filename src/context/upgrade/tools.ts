@@ -1,5 +1,10 @@
-import type { CastleContext } from "../../context/context.ts";
-import { loadPlatformInputs } from "../../context/platform-inputs.ts";
+import type { BuildSystem } from "../../lifecycle/upgrade/lab-installer.ts";
+import { withVersions } from "../../lifecycle/upgrade/versions-edit.ts";
+import type { Versions } from "../../spec/versions.ts";
+import type { CastleContext } from "../context.ts";
+import { assertLabVersions } from "../lab.ts";
+import { openParts } from "../parts.ts";
+import { loadPlatformInputs } from "../platform-inputs.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { assertNoExtraDisks } from "../../lifecycle/infrastructure/data-disks.ts";
 import { registerSchematics } from "../../talos/image-factory.ts";
@@ -13,13 +18,9 @@ import { syncGuestAgent } from "../../lifecycle/up/rolling-update.ts";
 import { findFailingChecks } from "../../lifecycle/upgrade/health.ts";
 import { renderImages, renderInstallers } from "../../lifecycle/upgrade/rendered-images.ts";
 import type { UpgradeTools } from "../../lifecycle/upgrade/upgrade.ts";
-import { buildSystem } from "../build-system.ts";
-import type { Context } from "../context.ts";
+import { ensureCastleParts } from "../prerequisites.ts";
 
-export function createUpgradeTools(
-  context: Context & CastleContext,
-  backups: UpgradeTools["backups"],
-): UpgradeTools {
+export function createUpgradeTools(context: CastleContext, backups: UpgradeTools["backups"]): UpgradeTools {
   return {
     backups,
     findFailingChecks: (run, clients) => findFailingChecks(run, clients, context.env),
@@ -52,4 +53,21 @@ export function createUpgradeTools(
 async function withPlatform(context: CastleContext, run: CastleRun): Promise<CastleRun> {
   if (context.castle.gitops === undefined) return run;
   return { ...run, platform: await loadPlatformInputs(context, false).catch(ignoreFailure) };
+}
+
+/**
+ * The lab's parts of these versions. Missing ones are built first, as by `castle up`.
+ * @throws CastleError lab/version, parts/…
+ */
+async function buildSystem(context: CastleContext, versions: Versions): ReturnType<BuildSystem> {
+  const wanted = withVersions(context.castle, versions);
+  assertLabVersions(wanted);
+  await ensureCastleParts({ ...context, castle: wanted }, false);
+  const parts = openParts(context, versions);
+  const [path, nodeImages, images] = await Promise.all([
+    parts.resolve("node-rootfs"),
+    parts.resolveOptional("node-images"),
+    parts.images(),
+  ]);
+  return { system: { version: parts.part("node-rootfs").version, path, nodeImages }, images };
 }

@@ -1,8 +1,8 @@
-import { type BackupLocation, openBackupStorage } from "../../context/backups.ts";
-import type { CastleContext } from "../../context/context.ts";
-import { assertLabVersions } from "../../context/lab.ts";
-import { listRequiredParts, openCastleParts } from "../../context/parts.ts";
-import { loadUserIdentity } from "../../context/secret-store.ts";
+import { type BackupLocation, openBackupStorage } from "../backups.ts";
+import type { CastleContext } from "../context.ts";
+import { assertLabVersions } from "../lab.ts";
+import { listRequiredParts, openCastleParts } from "../parts.ts";
+import { loadUserIdentity } from "../secret-store.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { assertBootable } from "../../lab/host-kernel.ts";
@@ -13,12 +13,11 @@ import { createThrowawaySpec } from "../../lifecycle/backup/prove-backup.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import type { BackupTools } from "../../lifecycle/upgrade/upgrade.ts";
 import { describeMissing } from "../../volumes/write-backup.ts";
-import type { Context } from "../context.ts";
-import { isProved, proveInThrowawayLab } from "./backup-proof.ts";
+import { isProved, proveInThrowawayLab } from "../backup-proof.ts";
 
 /** Creates and verifies the pre-upgrade backup. */
 export function createBackupTools(
-  context: Context & CastleContext,
+  context: CastleContext,
   { noProve, timeout }: { readonly noProve: boolean; readonly timeout?: number | undefined },
 ): BackupTools {
   let location: BackupLocation | undefined;
@@ -59,7 +58,7 @@ export async function takeBackup(context: CastleContext, run: CastleRun): Promis
 
 /** @throws CastleError lifecycle/upgrade-blocked */
 async function proveWhole(
-  context: Context & CastleContext,
+  context: CastleContext,
   location: BackupLocation,
   timeout: number | undefined,
 ): Promise<{ detail: string }> {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { fakeTerminal } from "../../test/fixtures/cli-context.ts";
 import { serveOnLoopback } from "../../test/fixtures/loopback-server.ts";
-import { loadCastle } from "../context/spec-file.ts";
+import { loadCastle } from "./spec-file.ts";
 import { assertMemory } from "./preflight.ts";
 import { ensurePrerequisites } from "./prerequisites.ts";
 

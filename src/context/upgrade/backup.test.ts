@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { fakeTerminal } from "../../../test/fixtures/cli-context.ts";
-import { loadCastle } from "../../context/spec-file.ts";
+import { loadCastle } from "../spec-file.ts";
 import { selectLabVersions } from "../../lab/host-kernel.ts";
-import { explainUnprovable } from "./upgrade-backup.ts";
+import { explainUnprovable } from "./backup.ts";
 
 let cwd = "";
 beforeEach(async () => {

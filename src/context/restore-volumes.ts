@@ -1,15 +1,15 @@
-import type { BackupContents } from "../../backup/contents.ts";
-import { readBackups } from "../../backup/stored-backups.ts";
-import type { BackupLocation } from "../../context/backups.ts";
-import type { CastleContext } from "../../context/context.ts";
-import { CastleError } from "../../errors/castle-error.ts";
-import { isFailure } from "../../errors/failure.ts";
-import type { VolumesToRestore } from "../../lifecycle/backup/restore-disks.ts";
-import { listStorageNodes } from "../../spec/workload-nodes.ts";
-import { formatBytes } from "../../support/format.ts";
-import { sumBytes, type VolumeRestore } from "../../volumes/restore-plan.ts";
-import { findFullerCopies, openRestoreSource } from "../../volumes/restore-source.ts";
-import { describeMissing } from "../../volumes/write-backup.ts";
+import type { BackupContents } from "../backup/contents.ts";
+import { readBackups } from "../backup/stored-backups.ts";
+import type { BackupLocation } from "./backups.ts";
+import type { CastleContext } from "./context.ts";
+import { CastleError } from "../errors/castle-error.ts";
+import { isFailure } from "../errors/failure.ts";
+import type { VolumesToRestore } from "../lifecycle/backup/restore-disks.ts";
+import { listStorageNodes } from "../spec/workload-nodes.ts";
+import { formatBytes } from "../support/format.ts";
+import { sumBytes } from "../volumes/restore-plan.ts";
+import { findFullerCopies, openRestoreSource } from "../volumes/restore-source.ts";
+import { describeMissing } from "../volumes/write-backup.ts";
 
 export interface VolumeFlags {
   readonly overwriteVolumes: boolean;
@@ -66,28 +66,4 @@ export async function checkVolumes(
       cause: error,
     });
   }
-}
-
-export function formatVolumePlan(volumes: VolumesToRestore | undefined): readonly string[] {
-  if (volumes === undefined) return [];
-  return [
-    `Volumes in the backup (${formatBytes(sumBytes(volumes.held))}): ${volumes.held.map(({ claim }) => claim).join(", ")}.`,
-    volumes.overwrite
-      ? "They replace the data on the disks: everything written to them since the backup is lost."
-      : "Volumes missing from the data disks are restored. The others keep their data, unless you add --overwrite-volumes.",
-  ];
-}
-
-export function formatVolumeResults(results: readonly VolumeRestore[], backup: string): readonly string[] {
-  const outcomes = {
-    restored: "restored to",
-    replaced: "replaced on",
-    kept: "not restored: it keeps its data on",
-  };
-  return [
-    ...results.map(({ source, node, action }) => `Volume ${source.claim} was ${outcomes[action]} ${node}.`),
-    ...(results.some(({ action }) => action === "kept")
-      ? [`To use the backup's data instead: castle volumes restore NAME --from ${backup}`]
-      : []),
-  ];
 }

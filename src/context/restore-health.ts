@@ -1,18 +1,18 @@
-import { withKubernetesApi } from "../../context/access.ts";
-import type { CastleContext } from "../../context/context.ts";
-import { examineCastle } from "../../context/examination.ts";
-import { openSecretStore } from "../../context/secret-store.ts";
-import { type CheckResult, judgeHealth } from "../../doctor/health.ts";
-import { runStep } from "../../journal/step.ts";
-import { waitForWorkloads } from "../../kubernetes/unready-workloads.ts";
-import { findMissingWorkloads, type MissingWorkload } from "../../lifecycle/backup/missing-workloads.ts";
-import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
-import { warnOfUnreadyApps } from "../../lifecycle/platform/flux/unready-apps.ts";
-import { SELF_HEALING_CHECKS } from "../../lifecycle/up/health.ts";
-import { tryPoll } from "../../support/poll.ts";
-import { listConsumers } from "../../volumes/consumers.ts";
-import type { VolumeLocation } from "../../volumes/layout.ts";
-import { selectByClaim } from "../../volumes/persistent-volumes.ts";
+import { withKubernetesApi } from "./access.ts";
+import type { CastleContext } from "./context.ts";
+import { examineCastle } from "./examination.ts";
+import { openSecretStore } from "./secret-store.ts";
+import { type CheckResult, judgeHealth } from "../doctor/health.ts";
+import { runStep } from "../journal/step.ts";
+import { waitForWorkloads } from "../kubernetes/unready-workloads.ts";
+import { findMissingWorkloads, type MissingWorkload } from "../lifecycle/backup/missing-workloads.ts";
+import { withApiRetry } from "../lifecycle/infrastructure/cluster-access.ts";
+import { warnOfUnreadyApps } from "../lifecycle/platform/flux/unready-apps.ts";
+import { SELF_HEALING_CHECKS } from "../lifecycle/up/health.ts";
+import { tryPoll } from "../support/poll.ts";
+import { listConsumers } from "../volumes/consumers.ts";
+import type { VolumeLocation } from "../volumes/layout.ts";
+import { selectByClaim } from "../volumes/persistent-volumes.ts";
 
 /** Milliseconds for each wait. Remaining problems are reported, but the restore has succeeded. */
 const SETTLE_TIMEOUT_MS = 120_000;

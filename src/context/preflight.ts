@@ -1,7 +1,7 @@
 import { totalmem } from "node:os";
 import { constrainedMemory } from "node:process";
-import { type CastleContext, labFoldersFor } from "../context/context.ts";
-import { assertConfinedMachines, assertLabVersions, assertRoot } from "../context/lab.ts";
+import { type CastleContext, labFoldersFor } from "./context.ts";
+import { assertConfinedMachines, assertLabVersions, assertRoot } from "./lab.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { isFailure } from "../errors/failure.ts";
 import { assertDiskSpace } from "../lab/daemon/disk-space.ts";

@@ -1,6 +1,6 @@
 import { expect, it, vi } from "vitest";
-import { fortress } from "../../../test/fixtures/talos/castle.ts";
-import type { Report } from "../../journal/step.ts";
+import { fortress } from "../../test/fixtures/talos/castle.ts";
+import type { Report } from "../journal/step.ts";
 import { judgeRestored } from "./restore-health.ts";
 
 it.each([

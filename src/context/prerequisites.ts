@@ -1,4 +1,4 @@
-import type { CastleContext } from "../context/context.ts";
+import type { CastleContext, HostContext } from "./context.ts";
 import {
   goCacheOptions,
   listRequiredParts,
@@ -7,8 +7,8 @@ import {
   planRequiredParts,
   provideParts,
   readPartsSource,
-} from "../context/parts.ts";
-import { findTerraform, hasHelm, hasTalosctl } from "../context/programs.ts";
+} from "./parts.ts";
+import { findTerraform, hasHelm, hasTalosctl } from "./programs.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { assertSpace } from "../parts/build-space.ts";
 import { startPlan } from "../parts/builder.ts";
@@ -32,8 +32,6 @@ import {
 import { isContainer, listLabVms } from "../spec/driver.ts";
 import { getLab } from "../spec/lab.ts";
 import { listStorageNodes } from "../spec/workload-nodes.ts";
-import { askYesNo } from "./confirm.ts";
-import type { Context } from "./context.ts";
 import { assertNoProblems, checkKernel, collectProblems, findHostProblems } from "./preflight.ts";
 
 /**
@@ -42,7 +40,7 @@ import { assertNoProblems, checkKernel, collectProblems, findHostProblems } from
  * @throws CastleError that lists every problem, before anything is downloaded or built
  */
 export async function ensurePrerequisites(
-  context: Context & CastleContext,
+  context: CastleContext,
   installTools: boolean,
 ): Promise<{ readonly platform: Promise<void> }> {
   const { castle } = context;
@@ -62,16 +60,13 @@ export async function ensurePrerequisites(
 }
 
 /** As `ensurePrerequisites`, and waits for all parts. */
-export async function ensureCastleParts(
-  context: Context & CastleContext,
-  installTools: boolean,
-): Promise<void> {
+export async function ensureCastleParts(context: CastleContext, installTools: boolean): Promise<void> {
   await (await ensurePrerequisites(context, installTools)).platform;
 }
 
 /** Prepares this machine to run a lab's machines. */
 export async function ensureLabParts(
-  context: Context,
+  context: HostContext,
   store: PartsStore,
   installTools: boolean,
 ): Promise<void> {
@@ -87,7 +82,7 @@ export async function ensureLabParts(
 }
 
 /** Downloads OpenTofu if this machine has no Terraform and the user agrees. @throws CastleError infra/terraform-missing */
-export async function ensureTerraform(context: Context, install: boolean): Promise<void> {
+export async function ensureTerraform(context: HostContext, install: boolean): Promise<void> {
   const [problem] = await collectProblems(() => findTerraform(context));
   if (problem === undefined) return;
   if (!(install || (await askToInstall(context, [problem])))) throw problem;
@@ -105,7 +100,7 @@ interface Prerequisites {
 }
 
 async function prepareMachine(
-  context: Context,
+  context: HostContext,
   { store, names, problems, needsTerraform, installTools, ...rest }: Prerequisites,
 ): Promise<{ readonly platform: Promise<void> }> {
   const { report, signal, env } = context;
@@ -154,7 +149,7 @@ async function omitUnbuildable(store: PartsStore, names: readonly string[]): Pro
   return names.filter((name) => !isOptional(store.part(name)));
 }
 
-function warnOfUnavailable({ report }: Context, { unavailable }: PartsPlan): void {
+function warnOfUnavailable({ report }: HostContext, { unavailable }: PartsPlan): void {
   const [first] = unavailable.values();
   if (first === undefined) return;
   const parts = unavailable.size > 3 ? `${unavailable.size} parts` : [...unavailable.keys()].join(", ");
@@ -175,21 +170,19 @@ async function assertPartsIntact(store: PartsStore, { downloads, builds }: Parts
 }
 
 /** On a terminal, offers to install what these errors report as missing. */
-async function askToInstall(context: Context, errors: readonly CastleError[]): Promise<boolean> {
+async function askToInstall(context: HostContext, errors: readonly CastleError[]): Promise<boolean> {
   const names = errors.flatMap(({ code, details: { packages } }) => {
     if (code === "infra/terraform-missing") return ["OpenTofu (into castle's cache)"];
     return Array.isArray(packages) ? packages.map(String) : [];
   });
   if (names.length === 0) return false;
-  return askYesNo(
-    context,
-    [...errors.map(({ message }) => message), `Install ${names.join(", ")}?`].join("\n"),
-  );
+  const question = [...errors.map(({ message }) => message), `Install ${names.join(", ")}?`].join("\n");
+  return (await context.ask?.(question)) === true;
 }
 
 /** Installs missing tools with `--install-tools` or after a yes. @throws CastleError parts/tools-missing */
 export async function offerTools(
-  context: Context,
+  context: HostContext,
   tools: readonly ToolRequirement[],
   install: boolean,
 ): Promise<void> {

@@ -1,0 +1,59 @@
+// A plugin for oxlint that enforces the order of the tables in docs/architecture.md.
+import { readFileSync } from "node:fs";
+import { dirname, join, relative, sep } from "node:path";
+import { fileURLToPath } from "node:url";
+
+const root = fileURLToPath(new URL("..", import.meta.url));
+const page = readFileSync(join(root, "docs", "architecture.md"), "utf8");
+
+/** The row of each folder in the table with this heading. */
+function readRows(folder) {
+  const table = page.split(`| Folder in \`${folder}\` |`)[1].split("\n\n")[0];
+  const names = [...table.matchAll(/^\| `([a-z]+)` \|/gm)].map(([, name]) => name);
+  return new Map(names.map((name, row) => [name, row]));
+}
+
+const TABLES = ["src/", "src/lifecycle/"].map((folder) => ({ folder, rows: readRows(folder) }));
+
+/** A file beside the folders of a table is shared by all of them, and so comes last. */
+function findRow({ folder, rows }, file) {
+  const [name, ...rest] = file.slice(folder.length).split("/");
+  return { name, row: rest.length === 0 ? Infinity : rows.get(name) };
+}
+
+/** Why `file` must not import `target`; undefined: it may. Both are relative to the repository. */
+export function checkImport(file, target) {
+  const provider = /^src\/machines\/[^/]+\//.exec(target)?.[0];
+  if (provider !== undefined && !file.startsWith(provider) && file !== "src/machines/providers.ts")
+    return `Only src/machines/providers.ts imports ${provider}; use MachineProvider`;
+  for (const table of TABLES) {
+    if (!file.startsWith(table.folder) || !target.startsWith(table.folder)) continue;
+    const [from, to] = [findRow(table, file), findRow(table, target)];
+    const unlisted = [from, to].find(({ row }) => row === undefined);
+    if (unlisted !== undefined) return `Add ${table.folder}${unlisted.name} to docs/architecture.md`;
+    if (to.row < from.row)
+      return `${from.name} must not import ${to.name}, which is above it in docs/architecture.md`;
+  }
+  return undefined;
+}
+
+const toPath = (file) => relative(root, file).replaceAll(sep, "/");
+
+function create(context) {
+  const check = ({ source }) => {
+    if (!source?.value?.startsWith(".")) return;
+    const message = checkImport(
+      toPath(context.filename),
+      toPath(join(dirname(context.filename), source.value)),
+    );
+    if (message !== undefined) context.report({ node: source, message });
+  };
+  return {
+    ImportDeclaration: check,
+    ImportExpression: check,
+    ExportNamedDeclaration: check,
+    ExportAllDeclaration: check,
+  };
+}
+
+export default { meta: { name: "castle" }, rules: { "import-order": { create } } };
