@@ -3,7 +3,7 @@ import { withCleanup } from "./ending.ts";
 
 const fail = (what: string) => () => Promise.reject(new Error(what));
 
-test("cleans up after work that went well, and after work that failed", async () => {
+test("the cleanup runs after the work succeeds and after it fails", async () => {
   const done: string[] = [];
   const cleanup = () => {
     done.push("clean");
@@ -14,11 +14,11 @@ test("cleans up after work that went well, and after work that failed", async ()
   expect(done).toEqual(["clean", "clean"]);
 });
 
-test("a cleanup that fails as well does not hide what the work failed with", async () => {
+test("a failed cleanup does not hide the error of the work", async () => {
   const both = withCleanup(fail("no raise"), fail("no castle to take down"));
   await expect(both).rejects.toThrow(/^Error: no raise; and then .*no castle to take down$/);
 });
 
-test("a cleanup that fails alone is reported", async () => {
+test("a failed cleanup is reported if the work succeeded", async () => {
   await expect(withCleanup(() => Promise.resolve(7), fail("still there"))).rejects.toThrow("still there");
 });

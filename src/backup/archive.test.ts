@@ -18,7 +18,7 @@ const snapshot = randomBytes(70_000);
 
 const refused = (code: string) => expect.objectContaining({ code });
 
-describe("a backup's file", () => {
+describe("a backup file", () => {
   let identity: Secret;
   let sealed: Buffer;
   const open = (bytes: Uint8Array, key = identity) => openBackup(bytes, key, "x.age");
@@ -44,7 +44,7 @@ describe("a backup's file", () => {
     expect(opened.secrets.get("volumes-key")?.reveal()).toBe("top secret");
   });
 
-  it("gives back what was put in, and shows none of it", async () => {
+  it("returns its contents when opened, and contains no plaintext", async () => {
     const opened = await open(sealed);
     expect(opened.manifest).toMatchObject(manifest);
     expect(opened.spec).toBe("castle: fortress\n");
@@ -53,13 +53,13 @@ describe("a backup's file", () => {
     for (const text of ["top secret", "fortress"]) expect(sealed.includes(text)).toBe(false);
   });
 
-  it("is refused wherever it was cut", async () => {
+  it("is rejected if it is truncated at any position", async () => {
     const cuts = [0, 1, 50, 200, sealed.length - 1, sealed.length - 17, sealed.length >> 1];
     for (const cut of cuts)
       await expect(open(sealed.subarray(0, cut))).rejects.toThrow(refused("backup/damaged"));
   });
 
-  it("is refused wherever a bit of it was changed", async () => {
+  it("is rejected if a bit is changed at any position", async () => {
     for (const at of [0, 3, 30, 130, 190, 250, sealed.length >> 1, sealed.length - 1]) {
       const changed = Buffer.from(sealed);
       changed[at] = (changed[at] ?? 0) ^ 0x10;
@@ -72,12 +72,12 @@ describe("a backup's file", () => {
     }
   });
 
-  it("is refused with another key, by name", async () => {
+  it("is rejected with a key error if another key is used", async () => {
     const other = new Secret(await generateIdentity());
     await expect(open(sealed, other)).rejects.toThrow(refused("backup/key"));
   });
 
-  it("is refused where the right key opens something else", async () => {
+  it("is rejected if it decrypts to something other than a backup", async () => {
     const { Encrypter, identityToRecipient } = await import("age-encryption");
     const encrypter = new Encrypter();
     encrypter.addRecipient(await identityToRecipient(identity.reveal()));

@@ -31,8 +31,8 @@ const target: RestoreTarget = {
   allowOld: false,
 };
 
-describe("a backup's fitness", () => {
-  it("is given for the castle's own newest, also where nothing is left that knows the castle", () => {
+describe("the check of a backup before a restore", () => {
+  it("accepts the cluster's newest backup, even if the cluster's identity is no longer known", () => {
     expect(() => assertRestorable(backup, target)).not.toThrow();
     expect(() => assertRestorable(backup, { ...target, known: undefined })).not.toThrow();
   });
@@ -56,7 +56,7 @@ describe("a backup's fitness", () => {
     ["another Kubernetes", { kubernetes: "v1.33.0" }, {}, "backup/version: Kubernetes v1.33.0"],
     ["a newer beside it", {}, { newest: new Date("2026-06-01T12:00:00Z") }, "backup/old: 2026-06-01T12"],
     ["more than a week", {}, { now: new Date("2026-06-08T00:00:01Z") }, "backup/old: 7 days"],
-  ])("is not: %s", (_, manifest, change, message) => {
+  ])("rejects a backup: %s", (_, manifest, change, message) => {
     const [code = "", words = ""] = message.split(": ");
     const judged = { ...backup, manifest: { ...backup.manifest, ...manifest } };
     const refused = expect.objectContaining({ code, message: expect.stringContaining(words) });

@@ -19,7 +19,7 @@ const newest = (some: readonly StoredBackup[]) => Math.max(...some.map(({ taken 
 const isProved = (one: StoredBackup) => one.proof !== undefined;
 
 describe("retention", () => {
-  it("lets go what neither rule keeps", () => {
+  it("deletes the backups that neither rule keeps", () => {
     const backups = [0, 1, 2, 10, 20, 30].map((days) => backup(days));
     expect(gone(backups, {})).toEqual([]);
     expect(gone(backups, { count: 2 })).toEqual(["2", "10", "20", "30"]);
@@ -27,7 +27,7 @@ describe("retention", () => {
     expect(gone(backups, { count: 5, days: 1 })).toEqual(["30"]);
   });
 
-  it("keeps the newest that was proved, however old", () => {
+  it("keeps the newest verified backup, regardless of its age", () => {
     const backups = [backup(0), backup(5), backup(90, true), backup(91, true)];
     expect(gone(backups, { count: 1 })).toEqual(["5", "91"]);
   });
@@ -43,7 +43,7 @@ describe("retention", () => {
     expect(findLastCopies({ ...backup(1), volumes: { ...empty, held } }, [newer])).toEqual(claims);
   });
 
-  it("never takes the newest, nor the newest proved one, and is done after one time", () => {
+  it("never deletes the newest or the newest verified backup, and is idempotent", () => {
     const backups = fc.uniqueArray(fc.tuple(fc.nat(400), fc.boolean()), {
       selector: ([days]) => days,
       minLength: 1,
@@ -67,7 +67,7 @@ describe("retention", () => {
 });
 
 describe("a backup's name", () => {
-  it("contains castle and time, and nothing else has such a name", () => {
+  it("contains the cluster name and the time, and other files do not parse as backups", () => {
     const listed = { castle: "my-fort-2", taken: new Date("2026-11-23T10:15:00.123Z") };
     const file = backupFileName(listed);
     expect(file).toBe("my-fort-2-20261123T101500.123Z.castle-backup.age");

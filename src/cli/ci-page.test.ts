@@ -28,14 +28,14 @@ const workflow = z.object({
 
 const jobs = blocks.flatMap((text) => workflow.safeParse(parse(text)).data ?? []);
 
-test("docs/ci.md has a file of sites that castle takes, and a job each for GitHub Actions and Forgejo", () => {
+test("docs/ci.md has a valid sites file, and one job each for GitHub Actions and Forgejo", () => {
   const [file = ""] = blocks;
   expect(parsePublication(file, "site.yaml")).toHaveProperty("publication");
   expect(jobs).toHaveLength(2);
   expect(blocks).toHaveLength(3);
 });
 
-test("the jobs' castle commands and all of their flags exist, and ask nobody", () => {
+test("the jobs use only castle commands and flags that exist", () => {
   const known = listCommands(app.root);
   for (const { jobs: all } of jobs) {
     const commands = all.publish.steps.flatMap(({ run = "" }) => [
@@ -53,7 +53,7 @@ test("the jobs' castle commands and all of their flags exist, and ask nobody", (
   }
 });
 
-test("the jobs keep the receipt whatever becomes of the publication, and check out what castle does not refuse", () => {
+test("the jobs always upload the receipt, and check out the full history with submodules and LFS", () => {
   for (const { jobs: all } of jobs) {
     const { steps } = all.publish;
     const receipt = /> "?(\S*receipt\.json)/.exec(steps.map(({ run }) => run).join("\n"))?.[1];
@@ -72,7 +72,7 @@ test.each([
   ["GitHub Actions", 0],
   ["Forgejo", 1],
 ])(
-  "the steps for %s bring castle at its commit and Hugo as locked, and leave the source clean",
+  "the steps for %s install the pinned castle commit and Hugo version, and leave the work tree clean",
   async (_name, index) => {
     const home = await mkdtemp(join(tmpdir(), "castle-ci-"));
     const site = await SiteSource.create({ "castle.lock": "layout: 2\nbuild: hugo\nhugo: 0.165.0\n" });

@@ -3,41 +3,41 @@ import { app } from "./app.ts";
 import { chooseColor, createFileFlagAdder, listCommands, listFlags } from "./command-line.ts";
 import { addEnvironmentFlags } from "./environment-flags.ts";
 
-test("--no-color is taken off the command line, but not from what belongs to another program", () => {
+test("--no-color is removed from the command line, but not from the arguments after --", () => {
   expect(chooseColor(["status", "--no-color"], {})).toEqual({ argv: ["status"], color: "never" });
   const passed = ["kubectl", "--", "get", "--no-color"];
   expect(chooseColor(passed, {})).toEqual({ argv: passed, color: "auto" });
 });
 
-test.each([{ NO_COLOR: "1" }, { CASTLE_NO_COLOR: "true" }, { TERM: "dumb" }])("%j", (env) => {
+test.each([{ NO_COLOR: "1" }, { CASTLE_NO_COLOR: "true" }, { TERM: "dumb" }])("%j disables color", (env) => {
   expect(chooseColor([], env).color).toBe("never");
 });
 
-test("an empty NO_COLOR says nothing", () => {
+test("an empty NO_COLOR does not disable color", () => {
   expect(chooseColor([], { NO_COLOR: "", CASTLE_NO_COLOR: "0" }).color).toBe("auto");
 });
 
 const words = (line: string, env: Record<string, string>) =>
   addEnvironmentFlags(app.root, line.split(" "), env).words.join(" ");
 
-describe("withEnvironmentFlags", () => {
-  test("adds what the command line leaves open", () => {
+describe("addEnvironmentFlags", () => {
+  test("adds flags that the command line does not set", () => {
     expect(words("status", { CASTLE_FILE: "lab.yaml", CASTLE_OUTPUT: "json" })).toBe(
       "status --file=lab.yaml --output=json",
     );
   });
 
-  test.each(["status --file a", "status --file=a", "status -f a", "status -f=a"])("%s wins", (line) => {
+  test.each(["status --file a", "status --file=a", "status -f a", "status -f=a"])("%s is kept", (line) => {
     expect(words(line, { CASTLE_FILE: "b" })).toBe(line);
   });
 
-  test("booleans are given for 1, true and yes, left for 0, false, no and nothing", () => {
+  test("sets a boolean flag for 1, true and yes, but not for 0, false, no or an empty value", () => {
     for (const value of ["1", "true", "yes"]) expect(words("down", { CASTLE_YES: value })).toBe("down --yes");
     for (const value of ["0", "false", "no", ""]) expect(words("down", { CASTLE_YES: value })).toBe("down");
     expect(words("down", { CASTLE_YES: "maybe" })).toBe("down --yes=maybe");
   });
 
-  test("only flags that the command has", () => {
+  test("adds only flags that the command has", () => {
     expect(words("parts import a.tar", { CASTLE_FILE: "x", CASTLE_YES: "1" })).toBe("parts import a.tar");
     expect(words("secrets", { CASTLE_FILE: "x" })).toBe("secrets --file=x");
     expect(words("secrets -o json", { CASTLE_FILE: "x" })).toBe("secrets -o json --file=x");
@@ -45,11 +45,11 @@ describe("withEnvironmentFlags", () => {
     expect(words("lab down mine", { CASTLE_KEEP_DISKS: "1" })).toBe("lab down mine --keep-disks");
   });
 
-  test("what belongs to another program is left alone", () => {
+  test("does not change the arguments after --", () => {
     expect(words("kubectl -- get -f x", { CASTLE_FILE: "y" })).toBe("kubectl --file=y -- get -f x");
   });
 
-  test.each(["--help", "down --help", "lab", "nonsense", "lab nonsense"])("castle %s stays", (line) => {
+  test.each(["--help", "down --help", "lab", "nonsense", "lab nonsense"])("castle %s is kept", (line) => {
     expect(words(line, { CASTLE_FILE: "x", CASTLE_YES: "1" })).toBe(line);
   });
 
@@ -80,7 +80,7 @@ describe("withEnvironmentFlags", () => {
 
 const withFlag = (line: string, text: string) => createFileFlagAdder(app.root, line.split(" "))(text);
 
-describe("castle's own commands in what it prints", () => {
+describe("castle commands in printed text", () => {
   test.each([
     ["castle up", "castle up -f lab.yaml"],
     [
@@ -94,7 +94,7 @@ describe("castle's own commands in what it prints", () => {
       "castle down --yes && castle rebuild --yes",
       "castle down -f lab.yaml --yes && castle rebuild -f lab.yaml --yes",
     ],
-  ])("%s names the spec of the command line", (text, named) => {
+  ])("%s gets the -f flag of the command line", (text, named) => {
     expect(withFlag("doctor -f lab.yaml", text)).toBe(named);
   });
 
@@ -103,21 +103,21 @@ describe("castle's own commands in what it prints", () => {
     "castle init -f other.yaml writes one",
     "castle.yaml of castle fortress",
     "a castle updates",
-  ])("%s stays", (text) => expect(withFlag("doctor -f lab.yaml", text)).toBe(text));
+  ])("%s is not changed", (text) => expect(withFlag("doctor -f lab.yaml", text)).toBe(text));
 
   test.each([
     "status --file lab.yaml",
     "status --file=lab.yaml",
     "down -yf lab.yaml",
     "status -f a -f lab.yaml",
-  ])("castle %s names it too", (line) => expect(withFlag(line, "castle up")).toBe("castle up -f lab.yaml"));
+  ])("get -f from castle %s", (line) => expect(withFlag(line, "castle up")).toBe("castle up -f lab.yaml"));
 
   test.each(["status", "status -f castle.yaml", "kubectl -- apply -f lab.yaml"])(
-    "castle %s names none",
+    "get no -f flag when the command line is castle %s",
     (line) => expect(withFlag(line, "castle up")).toBe("castle up"),
   );
 
-  test("a name that a shell would take apart is quoted", () => {
+  test("a file name with shell metacharacters is quoted", () => {
     expect(createFileFlagAdder(app.root, ["status", "-f", "my $1 lab's.yaml"])("castle up")).toBe(
       String.raw`castle up -f 'my $1 lab'\''s.yaml'`,
     );

@@ -6,7 +6,7 @@ import { COMMANDS_PAGE, renderCommandsPage } from "./commands-page.ts";
 
 const root = new URL("../../", import.meta.url);
 
-test("docs/commands.md has the text of --help; `npm run schemas` renews it", () => {
+test("docs/commands.md matches the text of --help; `npm run schemas` regenerates it", () => {
   expect(readFileSync(new URL(COMMANDS_PAGE, root), "utf8")).toBe(renderCommandsPage());
 });
 
@@ -21,6 +21,6 @@ test("the overview has a row for every command that help shows, and no other", (
   expect(rows).toEqual(shown.filter((name) => !groups.has(name)));
 });
 
-test("the lab's own processes are not shown", () => {
+test("the commands page omits the lab's internal commands", () => {
   expect(renderCommandsPage()).not.toMatch(/castle lab (serve|agent)/);
 });

@@ -5,11 +5,11 @@ import { documentKinds, renderDocumentSchema, schemaFile } from "./document-sche
 const order = (left: string, right: string) => (left < right ? -1 : 1);
 const root = new URL("../../", import.meta.url);
 
-test.each(documentKinds)("the schema of kind %s is fresh; `npm run schemas` renews it", (kind) => {
+test.each(documentKinds)("the schema of kind %s is up to date; `npm run schemas` regenerates it", (kind) => {
   expect(readFileSync(new URL(schemaFile(kind), root), "utf8")).toBe(renderDocumentSchema(kind));
 });
 
-test("there are no schemas of kinds that are gone", () => {
+test("every schema file belongs to an existing document kind", () => {
   const files = readdirSync(new URL("docs/schemas/output", root));
   expect(files.toSorted(order)).toEqual(
     documentKinds.map((kind) => schemaFile(kind).split("/").at(-1) ?? "").toSorted(order),

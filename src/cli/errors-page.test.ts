@@ -17,7 +17,7 @@ test("docs/errors.md has every code of the catalogue, and no other, with its exi
   expect(listed.toSorted(order)).toEqual(known.toSorted(order));
 });
 
-test("every code has something to do about it", () => {
+test("docs/errors.md gives advice for every code", () => {
   const idle = rows.filter(([, , , advice = ""]) => !/\w.*\.$/.test(advice));
   expect(idle).toEqual([]);
 });

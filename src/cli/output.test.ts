@@ -38,7 +38,7 @@ describe("-o json prints one document of its kind", { timeout }, () => {
     expect(validation["nodes"]).toHaveLength(5);
   });
 
-  test("castle plan of a lab that is not up makes everything, starts nothing, and ends with 3", async () => {
+  test("castle plan for a lab that is not up lists everything to create and exits with 3", async () => {
     const plan = await document("CastlePlan", "plan");
     expect(plan).toMatchObject({ differs: true, labMissing: true, exit: 3 });
     expect(plan["machines"]).toMatchObject({ creates: { length: 8 }, destroys: [] });
@@ -55,7 +55,7 @@ describe("-o json prints one document of its kind", { timeout }, () => {
     expect(plan["warnings"]).toContainEqual(expect.objectContaining({ id: "quorum-on-one-host" }));
   });
 
-  test("castle events of a castle that was never raised", async () => {
+  test("castle events for a cluster that was never created", async () => {
     const events = await document("CastleEvents", "events");
     expect(events).toMatchObject({ events: [], silent: { length: 5 }, exit: 0 });
   });
@@ -78,12 +78,12 @@ describe("-o json prints one document of its kind", { timeout }, () => {
     expect(await document("LabDown", "lab", "down")).toMatchObject({ lab: "t-cli-output", exit: 0 });
   });
 
-  test("castle down of a castle that is down", async () => {
+  test("castle down for a cluster that is already down", async () => {
     expect(await document("CastleGone", "down")).toMatchObject({ machines: [], exit: 0 });
   });
 });
 
-describe("errors are documents too, with their exit code", { timeout }, () => {
+describe("-o json prints an Error document with the exit code", { timeout }, () => {
   test.each([
     ["spec/not-found", 2, ["validate", "-f", "absent.yaml"]],
     ["lab/not-root", 1, ["up"]],
@@ -97,28 +97,28 @@ describe("errors are documents too, with their exit code", { timeout }, () => {
     expect(await document("Error", ...words)).toMatchObject({ code, exit });
   });
 
-  test("a spec with faults ends with 2 and all of them", async () => {
+  test("an invalid spec exits with 2 and lists its faults", async () => {
     writeFileSync(join(cwd, "castle.yaml"), "castel: fortress\nhypervisor: lab\n");
     const error = await document("Error", "validate");
     expect(error).toMatchObject({ code: "spec/invalid", exit: 2 });
     expect(error["details"]).toMatchObject({ faults: expect.arrayContaining([expect.anything()]) });
   });
 
-  test("for people the error stands on standard error, with its code and the next command", async () => {
+  test("without -o json, the error goes to standard error with its code and the next command", async () => {
     const { stdout, stderr, exit } = await castle({ cwd }, "lab", "power", "cut", "fortress-cp-1");
     expect({ stdout, exit }).toEqual({ stdout: "", exit: 4 });
     expect(stderr).toBe("✗ Lab t-cli-output is not up [lab/not-running]\n  → castle lab up t-cli-output\n");
   });
 });
 
-test("hints name the spec that the command line named, as text and as JSON", async () => {
+test("hints include the -f flag of the command line, in text and in JSON", async () => {
   writeFileSync(join(cwd, "other.yaml"), "castle: fortress\nhypervisor: {lab: {name: t-cli-output}}\n");
   const line = ["kubeconfig", "-f", "other.yaml"];
   expect((await castle({ cwd }, ...line)).stderr).toContain("→ castle up -f other.yaml");
   expect(await document("Error", ...line)).toMatchObject({ hint: "castle up -f other.yaml" });
 });
 
-test("a castle on a rack has no lab", async () => {
+test("castle lab status fails with lab/none for a cluster on a rack", async () => {
   await castle({ cwd }, "init", "--proxmox", "-f", "rack.yaml");
   const { stderr, exit } = await castle({ cwd }, "lab", "status", "-f", "rack.yaml");
   expect(stderr).toContain("[lab/none]");

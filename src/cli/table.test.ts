@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { formatTable } from "./table.ts";
 
-test("columns are as wide as their widest cell, and lines have no blanks at their end", () => {
+test("columns are as wide as their widest cell, and lines have no trailing spaces", () => {
   expect(
     formatTable([
       ["NODE", "ROLE"],
@@ -11,6 +11,6 @@ test("columns are as wide as their widest cell, and lines have no blanks at thei
   ).toBe("NODE           ROLE\nfortress-cp-1  x\na");
 });
 
-test("no rows are no text", () => {
+test("a table without rows is an empty string", () => {
   expect(formatTable([])).toBe("");
 });

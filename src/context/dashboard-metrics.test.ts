@@ -9,7 +9,7 @@ afterEach(() => stub?.close());
 const PROXY = "/api/v1/namespaces/monitoring/services/prometheus:9090/proxy/api/v1/query_range";
 const { signal } = new AbortController();
 
-it("asks Prometheus for a day, then for what is new; where nothing was measured there is no value", async () => {
+it("queries Prometheus for a full day, then only for new samples, and reports gaps as null", async () => {
   const starts: number[] = [];
   stub = await StubApi.open((_method, path) => {
     const url = new URL(path, "http://api");
@@ -34,7 +34,7 @@ it("asks Prometheus for a day, then for what is new; where nothing was measured 
   ]);
 });
 
-it("a Prometheus that does not answer is a failure with its cure", async () => {
+it("fails with a hint when Prometheus does not respond", async () => {
   stub = await StubApi.open(() => ({ status: 503, body: "no endpoints available" }));
   await expect(addNewSamples(stub.api, new Map(), { now: new Date(), signal })).rejects.toMatchObject({
     message: "Prometheus does not respond: HTTP 503",

@@ -24,7 +24,7 @@ const begin = (verb: string, begun: Date, id = pid) =>
     now: () => begun,
   });
 
-it("a run is at work if its process is the one that began it, not another one with its id", async () => {
+it("a run counts as running only while its own process lives, not another with the same PID", async () => {
   const hourAgo = new Date(Date.now() - 3_600_000);
   begin("upgrade", hourAgo);
   const begun = new Date();

@@ -35,7 +35,7 @@ it.each([
   },
 );
 
-it("a lab with a rack's backup gets only images until the spec says otherwise", async () => {
+it("a lab restored from a rack's backup can only pull images, unless the spec allows more", async () => {
   await isolateRestoredRack(context, LAB, "hypervisor: lab");
   expect(await resolveUplink(context, LAB)).toMatchObject({ internet: true });
   await isolateRestoredRack(context, LAB, "hypervisor: { proxmox: { node: pve } }");
@@ -43,7 +43,7 @@ it("a lab with a rack's backup gets only images until the spec says otherwise", 
   expect(await resolveUplink(context, { ...LAB, internet: true })).toMatchObject({ internet: true });
 });
 
-it("another proxy changes the settings, which do not contain it", async () => {
+it("a different proxy changes the uplink settings, which do not contain its password", async () => {
   const proxied = await resolveUplink(
     { ...context, env: { ...context.env, https_proxy: "me:secret@proxy.invalid" } },
     LAB,

@@ -5,7 +5,7 @@ import { selectParts } from "./parts.ts";
 
 const cwd = fileURLToPath(new URL("../../examples/rack", import.meta.url));
 
-test("a rack's parts have the programs that castle calls, whatever this machine's PATH has", async () => {
+test("a rack's parts always include talosctl and kubectl", async () => {
   const { context } = fakeTerminal({ cwd });
   const { names } = await selectParts(context, { all: false });
   expect(names).toEqual(["talosctl", "kubectl"]);

@@ -41,7 +41,7 @@ test("everything that a lab lacks is listed at once, and nothing is installed wh
   expect(await readdir(cwd)).toEqual(["castle.yaml"]);
 });
 
-test("CASTLE_PARTS_SOURCE=download reports what upstream lacks, and asks for no compiler", async () => {
+test("CASTLE_PARTS_SOURCE=download reports failed downloads and does not require a compiler", async () => {
   vi.stubEnv("PATH", cwd);
   const { url } = await serveOnLoopback((_, response) => response.writeHead(404).end());
   const ready = ensurePrerequisites(

@@ -6,7 +6,7 @@ import { COMMAND_WORDS, splitCommands } from "./commands-in-text.ts";
 const commandsIn = (hint: string, file?: string) =>
   splitCommands(hint, file).flatMap(({ text, isCommand }) => (isCommand ? [text] : []));
 
-it("knows every command of castle", () => {
+it("the list of command words matches castle's commands", () => {
   const words = listCommands(app.root).map(({ name }) => name.split(" ")[1] ?? "");
   expect([...COMMAND_WORDS].toSorted()).toEqual([...new Set(words)].toSorted());
 });
@@ -42,7 +42,7 @@ it.each([
   ).toBe(hint);
 });
 
-it("adds the configuration file to them", () => {
+it("the commands in a text get the flag for the configuration file", () => {
   expect(commandsIn("CASTLE_YES=1 castle down", "/c.yaml")).toEqual(["CASTLE_YES=1 castle down -f /c.yaml"]);
   expect(commandsIn("castle up", "/a b/c.yaml")).toEqual(["castle up -f '/a b/c.yaml'"]);
   expect(commandsIn("castle kubectl -- get pods", "/c.yaml")).toEqual([

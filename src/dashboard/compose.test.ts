@@ -28,7 +28,7 @@ function verdictWithout(...off: readonly string[]) {
     .verdict;
 }
 
-it("a lost vote is told with what the next one would cost", () => {
+it("the verdict names the machines that are off, and the consequence for quorum", () => {
   expect(verdictWithout("fortress-cp-2")).toEqual({
     state: "critical",
     text: "2 of 3 control planes running: fortress-cp-2 is off",
@@ -48,7 +48,7 @@ it("a lost vote is told with what the next one would cost", () => {
   });
 });
 
-it("what cannot be read is named with its reason, its cure and since when, and what was known of it stays", () => {
+it("an unreadable source is reported with its reason, its fix and the time of the failure", () => {
   const failed: Failure = { reason: "its lab is not up", fix: "castle lab up fortress", since: THEN };
   const { verdict, silent, nodes } = compose({ machines: { failed } });
   const since = THEN.toISOString();
@@ -57,7 +57,7 @@ it("what cannot be read is named with its reason, its cure and since when, and w
   expect(nodes.map(({ power }) => power)).toEqual(Array(5).fill("unknown"));
 });
 
-it("a castle that is not raised misses nothing", () => {
+it("a cluster that has not been created is reported as such, without source errors", () => {
   const everyNode = castle.nodes.map(({ name }) => name);
   const failed: Failure = { reason: "Cluster fortress is not running", since: THEN, isNotRaised: true };
   for (const readings of [{ machines: { failed }, status: { failed } }, readPower("missing", ...everyNode)]) {
@@ -68,7 +68,7 @@ it("a castle that is not raised misses nothing", () => {
   }
 });
 
-it("a machine that has just come back is not what it was before", () => {
+it("a machine that has just started is shown as booting, not with its earlier status", () => {
   const value = {
     castle: castle.name,
     healthy: true,

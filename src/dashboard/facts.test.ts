@@ -12,7 +12,7 @@ const finding = (at: string, text: string, value = "warning"): Fact => ({
   value,
 });
 
-it("only a change is a new fact; another number in the same finding is none", () => {
+it("only a change is a new fact, and another number in the same finding is not a change", () => {
   const known = [leader("1", "c-cp-1"), finding("1", "89 % of its disk are used")];
   expect(findNewFacts(known, [leader("2", "c-cp-1"), finding("2", "90.5 % of its disk are used")])).toEqual(
     [],
@@ -24,14 +24,14 @@ it("only a change is a new fact; another number in the same finding is none", ()
   expect(findNewFacts(named, [finding("2", "c-cp-1 at 10.0.0.2 is silent")])).toHaveLength(1);
 });
 
-it("what two dashboards saw is told once, as early as it was seen", () => {
+it("a fact that two dashboards recorded is kept once, with the earlier time", () => {
   const one = [leader("2026-12-21T10:00:00Z", "c-cp-1"), leader("2026-12-21T11:00:00Z", "c-cp-2")];
   const other = [leader("2026-12-21T10:00:09Z", "c-cp-1"), leader("2026-12-21T11:00:09Z", "c-cp-2")];
   expect(mergeFacts(one, other, NOW)).toEqual(one);
   expect(mergeFacts(other, one, NOW)).toEqual(one);
 });
 
-it("older than a day stays only what still held when the day began", () => {
+it("facts older than a day are kept only if they still applied a day ago", () => {
   const old = [
     leader("2026-12-19T10:00:00Z", "c-cp-1"),
     leader("2026-12-19T11:00:00Z", "c-cp-2"),

@@ -17,7 +17,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
-it("two dashboards keep what both saw, also after a restart", async () => {
+it("the history of two dashboards is merged, and survives a restart", async () => {
   const [one, other] = [open(), open()];
   one.note([fact("c-cp-1")]);
   expect(one.measure({ "cpu c-cp-1": 0.1 })).toBe(true);
@@ -42,7 +42,7 @@ it("two dashboards keep what both saw, also after a restart", async () => {
   ]);
 });
 
-it("a broken file is written anew, and a castle without a folder gets none", async () => {
+it("a damaged history file is rewritten, and a missing cluster folder is not created", async () => {
   await writeFile(join(folder, "dashboard.json"), '{"facts": [{"at"');
   const history = open();
   await history.load();
@@ -54,7 +54,7 @@ it("a broken file is written anew, and a castle without a folder gets none", asy
   await expect(readFile(join(folder, "gone", "dashboard.json"))).rejects.toThrow("ENOENT");
 });
 
-it("keeps a day, and a day's chart has few values", () => {
+it("the history keeps one day of samples, and its chart is downsampled", () => {
   const history = open();
   const begun = time.getTime();
   for (let minute = 0; minute < 2_000; minute += 1) {

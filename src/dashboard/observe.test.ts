@@ -15,7 +15,7 @@ function readHealth(verdict: CheckResult["verdict"]): HealthReading {
   };
 }
 
-it("a finding is gone when its check is well, not when it has no result", () => {
+it("a finding is resolved when its check passes, but not when the result is unknown", () => {
   const now = new Date("2026-12-21T12:00:00Z");
   const observe = (verdict: CheckResult["verdict"], known: ReturnType<typeof observeFacts>) =>
     observeFacts("health", { ...NO_READINGS, health: { value: readHealth(verdict) } }, { known, now });

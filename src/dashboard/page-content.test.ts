@@ -4,7 +4,7 @@ import { findPicture, pictureType, readTitle } from "./page-content.ts";
 const shared = (address: string) => `<meta property='og:image' content="${address}">`;
 const type = (text: string) => pictureType(Buffer.from(text, "latin1"));
 
-it("a title is text, whatever stands in it", () => {
+it("a page title is read as plain text, with its entities decoded", () => {
   expect(readTitle("<title> Rooks &amp; &#x3C;b&gt; &#39;Kings&#39; &nope; </title>")).toBe(
     "Rooks & <b> 'Kings' &nope;",
   );
@@ -12,7 +12,7 @@ it("a title is text, whatever stands in it", () => {
   expect(readTitle("no page")).toBeUndefined();
 });
 
-it("a picture is the shared one or the icon, and only from the site's own host", () => {
+it("a page's picture is its preview image or its icon, and only from the site's own host", () => {
   const icon = '<link href=/icon.png rel="shortcut icon">';
   expect(findPicture(`${icon}${shared("https://blog.example/a.png?b=1&amp;c=2")}`, "blog.example")).toBe(
     "/a.png?b=1&c=2",
@@ -26,7 +26,7 @@ it("a picture is the shared one or the icon, and only from the site's own host",
   expect(findPicture("<title>none</title>", "blog.example")).toBeUndefined();
 });
 
-it("a picture's type is what it holds, not what it is called; SVG is none", () => {
+it("a picture's type is detected from its content, and SVG is rejected", () => {
   expect(type("\x89PNG\r\n\x1A\n....")).toBe("image/png");
   expect(type("RIFF\x01\x02\x03\x04WEBPVP8 ")).toBe("image/webp");
   expect(type("\0\0\x01\0\x01")).toBe("image/x-icon");

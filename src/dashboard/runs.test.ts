@@ -17,7 +17,7 @@ const steps: readonly JournalLine[] = [
 ];
 const done: JournalLine = { at, elapsed: 60_000, type: "run-ended", verb: "up", outcome: "done" };
 
-it("a run without an end is at work as long as its process lives, and says how long it took before", () => {
+it("an unfinished run is shown as running while its process exists, with its expected duration", () => {
   const lines = [begun("up", 1), done, begun("up", 2), ...steps];
   const [alive, before] = describeRuns(lines, { nodes: ["c-cp-1"], isAlive: ({ pid }) => pid === 2 });
   expect(before).toMatchObject({ state: "done" });

@@ -5,7 +5,7 @@ import { Schedule } from "./schedule.ts";
 const due = (schedule: Schedule, source: "status" | "health" | "machines", now: number) =>
   schedule.timeToNext(source, NO_READINGS, now);
 
-it("what depends on the castle's state is due when that changes, but not because of itself", () => {
+it("a change makes the dependent sources due earlier, but not the source that reported it", () => {
   const schedule = new Schedule();
   expect(due(schedule, "status", 0)).toBe(0);
   for (const source of ["status", "health", "machines"] as const) {
@@ -20,7 +20,7 @@ it("what depends on the castle's state is due when that changes, but not because
   expect(due(schedule, "machines", 2_500)).toBe(500);
 });
 
-it("a look that began before the change does not count", () => {
+it("a query that began before a change is repeated", () => {
   const schedule = new Schedule();
   schedule.noteChange("machines", 3_000);
   schedule.noteLook("status", { begun: 2_000, ended: 4_000 });

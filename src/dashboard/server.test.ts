@@ -60,7 +60,7 @@ function get(path: string, headers: Readonly<Record<string, string>> = {}) {
   });
 }
 
-it("the printed address opens the page once, in one browser; another address follows", async () => {
+it("the printed URL opens the page once, in one browser, and then a new URL is printed", async () => {
   const [first] = addresses;
   const path = `${first?.pathname}${first?.search}`;
   expect(await get("/")).toMatchObject({ status: 403 });

@@ -16,7 +16,7 @@ const fact = (time: string, kind: Fact["kind"], object: string, value: string): 
 const looks = (...times: readonly string[]) =>
   new Map(times.map((time) => [minuteOf(new Date(at(time))), {}]));
 
-it("tells what changed, what lasted and how long, and not how it was at first", () => {
+it("the timeline shows changes and their durations, but not the initial state", () => {
   const facts = [
     fact("10:00:00", "leader", "etcd", "c-cp-1"),
     fact("10:00:00", "power", "c-worker-1", "running"),
@@ -53,13 +53,13 @@ it("tells what changed, what lasted and how long, and not how it was at first", 
   ]);
 });
 
-it("a change while nobody looked has no moment, only a span", () => {
+it("a change while the dashboard was not running is shown as a time range", () => {
   const facts = [fact("08:00:00", "vip", "vip", "c-cp-1"), fact("11:00:00", "vip", "vip", "c-cp-2")];
   const [event] = describeEvents({ facts, samples: looks("08:00:00", "11:00:00"), runs: [] }, NOW);
   expect(event).toMatchObject({ at: at("08:01:00"), until: at("11:00:00"), unwatched: true });
 });
 
-it("machines that castle itself switches off are at work, and a publication is a release", () => {
+it("a machine that castle powers off is shown as work in progress, and a publication as a release", () => {
   const run: DashboardRun = {
     verb: "publish",
     started: at("10:30:00"),
@@ -78,7 +78,7 @@ it("machines that castle itself switches off are at work, and a publication is a
   ]);
 });
 
-it("what befell all machines at once is one event", () => {
+it("the same change to all machines at once is one event", () => {
   const names = ["a", "b", "c", "d", "e", "f", "g"];
   const facts = names.map((name) => fact("11:00:00", "power", name, "stopped"));
   expect(describeEvents({ facts, samples: looks(), runs: [] }, NOW)).toMatchObject([

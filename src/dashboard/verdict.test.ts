@@ -41,7 +41,7 @@ const judge = (readings: Partial<Readings>, events: readonly DashboardEvent[] = 
   composeDashboard(fortress, { ...NO_READINGS, machines, ...readings }, { events, charts: [], now: NOW })
     .verdict;
 
-it("an API that is silent is told with what still runs, and since when", () => {
+it("an unreachable API is reported with its start time and the nodes that still run", () => {
   const { kubernetes: _, ...status } = readStatus({ kubernetes: "unknown" });
   const silent: DashboardEvent = {
     at: SINCE,
@@ -59,7 +59,7 @@ it("an API that is silent is told with what still runs, and since when", () => {
   });
 });
 
-it("credentials that have expired are named with their cure", () => {
+it("expired credentials are reported with the fix", () => {
   const value = readStatus({ talos: "a certificate has expired, or a clock is wrong" });
   expect(judge({ status: { value } })).toMatchObject({
     text: "Cannot authenticate to the nodes: a certificate has expired, or a clock is wrong",
@@ -67,7 +67,7 @@ it("credentials that have expired are named with their cure", () => {
   });
 });
 
-it("a silent hypervisor is no silent castle, and the last healthy state is none of now", () => {
+it("an unreachable hypervisor is only a warning, and an outdated status does not count as healthy", () => {
   const failed = { reason: "https://pve1:8006 does not answer", since: new Date(SINCE) };
   const value = readStatus();
   expect(judge({ machines: { failed }, status: { value } })).toMatchObject({

@@ -38,7 +38,7 @@ test("a log that cannot be masked is left out", async () => {
   expect(found?.evidence.slice(1)).toEqual([expect.stringContaining("could not be read")]);
 });
 
-test("the log tells a wrong architecture", async () => {
+test("a wrong image architecture is detected in the log", async () => {
   const [found] = await diagnoseShop({ ...crash, "pods/web-1/log": "exec /shop: exec format error\n" });
   expect(found?.message).toContain("architecture");
 });

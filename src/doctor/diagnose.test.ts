@@ -68,7 +68,7 @@ function onHost(yaml: string): string {
   return yaml.replace("      containers:", "      hostNetwork: true\n      containers:");
 }
 
-describe("the healthy twin is left alone", () => {
+describe("a correct manifest has no findings", () => {
   it.each([
     ["as it should be", blog()],
     ["a port by its name", blog({ targetPort: "http" })],
@@ -79,7 +79,7 @@ describe("the healthy twin is left alone", () => {
   ])("%s", (_, yaml) => expect(found(yaml)).toEqual([]));
 });
 
-describe("the sick one is found by name, with the right object", () => {
+describe("a faulty manifest is reported with the right disease and object", () => {
   it.each([
     ["service-target-port: Service blog/hugo-blog", blog({ targetPort: 8000 })],
     ["service-target-port: Service blog/hugo-blog", blog({ targetPort: "web" })],
@@ -93,13 +93,13 @@ describe("the sick one is found by name, with the right object", () => {
     ["static-tag: Deployment blog/hugo-blog", blog({ image: "registry.lan:5000/blog:main" })],
   ])("%s", (name, yaml) => expect(found(yaml)).toEqual([name]));
 
-  it("an Ingress to a Service that is not there", () => {
+  it("an Ingress that refers to a missing Service", () => {
     expect(found(blog().replace("name: hugo-blog, port:", "name: old-blog, port:"))).toEqual([
       "ingress-port: Ingress blog/hugo-blog",
     ]);
   });
 
-  it("unless a Helm chart makes it, which no folder shows", () => {
+  it("a missing Service is not reported if a Helm chart in its namespace may create it", () => {
     const lost = blog().replace("name: hugo-blog, port:", "name: grafana, port:");
     const release = (namespace: string) =>
       `${lost}---\napiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: { name: grafana, namespace: flux-system }\nspec: { interval: 1h, chartRef: { kind: OCIRepository, name: grafana }, targetNamespace: ${namespace} }\n`;
@@ -111,7 +111,7 @@ describe("the sick one is found by name, with the right object", () => {
     expect(live?.severity).toBe("critical");
   });
 
-  it("a Traefik of one's own that listens below 1024 on its node and is not root", () => {
+  it("a custom Traefik that listens below port 1024 on the host network without root", () => {
     const traefik = blog({ image: "traefik:v3.6.12" }).replace(
       "ports: [{ name: http, containerPort: 8080 }]",
       'args: ["--entrypoints.web.address=:80", "--entrypoints.websecure.address=:8443"]\n          ports: [{ name: http, containerPort: 8080 }]',
@@ -121,7 +121,7 @@ describe("the sick one is found by name, with the right object", () => {
   });
 });
 
-test("names both places of a wrong port, with file and line", () => {
+test("a wrong port is reported with the file and line of both the Service and the container", () => {
   const [first] = diagnose(readYaml(blog({ targetPort: 8000 }), "blog.yaml"));
   expect(first).toMatchObject({
     severity: "warning",
@@ -148,7 +148,7 @@ function values(web: string): string {
 `;
 }
 
-describe("the seed's bug was in main.tf", () => {
+describe("Traefik's Helm values in main.tf", () => {
   it.each([
     [
       "port: 80\n        exposedPort: 8000",
@@ -166,7 +166,7 @@ describe("the seed's bug was in main.tf", () => {
     }
   });
 
-  it("and is silent once it is mended", async () => {
+  it("have no findings once the ports are corrected", async () => {
     const folder = await mkdtemp(join(tmpdir(), "castle-doctor-"));
     try {
       await writeFile(join(folder, "main.tf"), values("exposedPort: 80\n        port: 8000"));
@@ -182,7 +182,7 @@ function release(values: string): string {
   return `apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: { name: web }\nspec: { interval: 1h, chartRef: { kind: OCIRepository, name: web }, values: ${values} }\n`;
 }
 
-describe("a tag that moves is found in Helm values", () => {
+describe("a moving tag is reported in Helm values", () => {
   it.each([
     ["image: { repository: nginx, tag: latest }", "image"],
     ["image: { repository: nginx, tag: 1.27 }", "image"],
@@ -195,10 +195,10 @@ describe("a tag that moves is found in Helm values", () => {
     'image: { repository: nginx, tag: "" }',
     `image: { repository: nginx, tag: stable, digest: "sha256:${"a".repeat(64)}" }`,
     release("{ image: { tag: v3.6.12 } }"),
-  ])("and none in %s", (yaml) => expect(found(yaml)).toEqual([]));
+  ])("but not in %s", (yaml) => expect(found(yaml)).toEqual([]));
 });
 
-describe("Traefik's values may let it listen below 1024 on its node", () => {
+describe("Traefik's values are accepted if they allow ports below 1024 on the host network", () => {
   it.each([
     ["as root", "podSecurityContext: { runAsUser: 0, runAsNonRoot: false }"],
     ["by a capability", "securityContext: { capabilities: { drop: [ALL], add: [NET_BIND_SERVICE] } }"],
@@ -211,7 +211,7 @@ describe("Traefik's values may let it listen below 1024 on its node", () => {
 });
 
 test.each(["<<'EOF'", '<<"EOF" | kubectl apply -f -', "<<EOF | kubectl apply -f -", "<<-EOF > blog.yaml"])(
-  "reads what a script writes behind %s",
+  "manifests are read from a script's here-document that starts with %s",
   async (opening) => {
     const folder = await mkdtemp(join(tmpdir(), "castle-doctor-"));
     try {

@@ -16,7 +16,7 @@ const unfetched = {
   message: "failed to checkout and determine revision: authentication required",
 };
 
-describe("diseases of the castle are found by name, with their object and nothing else", () => {
+describe("each disease of the cluster is reported with its ID and object, and no other finding", () => {
   it.each<FaultyObject>([
     [
       "time-skew: fortress-cp-2",
@@ -254,7 +254,7 @@ describe("diseases of the castle are found by name, with their object and nothin
   });
 });
 
-test("a squatting member is named, with its address", () => {
+test("a stale member that has a node's address is reported by name", () => {
   const [found] = diagnose(
     platformDoctorInput({
       examination: ({ nodes }) => ({

@@ -58,33 +58,33 @@ describe("a named target port", () => {
   const chess = pod("chess", "app: board, game: chess", "ports: [{ name: chess, containerPort: 4000 }]");
   const go = pod("go", "app: board, game: go", "ports: [{ name: go, containerPort: 4001 }]");
 
-  it("selects, of the pods that a Service selects, those that have it", () => {
+  it("is accepted if some of the selected pods have it", () => {
     const ports = "ports: [{ name: a, port: 1, targetPort: chess }, { name: b, port: 2, targetPort: go }]";
     expect(found(chess + go + service("board", `selector: { app: board }, ${ports}`))).toEqual([]);
   });
 
-  it("is a fault where no container has it, once for all pods", () => {
+  it("is reported once for all pods if no container has it", () => {
     const lost = service("board", "selector: { app: board }, ports: [{ port: 1, targetPort: cards }]");
     expect(found(chess + go + lost)).toEqual(["critical service-target-port: Service games/board"]);
   });
 
-  it("has the Service's protocol", () => {
+  it("must have the Service's protocol", () => {
     const udp = "selector: { app: board }, ports: [{ port: 1, targetPort: chess, protocol: UDP }]";
     expect(found(chess + service("board", udp))).toEqual([
       "critical service-target-port: Service games/board",
     ]);
   });
 
-  it("may be a sidecar's", () => {
+  it("may belong to a sidecar", () => {
     expect(found(sidecar("restartPolicy: Always,"))).toEqual([]);
     expect(found(sidecar(""))).toEqual(["critical service-target-port: Service games/board"]);
   });
 });
 
-describe("a number as target port", () => {
+describe("a numeric target port", () => {
   const send = service("chess", "selector: { app: chess }, ports: [{ port: 80, targetPort: 3000 }]");
 
-  it("may be listened on without being declared", () => {
+  it("is accepted if the pod declares no ports, and is a warning if it declares others", () => {
     expect(found(pod("chess", "app: chess", "") + send)).toEqual([]);
     expect(found(pod("chess", "app: chess", "ports: [{ containerPort: 4000 }]") + send)).toEqual([
       "warning service-target-port: Service games/chess",
@@ -92,7 +92,7 @@ describe("a number as target port", () => {
   });
 });
 
-test("an ExternalName selects no pods, and has every port", () => {
+test("an ExternalName Service needs no pods, and accepts every port", () => {
   const ingress = `---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
@@ -103,24 +103,24 @@ spec: { defaultBackend: { service: { name: nas, port: { number: 5000 } } } }
   expect(found(service("nas", nas) + ingress)).toEqual([]);
 });
 
-describe("a selector that does not fit", () => {
+describe("a selector that matches no pods", () => {
   const chess = pod("chess", "app: chess", "");
   const lost = service("chess", "selector: { app: chess, tier: front }, ports: [{ port: 80 }]");
   const chart =
     "---\napiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: { name: pods, namespace: games }\nspec: { interval: 1h, chartRef: { kind: OCIRepository, name: pods } }\n";
 
-  it("is found where the workload of the Service's name has other labels", () => {
+  it("is reported if the workload with the Service's name has other labels", () => {
     expect(found(chess + lost)).toEqual(["critical service-pods: Service games/chess"]);
   });
 
-  it("and not where a chart or another app may make the pods", () => {
+  it("is not reported if a chart or another app may create the pods", () => {
     expect(found(chess + lost + chart)).toEqual([]);
     const { manifests } = readYaml(pod("front", "app: chess, tier: front", ""), "b.yaml");
     expect(found(chess + lost, { elsewhere: manifests })).toEqual([]);
   });
 });
 
-describe("ports below 1024 without root", () => {
+describe("a port below 1024 without root is reported only where the kernel forbids it", () => {
   it.each([
     ["in a pod's own network", dns(" },"), []],
     ["in its node's", dns(" }, hostNetwork: true,"), ["privileged-port"]],
@@ -139,7 +139,7 @@ describe("ports below 1024 without root", () => {
   });
 });
 
-describe("a Gateway API route", () => {
+describe("the findings are as expected for a Gateway API route", () => {
   const all = "allowedRoutes: { namespaces: { from: All } }";
   const parent = "parentRefs: [{ name: outside, namespace: network }]";
   const chess =
@@ -194,14 +194,14 @@ describe("a Gateway API route", () => {
     expect(names).toEqual(diseases);
   });
 
-  it("of gRPC or TCP has Services as well", () => {
+  it("of kind GRPCRoute or TCPRoute with a wrong Service port", () => {
     const lost = "rules: [{ backendRefs: [{ name: chess, port: 80 }] }]";
     for (const kind of ["GRPCRoute", "TCPRoute"]) {
       expect(found(chess + route(lost, kind))).toEqual([`critical ingress-port: ${kind} games/chess`]);
     }
   });
 
-  it("is let into another namespace by a ReferenceGrant", () => {
+  it("to another namespace, with and without a ReferenceGrant", () => {
     const grant = `---
 apiVersion: gateway.networking.k8s.io/v1beta1
 kind: ReferenceGrant
@@ -217,7 +217,7 @@ spec:
   });
 });
 
-describe("what Git keeps is changed in Git", () => {
+describe("the suggested command changes an object where it is defined", () => {
   it.each([
     ["in a file", suspended(""), undefined, "${EDITOR:-vi} +1 my/a.yaml"],
     [

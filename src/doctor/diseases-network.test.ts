@@ -20,7 +20,7 @@ import { judgeHealth } from "./health.ts";
 import { listBlindSpots, diagnose, findUndiagnosed } from "./diagnose.ts";
 import { apiAddress } from "../spec/control-planes.ts";
 
-describe("diseases of the network are found by name, with their object and nothing else", () => {
+describe("each disease of the network is reported with its ID and object, and no other finding", () => {
   it.each<FaultyObject>([
     [
       "address-conflict: fortress-worker-1 192.168.1.214",
@@ -171,8 +171,8 @@ const pool = (...addresses: readonly string[]) =>
     spec: { addresses: [...addresses, "192.168.1.230-192.168.1.239"] },
   });
 
-describe("from a machine that is not on the castle's network", () => {
-  it("a healthy castle is healthy, and what is not visible is reported once", () => {
+describe("from a machine outside the cluster's network", () => {
+  it("a healthy cluster has no findings, and what cannot be checked is reported once", () => {
     const input = platformDoctorInput({ examination: outside });
     expect([diagnose(input), findUndiagnosed(input)]).toEqual([[], []]);
     expect(listBlindSpots(input)).toHaveLength(1);
@@ -181,7 +181,7 @@ describe("from a machine that is not on the castle's network", () => {
     expect(judgeHealth(platformExamination({ examination: outside })).healthy).toBe(true);
   });
 
-  it("a probe that failed does not call it healthy", () => {
+  it("a failed probe makes the result unknown, not healthy", () => {
     const input = platformDoctorInput({ examination: late });
     expect(findUndiagnosed(input)).toContainEqual({ disease: "pool-clash", reason: "no answer in time" });
     expect(listBlindSpots(input)).toEqual([]);
@@ -235,13 +235,13 @@ describe("from a machine that is not on the castle's network", () => {
       { examination: mute, objects: (healthy) => healthy.filter(({ name }) => name !== "speaker-1") },
       "no MetalLB speaker is ready",
     ],
-  ])("%s is found all the same", (name, change, words) => {
+  ])("%s is still detected", (name, change, words) => {
     const found = diagnose(platformDoctorInput({ examination: outside, ...change }));
     expect(found.map(({ disease, object }) => `${disease}: ${object}`)).toEqual([name]);
     expect(found[0]?.message).toContain(words);
   });
 
-  it("an address that takes no connection is not called silent where all that would answer runs", () => {
+  it("an address that accepts no connection is not reported if all pods that serve it are running", () => {
     expect(diagnose(platformDoctorInput({ examination: mute }))).toEqual([]);
   });
 });
@@ -254,16 +254,16 @@ function sendsTo(address: string, mac: string) {
   });
 }
 
-describe("where ARP shows one holder of several", () => {
+describe("if ARP shows only one of several holders of an address", () => {
   const CP2 = "192.168.1.212";
-  it("a neighbour's table shows the other", () => {
+  it("the other holder is found in a node's neighbor table", () => {
     const found = diagnose(platformDoctorInput({ examination: sendsTo(CP2, stranger) }));
     expect(found.map(({ disease, object }) => `${disease}: ${object}`)).toEqual([
       `address-conflict: fortress-cp-2 ${CP2}`,
     ]);
   });
 
-  it("who had the address once and says that it has it no more is no second", () => {
+  it("a former holder that no longer has the address is a stale neighbor, not a conflict", () => {
     const { nodes, network } = platformExamination().castle;
     const found = diagnose(
       platformDoctorInput({ examination: sendsTo(apiAddress({ network, nodes }), nodes[1]?.mac ?? "") }),

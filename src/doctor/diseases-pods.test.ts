@@ -49,7 +49,7 @@ describe("image pulls", () => {
     ]);
   });
 
-  test("suggests the lab's own ways only in a lab", () => {
+  test("suggests lab commands only in a lab", () => {
     const manifests = [pod(waiting("ErrImagePull", NOT_FOUND))];
     const lab = platformCastle();
     const castle = { ...lab, hypervisor: { ...lab.hypervisor, internet: false } };
@@ -58,7 +58,7 @@ describe("image pulls", () => {
   });
 });
 
-describe("containers that end", () => {
+describe("a terminated container is diagnosed", () => {
   const init = { status: { initContainerStatuses: [crashed({ exitCode: 3 })] } };
   const probe = warning({ fieldPath: "spec.containers{web}" }, "Unhealthy", "Liveness probe failed: 404");
   const limited = { container: { resources: { limits: { memory: "64Mi" } } } };

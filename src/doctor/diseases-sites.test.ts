@@ -10,7 +10,7 @@ import {
 import { type FaultyObject, tls, route } from "../../test/fixtures/examination/faulty-objects.ts";
 import { diagnose } from "./diagnose.ts";
 
-describe("diseases of the sites are found by name, with their object and nothing else", () => {
+describe("each disease of a site is reported with its ID and object, and no other finding", () => {
   it.each<FaultyObject>([
     [
       "service-pods: Service site-blog/lost",
@@ -137,7 +137,7 @@ test.each([
   expect(diagnose(input)).toHaveLength(count);
 });
 
-test("a wrong port is walked hop by hop, and the command mends it", () => {
+test("a wrong port is traced hop by hop, and the suggested command fixes it", () => {
   const [found] = diagnose(
     platformDoctorInput({
       examination: withNodeState("fortress-worker-1", () => ({

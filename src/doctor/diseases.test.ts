@@ -13,8 +13,8 @@ import { diagnose, diseases, findUndiagnosed } from "./diagnose.ts";
 import { judgeHealth } from "./health.ts";
 import { findUnexplained } from "./unexplained.ts";
 
-describe("a healthy castle with a platform", () => {
-  it("has no disease, and every disease was judged", () => {
+describe("a healthy cluster with a platform", () => {
+  it("has no findings, and every disease was checked", () => {
     expect(diagnose(platformDoctorInput())).toEqual([]);
     expect(findUndiagnosed(platformDoctorInput())).toEqual([]);
     expect(judgeHealth(platformExamination()).checks.filter(({ verdict }) => verdict !== "healthy")).toEqual(
@@ -84,14 +84,14 @@ describe("a healthy castle with a platform", () => {
         ],
       },
     ],
-  ])("and neither has one with %s", (_, change) => {
+  ])("has no findings with %s", (_, change) => {
     expect(
       diagnose(platformDoctorInput(change)).map(({ disease, object }) => `${disease}: ${object}`),
     ).toEqual([]);
   });
 });
 
-test("a kind that the API refuses to list is unknown to every disease that reads it, and to no other", () => {
+test("a kind that the API refuses to list makes only the diseases that read it unknown", () => {
   const input = platformDoctorInput({ unread: new Map([["EndpointSlice", "endpointslices is forbidden"]]) });
   expect(diagnose(input)).toEqual([]);
   expect(findUndiagnosed(input)).toEqual(
@@ -102,7 +102,7 @@ test("a kind that the API refuses to list is unknown to every disease that reads
   expect(findUndiagnosed(input).map(({ disease }) => disease)).toContain("service-target-port");
 });
 
-test("a symptom whose cause is named is not reported twice", () => {
+test("a symptom is not reported separately if its cause is reported", () => {
   const change = { examination: holders(INGRESS, []), objects: exclude("fortress-worker-1") };
   const { checks } = judgeHealth(platformExamination(change));
   expect(checks.flatMap(({ findings }) => findings.map(({ object }) => object))).toEqual([INGRESS]);

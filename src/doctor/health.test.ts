@@ -6,7 +6,7 @@ import type { Finding } from "./finding.ts";
 import { judgeHealth } from "./health.ts";
 import { findUnexplained } from "./unexplained.ts";
 
-test("a healthy castle: every check is silent", () => {
+test("a healthy cluster passes every check", () => {
   const { healthy, checks } = judgeHealth(healthyExamination());
   expect(checks.filter(({ verdict }) => verdict !== "healthy")).toEqual([]);
   expect(healthy).toBe(true);
@@ -52,7 +52,7 @@ function answering(words: Partial<NameServerAnswer>): Examination {
   return { ...examination, nameServers: examination.nameServers.map((one) => ({ ...one, ...words })) };
 }
 
-test("a name server that the question did not reach is not called sick, nor the castle healthy", () => {
+test("the DNS check is unknown if the query did not reach the name server", () => {
   const { checks } = judgeHealth(answering({ addresses: [], unreached: "the kubelet opens nothing" }));
   expect(checks.find(({ id }) => id === "dns")).toMatchObject({
     verdict: "unknown",
@@ -60,7 +60,7 @@ test("a name server that the question did not reach is not called sick, nor the 
   });
 });
 
-describe("every fault is found by the check that is named after it, with its object", () => {
+describe("each fault is reported by its own check, with its object", () => {
   it.each<[string, Examination, string, string]>([
     ["apid-ready", withSilent("fortress-worker-1"), "critical fortress-worker-1", "connection refused"],
     [
@@ -242,14 +242,14 @@ function membersFound(
 }
 
 describe("etcd's members", () => {
-  it("a ghost on a control plane's own address is found, which talosctl health lets pass", () => {
+  it("a ghost at a control plane's own address is found, although talosctl health accepts it", () => {
     const found = membersFound((list) =>
       list.map((member) => (member.id === memberId(1) ? { ...member, name: "old-cp-2" } : member)),
     );
     expect(found?.map(({ object }) => object)).toEqual(["fortress-cp-2", "old-cp-2"]);
   });
 
-  it("a learner is no voter yet", () => {
+  it("a learner is reported as not voting", () => {
     const found = membersFound((list) =>
       list.map((member) => (member.id === memberId(1) ? { ...member, learner: true } : member)),
     );
@@ -258,7 +258,7 @@ describe("etcd's members", () => {
     ]);
   });
 
-  it("members that disagree are all named", () => {
+  it("all members are reported if their member lists differ", () => {
     const examination = withNode("fortress-cp-3", ({ etcd }) => ({
       etcd: etcd === undefined ? undefined : { ...etcd, members: etcd.members.slice(0, 2) },
     }));
@@ -271,7 +271,7 @@ describe("etcd's members", () => {
   });
 });
 
-test("a node that lives and is not in the spec is no ghost to be cured", () => {
+test("a running node that is not in the spec is reported as unknown, not as a ghost", () => {
   const { checks } = judgeHealth(
     withCluster(({ nodes }) => ({
       nodes: [...nodes, ...nodes.slice(0, 1).map((node) => ({ ...node, name: "guest" }))],
@@ -283,7 +283,7 @@ test("a node that lives and is not in the spec is no ghost to be cured", () => {
   ]);
 });
 
-test("a clock that the node did not report shows in its lease", () => {
+test("clock skew is detected from the lease if the node did not report its time", () => {
   const unreachable = withNode("fortress-cp-1", () => ({ skew: undefined }));
   const late = withCluster(({ nodes }) => ({
     nodes: nodes.map((node) => ({ ...node, renewed: new Date(AT.getTime() + 60_000) })),
@@ -294,7 +294,7 @@ test("a clock that the node did not report shows in its lease", () => {
   ]);
 });
 
-test("a silent API is reported as unknown, and the castle is not called healthy", () => {
+test("an unreachable API makes its checks unknown, and the cluster is not reported as healthy", () => {
   const { healthy, checks } = judgeHealth({ ...healthyExamination(), cluster: { silent: "no answer" } });
   expect(healthy).toBe(false);
   expect(checks.filter(({ verdict }) => verdict === "unknown").map(({ id }) => id)).toEqual([
@@ -305,7 +305,7 @@ test("a silent API is reported as unknown, and the castle is not called healthy"
   ]);
 });
 
-test("where no node answers, what only nodes know is unknown, and not healthy", () => {
+test("if no node responds, the checks that need nodes are not reported as healthy", () => {
   const examination = healthyExamination();
   const nodes = examination.nodes.map(({ node }) => ({ node, silent: "connection refused" }));
   const silent = { silent: "no answer" };

@@ -74,7 +74,7 @@ test.each<[string, Partial<Network>, Manifest[], string[]]>([
   ],
   ["a cluster without CoreDNS", { ...NONE, coreDns: false }, [agent("cilium", 5)], []],
   ["a deleted CNI", NONE, [coredns], ["pod network"]],
-])("health judges %s", (_, network, workloads, objects) => {
+])("the health checks assess %s", (_, network, workloads, objects) => {
   expect(systemWorkloads.judge(examine(network, workloads))).toMatchObject(
     objects.map((name) => ({ object: name })),
   );

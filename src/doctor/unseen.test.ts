@@ -10,7 +10,7 @@ test.each([
     "Argo CD with several sources",
     "kind: Application\nspec: { sources: [{ chart: grafana }, { ref: values }], destination: { namespace: web } }",
   ],
-])("knows what a chart of %s may bring, and where", (_, text) => {
+])("a chart of %s may create objects only in its target namespace", (_, text) => {
   const chart = readYaml(
     `apiVersion: v1\nmetadata: { name: grafana, namespace: tools }\n${text}\n`,
     "a.yaml",
@@ -22,7 +22,7 @@ test.each([
   expect(findUnseenObjects({ ...chart, at: new Date(0) }, "web")).toEqual([]);
 });
 
-test("a remote base may bring anything anywhere", () => {
+test("a remote base may create objects in any namespace", () => {
   const unseen = [{ source: "github.com/example/base", origin: "kustomization.yaml:2" }];
   expect(findUnseenObjects({ manifests: [], unseen }, "web")).toEqual(unseen);
 });

@@ -8,6 +8,6 @@ it.each([
   ["2026-12-17T15:22:12.100000001+01:00", true],
   ["2026-12-17T14:22:12.099Z", false],
   [undefined, false],
-])("a request of 14:22:12.100 is carried out when Flux says %s: %s", (handled, done) => {
+])("a request from 14:22:12.100 counts as handled when Flux reports %s: %s", (handled, done) => {
   expect(isHandled(handled, "2026-12-17T14:22:12.100Z")).toBe(done);
 });

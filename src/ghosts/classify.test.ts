@@ -48,8 +48,8 @@ function learner(seconds: number | undefined): MembershipReport {
   return { ...rest, etcd: { agreed: true, contradictions: [], members: [...members, unstarted] } };
 }
 
-describe("no ghost", () => {
-  it("in a healthy castle", () => expect(verdicts(healthyReport())).toEqual([]));
+describe("no ghost is reported", () => {
+  it("in a healthy cluster", () => expect(verdicts(healthyReport())).toEqual([]));
 
   it("while a control plane is powered off", () => {
     const { etcd: _, ...off } = { ...silentNode("fortress-cp-2").nodes[1] };
@@ -76,7 +76,7 @@ describe("no ghost", () => {
     ).toEqual([]);
   });
 
-  it("in a Node of a machine that lives, whoever it is", () => {
+  it("for a Ready Node that is not in the spec", () => {
     const { kubernetes, ...rest } = healthyReport();
     const guest = { name: "guest", address: "192.168.1.219", ready: true };
     expect(verdicts({ ...rest, kubernetes: [...(kubernetes ?? []), guest] })).toEqual([]);
@@ -88,7 +88,7 @@ describe("no ghost", () => {
     expect(verdicts({ ...rest, nodes: strangers, etcd: undefined, discovery: undefined })).toEqual([]);
   });
 
-  it("in what discovery hears of a node that calls itself otherwise", () => {
+  it("as G7 for the discovery entry of a node with a different hostname", () => {
     const { discovery, ...rest } = changeReport(healthyReport(), {
       node: { name: "fortress-cp-2", hostname: "new-cp-2" },
     });
@@ -98,12 +98,12 @@ describe("no ghost", () => {
     ).toEqual([]);
   });
 
-  it("in members that complain of another cluster", () => {
+  it("for a running member that logs errors about another cluster", () => {
     const etcd = { ...runningEtcd(memberId(1)), healthy: false, complaints: ["other-cluster"] as const };
     expect(verdicts(changeReport(healthyReport(), { node: { name: "fortress-cp-2", etcd } }))).toEqual([]);
   });
 
-  it("while the first control plane is alone and the others wait their turn", () => {
+  it("while the first control plane is the only member and the others wait to join", () => {
     const { etcd, ...rest } = joiner(12, "unhealthy-cluster");
     const alone = etcd && { ...etcd, members: etcd.members.slice(0, 1) };
     expect(verdicts({ ...rest, etcd: alone })).toEqual([]);
@@ -111,12 +111,12 @@ describe("no ghost", () => {
 });
 
 describe("G1: same name, empty disk", () => {
-  it("joins at first", () => expect(verdicts(joiner(12))).toEqual(["G1 fortress-cp-2 joining"]));
-  it("is a ghost at a minute", () => expect(verdicts(joiner(61))).toEqual(["G1 fortress-cp-2 ghost"]));
+  it("is joining at first", () => expect(verdicts(joiner(12))).toEqual(["G1 fortress-cp-2 joining"]));
+  it("is a ghost after 60 s", () => expect(verdicts(joiner(61))).toEqual(["G1 fortress-cp-2 ghost"]));
 });
 
 describe("G2: other name, same peer URL", () => {
-  it("is the seed's ghost at once", () => {
+  it("is reported as a curable ghost immediately", () => {
     const [ghost] = classify(seed());
     expect(ghost).toMatchObject({
       class: "G2",
@@ -137,7 +137,7 @@ describe("G2: other name, same peer URL", () => {
     ]);
   });
 
-  it("is found by the joiner's own name, whatever the spec calls it", () => {
+  it("is detected by the hostname of the joining node, not by its name in the spec", () => {
     const renamed = changeReport(joiner(5, "peer-exists"), {
       node: { name: "fortress-cp-2", hostname: "new-cp-2" },
     });
@@ -147,7 +147,7 @@ describe("G2: other name, same peer URL", () => {
     );
   });
 
-  it("is none where the node runs that very member under its other name", () => {
+  it("is not a ghost if the node runs that member under a different hostname", () => {
     const renamed = changeReport(healthyReport(), {
       member: { id: memberId(1), name: "new-cp-2" },
       node: { name: "fortress-cp-2", hostname: "new-cp-2" },
@@ -155,7 +155,7 @@ describe("G2: other name, same peer URL", () => {
     expect(verdicts(renamed)).toEqual([]);
   });
 
-  it("frees its place for who waits there", () => {
+  it("is removed so that the waiting node can be added", () => {
     const [ghost] = classify(seed());
     expect(ghost?.quorum.map(({ step }) => step)).toEqual([
       { kind: "remove", member: memberId(1) },
@@ -167,7 +167,7 @@ describe("G2: other name, same peer URL", () => {
   it.each([
     [12, "joining"],
     [31, "ghost"],
-  ])("may be a voter that was added by hand and never started: %i s", (seconds, state) => {
+  ])("is detected for a manually added voter that never started, at an age of %i s", (seconds, state) => {
     const unstarted = { id: memberId(1), name: "", seconds };
     expect(verdicts(changeReport(joiner(5, "peer-exists"), { member: unstarted }))).toEqual([
       `G2 ${memberId(1)} ${state}`,
@@ -187,7 +187,7 @@ describe("G2: other name, same peer URL", () => {
 });
 
 describe("G3: other name, other address", () => {
-  it("is reported beside three healthy members", () => {
+  it("is reported as curable when the three other members are healthy", () => {
     const old = {
       id: "f".repeat(16),
       name: "old-cp",
@@ -210,7 +210,7 @@ describe("G3: an unknown member that", () => {
     expect(verdicts(membership)).toEqual([`G3 ${stranger.id} ghost`]);
   });
 
-  it("lives is not taken out where its vote is needed", () => {
+  it("is healthy is not removed if quorum needs its vote", () => {
     const living = changeReport(healthyReport(), {
       newMember: { ...stranger, name: "old-cp", healthy: true },
     });
@@ -232,14 +232,14 @@ describe("G3: an unknown member that", () => {
 });
 
 describe("G4: a learner that never started", () => {
-  it("joins at first", () => expect(verdicts(learner(20))).toEqual(["G4 fortress-cp-2 joining"]));
-  it("is a ghost at half a minute", () => expect(verdicts(learner(31))).toEqual(["G4 fortress-cp-2 ghost"]));
+  it("is joining at first", () => expect(verdicts(learner(20))).toEqual(["G4 fortress-cp-2 joining"]));
+  it("is a ghost after 30 s", () => expect(verdicts(learner(31))).toEqual(["G4 fortress-cp-2 ghost"]));
   it("takes its age from the node where no log shows when it was added", () =>
     expect(verdicts(learner(undefined))).toEqual(["G4 fortress-cp-2 joining"]));
 });
 
 describe("G5: the data of a removed member", () => {
-  it("is shown by the node's own log and the list that lacks it", () => {
+  it("is detected when the node logs its removal and the member list omits it", () => {
     const { etcd, ...rest } = changeReport(healthyReport(), {
       node: {
         name: "fortress-cp-3",
@@ -257,8 +257,8 @@ describe("G5: the data of a removed member", () => {
   });
 });
 
-describe("G5: an old disk in a node that had joined again since", () => {
-  it("is found between two crashes too, and its later self goes with it", () => {
+describe("G5: an old disk in a node that has since rejoined", () => {
+  it("is detected between two crashes, and the cure also removes the node's newer member", () => {
     const etcd = { ...runningEtcd("a".repeat(16)), healthy: false, complaints: ["removed"] as const };
     const [ghost] = classify(changeReport(healthyReport(), { node: { name: "fortress-cp-3", etcd } }));
     expect(ghost).toMatchObject({
@@ -274,7 +274,7 @@ describe("G5: an old disk in a node that had joined again since", () => {
 });
 
 describe("G7: discovery or Kubernetes only", () => {
-  it("a Node that only Kubernetes knows", () => {
+  it("a Node that exists only in Kubernetes is cured by deleting it", () => {
     const { kubernetes, ...rest } = healthyReport();
     const old = { name: "old-worker", address: "192.168.1.219", ready: false };
     expect(classify({ ...rest, kubernetes: [...(kubernetes ?? []), old] })[0]).toMatchObject({
@@ -284,7 +284,7 @@ describe("G7: discovery or Kubernetes only", () => {
     });
   });
 
-  it("an affiliate that is not renewed", () => {
+  it("an affiliate that is not renewed is cured by letting it expire", () => {
     const { discovery, ...rest } = healthyReport();
     const old = { name: "old-cp", addresses: ["192.168.1.221"], role: "controlplane" as const };
     expect(classify({ ...rest, discovery: [...(discovery ?? []), old] })[0]).toMatchObject({
@@ -293,7 +293,7 @@ describe("G7: discovery or Kubernetes only", () => {
     });
   });
 
-  it("is the greater ghost where etcd knows it too", () => {
+  it("a stale Node that is also an etcd member is reported only as G3", () => {
     const { kubernetes, ...rest } = healthyReport();
     const old = {
       id: "f".repeat(16),
@@ -311,15 +311,15 @@ describe("G7: discovery or Kubernetes only", () => {
   });
 });
 
-describe("G6: back since the upgrade", () => {
-  it("is shown by the lists that contradict each other", () => {
+describe("G6: a removed member that reappears after an upgrade", () => {
+  it("is detected from member lists that contradict each other", () => {
     expect(verdicts(zombies())).toEqual([...ZOMBIES.values()].map((id) => `G6 ${id} ghost`));
     const [ghost] = classify(zombies());
     expect(ghost?.cures).toEqual([{ kind: "block-upgrade", until: "3.5.26" }]);
     expect(ghost?.evidence.map(({ fact }) => fact)).toContain("node4, etcd 3.5.25, does not");
   });
 
-  it("is shown by nodes that are two members once all are upgraded", () => {
+  it("is detected from nodes with two members each after all nodes are upgraded", () => {
     expect(verdicts(zombiesEverywhere())).toEqual([...ZOMBIES.values()].map((id) => `G6 ${id} ghost`));
     const [ghost] = classify(zombiesEverywhere());
     expect(ghost?.cures).toEqual([{ kind: "remove-member", member: ghost?.subject }]);
@@ -327,7 +327,7 @@ describe("G6: back since the upgrade", () => {
   });
 });
 
-it("counts as healthy whom its own node calls so", () => {
+it("counts a voter as healthy only if its own node reports it as healthy", () => {
   const membership = changeReport(healthyReport(), {
     node: { name: "fortress-cp-2", etcd: preparingEtcd(3) },
   });

@@ -8,7 +8,7 @@ const removed =
 const now = new Date("2026-11-23T10:00:50Z");
 
 describe("Talos' log", () => {
-  it("finds what keeps a joiner", () => {
+  it("yields the reasons why a node cannot join", () => {
     const lines = [
       "[talos] 2026/11/23 10:00:00 etcd is waiting to join the cluster, if this node is the first node in the cluster, please run",
       "[talos] 2026/11/23 10:00:01 retrying error: error adding member: etcdserver: unhealthy cluster",
@@ -17,7 +17,7 @@ describe("Talos' log", () => {
     expect(parseTalosComplaints(lines)).toEqual(["waits-to-join", "unhealthy-cluster", "peer-exists"]);
   });
 
-  it("counts from the last start of etcd", () => {
+  it("is read only from the last start of etcd", () => {
     const lines = [
       "retrying error: error adding member: etcdserver: Peer URLs already exists",
       "[talos] 2026/11/23 10:00:09 service[etcd](Starting): Starting service",
@@ -41,7 +41,7 @@ describe("the age of a member", () => {
     expect(secondsSinceAdded(log, "8e9e05c52164694d", now)).toBeCloseTo(29.9, 1);
   });
 
-  it("is at least the log's where that does not reach back, and finds ids with zeros in front", () => {
+  it("is the age of the log if the log has no entry for it, and is found for IDs with leading zeros", () => {
     expect(secondsSinceAdded([removed], "8e9e05c52164694d", now)).toBe(20);
     expect(secondsSinceAdded([added("7c", 49)], "000000000000007c", now)).toBeCloseTo(0.9, 1);
   });

@@ -23,8 +23,8 @@ const all = () => true;
 const old = ghost("cp-3", "wipe-etcd");
 const learner = ghost("a1", "remove-member");
 
-describe("whose turn it is", () => {
-  it("is a member's that never came, before a node that has to join", () => {
+describe("the next ghost to cure", () => {
+  it("is a learner that never started, before a node that has to rejoin", () => {
     expect(nextCurable([old, learner], all)).toBe(learner);
     expect(nextCurable([learner, old], all)).toBe(learner);
   });
@@ -33,12 +33,12 @@ describe("whose turn it is", () => {
     expect(nextCurable([old], all)).toBe(old);
   });
 
-  it("is undefined while a member may still come that the node would wait for", () => {
+  it("is not a node that would have to wait for a member that is still joining", () => {
     expect(nextCurable([old, ghost("a2", "remove-member", 12)], all)).toBeUndefined();
     expect(nextCurable([learner, ghost("a2", "remove-member", 12)], all)).toBe(learner);
   });
 
-  it("is undefined where castle cannot or may not do anything", () => {
+  it("is undefined if no ghost is both curable and allowed", () => {
     expect(nextCurable([{ ...learner, curable: false }], all)).toBeUndefined();
     expect(nextCurable([learner], () => false)).toBeUndefined();
     expect(nextCurable([], all)).toBeUndefined();

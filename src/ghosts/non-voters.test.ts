@@ -12,23 +12,23 @@ function withSilence(changes: Pick<NodeReport, "answer"> & Partial<NodeReport>):
   return { ...membership, nodes };
 }
 
-describe("unheardNodes", () => {
+describe("findSilentNodes", () => {
   it("names no node if all of them report", () => {
     expect(findSilentNodes(healthyReport())).toEqual([]);
   });
 
-  it("names a control plane that is on and silent, or reports all but its etcd", () => {
+  it("names a running control plane that does not respond or does not report its etcd status", () => {
     const sentence = "fortress-cp-2 is powered on but did not report its etcd status in time";
     expect(findSilentNodes(withSilence({ answer: "silent" }))).toEqual([sentence]);
     expect(findSilentNodes(withSilence({ answer: "trusted" }))).toEqual([sentence]);
   });
 
-  it("names neither one that is off nor one of another castle", () => {
+  it("does not name a node that is powered off or belongs to another cluster", () => {
     expect(findSilentNodes(withSilence({ answer: "silent", machine: "stopped" }))).toEqual([]);
     expect(findSilentNodes(withSilence({ answer: "foreign" }))).toEqual([]);
   });
 
-  it("names a worker that is silent, unless its kubelet shows its castle", () => {
+  it("names an unresponsive worker, unless its kubelet shows which cluster it belongs to", () => {
     const silent = { name: "fortress-worker-1", answer: "silent" } as const;
     expect(findSilentNodes(changeReport(healthyReport(), { node: silent }))).toEqual([
       "fortress-worker-1 is powered on but did not respond in time",

@@ -24,7 +24,7 @@ function alone(machine: "running" | "stopped" | "missing"): MembershipReport {
   return { ...one, nodes, etcd: undefined, kubernetes: undefined };
 }
 
-it("has nothing to say while quorum holds", () => {
+it("offers no recovery options while quorum holds", () => {
   expect(assessQuorum(healthyReport())).toMatchObject({
     state: "holds",
     status: { voters: 3, healthy: 3 },
@@ -32,7 +32,7 @@ it("has nothing to say while quorum holds", () => {
   expect(findRecoveryOptions(healthyReport(), assessQuorum(healthyReport()), BACKUP)).toEqual([]);
 });
 
-it("is silent before there is an etcd", () => {
+it("reports quorum as unknown before etcd exists", () => {
   const nodes = healthyReport().nodes.map(({ name, machine }) => ({
     name,
     machine,
@@ -42,7 +42,7 @@ it("is silent before there is an etcd", () => {
   expect(assessQuorum(unborn)).toEqual({ state: "unknown", status: undefined });
 });
 
-it("takes an election for what it is: enough members are alive, and nothing has to be given up", () => {
+it("offers no recovery options during a leader election", () => {
   const crashed = changeReport(healthyReport(), {
     node: { name: "fortress-cp-1", machine: "stopped", answer: "silent" },
   });
@@ -55,7 +55,7 @@ it("takes an election for what it is: enough members are alive, and nothing has 
   expect(findRecoveryOptions(electing, quorum, BACKUP)).toEqual([]);
 });
 
-it("names the power switch first, where that is enough", () => {
+it("offers castle up first if powering on machines restores quorum", () => {
   const quorum = assessQuorum(alone("stopped"));
   expect(quorum).toMatchObject({
     state: "lost",
@@ -71,18 +71,18 @@ it("names the power switch first, where that is enough", () => {
   );
 });
 
-it("names restore and rebuild, and what they lose, where machines are gone", () => {
+it("offers restore and rebuild, with what each loses, if machines are missing", () => {
   const ways = findRecoveryOptions(alone("missing"), assessQuorum(alone("missing")), BACKUP);
   expect(ways.map(({ command }) => command)).toEqual([`castle restore ${BACKUP}`, "castle rebuild"]);
   expect(ways.every(({ loses }) => loses !== "")).toBe(true);
 });
 
-it("names no restore where there is no backup", () => {
+it("does not offer a restore without a backup", () => {
   const ways = findRecoveryOptions(alone("missing"), assessQuorum(alone("missing")), undefined);
   expect(ways.map(({ command }) => command)).toEqual(["castle rebuild"]);
 });
 
-it("suggests a second look before machines are deleted that would not take a reset", () => {
+it("suggests checking again before deleting machines that run but do not respond", () => {
   const hung = alone("running");
   expect(findRecoveryOptions(hung, assessQuorum(hung), BACKUP).map(({ command }) => command)).toEqual([
     "castle ghosts",

@@ -24,14 +24,14 @@ const found = async (remote = REMOTE) => {
   return readFile(join(copy.folder, "HEAD"), "utf8").catch(() => undefined);
 };
 
-test("what a run gives back is there for the next one of the same branch", async () => {
+test("a released clone is reused by the next run on the same branch", async () => {
   await (await leave("first")).release();
   expect(await readdir(root)).toHaveLength(1);
   expect(await found({ ...REMOTE, branch: "other" })).toBeUndefined();
   expect(await found()).toBe("first");
 });
 
-test("a run beside it starts empty, and of two that give back one stays", async () => {
+test("a concurrent run gets an empty clone, and only one of two released clones is kept", async () => {
   const first = await leave("first");
   const second = await leave("second");
   await first.release();
@@ -40,12 +40,12 @@ test("a run beside it starts empty, and of two that give back one stays", async 
   expect(await found()).toBe("first");
 });
 
-test("what was not given back is not taken by another", async () => {
+test("a clone that was not released is not reused", async () => {
   await leave("cut off");
   expect(await found()).toBeUndefined();
 });
 
-test("a copy that is worn goes", async () => {
+test("a clone with too many loose objects is deleted on release", async () => {
   const worn = await leave("worn");
   const objects = join(worn.folder, "objects", "17");
   await mkdir(objects, { recursive: true });
@@ -54,7 +54,7 @@ test("a copy that is worn goes", async () => {
   expect(await readdir(root)).toEqual([]);
 });
 
-test("other users cannot read it", async () => {
+test("other users cannot read a cached clone", async () => {
   const { folder } = await acquireClone(join(root, "new"), REMOTE);
   expect((await stat(join(folder, ".."))).mode & 0o077).toBe(0);
   expect((await stat(join(root, "new"))).mode & 0o077).toBe(0);

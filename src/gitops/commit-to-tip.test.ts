@@ -24,7 +24,7 @@ const write = (repository: Repository, files: Record<string, string>) =>
   );
 
 describe("a commit on the branch's tip", () => {
-  it("starts an empty repository, and does nothing the second time", async () => {
+  it("initializes an empty repository, and does nothing the second time", async () => {
     const repository = await remote.open();
     const first = await write(repository, { "a/b.yaml": "one\n" });
     expect(first).toMatchObject({ kind: "pushed", parent: undefined });
@@ -55,7 +55,7 @@ describe("a commit on the branch's tip", () => {
     expect([...after]).toEqual([...before]);
   });
 
-  it("makes of random trees and random changes exactly what was asked", async () => {
+  it("applies exactly the requested changes to random trees", async () => {
     const segment = fc.constantFrom("a", "b", "ü", "x y", "-n", "*", "[z]");
     const path = fc.array(segment, { minLength: 1, maxLength: 3 }).map((parts) => `${parts.join("/")}.f`);
     const content = fc.uint8Array({ maxLength: 40 });
@@ -93,7 +93,7 @@ describe("a commit on the branch's tip", () => {
     });
   });
 
-  it("lets writers that race all converge, without losing a change", async () => {
+  it("succeeds for all concurrent writers, without losing a change", async () => {
     const writers = await Promise.all([1, 2, 3, 4].map(() => remote.open()));
     const outcomes = await Promise.all(
       writers.map((repository, index) => write(repository, { [`from-${index}`]: String(index) })),
@@ -109,7 +109,7 @@ describe("a commit on the branch's tip", () => {
     expect(await remote.commits()).toBe(5);
   });
 
-  it("plans anew on a tip that moved, and gives up after ten of them", async () => {
+  it("is planned again if the tip has moved, and fails after ten attempts", async () => {
     await remote.commit({ counter: "0" });
     const repository = await remote.open();
     let plans = 0;
@@ -135,7 +135,7 @@ describe("a commit on the branch's tip", () => {
     expect((await remote.tree()).has("b")).toBe(false);
   });
 
-  it("finds out that a push whose answer was lost has arrived", async () => {
+  it("detects that a push succeeded although its response was lost", async () => {
     await remote.commit({ a: "1" });
     // The hook ends the server's side after the branch has moved, before it could say so.
     await remote.hook("post-receive", `kill -9 $PPID`);
@@ -145,7 +145,7 @@ describe("a commit on the branch's tip", () => {
     expect(await write(await remote.open(), { b: "2" })).toMatchObject({ kind: "unchanged" });
   });
 
-  it("uses a copy that a kill left half-made", async () => {
+  it("recovers a clone that a killed process left incomplete", async () => {
     const folder = join(remote.folder, "copy");
     await write(await remote.open({ folder }), { a: "1" });
     await remote.commit({ b: "2" });
@@ -158,7 +158,7 @@ describe("a commit on the branch's tip", () => {
     expect([...(await remote.tree()).keys()]).toEqual(["a", "b", "c", "d"]);
   });
 
-  it("names the branches that there are", async () => {
+  it("lists the existing branches if its branch is missing", async () => {
     await remote.commit({ a: "1" }, "trunk");
     await expect(write(await remote.open(), { b: "2" })).rejects.toMatchObject({
       code: "gitops/branch-missing",
@@ -166,7 +166,7 @@ describe("a commit on the branch's tip", () => {
     });
   });
 
-  it("ends with its signal", async () => {
+  it("is interrupted when its signal aborts", async () => {
     const controller = new AbortController();
     const repository = await remote.open({ signal: controller.signal });
     controller.abort();

@@ -15,7 +15,7 @@ spec:
   image: ${tag}
 `;
 
-it("a file's past goes on behind the folder that it was moved from", async () => {
+it("a file's history continues across a move to another folder", async () => {
   await remote.commit({ "old/blog.yaml": manifest("one") });
   await remote.commit({ "old/blog.yaml": manifest("two") });
   await remote.commit({ "old/blog.yaml": undefined, "new/blog.yaml": manifest("two") });

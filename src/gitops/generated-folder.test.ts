@@ -35,7 +35,7 @@ describe("the generated folder", () => {
 
   afterEach(() => remote.remove());
 
-  it("is written whole, with its record and scaffolds, and then left alone", async () => {
+  it("is written completely, with its record and scaffolds, and is unchanged the second time", async () => {
     await remote.commit({ "README.md": "mine\n" });
     expect(await publish(files)).toMatchObject({ kind: "pushed" });
     expect([...(await remote.tree()).keys()]).toEqual([
@@ -48,7 +48,7 @@ describe("the generated folder", () => {
     expect(await publish(files)).toMatchObject({ kind: "unchanged" });
   });
 
-  it("takes along what lay under its former name: overrides, pieces of others, and the right to be shown hand edits", async () => {
+  it("moves its overrides, other files and hand edit detection along when its path changes", async () => {
     await publish(files);
     await remote.commit({ [OVERRIDE]: "patches: [mine]\n", "clusters/fortress/apps/mine.yaml": "1\n" });
     const { scaffolds, ...folder } = folderOf({ "traefik/deployment.yaml": "replicas: 3\n" });
@@ -80,7 +80,7 @@ describe("the generated folder", () => {
     expect(await publishFolder(repository, settled, options)).toMatchObject({ kind: "pushed" });
   });
 
-  it("follows what castle wants, removals too, and never writes a scaffold twice", async () => {
+  it("gets updates and removals, and its scaffolds are never overwritten", async () => {
     await publish(files);
     await remote.commit({ [OVERRIDE]: "kind: Component\npatches: []\n", "other/x.yaml": "1" });
     expect(await publish({ "traefik/deployment.yaml": "replicas: 3\n" })).toMatchObject({ kind: "pushed" });
@@ -117,7 +117,7 @@ describe("the generated folder", () => {
     expect(await publish(files)).toMatchObject({ kind: "unchanged" });
   });
 
-  it("takes files that were there before castle for a hand's work", async () => {
+  it("treats files that existed before castle's first write as hand edits", async () => {
     await remote.commit({ [`${PATH}/old.yaml`]: "x\n", [`${PATH}/metallb/pool.yaml`]: "a: 1\n" });
     expect(await publish(files)).toMatchObject({
       kind: "handEdited",
@@ -125,7 +125,7 @@ describe("the generated folder", () => {
     });
   });
 
-  it("does not mind line ends that a person's Git changed back, but sees those that stayed", async () => {
+  it("treats changed line endings as a hand edit until they are changed back", async () => {
     await publish(files);
     await remote.commit({ [`${PATH}/metallb/pool.yaml`]: "a: 1\r\n" });
     expect(await publish(files)).toMatchObject({ kind: "handEdited" });
@@ -133,7 +133,7 @@ describe("the generated folder", () => {
     expect(await publish(files)).toMatchObject({ kind: "unchanged" });
   });
 
-  it("shows the edit even if the repository was begun anew", async () => {
+  it("shows a hand edit even if the repository was recreated", async () => {
     await publish(files);
     const record = renderRecord(folderOf({ ...files, "metallb/pool.yaml": "never seen\n" }).files);
     await remote.commit({ [`${PATH}/.castle.json`]: record });
@@ -141,7 +141,7 @@ describe("the generated folder", () => {
     expect(answer).toMatchObject({ kind: "handEdited", diff: expect.stringContaining("+a: 1") });
   });
 
-  it("lets two castles of one repository write at once", async () => {
+  it("can be written by two clusters of one repository at the same time", async () => {
     const other = await remote.open();
     const [one, two] = await Promise.all([
       publish(files),
@@ -168,7 +168,7 @@ describe("hand edits", () => {
   const names = fc.constantFrom("a", "b", "c/d", "ü");
   const tree = fc.dictionary(names, content).map((found) => new Map(Object.entries(found)));
 
-  it("are never seen in what castle wrote last, whatever it wants now", () => {
+  it("are never reported in the files that castle wrote last", () => {
     fc.assert(
       fc.property(tree, tree, (last, wanted) => {
         const record = parseRecord(renderRecord(last).toString());
@@ -177,7 +177,7 @@ describe("hand edits", () => {
     );
   });
 
-  it("are always seen where a file is neither as written nor as wanted", () => {
+  it("are always reported if a file matches neither the written nor the wanted content", () => {
     fc.assert(
       fc.property(tree, tree, tree, (last, wanted, there) => {
         const seen = findHandEdits(wanted, entriesOf(there), parseRecord(renderRecord(last).toString()));
@@ -191,7 +191,7 @@ describe("hand edits", () => {
     );
   });
 
-  it("of a record are survived, and a link is one", () => {
+  it("include a file that became a link, and a damaged record counts as empty", () => {
     expect(parseRecord("not json")).toEqual(new Map());
     expect(parseRecord(undefined)).toEqual(new Map());
     const wanted = new Map([["a", toBytes("x")]]);
@@ -201,7 +201,7 @@ describe("hand edits", () => {
     ]);
   });
 
-  it("the record is the same whatever order the files come in", () => {
+  it("are tracked in a record that does not depend on the order of the files", () => {
     const [one, two] = [toBytes("1"), toBytes("2")];
     expect(
       renderRecord(

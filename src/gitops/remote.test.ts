@@ -52,7 +52,7 @@ describe("a remote over HTTP", () => {
 
   afterEach(() => server.close());
 
-  it("is begun, read and written with a password that lies nowhere", async () => {
+  it("is initialized, read and written without storing the password on disk", async () => {
     const folder = join(remote.folder, "copy");
     const repository = await remote.open({ url, folder, credentials: password("right token") });
     expect(await write(repository)).toMatchObject({ kind: "pushed" });
@@ -64,7 +64,7 @@ describe("a remote over HTTP", () => {
     expect(await readFile(join(folder, "config"), "utf8")).not.toContain("right token");
   });
 
-  it("refuses wrong and missing credentials by name, and never says the password", async () => {
+  it("reports wrong and missing credentials, and never prints the password", async () => {
     for (const credentials of [password("wrong token"), undefined]) {
       const failure = await (await remote.open({ url, credentials }))
         .fetchTip()
@@ -76,7 +76,7 @@ describe("a remote over HTTP", () => {
     }
   });
 
-  it("that answers no Git, or not at all, is named", async () => {
+  it("is reported if it is not a Git repository or does not respond", async () => {
     const folder = await remote.open({ url: url.replace(".git", ""), credentials: password("right token") });
     await expect(folder.fetchTip()).rejects.toMatchObject({ code: "gitops/not-a-repository" });
     const nobody = await remote.open({ url: "http://127.0.0.1:9/x.git" });
@@ -94,8 +94,8 @@ describe("a remote over HTTP", () => {
   });
 });
 
-describe("a remote over HTTPS whose authority is private", () => {
-  it("is trusted by the root that the spec names, with a login and without", async () => {
+describe("a remote over HTTPS with a private CA", () => {
+  it("is trusted with the root certificate in the spec, with and without a login", async () => {
     const { certificate, key } = await serverCertificate(join(remote.folder, "tls"));
     const server = createSecureServer({ cert: certificate, key }, (_, response) =>
       response.writeHead(404).end(),
@@ -135,7 +135,7 @@ case "$1" in *stranger*) echo "Host key verification failed." >&2; exit 255 ;; e
 exec sh -c "$2"
 `;
 
-  it("is reached as the user's own Git reaches it, without a prompt, where castle has no key of its own", async () => {
+  it("uses the user's SSH command, without a prompt, if castle has no deploy key", async () => {
     const home = join(remote.folder, "home");
     await mkdir(home);
     await writeFile(join(home, "own-ssh"), `#!/bin/sh\nprintenv SSH_ASKPASS_REQUIRE > "$HOME/asks"\n${SSH}`);
@@ -157,7 +157,7 @@ exec sh -c "$2"
     expect(await readFile(join(home, "args"), "utf8")).toMatch(/^-J\njump\.lan\n-4\n/);
   });
 
-  it("is used with the deploy key in a private file, known hosts only, and nothing left of them", async () => {
+  it("uses the deploy key from a temporary private file, and accepts only known hosts", async () => {
     const home = join(remote.folder, "home");
     await mkdir(home);
     await writeFile(join(home, "ssh"), SSH);
@@ -206,7 +206,7 @@ describe("an address", () => {
   });
 
   it.each(["https://git.lan/x.git", "git@github.com:me/x.git", "ssh://git@git.lan:2222/x.git", "/srv/x.git"])(
-    "%s is fine",
+    "%s is accepted",
     (url) => {
       for (const branch of ["main", "release/1.0", "füße"])
         expect(() => checkRemote({ url, branch })).not.toThrow();
@@ -216,12 +216,12 @@ describe("an address", () => {
 
 const failed = (stderr: string) => ({ exitCode: 128, late: false, stdout: Buffer.alloc(0), stderr });
 
-describe("what Git says", () => {
+describe("an error of Git", () => {
   it.each([
     ["https://git.lan/x.git", /CASTLE_GIT_TOKEN=USER:TOKEN castle up/],
     ["git@git.lan:x.git", /deploy key/],
     ["http://git.lan/x.git", /^git ls-remote http:\/\/git\.lan\/x\.git$/],
-  ])("of %s that refuses castle leads to what would let it in", (url, hint) => {
+  ])("for rejected credentials at %s has a hint about getting access", (url, hint) => {
     const failure = toRemoteError({ url, branch: "main" }, failed("fatal: Authentication failed for 'x'"));
     expect(failure.hint).toMatch(hint);
   });

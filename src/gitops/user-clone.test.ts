@@ -23,7 +23,7 @@ const clone = () =>
     signal: new AbortController().signal,
   });
 
-it("is one to work in, and left alone once it is there", async () => {
+it("the user's clone can commit and push, and is not changed once it exists", async () => {
   expect(await clone()).toBe(true);
   const file = join(folder, "clusters/fortress/own.yaml");
   expect(await readFile(file, "utf8")).toBe("mine\n");
@@ -37,7 +37,7 @@ it("is one to work in, and left alone once it is there", async () => {
   expect(await remote.git("show", "main:clusters/fortress/own.yaml")).toBe("changed");
 });
 
-it("writes into no folder that holds something else", async () => {
+it("a clone is refused in a folder that has other content", async () => {
   await mkdir(folder);
   await writeFile(join(folder, "precious"), "mine\n");
   await expect(clone()).rejects.toMatchObject({ code: "command/usage" });

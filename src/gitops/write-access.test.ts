@@ -44,7 +44,7 @@ it.each([
     /deployment key is read-only/,
     /an account with write access/,
   ],
-])("credentials for %s that only read are reported, with what helps", (url, stderr, reason, hint) => {
+])("read-only credentials for %s are reported with a fix", (url, stderr, reason, hint) => {
   const failure = toRemoteError({ url, branch: "main" }, failed(stderr));
   expect(failure).toMatchObject({
     code: "gitops/credentials",
@@ -55,7 +55,7 @@ it.each([
   expect(failure.message).not.toMatch(/====|correct access rights/);
 });
 
-it("keeps the line that says the reason, however much comes after it", () => {
+it("the error keeps the line with the reason, regardless of how much output follows", () => {
   const noise = Array.from({ length: 20 }, (_, line) => `remote: see the handbook, page ${line}`).join("\n");
   const { message } = toRemoteError(
     { url: "git@git.lan:x.git", branch: "main" },
@@ -77,7 +77,7 @@ const parseRefusal = (stderr: string) =>
     },
   );
 
-it("is a matter of the credentials where they may write nowhere, and of the branch where it is protected", () => {
+it("a denied push is a credentials error, unless only the branch is protected", () => {
   expect(() => parseRefusal("You are not allowed to push code to this project.")).toThrow(
     /read-only for these credentials/,
   );

@@ -70,7 +70,7 @@ describe("tar layers", () => {
     expect((await stat(join(home, "out/a"))).ino).toBe((await stat(join(home, "out/twin"))).ino);
   });
 
-  it("are the same bytes for the same tree, whatever the times", async () => {
+  it("are identical for the same tree, regardless of file times", async () => {
     const options = { blobs: join(home, "blobs"), compression: "none" } as const;
     const one = await writeLayer(treeEntries(await tree("one")), options);
     const two = await writeLayer(treeEntries(await tree("two")), options);
@@ -125,7 +125,7 @@ describe("tar layers", () => {
 });
 
 describe("image layouts", () => {
-  it("are found broken when the manifest was changed", async () => {
+  it("are reported as broken if the manifest was changed", async () => {
     const layer = await writeLayer([], { blobs: join(home, "blobs"), compression: "none" });
     const runtime = { architecture: "amd64", entrypoint: ["/x"] } as const;
     const folder = join(home, "layout");

@@ -16,7 +16,7 @@ it.each([
   "php8.2-fpm",
   "pg16",
   "debian-12",
-])("%s moves", (tag) => {
+])("%s is a moving tag", (tag) => {
   expect(isMovingTag(tag)).toBe(true);
 });
 
@@ -34,7 +34,7 @@ it.each([
   "blog-defaced",
   "20260131",
   "nightly-2026-01-31",
-])("%s names one thing", (tag) => {
+])("%s is a fixed tag", (tag) => {
   expect(isMovingTag(tag)).toBe(false);
 });
 
@@ -45,6 +45,6 @@ it.each<[string, string, boolean]>([
   ["docker.io/library/redis", "7.4-alpine", true],
   ["registry.lan/nginx", "1.27", false],
   ["registry.lan/blog", "42", false],
-])("the image shows what a short number of %s:%s is", (repository, tag, moves) => {
+])("the repository decides whether the short version in %s:%s is a moving tag", (repository, tag, moves) => {
   expect(isMovingTag(tag, repository)).toBe(moves);
 });

@@ -26,7 +26,7 @@ async function read(content: string | Uint8Array): Promise<string | undefined> {
   return "identityToken" in credentials ? "a token" : credentials.password.reveal();
 }
 
-describe("a login file as people save it", () => {
+describe("a registry login file", () => {
   it.each([
     ["as Docker writes it", FILE, "hush:hush"],
     ["with the mark of an editor on Windows", `\uFEFF${FILE}`, "hush:hush"],
@@ -45,7 +45,7 @@ describe("a login file as people save it", () => {
       FILE.replace(/"auths": .*}\n {2}}/s, '"auths": ["ghcr.io"]'),
       /check auths/,
     ],
-  ])("%s is named with its place, and no secret is quoted", async (_what, content, message) => {
+  ])("%s is reported with its position, and no secret is quoted", async (_what, content, message) => {
     const failed = read(content);
     await expect(failed).rejects.toMatchObject({ code: "image/credentials" });
     await expect(failed).rejects.toThrow(message);

@@ -57,8 +57,8 @@ describe("image references", () => {
   );
 });
 
-describe("challenges", () => {
-  it("give realm, service and scope", () => {
+describe("authentication challenges", () => {
+  it("are parsed into realm, service and scope", () => {
     const header =
       'Bearer realm="https://auth.lan/token",service="registry.lan",scope="repository:a/b:pull,push"';
     expect(parseRegistryChallenge(header)).toEqual({
@@ -69,7 +69,7 @@ describe("challenges", () => {
     });
   });
 
-  it("are unknown where nothing that we speak is offered", () => {
+  it("are ignored if their scheme is not supported", () => {
     expect(parseRegistryChallenge("Negotiate abc")).toBeUndefined();
   });
 });
@@ -101,7 +101,7 @@ describe("authorization", () => {
     expect(seen).toEqual([undefined]);
   });
 
-  it("answers Basic with Basic, and says so when there are no credentials", async () => {
+  it("responds to a Basic challenge, and reports missing or wrong credentials", async () => {
     const endpoint = await serve((request, response) => {
       if (request.headers.authorization === `Basic ${btoa("u:p")}`) response.end(index);
       else response.writeHead(401, { "www-authenticate": 'Basic realm="x"' }).end();
@@ -116,7 +116,7 @@ describe("authorization", () => {
     await expect(refused).rejects.toMatchObject({ code: "image/registry-refused" });
   });
 
-  it("that lets push and not delete is enough to publish", async () => {
+  it("for pushes but not for deletions is enough to publish", async () => {
     const requests: string[] = [];
     let tokens = 0;
     const endpoint = await serve(({ url, method, headers }, response) => {
@@ -137,7 +137,7 @@ describe("authorization", () => {
   });
 
   it.each([429, 503])(
-    "asks a token server that answers %i again, and never calls that a refusal",
+    "retries a token server that returns %i, and reports it as busy, not as refusing",
     async (status) => {
       let answers = [status];
       const endpoint = await serve((request, response) => {
@@ -175,8 +175,8 @@ describe("the digest behind a tag", () => {
   });
 });
 
-describe("a registry that is not there or lies", () => {
-  it("is named as unreachable", async () => {
+describe("a faulty registry", () => {
+  it("is reported as unreachable if it does not respond", async () => {
     const client = new RegistryClient({ endpoint: "http://127.0.0.1:1", attempts: 1 });
     await expect(client.manifest("a", "b")).rejects.toMatchObject({
       code: "image/registry-unreachable",
@@ -184,7 +184,7 @@ describe("a registry that is not there or lies", () => {
     });
   });
 
-  it("is caught when a blob's content is not what its digest says, and nothing is kept", async () => {
+  it("is detected if a blob does not match its digest, and the image is not kept", async () => {
     const digest = `sha256:${"0".repeat(64)}`;
     const blob = { mediaType: "application/vnd.oci.image.config.v1+json", digest, size: 3 };
     const manifest = JSON.stringify({ schemaVersion: 2, config: blob, layers: [] });
@@ -198,7 +198,7 @@ describe("a registry that is not there or lies", () => {
     await expect(readFile(join(home, "index.json"))).rejects.toMatchObject({ code: "ENOENT" });
   });
 
-  it("is read from again where the connection breaks in the middle of an answer", async () => {
+  it("is retried if the connection breaks during a response", async () => {
     const config = Buffer.from("{}".padEnd(200_000));
     const digest = `sha256:${sha256(config)}`;
     const blob = { mediaType: "application/vnd.oci.image.config.v1+json", digest, size: config.length };

@@ -50,7 +50,7 @@ async function times(layout: string): Promise<Record<string, string>> {
   );
 }
 
-it("stands on the base, runs as it does, and is the same bytes each time", async () => {
+it("a site image keeps the base's layer and runtime settings, and is reproducible", async () => {
   const first = await site("pages", "first");
   // Other times and modes on disk, the same content.
   await pages("again", "<p>one</p>");
@@ -67,7 +67,7 @@ it("stands on the base, runs as it does, and is the same bytes each time", async
   expect(config.rootfs.diff_ids).toEqual(image.layers.map(({ digest }) => digest));
 });
 
-it("gives a file of the same size another time when its content is another", async () => {
+it("a file gets another modification time if its content changes but its size does not", async () => {
   await site("pages", "first");
   await pages("edited", "<p>two</p>");
   await site("edited", "second");
@@ -76,7 +76,7 @@ it("gives a file of the same size another time when its content is another", asy
   expect(after["srv/site/posts/first.html"]).toBe(before["srv/site/posts/first.html"]);
 });
 
-it("is another image for another release", async () => {
+it("a site image has another digest for another release", async () => {
   const first = await site("pages", "first");
   const options = { base, pages: join(home, "pages"), release: "blog-2", folder: join(home, "second") };
   expect((await writeSiteImage(options)).digest).not.toBe(first.digest);

@@ -23,7 +23,7 @@ function journalAt(second: number) {
   });
 }
 
-test("every event is on disk at once, with its time since the run began, for the owner alone", async () => {
+test("every event is written immediately, with its elapsed time, to a private file", async () => {
   const journal = journalAt(0);
   journal.record({ type: "started", id: "api", title: "API" });
   const lines = (await readFile(journal.file, "utf8")).trimEnd().split("\n");
@@ -32,7 +32,7 @@ test("every event is on disk at once, with its time since the run began, for the
   expect((await stat(journal.file)).mode & 0o777).toBe(0o600);
 });
 
-test("progress that says the same again is written once", async () => {
+test("repeated progress messages are written once", async () => {
   const journal = journalAt(0);
   for (const done of [3, 3, 4, 4]) {
     journal.record({ type: "progress", id: "nodes", message: `${done} of 5`, done, total: 5 });
@@ -44,7 +44,7 @@ test("progress that says the same again is written once", async () => {
   expect(messages).toEqual(["3 of 5", "it is a learner", "4 of 5"]);
 });
 
-test("the newest runs are read oldest first, without a last line that a kill cut short", async () => {
+test("the newest runs are read oldest first, without a truncated last line", async () => {
   journalAt(1).end("done");
   const second = journalAt(2);
   second.end("failed", "talos/unreachable: no answer");
@@ -55,7 +55,7 @@ test("the newest runs are read oldest first, without a last line that a kill cut
   expect(await readJournal(join(folder, "none"), 1)).toEqual([]);
 });
 
-test("a step reports its start, its end and its detail, or its failure, and throws it again", async () => {
+test("a step reports its start, and then its result or its error, which it rethrows", async () => {
   const events: StepEvent[] = [];
   const report = (event: StepEvent) => void events.push(event);
   await runStep(report, { id: "a", title: "A" }, async () => ({ detail: "3 made" }));

@@ -26,16 +26,16 @@ async function* parts(pause: number, ...texts: readonly string[]): AsyncGenerato
   }
 }
 
-it("a long answer that keeps coming is asked for once", async () => {
+it("a slow response that keeps sending data is requested only once", async () => {
   expect(await callApi(parts(1_000, '"a', "b", "c", '"'))).toEqual({ body: "abc", requests: 1 });
 });
 
-it("one that stops in the middle is asked for again", async () => {
+it("a response that stalls midway is requested again", async () => {
   const answers = [parts(9_000, '"a', '"'), parts(0, '"b"')];
   expect(await callApi(...answers)).toEqual({ body: "b", requests: 2 });
 });
 
-it("a new connection that is silent at first is asked once: its server is busy, not gone", async () => {
+it("a request on a new connection is not repeated when the server is slow to start responding", async () => {
   expect(await callApi(parts(3_000, "", '"a"'))).toEqual({ body: "a", requests: 1 });
 });
 
@@ -52,11 +52,11 @@ async function callBusyApi(timeout: number, ...answers: readonly StubResponse[])
 
 const initializing = { ...refusal(429, "storage is (re)initializing"), headers: { "retry-after": "1" } };
 
-it("a server that asks for a moment is asked again after it", async () => {
+it("a 429 response with Retry-After is retried", async () => {
   expect(await callBusyApi(5_000, initializing, { body: "" })).toEqual({ status: 200, requests: 2 });
 });
 
-it("one that asks for more time than the call has, or says no time, is taken at its word", async () => {
+it("a 429 response is not retried if Retry-After is missing or exceeds the timeout", async () => {
   expect(await callBusyApi(900, initializing)).toEqual({ status: 429, requests: 1 });
   server?.close();
   expect(await callBusyApi(5_000, refusal(429, "a disruption budget"))).toEqual({ status: 429, requests: 1 });

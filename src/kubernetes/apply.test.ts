@@ -36,7 +36,7 @@ it("many objects share one discovery and a few connections", async () => {
   expect(calls.atOnce).toBeLessThanOrEqual(PARALLEL_CALLS);
 });
 
-it("a definition that keeps the server busy is sent once", async () => {
+it("a CustomResourceDefinition that is slow to apply is sent only once", async () => {
   expect(await countCalls("CustomResourceDefinition", 1, 3_000)).toEqual({
     discovered: 1,
     applied: 1,

@@ -21,7 +21,7 @@ const issuer = (status: string, message?: string) => ({
 });
 const none = { requests: [], orders: [], challenges: [], issuers: [issuer("True")] };
 
-it("a pending order says what its newest challenge waits for", () => {
+it("a pending order reports what its newest challenge is waiting for", () => {
   const reason = "Waiting for HTTP-01 challenge propagation: no such host";
   const [found] = describeCertificates({
     certificates: [certificate({ conditions: [{ type: "Issuing", status: "True", message: "Issuing" }] })],
@@ -39,7 +39,7 @@ it("a pending order says what its newest challenge waits for", () => {
   expect(found).toMatchObject({ state: "pending", message: `shop.lan: ${reason}` });
 });
 
-it("an issuer without an account is named before anything else", () => {
+it("an issuer that is missing or not ready is reported before other causes", () => {
   const certificates = [
     certificate({ conditions: [{ type: "Ready", status: "False", message: "no Secret" }] }),
   ];
@@ -52,7 +52,7 @@ it("an issuer without an account is named before anything else", () => {
   ]);
 });
 
-it("a failure names its error and the next try; a certificate that is still good stays valid", () => {
+it("a failure reports its error and next attempt, and an unexpired certificate stays valid", () => {
   const failure = {
     lastFailureTime: "2026-01-02T03:00:00Z",
     failedIssuanceAttempts: 3,
@@ -68,7 +68,7 @@ it("a failure names its error and the next try; a certificate that is still good
   ).toMatchObject([{ state: "valid", message: "its renewal failed: refused", nextTry }]);
 });
 
-it("a certificate that was valid before its change is not valid yet", () => {
+it("a certificate that was Ready only in an earlier generation is pending", () => {
   const states = [1, 2].flatMap((observedGeneration) => {
     const { metadata, ...rest } = certificate({
       conditions: [{ type: "Ready", status: "True", observedGeneration }],

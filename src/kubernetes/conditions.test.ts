@@ -12,15 +12,15 @@ function observed(
   };
 }
 
-describe("what an object says of itself", () => {
-  it("is nothing as long as it has no status", () => {
+describe("assessCondition", () => {
+  it("waits while the object has no status", () => {
     expect(assessCondition({ metadata: {} }, "Ready")).toEqual({
       kind: "waiting",
       words: "it has not reported a status yet",
     });
   });
 
-  it("is true, in words", () => {
+  it("returns the reason and message of a true condition", () => {
     const verdict = assessCondition(
       observed([{ type: "Ready", status: "True", reason: "Succeeded" }]),
       "Ready",
@@ -28,24 +28,24 @@ describe("what an object says of itself", () => {
     expect(verdict).toEqual({ kind: "true", words: "Succeeded: words" });
   });
 
-  it("does not count when it was said of an earlier generation, good or bad", () => {
+  it("ignores a condition from an earlier generation, whether true or false", () => {
     for (const status of ["True", "False"] as const) {
       const earlier = observed([{ type: "Ready", status, reason: "X", observedGeneration: 2 }]);
       expect(assessCondition(earlier, "Ready").kind).toBe("waiting");
     }
   });
 
-  it("is no failure while the API server prepares to serve a definition", () => {
+  it("waits while the API server installs a CustomResourceDefinition", () => {
     const installing = observed([{ type: "Established", status: "False", reason: "Installing" }]);
     expect(assessCondition(installing, "Established").kind).toBe("waiting");
   });
 
-  it.each(["DependencyNotReady", "HealthCheckCanceled"])("is no failure with the reason %s", (reason) => {
+  it.each(["DependencyNotReady", "HealthCheckCanceled"])("waits if the reason is %s", (reason) => {
     const waiting = observed([{ type: "Ready", status: "False", reason }]);
     expect(assessCondition(waiting, "Ready").kind).toBe("waiting");
   });
 
-  it("is a failure that may pass, and one that stays when it has stalled", () => {
+  it("treats a false condition as final only if the object is stalled", () => {
     const failing = { type: "Ready", status: "False", reason: "GitOperationFailed" } as const;
     expect(assessCondition(observed([failing]), "Ready")).toMatchObject({ kind: "false", final: false });
     const stalled = observed([failing, { type: "Stalled", status: "True", reason: "URLInvalid" }]);

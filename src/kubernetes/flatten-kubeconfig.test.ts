@@ -30,7 +30,7 @@ async function plugin(script: string): Promise<void> {
 }
 
 describe("a user's own kubeconfig", () => {
-  it("may name files beside it", async () => {
+  it("can refer to files by relative or absolute path", async () => {
     for (const name of ["ca.pem", "me.pem", "me.key"]) await writeFile(join(folder, name), name);
     await writeFile(join(folder, "token"), "secret\n");
     const found = await credentials(
@@ -46,7 +46,7 @@ describe("a user's own kubeconfig", () => {
     });
   });
 
-  it.each(["v1", "v1beta1"])("may name a plugin, which is asked as kubectl asks it (%s)", async (version) => {
+  it.each(["v1", "v1beta1"])("can get its credentials from an exec plugin (%s)", async (version) => {
     const apiVersion = `client.authentication.k8s.io/${version}`;
     await plugin(
       `echo "$KUBERNETES_EXEC_INFO" > "${folder}/asked"
@@ -61,7 +61,7 @@ printf '{"apiVersion":"${apiVersion}","kind":"ExecCredential","status":{"token":
     });
   });
 
-  it("whose plugin is missing says how it is installed", async () => {
+  it("fails with the install hint if its plugin is missing, and rejects invalid plugin output", async () => {
     const exec = { apiVersion: "client.authentication.k8s.io/v1", command: "castle-no-plugin" };
     await expect(credentials({ exec: { ...exec, installHint: "apt install it" } })).rejects.toMatchObject({
       code: "kubernetes/kubeconfig",
@@ -74,7 +74,7 @@ printf '{"apiVersion":"${apiVersion}","kind":"ExecCredential","status":{"token":
     );
   });
 
-  it("whose plugin fails says what the plugin said, and none of its arguments", async () => {
+  it("reports the error output of a failed plugin, but not its arguments", async () => {
     await plugin("echo no such client >&2; exit 3");
     const apiVersion = "client.authentication.k8s.io/v1";
     const exec = { apiVersion, command: "./plugin", args: ["--oidc-client-secret=hush"] };
@@ -89,7 +89,7 @@ printf '{"apiVersion":"${apiVersion}","kind":"ExecCredential","status":{"token":
     [{ "auth-provider": { name: "oidc" } }, {}, "user has unsupported fields: auth-provider"],
     [{ username: "", as: "root" }, {}, ": as"],
     [{}, { "insecure-skip-tls-verify": true }, "cluster has .*: insecure-skip-tls-verify"],
-  ])("with what castle cannot do is refused by that name: %j %j", async (user, cluster, message) => {
+  ])("is rejected with the name of an unsupported field: %j %j", async (user, cluster, message) => {
     await expect(credentials(user, cluster)).rejects.toThrow(new RegExp(message));
   });
 });

@@ -21,7 +21,7 @@ it.each([
   ["CrashLoopBackOff", "Pulling", ["Deployment web", "StatefulSet no-pods"]],
   ["ContainerCreating", "FailedMount", ["Deployment web", "StatefulSet no-pods"]],
   ["ContainerCreating", "Pulling", ["StatefulSet no-pods"]],
-])("the wait for a pod that stays in %s after %s leaves %j", async (reason, event, left) => {
+])("waiting for a pod that stays in %s after %s reports %j as unready", async (reason, event, left) => {
   const advance = useManualClock();
   let queries = 0;
   const call = ({ path }: { readonly path: string }) => {

@@ -53,12 +53,12 @@ test("all problems are listed at once", async () => {
   ]);
 });
 
-test("modules are not missed where the host keeps them elsewhere", async () => {
+test("modules are not reported as missing if the host has no /lib/modules", async () => {
   await rm(join(kernel.root, "lib"), { recursive: true });
   expect(await listMessages("v1.13.9")).toEqual([]);
 });
 
-test("another operating system is the only problem", async () => {
+test("on another operating system, that is the only problem reported", async () => {
   kernel = { ...kernel, name: "Darwin" };
   expect(await listMessages("v1.14.1")).toEqual(["A lab needs Linux, but this host runs Darwin"]);
 });
@@ -66,7 +66,7 @@ test("another operating system is the only problem", async () => {
 test.each([
   ["6.12.1", "use a host with Linux 6.15 or newer, or take v1.13.9"],
   ["5.10.0", "use a host with Linux 6.15 or newer"],
-])("a refusal on Linux %s suggests only what boots", (release, hint) => {
+])("the error on Linux %s suggests only versions that can boot", (release, hint) => {
   expect(() => assertBootable("v1.14.1", ({ talos }) => `take ${talos}`, { ...kernel, release })).toThrow(
     expect.objectContaining({ code: "lab/kernel-too-old", hint }),
   );

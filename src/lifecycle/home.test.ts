@@ -12,7 +12,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
-test("read-only work has Terraform's state and provider, and its own files are deleted afterwards", async () => {
+test("a scratch home has Terraform's state and provider, and is deleted afterward", async () => {
   await mkdir(join(home.terraform, ".terraform"), { recursive: true });
   await writeFile(join(home.terraform, "terraform.tfstate"), "state");
   await withScratchHome(home, async (scratch) => {
@@ -25,7 +25,7 @@ test("read-only work has Terraform's state and provider, and its own files are d
   expect(await readdir(home.folder)).toEqual(["terraform"]);
 });
 
-test("a castle that has no state yet can be looked at", async () => {
+test("a scratch home works for a cluster that has no Terraform state yet", async () => {
   await withScratchHome(home, async (scratch) => {
     expect(await readdir(scratch.terraform)).toEqual([]);
   });

@@ -11,7 +11,7 @@ function startTwoParts(processors: number) {
   return { first, second, events, progress };
 }
 
-it("says at the start how long this machine takes, and with each part what is left", async () => {
+it("a build shows the estimated time at the start, and the remaining time after each part", async () => {
   const { first, second, events, progress } = startTwoParts(4);
   await progress.track(first, () => Promise.resolve());
   await progress.track(second, () => Promise.resolve());
@@ -20,7 +20,7 @@ it("says at the start how long this machine takes, and with each part what is le
   expect(details).toEqual([expect.stringMatching(/^1 of 2, about \d+ s left, now /), "2 of 2"]);
 });
 
-it("takes this machine's own pace while the first part is overdue", async () => {
+it("the estimate adapts to this host's speed while the first part is overdue", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const { first, events, progress } = startTwoParts(2);

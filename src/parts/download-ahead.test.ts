@@ -8,7 +8,7 @@ const parts = partsCatalogue
   .filter(({ name }) => ["machined", "kubelet", "etcd", "pause", "hugo"].includes(name))
   .map((part) => ({ ...part, seconds: 100 }));
 
-it("downloads once what is compiled next, also after a download that failed", async () => {
+it("the sources of the next parts are downloaded once, even after a failed download", async () => {
   const asked: string[] = [];
   const downloads = new DownloadAhead({
     download: async ({ programs }) => {
@@ -24,7 +24,7 @@ it("downloads once what is compiled next, also after a download that failed", as
   expect(asked).toEqual(["machined", "kubelet", "etcd"]);
 });
 
-it("has ended the download under way when it was stopped, and begins no other", async () => {
+it("stopping aborts the current download and starts no other", async () => {
   const events: string[] = [];
   const downloads = new DownloadAhead({
     download: async ({ group }, signal) => {

@@ -80,7 +80,7 @@ test.each([
   expect((await readdir(root)).sort()).toEqual(["objects", "recipes"]);
 });
 
-test("Flux' release manifests are downloaded even where parts are built, and checked against its list", async () => {
+test("Flux' release manifests are downloaded even in a forced build, and verified by checksum", async () => {
   const { store, plan, download } = open();
   const { name, version } = store.part("flux-install");
   const release = `/github.com/fluxcd/flux2/releases/download/${version}`;
@@ -134,7 +134,7 @@ test("everything is built if no server answers", async () => {
   });
 });
 
-test("a forced build asks no server, and replaces what was downloaded", async () => {
+test("a forced build contacts no server, and replaces downloaded parts", async () => {
   const { plan, download, publish } = open();
   await publish("talosctl");
   await download("talosctl");
@@ -149,7 +149,7 @@ test("a forced build asks no server, and replaces what was downloaded", async ()
 test.each([
   ["talosctl", /talosctl-linux-amd64$/, "download/checksum-mismatch"],
   ["pebble", /\/blobs\//, "image/digest-mismatch"],
-])("%s with other bytes than upstream lists is refused", async (name, pattern, code) => {
+])("%s is rejected if it does not match the upstream checksum", async (name, pattern, code) => {
   const { store, download, publish } = open();
   await publish(name);
   for (const [path, { length }] of mirror.files)
@@ -168,7 +168,7 @@ test("manifests that differ from the pinned module are refused", async () => {
   });
 });
 
-test("a folder of a module is downloaded with all that is below it", async () => {
+test("a folder of a module is downloaded recursively", async () => {
   const [module, modules] = ["example.org/net", join(root, "modules")];
   const names = ["chart/Chart.yaml", "chart/templates/a.yaml", "charts.md"].map(
     (name) => `${module}@v1.0.0/${name}`,
@@ -187,7 +187,7 @@ test("a folder of a module is downloaded with all that is below it", async () =>
   expect(files.toSorted()).toEqual(["Chart.yaml", "templates", "templates/a.yaml"]);
 });
 
-test("an image without the program is reported by the program's path", async () => {
+test("an image that lacks the program fails with the program's path", async () => {
   const reference = `docker.io/library/registry:${versions.registry.slice(1)}`;
   mirror.addImage(reference, [await packProgram("another", Buffer.from("another"))]);
   await expect(open().download("registry")).rejects.toThrow("has no program bin/registry");
@@ -212,7 +212,7 @@ test.each(["talosctl", "pebble"])("an interrupted download of %s resumes", async
   expect(content.equals(await readFile(await store.resolve(name)))).toBe(true);
 });
 
-test("a hash in the source overrules the checksums of the server", async () => {
+test("a pinned hash takes precedence over the server's checksums", async () => {
   const url = `https://dl.k8s.io/release/${open().store.part("kubectl").version}/bin/linux/amd64/kubectl`;
   const { store, publish, downloader } = open(LINUX, undefined, { [url]: sha256("the real one") });
   const download = () =>

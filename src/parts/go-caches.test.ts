@@ -66,7 +66,7 @@ const endless: Part = {
 };
 
 describe("Go's caches", () => {
-  it("lose, module by module, what no part that is left needs", async () => {
+  it("drop the modules that no remaining part needs", async () => {
     await caches.dropModules(
       await neededModules(join(home, "modules"), ["left/go.mod", "without-sums/go.mod"]),
     );
@@ -85,7 +85,7 @@ describe("Go's caches", () => {
     expect(await exists(caches.build)).toBe(true);
   });
 
-  it("go as a whole where that is not enough, and not at all where the user keeps them", async () => {
+  it("are deleted entirely if space is still short, unless the user keeps them", async () => {
     const site = { root: home, modules: join(home, "modules"), caches };
     expect(await freeBuildSpace([], { ...site, keepCaches: false })).toBeLessThanOrEqual(0);
     expect(await freeBuildSpace([endless], { ...site, keepCaches: true })).toBeGreaterThan(0);

@@ -8,11 +8,11 @@ const gitops = {
   path: "clusters/fortress",
 };
 
-it("asks for no platform without a Git repository that owns it, whatever else is set", () => {
+it("the platform's parts are not needed without gitops, even with monitoring", () => {
   expect(partSets({ monitoring: { prometheus: true, grafana: true } })).toEqual(["machines"]);
 });
 
-it("asks for the monitoring only where it is wanted", () => {
+it("the monitoring parts are needed only if Prometheus is enabled", () => {
   expect(partSets({ gitops })).toEqual(["machines", "platform"]);
   expect(partSets({ gitops, monitoring: { prometheus: false, grafana: true } })).toEqual([
     "machines",
@@ -25,13 +25,13 @@ it("asks for the monitoring only where it is wanted", () => {
   ]);
 });
 
-it("only a castle with metrics-server needs its parts", () => {
+it("the metrics-server parts are needed only if it is enabled with gitops", () => {
   const monitoring = { prometheus: false, grafana: false, metricsServer: true };
   expect(partSets({ gitops, monitoring })).toEqual(["machines", "platform", "castle-metrics"]);
   expect(partSets({ monitoring })).toEqual(["machines"]);
 });
 
-it("asks for Cilium only where the spec names it, with or without a platform", () => {
+it("Cilium's parts are needed only if the spec selects it, with or without a platform", () => {
   expect(partSets({ network: { cni: "cilium" } })).toEqual(["machines", "cilium"]);
   expect(partSets({ gitops, network: { cni: "none" } })).toEqual(["machines", "platform"]);
 });
@@ -40,6 +40,6 @@ it.each([
   ["", ["machines"]],
   ["storage: { size: 10GiB }", ["machines", "storage"]],
   ['backup: { to: "s3://backups/a", schedule: "0 3 * * *" }', ["machines", "storage"]],
-])("a castle with %j needs %j", (line, sets) => {
+])("a cluster with %j needs the part sets %j", (line, sets) => {
   expect(partSets(parseCastle(`castle: fortress\nhypervisor: lab\n${line}`))).toEqual(sets);
 });

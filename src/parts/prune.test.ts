@@ -43,8 +43,8 @@ async function put(version: string): Promise<string> {
   return (await parts.objects.put(staged, { name: "stone", version, key, origin: "built" })).digest;
 }
 
-describe("parts that no version needs any more", () => {
-  it("go, and what this version or a lab uses stays", async () => {
+describe("pruning unused parts", () => {
+  it("deletes old parts, and keeps those that this version or a lab uses", async () => {
     const [old, running, current] = [await put("v1.0"), await put("v1.1"), await put("v2.0")];
     const labs = join(home, "labs");
     await mkdir(join(labs, "keep"), { recursive: true });
@@ -64,7 +64,7 @@ describe("parts that no version needs any more", () => {
     expect((await store("v2.0").status()).map(({ state }) => state)).toEqual(["whole"]);
   });
 
-  it("counts files that go with all their names", async () => {
+  it("counts a hard-linked file as freed once all of its links are deleted", async () => {
     await put("v1.0");
     await put("v1.1");
     await rm(join(home, "shared"));
@@ -73,7 +73,7 @@ describe("parts that no version needs any more", () => {
     expect(leftovers.bytes).toBe(3 * 65_536);
   });
 
-  it("is found again where a removal was killed between recipe and object", async () => {
+  it("finds an object that an interrupted removal left without a recipe", async () => {
     const old = await put("v1.0");
     await rm(join(home, "store/recipes"), { recursive: true });
     expect((await findLeftovers(store("v2.0"), new Set())).objects).toEqual([old]);

@@ -5,11 +5,11 @@ import { rackParts, rackPrograms } from "./rack-parts.ts";
 const gitops = { repository: "https://git.lan/k8s.git", branch: "main", path: "clusters/fortress" };
 const rendered = ["flux-manifests", "metallb-manifests", "traefik-crds", "cert-manager-manifests"];
 
-it("are none for a rack that ends at its nodes", () => {
+it("a rack without a platform needs no parts", () => {
   expect(rackParts({}, partsCatalogue)).toEqual([]);
 });
 
-it("are what a platform is rendered from, and castle's own images where a registry takes them", () => {
+it("a rack with a platform needs its manifests, and castle's own images if it has a registry", () => {
   expect(rackParts({ gitops }, partsCatalogue)).toEqual(rendered);
   const registry = "registry.lan/tazlab";
   const own = ["image-vip-warden"];
@@ -19,7 +19,7 @@ it("are what a platform is rendered from, and castle's own images where a regist
   expect(all).toEqual([...rendered, ...own, "image-exporter"]);
 });
 
-it("go with the programs that castle calls, Hugo where there are sites", () => {
+it("a rack needs talosctl and kubectl, and Hugo if it has sites", () => {
   expect(rackPrograms({})).toEqual(["talosctl", "kubectl"]);
   const site = { name: "blog", host: "blog.lan", source: "site", image: "registry.lan/blog" };
   const programs = rackPrograms({ sites: [site] });
@@ -27,13 +27,13 @@ it("go with the programs that castle calls, Hugo where there are sites", () => {
   expect(partsCatalogue.map(({ name }) => name)).toEqual(expect.arrayContaining([...programs]));
 });
 
-it("are built for Linux where they end in an image", () => {
+it("programs that go into an image are not marked as wanted on the host", () => {
   const pieces = partsCatalogue.filter(({ name }) =>
     ["vip-warden", "cert-manager", "exporter"].includes(name),
   );
   expect(pieces.map(({ wanted }) => wanted)).toEqual([false, false, false]);
 });
 
-it("have Cilium's chart, and none of its programs", () => {
+it("a rack with Cilium needs its chart, but none of its programs", () => {
   expect(rackParts({ network: { cni: "cilium" } }, partsCatalogue)).toEqual(["cilium-chart"]);
 });

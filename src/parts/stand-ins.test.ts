@@ -32,7 +32,7 @@ it("leaves a module without stand-ins alone", async () => {
   expect(await prepare()).toBeUndefined();
 });
 
-it("replaces the source of one package, and not in the module cache", async () => {
+it("replaces the source of one package without changing the module cache", async () => {
   await write("home/instead/example.org/tool/clouds/none.go", "package clouds // castle's");
   const modfile = (await prepare()) ?? "";
   const [, copy = ""] = /^replace example\.org\/tool => (.+)$/m.exec(await readFile(modfile, "utf8")) ?? [];
@@ -41,7 +41,7 @@ it("replaces the source of one package, and not in the module cache", async () =
   expect(await readdir(join(folder, "sources", "clouds"))).toHaveLength(3);
 });
 
-it("refuses to stand in for a package that the pinned version does not have", async () => {
+it("rejects a stand-in for a package that the pinned version does not have", async () => {
   await write("home/instead/example.org/tool/renamed/none.go", "package renamed");
   await expect(prepare()).rejects.toThrow(/tool\/renamed stands in for a package that .* does not have/);
 });

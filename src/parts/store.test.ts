@@ -79,7 +79,7 @@ async function greeting(store: PartsStore): Promise<string> {
 }
 
 describe("a build", () => {
-  it("makes parts after their needs, once, and again what a changed source touches", {
+  it("makes each part once, after its dependencies, and again when its source changes", {
     timeout: 120_000,
   }, async () => {
     await expect(open().resolve("greeter")).rejects.toMatchObject({
@@ -94,7 +94,7 @@ describe("a build", () => {
     expect(await greeting(open())).toBe("good evening v1.0.0");
   });
 
-  it("tells what the compiler said, keeps nothing half-made, and goes on afterwards", {
+  it("reports the compiler's error, keeps no partial output, and succeeds after a fix", {
     timeout: 120_000,
   }, async () => {
     await writeFile(join(home, "modules/greeter/main.go"), "package main\n\nfunc main() { nonsense() }\n");
@@ -107,7 +107,7 @@ describe("a build", () => {
     expect(await ensure(open())).toEqual(["part-greeter", "part-mirror", "parts"]);
   });
 
-  it("lets go on with the first parts, and has whoever needs a later one wait for it", {
+  it("returns once the first parts are ready, and resolving a later part waits for it", {
     timeout: 120_000,
   }, async () => {
     const store = open();
@@ -132,7 +132,7 @@ describe("a build", () => {
     expect(stdout).toMatch(/GOARCH=arm64[^]*GOOS=linux/);
   });
 
-  it("says how much is left", { timeout: 120_000 }, async () => {
+  it("reports its progress", { timeout: 120_000 }, async () => {
     const events: StepEvent[] = [];
     await ensure(open(), events);
     const done = events.flatMap((event) => (event.type === "progress" ? [[event.done, event.total]] : []));
@@ -142,7 +142,7 @@ describe("a build", () => {
 });
 
 describe("the store", () => {
-  it("finds a changed byte whatever the times say, and a build repairs it", {
+  it("detects a changed byte regardless of timestamps, and a build repairs it", {
     timeout: 120_000,
   }, async () => {
     await ensure(open());
@@ -164,13 +164,13 @@ describe("the store", () => {
     expect(full.map(({ state }) => state)).toEqual(["broken", "broken"]);
   });
 
-  it("takes files with other times as whole when their hash is right", { timeout: 120_000 }, async () => {
+  it("accepts a file with changed timestamps if its hash matches", { timeout: 120_000 }, async () => {
     await ensure(open());
     await utimes(await open().resolve("greeter"), 1, 1);
     expect(await greeting(open())).toBe("hello v1.0.0");
   });
 
-  it("does not take what a killed build left for a part", { timeout: 120_000 }, async () => {
+  it("does not treat the leftovers of a killed build as a part", { timeout: 120_000 }, async () => {
     const store = open();
     const staged = await store.objects.stage();
     await writeFile(join(staged, "greeter"), "half");
@@ -236,7 +236,7 @@ describe("an archive", () => {
     },
   );
 
-  it("is refused when a byte was changed, when cut off, when of other pins", {
+  it("is rejected if it is modified, truncated or built from other pins", {
     timeout: 120_000,
   }, async () => {
     await ensure(open());
@@ -259,7 +259,7 @@ describe("an archive", () => {
 });
 
 describe("the catalogue", () => {
-  it("lists every part after its needs, each once, and has a folder for each group", async () => {
+  it("lists every part once, after its dependencies, and has a folder for each group", async () => {
     const seen = new Set<string>();
     for (const { name, needs } of partsCatalogue) {
       expect(seen).not.toContain(name);
@@ -290,7 +290,7 @@ describe("the catalogue", () => {
     ]);
   });
 
-  it("makes nothing of the platform for a castle that ends at its nodes", async () => {
+  it("selects no platform parts for a cluster without a platform", async () => {
     const store = new PartsStore({
       catalogue: partsCatalogue,
       architecture: "amd64",

@@ -59,7 +59,7 @@ test("without the factory, the image is built", async () => {
 });
 
 test.each(["extensions: [siderolabs/iscsi-tools]", "version: v1.14.0", "version: v1.12.6"])(
-  "only the factory has an image with %s",
+  "an image with %s is reported as unavailable without the factory",
   async (talos) => {
     const { builds, unavailable } = await (await open(talos)).plan();
     expect(builds).toEqual([]);

@@ -7,7 +7,7 @@ const concerned = (...paths: string[]) =>
     isAffected(gitops, name, paths, ["clusters/fortress/apps/"]),
   );
 
-it("is a component's own whose folder or overrides changed", () => {
+it("a change to a component's folder or overrides affects only that component", () => {
   expect(concerned("clusters/fortress/castle/sites/site-blog.yaml")).toEqual(["sites"]);
   expect(concerned("clusters/fortress/overrides/traefik/kustomization.yaml")).toEqual(["traefik"]);
   expect(
@@ -15,16 +15,16 @@ it("is a component's own whose folder or overrides changed", () => {
   ).toEqual(["traefik", "sites"]);
 });
 
-it("is everybody's where the file may be included by any", () => {
+it("a change to a file that any component may include affects all components", () => {
   expect(concerned("apps/base/kustomization.yaml")).toHaveLength(3);
   expect(concerned("clusters/other/castle/sites/a.yaml")).toHaveLength(3);
 });
 
-it("is no component's where only castle's record of its folder changed", () => {
+it("a change to only castle's record file affects no component", () => {
   expect(concerned("clusters/fortress/castle/.castle.json")).toEqual([]);
   expect(concerned()).toEqual([]);
 });
 
-it("is no component's where only an application changed", () => {
+it("a change to only an application affects no component", () => {
   expect(concerned("clusters/fortress/apps/shop/release.yaml")).toEqual([]);
 });

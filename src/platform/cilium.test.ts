@@ -8,7 +8,7 @@ const NETWORK =
   "network: { cni: cilium, cilium: { values: { cgroup: { hostRoot: /own }, bpf: { masquerade: true } } },";
 const rack = parseCastle(RACK_SPEC.replace("network: {", NETWORK));
 
-test("the user's values win key by key", () => {
+test("the user's values override the defaults key by key", () => {
   expect(buildCiliumValues(rack)).toMatchObject({
     cgroup: { hostRoot: "/own", autoMount: { enabled: false } },
     bpf: { masquerade: true, hostLegacyRouting: true },

@@ -17,7 +17,7 @@ function withSchema(openAPIV3Schema: unknown): Manifest {
 const ours = (schema: unknown) => slimDefinition(withSchema(schema), "metallb", "metallb");
 
 describe("an upstream definition", () => {
-  it("loses what its schemas say to people, at every depth", () => {
+  it("loses the descriptions in its schemas, at every depth", () => {
     const text = { type: "string", description: "for people" };
     const described = {
       description: "for people",
@@ -54,7 +54,7 @@ describe("an upstream definition", () => {
     expect(ours(schema).spec).toEqual(withSchema(schema).spec);
   });
 
-  it("is castle's, and stays when it leaves Git", () => {
+  it("is labeled as part of castle, and is not pruned when it is removed from Git", () => {
     const { metadata } = ours({ type: "object" });
     expect(metadata.labels).toMatchObject({ "app.kubernetes.io/part-of": "castle" });
     expect(metadata.annotations).toEqual({ "kustomize.toolkit.fluxcd.io/prune": "disabled" });

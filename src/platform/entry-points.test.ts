@@ -65,7 +65,7 @@ function objects(castle: Castle, file: string): Manifest[] {
     .flatMap(({ files }) => (name === "" ? Object.values(files).flat() : (files[name] ?? [])));
 }
 
-it("no spec gives a Service port that leads to another place than its entry point", () => {
+it("every Service port leads to its own entry point, for any spec", () => {
   fc.assert(
     fc.property(spec, (spec) => {
       const castle = castleOf(spec);
@@ -92,7 +92,7 @@ const label = /^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/;
 /** A Service's name may not begin with a digit. */
 const serviceName = /^[a-z](?:[-a-z0-9]{0,61}[a-z0-9])?$/;
 
-it("every name is one that Kubernetes accepts, whatever the sites are called", () => {
+it("every generated name is valid in Kubernetes, for any site names", () => {
   fc.assert(
     fc.property(spec, (spec) => {
       const all = objects(castleOf(spec), "sites");

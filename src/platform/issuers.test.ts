@@ -27,7 +27,7 @@ it.each([
   expect(siteIssuer(castleWith(tls), undefined)?.name).toBe(name);
 });
 
-it("a lab's authority stands in for the public ones, and for no other", () => {
+it("a lab's CA replaces the public ones, but not a private one", () => {
   const castle = castleWith('acme: letsencrypt, issuers: { inside: { acme: "https://ca.lan/dir" } }');
   const authority = { directory: "https://192.168.1.1:14000/dir", caBundle: "ROOT" };
   expect(listIssuers(castle, authority)).toEqual([
@@ -42,7 +42,7 @@ const acme = (tls: string) => {
   return clusterIssuer(issuer)["spec"];
 };
 
-it("names are proved over HTTP, by DNS, or by DNS in some zones", () => {
+it("an issuer uses HTTP challenges, DNS challenges, or DNS challenges for some zones", () => {
   const cloudflare = { cloudflare: { apiTokenSecretRef: { name: "letsencrypt-dns", key: "secret" } } };
   const http = { http01: expect.anything() };
   expect(acme("acme: letsencrypt")).toMatchObject({ acme: { solvers: [http] } });
@@ -61,7 +61,7 @@ it("a name server that takes updates without a key needs no password", () => {
   });
 });
 
-it("a lab's authority gets no address where Let's Encrypt would get none", () => {
+it("the site issuer for a lab's CA gets no email address, as for Let's Encrypt", () => {
   const authority = { directory: "https://192.168.1.1:14000/dir", caBundle: "PEM" };
   const found = siteIssuer(castleWith("acme: letsencrypt, email: me@example.org"), authority);
   expect(found).toEqual({ name: "letsencrypt", directory: authority.directory, ca: "PEM" });

@@ -5,7 +5,7 @@ import { manifestText } from "./manifest-text.ts";
 
 const manifest = (data: unknown) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "x" }, data });
 
-it("is read back as it was, by a reader of YAML 1.1 as well", () => {
+it("manifest text is parsed back unchanged, also by a YAML 1.1 parser", () => {
   const leaf = fc.oneof(
     fc.string(),
     fc.constantFrom(
@@ -38,7 +38,7 @@ it("is read back as it was, by a reader of YAML 1.1 as well", () => {
   );
 });
 
-it("puts what a reader looks for first, and the rest in alphabetical order", () => {
+it("manifest text has the identifying keys first, and the rest in alphabetical order", () => {
   const text = manifestText("Header", [
     {
       spec: { b: 1, name: "m", a: 2 },
@@ -52,7 +52,7 @@ it("puts what a reader looks for first, and the rest in alphabetical order", () 
   );
 });
 
-it("leaves out what is undefined, and keeps one object a document", () => {
+it("manifest text omits undefined values, and has one object per document", () => {
   const text = manifestText("h", [manifest({ a: undefined, b: 1 }), manifest({})]);
   expect(parseAllDocuments(text).map((document) => document.toJS())).toEqual([
     manifest({ b: 1 }),

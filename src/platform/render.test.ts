@@ -63,7 +63,7 @@ describe("the generated folder", () => {
   const castle = castleOf(SPEC);
   const file = (path: string, more: Partial<PlatformContext>) => render(castle, more).get(path);
 
-  it.each([...render(castle)])("has the recorded bytes in %s", async (path, text) => {
+  it.each([...render(castle)])("matches the golden file for %s", async (path, text) => {
     await expect(text).toMatchFileSnapshot(new URL(`./golden/${path}`, import.meta.url).pathname);
   });
 
@@ -72,12 +72,12 @@ describe("the generated folder", () => {
     expect(render(small).get("traefik/deployment.yaml")).toContain("cpu: 50m");
   });
 
-  it("gives the same bytes again, whatever the order of the sources", () => {
+  it("is identical regardless of the order of the sources", () => {
     const reversed = Object.fromEntries(Object.entries(smallSources).reverse());
     expect([...renderPlatform(castle, reversed, context)]).toEqual([...render(castle)]);
   });
 
-  it("says in every file who writes it and where changes go", () => {
+  it("has a header in every file that names castle and the overrides folder", () => {
     for (const [path, text] of render(castle)) {
       if (path.includes("/chart/")) continue;
       expect(text.split("\n")[0]).toBe(
@@ -97,7 +97,7 @@ describe("the generated folder", () => {
     }
   });
 
-  it("names no object twice", () => {
+  it("contains no object twice", () => {
     const names = manifests(castle).map(
       ({ kind, metadata }) => `${kind} ${metadata.namespace ?? ""}/${metadata.name}`,
     );
@@ -109,7 +109,7 @@ describe("the generated folder", () => {
     expect(secrets.map((secret) => Object.keys(secret))).toEqual([["apiVersion", "kind", "metadata"]]);
   });
 
-  it("takes ACME's directory from the surroundings before the spec", () => {
+  it("prefers the ACME directory of the context to that of the spec", () => {
     const issuers = "cert-manager/issuers.yaml";
     expect(file(issuers, {})).toContain("https://acme-v02.api.letsencrypt.org/directory");
     expect(file(issuers, { acme: { directory: "https://192.168.1.1:14000/dir" } })).toContain(
@@ -117,7 +117,7 @@ describe("the generated folder", () => {
     );
   });
 
-  it("adds its issuers alone where the user has a cert-manager", () => {
+  it("adds only its issuers if the user has their own cert-manager", () => {
     const theirs = castleOf(SPEC.replace("tls: {", "tls: { certManager: external,"));
     const files = [...render(theirs).keys()].filter((path) => path.startsWith("cert-manager"));
     expect(files).toEqual(["cert-manager/issuers.yaml", "cert-manager/kustomization.yaml"]);
@@ -158,7 +158,7 @@ describe("monitoring", () => {
     for (const name of others) expect(JSON.stringify(order?.["spec"])).toContain(`{"name":"${name}",`);
   });
 
-  it("asks for Grafana's image where there is one, and leaves it out in a lab without internet access", () => {
+  it("includes Grafana on a rack, and omits it in a lab without internet access", () => {
     const rack = castleOf(
       SPEC.replace(
         /hypervisor: .*\n/,
@@ -186,7 +186,7 @@ registry: registry.lan/tazlab
     for (const name of ownImages(withRegistry)) expect(name).toMatch(/^registry\.lan\/tazlab\//);
   });
 
-  it("is silent about a quorum that one control plane never had to spare", () => {
+  it("has no alert for a quorum at risk with a single control plane", () => {
     const alone = castleOf(
       SPEC.replace(/hypervisor: .*\n/, "hypervisor: lab\nnodes: { controlPlanes: { count: 1 } }\n"),
     );
@@ -196,14 +196,14 @@ registry: registry.lan/tazlab
   });
 });
 
-describe("what the spec does not ask for", () => {
-  it("is nothing at all without gitops", () => {
+describe("the platform for a partial spec", () => {
+  it("is empty without gitops", () => {
     const castle = without("gitops");
     expect(render(castle).size).toBe(0);
     expect(renderOverrides(castle).size).toBe(0);
   });
 
-  it("is left out section by section", () => {
+  it("omits the components of each missing section", () => {
     const all = folders(castleOf(SPEC));
     expect(folders(without("loadBalancer"))).toEqual(all.filter((name) => !name.startsWith("metallb")));
     expect(folders(without("ingress"))).toEqual(
@@ -211,7 +211,7 @@ describe("what the spec does not ask for", () => {
     );
   });
 
-  it("has MetalLB answer on control planes only where there are no workers", () => {
+  it("lets MetalLB announce from control planes only if there are no workers", () => {
     const few = castleOf(
       SPEC.replace(/hypervisor: .*\n/, "hypervisor: lab\nnodes: { workers: { count: 0 } }\n"),
     );
@@ -219,7 +219,7 @@ describe("what the spec does not ask for", () => {
     expect(render(few).get("metallb/speaker.yaml")).toContain("--ignore-exclude-lb");
   });
 
-  it("leaves no redirect to a certificate that is not ordered", () => {
+  it("has no HTTPS redirect without TLS", () => {
     const castle = castleOf(SPEC.replace(/^ingress: .*$/m, "ingress: {}"));
     expect(text(castle)).not.toContain("redirections");
     expect(text(castle)).not.toContain("web-tls");
@@ -227,7 +227,7 @@ describe("what the spec does not ask for", () => {
   });
 });
 
-describe("Flux' order", () => {
+describe("the order of Flux Kustomizations", () => {
   const castle = castleOf(SPEC);
   const order = manifests(castle).filter(
     ({ kind, apiVersion }) => kind === "Kustomization" && /flux/.test(apiVersion),
@@ -276,7 +276,7 @@ it("Flux fetches for every component often enough to apply a push to its overrid
 
 const renderNodes = (nodes: string, more = "") => render(castleOf(`${SPEC}nodes: { ${nodes} }\n${more}`));
 
-describe("nodes that take the platform's pods", () => {
+describe("the platform is sized for the nodes that can run its pods", () => {
   const PLANE = "controlPlanes: { count: 1, workloads: true }";
   const POOL = 'pools: { db: { count: 2, taints: ["db=only:NoSchedule"] } }';
 

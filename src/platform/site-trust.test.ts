@@ -12,17 +12,17 @@ const castleWith = (tls: string) => {
   return spec.castle;
 };
 
-it("is the machine's own where a public authority issues", () => {
+it("a site is verified with the system's roots if a public CA issues its certificate", () => {
   expect(siteTrust(castleWith("acme: letsencrypt"), undefined)).toEqual({ ca: undefined, verified: true });
 });
 
-it("is not verified with the staging authority, unless another one stands in for it", () => {
+it("a site is not verified with the staging CA, unless another CA replaces it", () => {
   const staging = castleWith("acme: letsencrypt-staging");
   expect(siteTrust(staging, undefined)).toEqual({ ca: undefined, verified: false });
   expect(siteTrust(staging, "roots")).toEqual({ ca: "roots", verified: true });
 });
 
-it("is the root of a private authority that the spec names", () => {
+it("a site is verified with the private CA's root that the spec names", () => {
   const found = siteTrust(
     castleWith(`acme: "https://ca.lan/directory", ca: ${JSON.stringify(privateRoot)}`),
     undefined,

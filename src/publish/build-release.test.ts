@@ -51,7 +51,7 @@ const command = (script: string): SiteBuild => ({
   output: "dist",
 });
 
-it("serves a folder as it is, without what belongs to the repository", async () => {
+it("publishes a folder as it is, without the repository's own files", async () => {
   await source.commit({ ".gitignore": "dist/\n", Dockerfile: "FROM x\n", "posts/a.html": "<p>a</p>" });
   const release = await build(none);
   expect(release.files.map(({ path }) => path)).toEqual(["README.md", "index.html", "posts/a.html"]);
@@ -59,7 +59,7 @@ it("serves a folder as it is, without what belongs to the repository", async () 
   expect(release.tag).toBe(`blog-${release.commit.slice(0, 12)}`);
 });
 
-it("runs any build command, with the commit's time and nothing of the person's environment", async () => {
+it("runs a custom build command with the commit's time and without the user's environment", async () => {
   const environment = { ...gitEnvironment, TOKEN: "hunter2", TZ: "Asia/Tokyo", LC_ALL: "de_DE.UTF-8" };
   const script = `mkdir dist && { env | grep -E '^(SOURCE|TZ|LC|TOKEN)'; date -d @0 +%H; } > dist/env.html && cp index.html dist/`;
   const release = await build(command(script), { environment });
@@ -79,7 +79,7 @@ it("builds the same image twice, in another folder and another umask", async () 
   expect(again.digest).toBe(first.digest);
 });
 
-it("reports a build command's own words (row: build error)", async () => {
+it("reports the output of a failed build command", async () => {
   await expect(build(command("echo index.html:3: no such tag >&2; exit 3"))).rejects.toMatchObject({
     code: "build/failed",
     exitCode: 20,
@@ -87,18 +87,18 @@ it("reports a build command's own words (row: build error)", async () => {
   });
 });
 
-it("refuses an output without pages (row: no pages)", async () => {
+it("refuses an output without pages", async () => {
   await expect(build(command("true"))).rejects.toMatchObject({ code: "build/no-pages", exitCode: 20 });
 });
 
-it("refuses a site that lost its pages, unless it is meant (row: page count halves)", async () => {
+it("refuses a site that lost half of its pages, unless that is allowed", async () => {
   await expect(build(none, { livePages: Promise.resolve(2) })).rejects.toMatchObject({
     code: "build/pages-halved",
   });
   expect((await build(none, { livePages: Promise.resolve(2), allowFewerPages: true })).pages).toBe(1);
 });
 
-it("refuses the lock of a castle that makes images in another way, before anything is built", async () => {
+it("refuses a lock with another image layout version before building", async () => {
   await expect(build(command("false"), { layout: LAYOUT - 1 })).rejects.toMatchObject({
     code: "source/lock-layout",
     hint: expect.stringContaining("castle publish --lock"),
@@ -114,7 +114,7 @@ it("refuses a page that contains the path of its build folder", async () => {
   await expect(build(command(script))).rejects.toMatchObject({ code: "build/machine-path" });
 });
 
-it("publishes what only looks like a secret where the lock says so", async () => {
+it("publishes a suspected secret if the lock lists it under notSecret", async () => {
   const key = `<pre>-----BEGIN PRIVATE KEY-----\n${"A1b2".repeat(16)}\n</pre>`;
   await source.commit({ "keys.html": key });
   await expect(build(none)).rejects.toMatchObject({ code: "build/secret" });

@@ -22,7 +22,7 @@ describe("the Dockerfile of a site", () => {
     ["hugo", hugo],
     ["folder", folder],
     ["command", command],
-  ])("of a %s is the same bytes each time", async (name, lock) => {
+  ])("of kind %s is reproducible, and matches the golden file", async (name, lock) => {
     const text = renderDockerfile({ lock, basePort: 80 });
     expect(renderDockerfile({ lock: structuredClone(lock), basePort: 80 })).toBe(text);
     await expect(text).toMatchFileSnapshot(`golden/${name}.Dockerfile`);
@@ -56,7 +56,7 @@ describe("the Dockerfile of a site", () => {
     ]);
   });
 
-  it("makes nginx' configuration byte for byte as castle's own image has it", () => {
+  it("generates the same nginx configuration as castle's own image, byte for byte", () => {
     const release = "blog-0123456789ab";
     const text = renderDockerfile({ lock: folder, basePort: 80 }).replaceAll("\\\n", "\n");
     for (const [path, wanted] of Object.entries(renderServerConfiguration({ release, basePort: 80 }))) {
@@ -82,7 +82,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(site, { recursive: true, force: true }));
 
-it("writes its files, and over those of an earlier castle", async () => {
+it("is written over the files that an earlier castle version generated", async () => {
   await writeFile(join(site, "Dockerfile"), `# ${DOCKERFILE_MARK} of last year\nFROM b\n`);
   expect((await writeDockerFiles(site, texts)).map(({ changed }) => changed)).toEqual([true, true]);
   expect(await readFile(join(site, "Dockerfile"), "utf8")).toBe(texts.Dockerfile);
@@ -94,14 +94,14 @@ it.each([
   ["one that quotes castle's", "Dockerfile", `FROM nginx:1.29\n# as in "${DOCKERFILE_MARK}"\n`],
   ["an empty one", "Dockerfile", ""],
   ["a list of what Docker leaves out", ".dockerignore", "node_modules\n"],
-])("writes over nothing that a person wrote, nor beside it: %s", async (_what, name, text) => {
+])("is not written if the user has their own file: %s", async (_what, name, text) => {
   await writeFile(join(site, name), text);
   await expect(writeDockerFiles(site, texts)).rejects.toMatchObject({ code: "build/dockerfile-exists" });
   expect(await readdir(site)).toEqual([name]);
   expect(await readFile(join(site, name), "utf8")).toBe(text);
 });
 
-it("leaves a site of that name alone", async () => {
+it("is not written if a folder has that name", async () => {
   await mkdir(join(site, "Dockerfile"));
   await expect(writeDockerFiles(site, texts)).rejects.toThrow(/not overwritten/);
   expect(await readdir(site)).toEqual(["Dockerfile"]);

@@ -30,19 +30,19 @@ function before(past: readonly FileCommit[], live: { readonly tag?: string; read
 }
 
 describe("the release before the live one", () => {
-  it("is what was live when that one was new, not another bad one that was taken back", () => {
+  it("is the one that was live before it, not one that was rolled back", () => {
     const past = [A, B, A, C].map(byCastle);
     expect(before(past, { tag: C })).toBe(A);
     // Gone back to A once more: there is nothing before it, and no way forward to B or C.
     expect(before([...past, byCastle(A)], { tag: A })).toBeUndefined();
   });
 
-  it("twice back is two releases back, not to and fro", () => {
+  it("is two releases back after two rollbacks", () => {
     expect(before([A, B, C].map(byCastle), { tag: C })).toBe(B);
     expect(before([A, B, C, B].map(byCastle), { tag: B })).toBe(A);
   });
 
-  it("may be one that was committed by hand, or live where only a digest stands", () => {
+  it("is found if it was committed by hand, or if the live one has only a digest", () => {
     expect(before([byHand(A), byCastle(B)], { tag: B })).toBe(A);
     expect(before([byHand(A), byCastle(B)], { digest: digestOf(B) })).toBe(A);
   });

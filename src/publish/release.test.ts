@@ -8,12 +8,12 @@ it("names a release after its site and twelve digits of its commit", () => {
   expect(parseReleaseTag("blog", "blog-8c945ac01234")).toBe("8c945ac01234");
 });
 
-it("knows the seven digits of earlier releases", () => {
+it("recognizes the seven-digit tags of earlier releases", () => {
   expect(parseReleaseTag("blog", "blog-8c945ac")).toBe("8c945ac");
 });
 
 it.each(["latest", "v1", "blog-", "blog-8c945a", "blog-main", "blog-8C945AC", "other-8c945ac"])(
-  "does not take %s for a release",
+  "does not parse %s as a release tag",
   (tag) => {
     expect(parseReleaseTag("blog", tag)).toBeUndefined();
   },

@@ -27,7 +27,7 @@ const interrupt = (member: string): Step => ({ kind: "interrupt", member });
 const remove = (member: string): Step => ({ kind: "remove", member });
 const add = (member: string): Step => ({ kind: "add", member });
 
-describe("the seed's arithmetic", () => {
+describe("quorum arithmetic", () => {
   it.each([
     [1, 1, 0],
     [2, 2, 0],
@@ -45,7 +45,7 @@ describe("the seed's arithmetic", () => {
     });
   });
 
-  it("says how many are missing", () => {
+  it("shows how many voters are missing for quorum", () => {
     expect(formatQuorum(getQuorumStatus(votingMembers("aBC")))).toBe(
       "3 voters, 1 healthy, quorum 2, 1 short of quorum",
     );
@@ -75,25 +75,25 @@ describe("one step", () => {
     ["aBC", add("d"), "refused"],
     ["abc", add("a"), "safe"],
     ["abC", { kind: "end" }, "end"],
-  ] as const)("%s, %o: %s", (before, step, verdict) => {
+  ] as const)("with the members %s, %o gets the verdict %s", (before, step, verdict) => {
     expect(assessStep(votingMembers(before), step).verdict).toBe(verdict);
   });
 
-  it("shows the arithmetic", () => {
+  it("is refused with a reason that shows the voter counts", () => {
     expect(assessStep(votingMembers("abC"), interrupt("a")).reason).toBe(
       "quorum would be lost while it is down: 3 voters, 1 healthy, quorum 2, 1 short of quorum",
     );
   });
 });
 
-describe("steps in a row", () => {
-  it("replaces a dead control plane: out, then in", () => {
+describe("a sequence of steps", () => {
+  it("can replace a failed control plane by removing it and then adding one", () => {
     const plan = planSteps(votingMembers("abC"), [remove("c"), add("d")]);
     expect(plan.allowed).toBe(true);
     expect(plan.steps.at(-1)?.after).toMatchObject({ voters: 3, healthy: 3 });
   });
 
-  it("does not scale three down to one while one is dead and none replaced it", () => {
+  it("cannot remove a healthy voter of three while another is down", () => {
     const plan = planSteps(votingMembers("abC"), [remove("a"), remove("c")]);
     expect(plan.steps.map(({ verdict }) => verdict)).toEqual(["refused", "safe"]);
     expect(plan.allowed).toBe(false);
@@ -115,8 +115,8 @@ const anyStep = tuple(
   constantFrom("v0", "v1", "v2", "v3", "v4", "v5", "v6", "v7", "v8", "l0", "n0", "n1", "n2"),
 ).map(([kind, member]): Step => ({ kind, member }));
 
-describe("any electorate, any steps", () => {
-  it("what is called safe never takes quorum from a cluster that has it", () => {
+describe("for any members and steps", () => {
+  it("a safe step never makes a cluster lose quorum", () => {
     const walk = property(anyMembers, array(anyStep, { maxLength: 12 }), (start, steps) => {
       let current = start;
       return steps.every((step) => {
@@ -139,7 +139,7 @@ describe("any electorate, any steps", () => {
     expect(() => assert(unchanged)).not.toThrow();
   });
 
-  it("a refused step would lose quorum, or there is none, or the end of it, or no room for a learner", () => {
+  it("a step that keeps quorum and a voter, and adds no second learner, is never refused", () => {
     const needed = property(anyMembers, anyStep, (votingMembers, step) => {
       const { verdict, before, during, after } = assessStep(votingMembers, step);
       const room = step.kind !== "add" || votingMembers.learners.length === 0;

@@ -28,20 +28,20 @@ describe("the encrypted file", () => {
 
   secretStoreSuite(() => () => store());
 
-  it("holds no clear text, and its identity is for its owner alone", async () => {
+  it("contains no plaintext, and only the owner can read its identity", async () => {
     await store().put({ "talos-secrets": new Secret("the bundle") });
     expect(await readFile(file(), "utf8")).not.toContain("bundle");
     expect((await stat(join(folder, "identity"))).mode & 0o777).toBe(0o600);
   });
 
-  it("stays as it is, byte for byte, when the same is put again", async () => {
+  it("is not rewritten when the same value is stored again", async () => {
     await store().put({ kubeconfig: new Secret("same") });
     const before = await readFile(file(), "utf8");
     await store().put({ kubeconfig: new Secret("same") });
     expect(await readFile(file(), "utf8")).toBe(before);
   });
 
-  it("is opened once, and again only when another has written it", async () => {
+  it("is decrypted once, and again only after another process has written it", async () => {
     await store().put({ kubeconfig: new Secret("one") });
     opened = 0;
     const run = store();
@@ -55,7 +55,7 @@ describe("the encrypted file", () => {
     expect(opened).toBe(1);
   });
 
-  it("is refused to another identity, and where it is damaged, with what to do", async () => {
+  it("is reported as unreadable with another identity, or if it is damaged", async () => {
     await store().put({ kubeconfig: new Secret("mine") });
     await ageIdentity(join(folder, "other"), undefined);
     await expect(store("other").get("kubeconfig")).rejects.toMatchObject({ code: "secrets/unreadable" });
@@ -65,7 +65,7 @@ describe("the encrypted file", () => {
     });
   });
 
-  it("makes up no identity for a file that another one has locked", async () => {
+  it("does not get a new identity if its own is missing", async () => {
     await store().put({ kubeconfig: new Secret("mine") });
     await expect(store("lost").get("kubeconfig")).rejects.toMatchObject({
       code: "secrets/identity",

@@ -9,7 +9,7 @@ import { type InfisicalServer, serveInfisical, writeInfisicalSettings } from "..
 import { Secret } from "../support/secret.ts";
 import { type InfisicalSettings, infisicalStore } from "./infisical.ts";
 
-describe("Infisical, by its official SDK, against the stand-in", () => {
+describe("Infisical, through its official SDK and a test server,", () => {
   let folder = "";
   let server: InfisicalServer;
   beforeEach(async () => {
@@ -33,14 +33,14 @@ describe("Infisical, by its official SDK, against the stand-in", () => {
 
   secretStoreSuite(() => () => store());
 
-  it("keeps castles of one project apart", async () => {
+  it("separates the clusters of one project", async () => {
     await store().put({ "talos-secrets": new Secret("one") });
     await store({ castle: "keep" }).put({ "talos-secrets": new Secret("two") });
     expect((await store().get("talos-secrets"))?.reveal()).toBe("one");
     expect(await store({ castle: "keep", environment: "dev" }).get("talos-secrets")).toBeUndefined();
   });
 
-  it("does not overwrite what another castle of that name kept a moment ago", async () => {
+  it("does not overwrite what another cluster with the same name has just stored", async () => {
     const [one, two] = [store(), store()];
     await Promise.all([one.list(), two.list()]);
     await one.put({ "talos-secrets": new Secret("one") });
@@ -52,7 +52,7 @@ describe("Infisical, by its official SDK, against the stand-in", () => {
     expect((await store().get("kubeconfig"))?.reveal()).toBe("later");
   });
 
-  it("outlives a restart of the server, in files for its owner alone", async () => {
+  it("keeps secrets across a server restart, in files that only the owner can read", async () => {
     await store().put({ kubeconfig: new Secret("kept") });
     await server.close();
     server = await serveInfisical({ folder, port: 0 });
@@ -62,7 +62,7 @@ describe("Infisical, by its official SDK, against the stand-in", () => {
     expect((await stat(join(folder, "identity.json"))).mode & 0o777).toBe(0o600);
   });
 
-  it("names what is refused, and what to do", async () => {
+  it("reports a refused request with a fix", async () => {
     const wrong = { clientId: server.clientId, clientSecret: new Secret("0".repeat(64)) };
     await expect(store({ login: () => wrong }).get("kubeconfig")).rejects.toMatchObject({
       code: "secrets/refused",
@@ -79,7 +79,7 @@ describe("Infisical, by its official SDK, against the stand-in", () => {
     });
   });
 
-  it("distinguishes a mistyped environment from a castle that has kept nothing yet", async () => {
+  it("distinguishes a mistyped environment from a cluster that has no secrets yet", async () => {
     const mistyped = {
       code: "secrets/refused",
       message: expect.stringMatching(/no environment production .* dev, staging, prod/),
@@ -90,7 +90,7 @@ describe("Infisical, by its official SDK, against the stand-in", () => {
     expect(await store({ environment: "staging" }).list()).toEqual([]);
   });
 
-  it("ends where an identity may write and not read, and names the right", async () => {
+  it("fails if the identity can write but not read, and names the missing permission", async () => {
     await store().put({ "talos-secrets": new Secret("bundle") });
     await writeInfisicalSettings(server, {
       permissions: [
@@ -110,7 +110,7 @@ describe("Infisical, by its official SDK, against the stand-in", () => {
     await expect(store({ castle: "keep" }).put(bundle)).rejects.toMatchObject(unreadable);
   });
 
-  it("gets a new token where the old one ended within the run", async () => {
+  it("gets a new token if the old one expires during the run", async () => {
     await writeInfisicalSettings(server, { accessTokenTTL: 60 });
     const run = store();
     await run.put({ kubeconfig: new Secret("early") });
@@ -135,7 +135,7 @@ describe("Infisical, by its official SDK, against the stand-in", () => {
     });
   });
 
-  it("asks for the right to make its folder where that is missing, and not where the folder is", async () => {
+  it("asks for permission to create its folder only if the folder is missing", async () => {
     const secrets = ["describeSecret", "readValue", "create", "edit"] as const;
     const permissions = [
       { subject: "secrets" as const, action: [...secrets], secretPath: "/castle/fortress" },
@@ -155,7 +155,7 @@ describe("Infisical, by its official SDK, against the stand-in", () => {
     expect((await store().get("kubeconfig"))?.reveal()).toBe("x");
   });
 
-  it("says that it can be read while writes fail", async () => {
+  it("reports a server that serves reads but fails on writes", async () => {
     await store().put({ kubeconfig: new Secret("old") });
     await writeInfisicalSettings(server, { writes: "fail" });
     const run = store();
@@ -167,7 +167,7 @@ describe("Infisical, by its official SDK, against the stand-in", () => {
   });
 
   // The SDK alone would try for longer than a test may take.
-  it("says that the server does not answer", async () => {
+  it("reports a server that does not respond", async () => {
     await server.close();
     await expect(store().get("kubeconfig")).rejects.toMatchObject({
       code: "secrets/unreachable",
@@ -176,7 +176,7 @@ describe("Infisical, by its official SDK, against the stand-in", () => {
     server = await serveInfisical({ folder, port: 0 });
   });
 
-  it("takes a server that fails for one that is away", async () => {
+  it("treats a server error as an unreachable server", async () => {
     await withServer(503, async (url) => {
       await expect(store({ url }).get("kubeconfig")).rejects.toMatchObject({ code: "secrets/unreachable" });
     });

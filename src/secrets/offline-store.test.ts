@@ -11,7 +11,7 @@ import { infisicalStore } from "./infisical.ts";
 import { offlineStore } from "./offline-store.ts";
 import { formerName } from "./store.ts";
 
-describe("a store whose server may be away", () => {
+describe("a store whose server may be unreachable", () => {
   let folder = "";
   let server: InfisicalServer;
   let warnings: CastleError[] = [];
@@ -55,7 +55,7 @@ describe("a store whose server may be away", () => {
   };
   const port = () => Number(new URL(server.url).port);
 
-  it("keeps what is put while the server does not answer, says so once, and catches up", async () => {
+  it("queues writes while the server is unreachable, warns once, and syncs them later", async () => {
     await server.close();
     const away = run();
     expect(await away.get("talos-secrets")).toBeUndefined();
@@ -76,7 +76,7 @@ describe("a store whose server may be away", () => {
     expect(await run().sync()).toEqual([]);
   });
 
-  it("catches up by itself with the next thing that is asked of it", async () => {
+  it("syncs queued writes automatically with the next request", async () => {
     await server.close();
     await run().put({ "talos-secrets": new Secret("bundle") });
     await restoreServer(port());
@@ -84,7 +84,7 @@ describe("a store whose server may be away", () => {
     expect((await remote().list()).map(({ name }) => name)).toEqual(["kubeconfig", "talos-secrets"]);
   });
 
-  it("knows what the server held when it goes away, on the machine that saw it", async () => {
+  it("serves cached secrets during an outage, but only on the machine that read them", async () => {
     await remote().put({ "talos-secrets": new Secret("bundle") });
     await run().get("talos-secrets");
     await server.close();
@@ -96,7 +96,7 @@ describe("a store whose server may be away", () => {
     await expect(run().sync()).rejects.toMatchObject({ code: "secrets/unreachable" });
   });
 
-  it("mixes no two castles that got one name while they could not see each other", async () => {
+  it("reports a conflict between two clusters that got the same name during an outage", async () => {
     await server.close();
     await run("one").put({ "talos-secrets": new Secret("of one"), kubeconfig: new Secret("to one") });
     await restoreServer(port());
@@ -110,7 +110,7 @@ describe("a store whose server may be away", () => {
     expect((await remote().get("talos-secrets"))?.reveal()).toBe("of two");
   });
 
-  it("is not patient with a server that refuses", async () => {
+  it("fails instead of queuing a write if the server rejects the login", async () => {
     const { clientSecret } = server;
     server = { ...server, clientSecret: "wrong" };
     await expect(run().put({ kubeconfig: new Secret("x") })).rejects.toMatchObject({
@@ -128,7 +128,7 @@ describe("a store whose server may be away", () => {
     await restoreServer(at);
   };
 
-  it("makes no new castle because the store lost the old one, and writes it back on request", async () => {
+  it("reports secrets that the server has lost, and writes them back on request", async () => {
     await run().put({ "talos-secrets": new Secret("bundle"), kubeconfig: new Secret("config") });
     await loseAll();
     await expect(run().get("talos-secrets")).rejects.toMatchObject({
@@ -149,7 +149,7 @@ describe("a store whose server may be away", () => {
     expect((await remote().get("kubeconfig"))?.reveal()).toBe("config");
   });
 
-  it("asks too where castle.yaml names another environment, or another kind of store than before", async () => {
+  it("also reports missing secrets if castle.yaml names another environment or kind of store", async () => {
     await run().put({ "talos-secrets": new Secret("bundle") });
     await expect(run("here", false, "dev").get("talos-secrets")).rejects.toMatchObject({
       code: "secrets/missing",
@@ -169,7 +169,7 @@ describe("a store whose server may be away", () => {
     expect((await remote("dev").get("talos-secrets"))?.reveal()).toBe("of the file");
   });
 
-  it("brings back what can never be made again, and follows a new identity", async () => {
+  it("restores a lost disk key automatically, and accepts a new cluster identity", async () => {
     await run().put({ "talos-secrets": new Secret("old"), "disk-key": new Secret("key") });
     await loseAll();
     const old = new Secret("old");
@@ -180,7 +180,7 @@ describe("a store whose server may be away", () => {
     expect((await run().get("talos-secrets"))?.reveal()).toBe("new");
   });
 
-  it("still reads where nothing may be written, and reports what waits", async () => {
+  it("still reads without write permission, and reports the queued writes", async () => {
     await run().put({ "talos-secrets": new Secret("bundle"), kubeconfig: new Secret("old") });
     await writeInfisicalSettings(server, {
       permissions: [{ subject: "secrets", action: ["describeSecret", "readValue"], secretPath: "/**" }],
@@ -199,7 +199,7 @@ describe("a store whose server may be away", () => {
     expect(await run("here", true).sync()).toEqual(["kubeconfig"]);
   });
 
-  it("does not begin a castle whose secrets may not be kept", async () => {
+  it("does not create a cluster whose secrets cannot be stored", async () => {
     await writeInfisicalSettings(server, { writes: "approval" });
     await expect(run().put({ "talos-secrets": new Secret("bundle") })).rejects.toMatchObject({
       code: "secrets/refused",
@@ -208,7 +208,7 @@ describe("a store whose server may be away", () => {
     expect(await run().get("talos-secrets")).toBeUndefined();
   });
 
-  it("operates a castle that it knows while the identity is locked, and begins none", async () => {
+  it("serves a known cluster while the identity is locked, but refuses a new one", async () => {
     await run().put({ "talos-secrets": new Secret("bundle") });
     const { clientSecret } = server;
     server = { ...server, clientSecret: "wrong" };

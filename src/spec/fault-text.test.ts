@@ -7,7 +7,7 @@ function formatted(text: string): string {
   return "faults" in parsed ? formatFaults(parsed.faults, text) : "";
 }
 
-test("a fault shows its line, a caret under the place and what would be right", () => {
+test("an error shows its line, a caret at its column, and a hint", () => {
   expect(formatted("castle: fortress\nhypervisor: lab\nnetwork: { vip: 192.168.1.212 }\n")).toBe(
     `castle.yaml:3:17: network.vip is 192.168.1.212, the address of control plane 2
   3 | network: { vip: 192.168.1.212 }
@@ -18,7 +18,7 @@ test("a fault shows its line, a caret under the place and what would be right", 
   );
 });
 
-test("an empty file has no line to show", () => {
+test("the error for an empty file shows no source line", () => {
   expect(formatted("")).toBe("castle.yaml:1:1: the file is empty\n  castle init writes one\n\n1 error");
 });
 

@@ -198,7 +198,7 @@ test("the specs that are mutated are valid", () => {
   );
 });
 
-test.each(Object.entries(mutations))("one mutation, one fault, at its line: %s", (_, mutation) => {
+test.each(Object.entries(mutations))("one mutation causes one error, at its line: %s", (_, mutation) => {
   const fitting = variant.map(
     (one): Variant => ({
       ...one,

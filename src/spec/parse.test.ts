@@ -15,8 +15,8 @@ function read(name: string) {
   };
 }
 
-describe("faulty specs", () => {
-  test("there are enough of them", () => {
+describe("faulty specs are rejected with the expected errors", () => {
+  test("in at least 60 examples", () => {
     expect(names.length).toBeGreaterThanOrEqual(60);
   });
 
@@ -44,15 +44,15 @@ const workersOf = (text: string) => {
   return "castle" in parsed ? parsed.castle.nodes.filter(({ role }) => role === "worker").length : undefined;
 };
 
-describe("what the author could mean", () => {
-  test("a patch that moves the pods makes their usual network free", () => {
+describe("the spec parser", () => {
+  test("frees the default pod network if a patch sets another one", () => {
     const text = "castle: fortress\nhypervisor: lab\nnetwork: { cidr: 10.244.0.0/24 }\n";
     const patch = 'talos: { patches: [{ cluster: { network: { podSubnets: ["172.20.0.0/16"] } } }] }\n';
     expect(faultsOf(text)).toEqual(["network.cidr"]);
     expect(faultsOf(text + patch)).toEqual([]);
   });
 
-  test("anchors and aliases are read", () => {
+  test("reads anchors and aliases", () => {
     const text = `castle: fortress
 hypervisor: lab
 nodes:
@@ -65,11 +65,11 @@ nodes:
     ]);
   });
 
-  test("an alias inside of its own anchor is a fault, not an endless loop", () => {
+  test("reports an alias inside its own anchor as an error, instead of looping", () => {
     expect(faultsOf("castle: fortress\nhypervisor: lab\ntalos: &t\n  patches: [*t]\n")).toHaveLength(1);
   });
 
-  test("a rack without workers has none; the lab has two", () => {
+  test("defaults to no workers on a rack, and to two in a lab", () => {
     const rack = `castle: fortress
 hypervisor: { proxmox: { endpoint: "https://pve.lan:8006", node: pve } }
 network: { cidr: 192.168.1.0/24, gateway: 192.168.1.1, vip: 192.168.1.210 }

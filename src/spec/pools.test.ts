@@ -129,7 +129,7 @@ talos: { extensions: [e/all] }`,
   });
 });
 
-describe("one mistake is one fault", () => {
+describe("one mistake causes one error", () => {
   it.each([
     ["count: 3", "has names for only 2 of 3 nodes"],
     ["hosts: [pve1, pve9]", "list pve9 in hypervisor.proxmox.nodes"],

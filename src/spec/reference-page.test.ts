@@ -13,6 +13,6 @@ test.each([
   "| `sites[].skipSubmodules` | list of strings |",
   "| `ingress.tls.issuers.NAME.dns.zones` |",
   "| `upgrade.checks[].url` | string |",
-])("it has the keys of unions, lists and mappings: %s", (row) => {
+])("the reference lists the keys of unions, lists and mappings: %s", (row) => {
   expect(renderReferencePage()).toContain(row);
 });

@@ -9,7 +9,7 @@ function parse(network: string, text = "", more = "") {
   return parseSpec(`castle: home\nhypervisor: lab\nnetwork: { ${network} }\n${more}`, "castle.yaml", files);
 }
 
-test("values remember that their file is encrypted", () => {
+test("values record that their file is encrypted", () => {
   expect(parse('cni: cilium, cilium: { values: "@a.yaml" }', "MTU: 1400")).toMatchObject({
     castle: { network: { kubeProxy: false, cilium: { values: { MTU: 1400 }, encrypted: true } } },
   });

@@ -28,7 +28,7 @@ describe("storage", () => {
     ]);
   });
 
-  it("includes control planes that a patch opens", () => {
+  it("includes control planes that a patch makes schedulable", () => {
     expect(
       listDisks(`${STORAGE}talos: { patches: [{ cluster: { allowSchedulingOnControlPlanes: true } }] }`),
     ).not.toContain(undefined);

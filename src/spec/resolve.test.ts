@@ -24,7 +24,7 @@ const wardenOf = (text: string) => castleOf(text).network.vipWarden;
 const workers = (castle: unknown[][]) => castle.filter(([name]) => String(name).includes("worker"));
 
 describe("resolve", () => {
-  test("a name and the lab are a castle, and derived names, MACs, ids and hosts never change", () => {
+  test("needs only a name and the lab, and derives stable names, MACs, IDs and hosts", () => {
     expect(idsOf(castleOf(SHORTEST))).toEqual([
       ["fortress-cp-1", "192.168.1.211", "BC:24:11:F6:BA:FA", 642000, "pve1"],
       ["fortress-cp-2", "192.168.1.212", "BC:24:11:F2:29:3F", 642001, "pve2"],
@@ -34,14 +34,14 @@ describe("resolve", () => {
     ]);
   });
 
-  test("the lab's example is what the shortest file gives, but for metrics-server and the folder of its site", () => {
+  test("the lab example equals the shortest spec, except for metrics-server and its site's folder", () => {
     const { sites = [], ...rest } = example("lab");
     const { sites: usual = [], ...shortest } = castleOf(`${SHORTEST}${METRICS}gitops: {}\n`);
     expect(rest).toEqual(shortest);
     expect(sites).toEqual(usual.map((site) => ({ ...site, source: "../blog-src" })));
   });
 
-  test("gitops brings a pool, an ingress with certificates and a site along in a lab, and nothing does without it", () => {
+  test("in a lab, a pool, an ingress with TLS and a site are defaults only with gitops", () => {
     expect(castleOf(`${SHORTEST}network: { cidr: 10.1.2.0/24 }\ngitops: {}\n`)).toMatchObject({
       gitops: { branch: "main", path: "clusters/fortress" },
       loadBalancer: { pool: "10.1.2.230-10.1.2.239" },
@@ -54,7 +54,7 @@ describe("resolve", () => {
     expect(castleOf(`${SHORTEST}gitops: {}\nsites: []\n`)).toMatchObject({ sites: [] });
   });
 
-  test("the templates are valid, and the lab's says nothing but the defaults and metrics-server", () => {
+  test("the templates are valid, and the lab template has only the defaults and metrics-server", () => {
     expect(castleOf(renderTemplate("fortress", "lab"))).toEqual(castleOf(SHORTEST + METRICS));
     expect(castleOf(renderTemplate("keep", "proxmox")).hypervisor).toMatchObject({
       kind: "proxmox",
@@ -62,7 +62,7 @@ describe("resolve", () => {
     });
   });
 
-  test("everything behind a # in a template is valid as well", () => {
+  test("the commented-out settings in the templates are valid too", () => {
     for (const kind of ["lab", "proxmox"] as const) {
       const text = renderTemplate("fortress", kind)
         .split("\n")
@@ -81,7 +81,7 @@ describe("resolve", () => {
     expect(workers(idsOf(castleOf(spread)))).toEqual(workers(before));
   });
 
-  test("two castles share no MAC, and usually no VM ID", () => {
+  test("two clusters share no MAC, and usually no VM ID", () => {
     const castles = Array.from({ length: 20 }, (_, index) =>
       castleOf(`castle: castle-${index}\nhypervisor: lab\n`),
     );
@@ -107,7 +107,7 @@ describe("resolve", () => {
     expect(nodes[3]?.address).toBe("10.7.0.214");
   });
 
-  test("a VIP has a warden where it has somewhere to go and an image is known", () => {
+  test("vip-warden is enabled if there are several control planes and its image is known", () => {
     expect(wardenOf(`${SHORTEST}nodes: { controlPlanes: { count: 1 } }\n`)).toBeUndefined();
     expect(wardenOf(`${SHORTEST}network: { vipWarden: off }\n`)).toBeUndefined();
     expect(example("rack").network.vipWarden).toBeUndefined();
@@ -117,7 +117,7 @@ describe("resolve", () => {
     expect(wardenOf(`${SHORTEST}network: { vipWarden: "${own}" }\n`)).toBe(own);
   });
 
-  test("a rack's patches, ids and extensions arrive", () => {
+  test("a rack's patches, IDs and extensions are applied", () => {
     const castle = example("rack");
     expect(castle.nodes.map(({ host }) => host)).toEqual(["pve1", "pve2", "pve3", "pve3", "pve2"]);
     expect(castle.nodes[3]).toMatchObject({
@@ -134,14 +134,14 @@ describe("resolve", () => {
 
 const idsFor = (text: string) => warnings(castleOf(text)).map(({ id }) => id);
 
-describe("warnings", () => {
-  test("none for the examples and a new lab", () => {
+describe("a resolved spec causes", () => {
+  test("no warning for the examples and a new lab", () => {
     expect(idsFor(renderTemplate("fortress", "lab"))).toEqual([]);
     expect(warnings(example("lab"))).toEqual([]);
     expect(warnings(example("rack"))).toEqual([]);
   });
 
-  test("the quorum on one host", () => {
+  test("a warning if a quorum of control planes is on one host", () => {
     expect(idsFor("castle: fortress\nhypervisor: { lab: { hosts: [pve1] } }\n")).toEqual([
       "quorum-on-one-host",
     ]);
@@ -149,13 +149,13 @@ describe("warnings", () => {
     expect(warning?.message).toContain("fortress-cp-1, fortress-cp-3) are on a");
   });
 
-  test("no discovery, which costs workers their way to the API", () => {
+  test("a warning if discovery is off and there are workers", () => {
     const off = `${SHORTEST}talos: { discovery: "off" }\n`;
     expect(idsFor(off)).toEqual(["discovery-off"]);
     expect(idsFor(`${off}nodes: { workers: { count: 0 } }\n`)).toEqual(["no-workers"]);
   });
 
-  test("what will not work as it is written", () => {
+  test("a warning for each setting that will not work as written", () => {
     const nodes = "nodes: { controlPlanes: { count: 1 }, workers: { count: 0 } }\n";
     expect(
       idsFor(

@@ -5,8 +5,8 @@ import { connectFirst } from "./connect-first.ts";
 const never = new AbortController().signal;
 const accepting = async () => new Socket();
 
-describe("firstToAccept", () => {
-  it("tries the next beside one that stays silent, and calls the silent one off", async () => {
+describe("connectFirst", () => {
+  it("tries the next target while one does not respond, and then aborts the first", async () => {
     const winner = new Socket();
     const calledOff: string[] = [];
     const won = await connectFirst(
@@ -26,7 +26,7 @@ describe("firstToAccept", () => {
     expect(calledOff).toEqual(["silent"]);
   });
 
-  it("does not ask the second while the first accepts", async () => {
+  it("does not try the second target if the first accepts", async () => {
     const attempts: string[] = [];
     await connectFirst(
       ["first", "second"],
@@ -39,7 +39,7 @@ describe("firstToAccept", () => {
     expect(attempts).toEqual(["first"]);
   });
 
-  it("moves on at once after a refusal, and ends with the last one's error", async () => {
+  it("continues immediately after a refusal, and fails with the last target's error", async () => {
     const attempts: string[] = [];
     const refused = connectFirst(
       ["a", "b", "c"],
@@ -53,7 +53,7 @@ describe("firstToAccept", () => {
     expect(attempts).toEqual(["a", "b", "c"]);
   });
 
-  it("closes the one that comes second", async () => {
+  it("closes a connection that completes second", async () => {
     const late = new Socket();
     let accept: ((socket: Socket) => void) | undefined;
     const won = connectFirst(
@@ -72,7 +72,7 @@ describe("firstToAccept", () => {
     expect(late.destroyed).toBe(true);
   });
 
-  it("has nothing to try without targets, or when called off before", async () => {
+  it("fails without targets, or if it is already aborted", async () => {
     await expect(connectFirst([], accepting, { attemptDelay: 1, signal: never })).rejects.toThrow(
       "no target",
     );

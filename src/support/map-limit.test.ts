@@ -2,7 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { mapLimit } from "./map-limit.ts";
 
-it("all is done, a few at a time, and returned in order", async () => {
+it("all items are processed with limited concurrency, and returned in order", async () => {
   let now = 0;
   let most = 0;
   const times = [9, 1, 5, 1, 7, 1, 3];
@@ -16,7 +16,7 @@ it("all is done, a few at a time, and returned in order", async () => {
   expect({ done, most }).toEqual({ done: times, most: 3 });
 });
 
-it("nothing is begun after a failure", async () => {
+it("no item is started after a failure", async () => {
   const begun: number[] = [];
   const work = async (item: number) => {
     begun.push(item);

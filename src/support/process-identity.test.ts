@@ -8,15 +8,15 @@ function stat(state: string): string {
   return `42 (a) b (c) ${state} 1 ${"0 ".repeat(17)}777 0`;
 }
 
-test("a process is known by its start time, whatever its name holds", () => {
+test("a process's start time is parsed regardless of the characters in its name", () => {
   expect(parseStartTime(stat("S"))).toBe("777");
 });
 
-test("a zombie is no process", () => {
+test("a zombie does not count as a running process", () => {
   expect(parseStartTime(stat("Z"))).toBeUndefined();
 });
 
-test("the same pid with another start, or of another boot, is another process", async () => {
+test("the same PID with another start time or boot ID is another process", async () => {
   const own = await identify(pid);
   if (own === undefined) throw new Error("this process is not found");
   expect(await isAlive(own)).toBe(true);
@@ -24,7 +24,7 @@ test("the same pid with another start, or of another boot, is another process", 
   expect(await isAlive({ ...own, boot: "an earlier one" })).toBe(false);
 });
 
-test("a process is ended, and its namesake of an earlier time is not", async () => {
+test("a process is terminated only if its start time matches", async () => {
   const child = spawn("sleep", ["300"], { stdio: "ignore" });
   const exit = once(child, "exit");
   const identity = await identify(child.pid ?? 0);

@@ -11,22 +11,22 @@ it("returns output, errors and exit code of a program that reads its input", asy
   expect([end?.stdout.toString(), end?.stderr.toString()]).toEqual(["input", "error\n"]);
 });
 
-it("knows no program that is not there", async () => {
+it("returns undefined for a program that does not exist", async () => {
   expect(await runProgram("/nowhere/program", [], { timeout: 60_000 })).toBeUndefined();
 });
 
-it("bears a program that does not read what it is given", async () => {
+it("tolerates a program that does not read its input", async () => {
   const end = await shell("exec 0<&-; exit 0", { input: Buffer.alloc(4 * 1024 * 1024) });
   expect(end?.exitCode).toBe(0);
 });
 
-it("ends at the deadline what the program started as well, which holds its pipes", async () => {
+it("at the timeout, also terminates child processes that hold the program's pipes", async () => {
   const end = await shell("sleep 600 & echo $!; wait", { timeout: 200 });
   expect(end).toMatchObject({ stopped: "late", exitCode: undefined, endedBy: "SIGTERM" });
   expect(await stateOf(end?.stdout.toString())).toMatch(/^(?:Z|$)/);
 });
 
-it("ends one that does not listen, and does not wait for who left it", async () => {
+it("kills a program that ignores SIGTERM, and does not wait for its detached children", async () => {
   const end = await shell("trap '' TERM; setsid sleep 20 & echo $!; while :; do sleep 1; done", {
     timeout: 200,
   });
@@ -34,7 +34,7 @@ it("ends one that does not listen, and does not wait for who left it", async () 
   kill(Number(end?.stdout.toString()), "SIGKILL");
 });
 
-it("ends when it is interrupted, also before it began", async () => {
+it("stops a program when it is interrupted, even before it has started", async () => {
   const { signal, abort } = interruption();
   const running = shell("sleep 600", { signal });
   abort();

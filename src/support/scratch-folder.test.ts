@@ -10,14 +10,14 @@ beforeEach(async () => {
 });
 afterEach(() => rm(root, { recursive: true }));
 
-it("is the user's alone, and goes when its run is over", async () => {
+it("a scratch folder is accessible only to its owner, and is deleted after its run", async () => {
   const folder = await openScratch("work", root);
   expect((await stat(folder.path)).mode & 0o777).toBe(0o700);
   await folder.remove();
   expect(await readdir(root)).toEqual([]);
 });
 
-it("removes what a killed run left, and nothing of a living one, another purpose or another container", async () => {
+it("the folders of killed runs are deleted, but not those of other runs, purposes or containers", async () => {
   const living = await openScratch("work", root);
   const name = basename(living.path);
   const [, , namespace = "", pid = "", mark = ""] = name.split("-");
@@ -37,7 +37,7 @@ it("removes what a killed run left, and nothing of a living one, another purpose
   expect((await readdir(root)).toSorted()).toEqual(kept.toSorted());
 });
 
-it("has a path without links", async () => {
+it("a scratch folder's path contains no symbolic links", async () => {
   await symlink(root, join(root, "link"));
   const folder = await openScratch("work", join(root, "link"));
   expect(folder.path).toBe(await realpath(folder.path));

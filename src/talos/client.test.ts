@@ -62,20 +62,20 @@ describe("calls", () => {
     });
   });
 
-  it("reach another node through the dialled one", async () => {
+  it("reach another node through the connected one", async () => {
     const { port } = await node({ machine: { Version } });
     const answer = await getVersion(client(port, OURS), { node: "192.168.1.214" });
     expect(answer.platform).toBe("192.168.1.214");
   });
 
-  it("take a node that has etcd data for bootstrapped", async () => {
+  it("treat a node that has etcd data as already bootstrapped", async () => {
     const { port } = await node({
       machine: { Bootstrap: refuse(status.ALREADY_EXISTS, "etcd data directory is not empty") },
     });
     expect(await bootstrap(client(port, OURS))).toBe("already-bootstrapped");
   });
 
-  it("report the error that a proxied node put into its answer", async () => {
+  it("report the error in the response of a proxied node", async () => {
     const messages = [{ metadata: { hostname: "fortress-w-1", error: "connection refused" } }];
     const { port } = await node({
       machine: { Version: (_call: object, reply: sendUnaryData<object>) => reply(null, { messages }) },
@@ -86,7 +86,7 @@ describe("calls", () => {
     });
   });
 
-  it("find a node that comes up after the first tries", async () => {
+  it("succeed once a node that was down comes up", async () => {
     const early = await fakeNode({});
     const { port } = early;
     early.stop();
@@ -101,7 +101,7 @@ describe("calls", () => {
       .toBeDefined();
   });
 
-  it("dial anew after a silent deadline", async () => {
+  it("use a new connection after a timeout", async () => {
     const { port, connections } = await startHangingServer();
     const calling = client(port, OURS);
     await expect(getVersion(calling, { deadline: 500 })).rejects.toMatchObject({
@@ -112,7 +112,7 @@ describe("calls", () => {
     await expect.poll(() => connections.length).toBe(2);
   });
 
-  it("end when their signal fires", async () => {
+  it("are interrupted when their signal is aborted", async () => {
     const { port } = await node({ machine: { Version: () => undefined } });
     const abort = new AbortController();
     const call = getVersion(client(port, OURS), { signal: abort.signal });
@@ -133,14 +133,14 @@ describe("errors", () => {
     [status.NOT_FOUND, "no such thing", "talos/not-found"],
     [status.UNAVAILABLE, "etcd is not running", "talos/unreachable"],
     [status.UNKNOWN, "disk on fire", "talos/call-failed"],
-  ])("of gRPC code %i become castle's own", async (code, details, expected) => {
+  ])("with gRPC code %i are translated to castle's error codes", async (code, details, expected) => {
     const { port } = await node({ machine: { Bootstrap: refuse(code, details) } });
     const failure = bootstrap(client(port, OURS));
     await expect(failure).rejects.toMatchObject({ code: expected });
     await expect(failure).rejects.toThrow("fortress-cp-1");
   });
 
-  it("name a node whose authority is another castle's", async () => {
+  it("have the code talos/refused if the node uses another cluster's CA", async () => {
     const { port } = await node({ machine: { Version } }, { castle: "stranger" });
     await expect(getVersion(client(port, OURS))).rejects.toMatchObject({
       code: "talos/refused",
@@ -148,14 +148,14 @@ describe("errors", () => {
     });
   });
 
-  it("name a configured node that is asked as if it were new", async () => {
+  it("have the code talos/not-in-maintenance for a configured node without credentials", async () => {
     const { port } = await node({ machine: { Version } });
     await expect(getVersion(client(port))).rejects.toMatchObject({ code: "talos/not-in-maintenance" });
   });
 });
 
-describe("maintenance mode", () => {
-  it("is waited for through the stages of booting", async () => {
+describe("waiting for maintenance mode", () => {
+  it("continues through the boot stages", async () => {
     const { port } = await node(
       { resources: { Get: stage("booting", "booting", "maintenance") } },
       { castle: "stranger", maintenance: true },
@@ -164,7 +164,7 @@ describe("maintenance mode", () => {
     expect(await machineState(client(port))).toEqual({ stage: "maintenance", ready: true, unmet: [] });
   });
 
-  it("is given up on in time, saying what was seen last", async () => {
+  it("times out with the last observed stage", async () => {
     const { port } = await node({ resources: { Get: stage("installing") } }, { maintenance: true });
     await expect(waitForMaintenance(client(port), { timeout: 300 })).rejects.toMatchObject({
       code: "talos/unreachable",
@@ -172,7 +172,7 @@ describe("maintenance mode", () => {
     });
   });
 
-  it("is not waited for on a node that has a configuration", async () => {
+  it("fails on a node that already has a configuration", async () => {
     const { port } = await node({ resources: { Get: stage("running") } });
     await expect(waitForMaintenance(client(port), { timeout: 5_000 })).rejects.toMatchObject({
       code: "talos/not-in-maintenance",

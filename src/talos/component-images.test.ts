@@ -16,7 +16,7 @@ kind: VolumeConfig
 name: EPHEMERAL
 `;
 
-test("a component gets another image, and everything else stays", () => {
+test("changing a component's image leaves the rest of the configuration unchanged", () => {
   const image = "registry.k8s.io/kube-apiserver:v1.35.12";
   const changed = withComponentImages(config("v1.34.4"), { "kube-apiserver": image }).reveal();
   expect(readComponentImages(changed)).toEqual({
@@ -33,7 +33,7 @@ test("castle up keeps the running versions, and changes the registry where the v
   expect(keepComponentVersions(mirrored, config("v1.34.4"))).toBe(mirrored);
 });
 
-test("the version of an image is read with or without a digest behind it", () => {
+test("the version of an image is read from its tag, with or without a digest", () => {
   expect(versionOfImage("registry.lan:5000/kube-apiserver:v1.34.4@sha256:abc")).toBe("v1.34.4");
   expect(versionOfImage("ghcr.io/siderolabs/kubelet:v1.34.4-slim")).toBe("v1.34.4");
   expect(versionOfImage("registry.k8s.io/kube-apiserver@sha256:abc")).toBeUndefined();

@@ -20,7 +20,7 @@ kind: VolumeConfig
 name: EPHEMERAL
 `;
 
-test("a configuration without the VIP is the same otherwise", () => {
+test("withoutVip removes only the VIP from a configuration", () => {
   const [machine, volume] = parseAllDocuments(withoutVip(CONFIG).reveal()).map((one): unknown => one.toJS());
   expect(machine).toEqual({
     version: "v1alpha1",
@@ -38,7 +38,7 @@ test("a configuration without the VIP is the same otherwise", () => {
 
 const install = (rest: string) => `machine: { install: { extraKernelArgs: [net.ifnames=0]${rest} } }\n`;
 
-test("kernel arguments are dropped unless the image has them", () => {
+test("extraKernelArgs count as ignored unless the image has them or grubUseUKICmdline is set", () => {
   expect(ignoresKernelArgs(install(""), [])).toBe(true);
   expect(ignoresKernelArgs(install(""), ["net.ifnames=0"])).toBe(false);
   expect(ignoresKernelArgs(install(", grubUseUKICmdline: true"), [])).toBe(false);

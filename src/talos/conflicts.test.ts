@@ -4,7 +4,7 @@ import { findConflicts, findNewerKinds } from "./conflicts.ts";
 
 const node = fortressNode("worker", 1);
 
-it("names the version of Talos that has a kind", () => {
+it("a document kind that is too new is reported with the Talos version that it needs", () => {
   const patches = ["KubeletConfig", "ResolverConfig"].map((kind) => ({
     content: { kind },
     origin: { path: [] },

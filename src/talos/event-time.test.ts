@@ -6,7 +6,7 @@ test("reads the time in an xid", () => {
   expect(eventTime("9m4e2mr0ui3e8a215n4g")?.getTime()).toBe(1_300_816_219_000);
 });
 
-test("what is no xid has no time", () => {
+test("an invalid xid has no time", () => {
   expect(eventTime("")).toBeUndefined();
   expect(eventTime("9m4e2mr0ui3e8a215n4w")).toBeUndefined();
 });

@@ -12,7 +12,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true }));
 
-it("a certificate whose number needs a byte for its sign can be extended every time", async () => {
+it("a certificate whose serial number has its high bit set can be extended repeatedly", async () => {
   const [key, certificate] = [join(folder, "key"), join(folder, "crt")];
   const own = ["req", "-x509", "-nodes", "-newkey", "ed25519", "-subj", "/O=talos", "-keyout", key];
   await run("openssl", [...own, "-set_serial", "0xf0112233445566778899aabbccddeeff", "-out", certificate]);

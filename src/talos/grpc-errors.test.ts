@@ -20,7 +20,7 @@ const CERTIFICATE_REQUIRED = "807C:error:0A00045C:SSL:tlsv13 alert certificate r
 const CERTIFICATE_EXPIRED =
   "807C:error:0A000415:SSL routines:ssl3_read_bytes:sslv3 alert certificate expired:SSL alert number 45";
 
-it("tells a certificate out of its time from a stranger's", () => {
+it("distinguishes an expired certificate from one of another cluster", () => {
   const { message, hint, details } = translateGrpcError(unavailable(CERTIFICATE_EXPIRED), TRUSTED);
   expect(message).toMatch(/has expired, or a clock is wrong/);
   expect(hint).not.toContain("wiped");
@@ -28,38 +28,38 @@ it("tells a certificate out of its time from a stranger's", () => {
 });
 
 it.each([
-  ["our certificate is of another castle", UNKNOWN_CA, true, "talos/refused"],
-  ["theirs is", "Error: unable to verify the first certificate", true, "talos/refused"],
-  ["ours has expired", CERTIFICATE_EXPIRED, true, "talos/refused"],
-  ["theirs has", "Error: certificate has expired", true, "talos/refused"],
+  ["the client has an unknown CA", UNKNOWN_CA, true, "talos/refused"],
+  ["the node has an unknown CA", "Error: unable to verify the first certificate", true, "talos/refused"],
+  ["the client certificate has expired", CERTIFICATE_EXPIRED, true, "talos/refused"],
+  ["the node's certificate has expired", "Error: certificate has expired", true, "talos/refused"],
   [
-    "theirs is its own authority, as in maintenance mode",
+    "the node's certificate is self-signed, as in maintenance mode",
     "Error: self-signed certificate",
     true,
     "talos/refused",
   ],
-  ["the node wants a certificate and we have none", CERTIFICATE_REQUIRED, false, "talos/not-in-maintenance"],
-  ["nobody listens", "connect ECONNREFUSED 192.168.1.211:50000", true, "talos/unreachable"],
-  ["a forward leads nowhere", "read ECONNRESET", false, "talos/unreachable"],
-])("knows that %s", (_what, socket, trusted, code) => {
+  ["a client certificate is required but missing", CERTIFICATE_REQUIRED, false, "talos/not-in-maintenance"],
+  ["the connection is refused", "connect ECONNREFUSED 192.168.1.211:50000", true, "talos/unreachable"],
+  ["the connection is reset", "read ECONNRESET", false, "talos/unreachable"],
+])("translates the connection error when %s", (_what, socket, trusted, code) => {
   expect(translateGrpcError(unavailable(socket), { ...TRUSTED, trusted }).code).toBe(code);
 });
 
-it("quotes the cause alone", () => {
+it("the message contains only the cause of a connection error", () => {
   const failure = translateGrpcError(unavailable("connect EHOSTUNREACH 192.168.1.211:50000"), TRUSTED);
   expect(failure.message).toBe(
     "fortress-cp-1 does not respond to Version: connect EHOSTUNREACH 192.168.1.211:50000",
   );
 });
 
-it("says of a refused configuration where to look", () => {
+it("a rejected configuration gets a hint that points to the patches", () => {
   const error = failed(status.INVALID_ARGUMENT, "configuration validation failed: 1 error occurred");
   const failure = translateGrpcError(error, { ...TRUSTED, call: "ApplyConfiguration" });
   expect(failure).toMatchObject({ code: "talos/config-rejected" });
   expect(failure.hint).toContain("patches");
 });
 
-it("tells a call that we broke off from one that a node broke off", () => {
+it("distinguishes a call that castle canceled from one that the node canceled", () => {
   const cancelled = failed(status.CANCELLED, "context canceled");
   expect(translateGrpcError(cancelled, { ...TRUSTED, signal: AbortSignal.abort() }).code).toBe(
     "command/interrupted",
@@ -69,12 +69,12 @@ it("tells a call that we broke off from one that a node broke off", () => {
   );
 });
 
-it("tells an etcd without quorum from a node that does not answer", () => {
+it("distinguishes an etcd without quorum from an unreachable node", () => {
   const failure = translateGrpcError(failed(status.UNAVAILABLE, "etcdserver: no leader"), TRUSTED);
   expect(failure).toMatchObject({ code: "talos/not-ready", exitCode: 4 });
 });
 
-it("knows that a proxied node is of another castle", () => {
+it("a proxied node of another cluster is reported as talos/refused", () => {
   const details =
     "connection error: desc = authentication handshake failed: x509: certificate signed by unknown authority";
   expect(translateGrpcError(failed(status.UNAVAILABLE, details), TRUSTED).code).toBe("talos/refused");

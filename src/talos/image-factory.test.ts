@@ -28,7 +28,7 @@ async function factory(
 }
 
 describe("registerSchematic", () => {
-  it("sends the text that the id is the digest of", async () => {
+  it("sends the schematic text from which the ID is computed", async () => {
     let seen = "";
     const url = await factory((body) => {
       seen = body;
@@ -45,7 +45,7 @@ describe("registerSchematic", () => {
     ).rejects.toThrow(/rejected the schematic of siderolabs\/nonsense: 400 unknown extension/);
   });
 
-  it("does not accept another id", async () => {
+  it("fails if the factory returns a different ID", async () => {
     const url = await factory(() => ({ status: 200, body: JSON.stringify({ id: "00" }) }));
     await expect(
       registerSchematic({ extensions: [GUEST_AGENT], kernelArgs: [] }, { factory: url }),
@@ -64,7 +64,7 @@ describe("registerSchematic", () => {
 describe("waitForImage", () => {
   const { signal } = new AbortController();
 
-  it("asks until the image is built, and says what it waits for", async () => {
+  it("polls until the image is built, and reports its progress", async () => {
     const statuses = [504, 429, 200];
     const methods: string[] = [];
     const url = await factory((_body, method) => {
@@ -78,7 +78,7 @@ describe("waitForImage", () => {
     expect(progress.join("; ")).toMatch(/building the image.*504.*429/);
   });
 
-  it("ends at once where there is no such image", async () => {
+  it("fails immediately if the image does not exist", async () => {
     let requestCount = 0;
     const url = await factory(() => ({ status: (requestCount += 1) > 0 ? 404 : 200, body: "" }));
     await expect(
@@ -90,13 +90,13 @@ describe("waitForImage", () => {
     expect(requestCount).toBe(1);
   });
 
-  it("does not wait for ever", async () => {
+  it("fails after the timeout", async () => {
     const url = await factory(() => ({ status: 503, body: "" }));
     const wait = { signal, interval: 1, timeout: 20, onProgress: () => undefined };
     await expect(waitForImage(url, wait)).rejects.toMatchObject({ code: "infra/image-factory" });
   });
 
-  it("leaves the question to the hosts where this machine has no way to the factory", async () => {
+  it("returns false if the factory is unreachable from this host", async () => {
     const url = await factory(() => ({ status: 200, body: "" }));
     for (const close of closers.splice(0)) close();
     expect(await waitForImage(url, { signal, onProgress: () => undefined })).toBe(false);

@@ -59,7 +59,7 @@ describe("kernel arguments", () => {
     ],
     [["-console", "b=1", "-b"], []],
     [["-c", "c=1"], ["c=1"]],
-  ])("of %j, a command line lacks %j", (wanted, missing) => {
+  ])("out of %j, %j are reported as missing from the command line", (wanted, missing) => {
     expect(findMissingArgs("talos.platform=nocloud quiet a=1\n", wanted)).toEqual(missing);
   });
 });

@@ -7,7 +7,7 @@ const STARTED =
 const FAILED =
   '{"ts":1764000000.5,"caller":"app/run.go:72","msg":"command failed","err":"failed to run Kubelet: unknown service"}';
 
-test("a log's last complaint is found, whatever comes after it", () => {
+test("the last error in a log is found even if other lines follow it", () => {
   expect(findLastComplaint([FAILED, STARTED, ""])).toBe(
     "command failed: failed to run Kubelet: unknown service",
   );
@@ -16,12 +16,12 @@ test("a log's last complaint is found, whatever comes after it", () => {
   );
 });
 
-test("a log without a complaint gives its last line, an empty one nothing", () => {
+test("a log without an error yields its last line, and an empty log yields nothing", () => {
   expect(findLastComplaint(["first", STARTED])).toBe("Kubelet version");
   expect(findLastComplaint([STARTED, "plain"])).toBe("plain");
   expect(findLastComplaint(["", " "])).toBeUndefined();
 });
 
-test("a complaint of any length stays a sentence", () => {
+test("a long error message is truncated", () => {
   expect(findLastComplaint([`Error: ${"x".repeat(2_000)}`])).toHaveLength(301);
 });

@@ -19,7 +19,7 @@ async function found(...args: Parameters<typeof fakeNode>) {
   return await queryOwnership({ endpoint, credentials: credentials("fortress"), deadline: 2_000 });
 }
 
-it("knows a node of its own", async () => {
+it("recognizes a node of this cluster", async () => {
   expect(await found({ resources: { Get: Get("booting") } })).toEqual({
     kind: "ours",
     stage: "booting",
@@ -27,7 +27,7 @@ it("knows a node of its own", async () => {
   });
 });
 
-it("knows a node that waits for its configuration", async () => {
+it("recognizes a node in maintenance mode as new", async () => {
   const answer = await found(
     { resources: { Get: Get("maintenance") } },
     { castle: "stranger", maintenance: true },
@@ -35,13 +35,13 @@ it("knows a node that waits for its configuration", async () => {
   expect(answer).toEqual({ kind: "new" });
 });
 
-it("knows a node of another castle", async () => {
+it("recognizes a node of another cluster", async () => {
   expect(await found({ resources: { Get: Get("running") } }, { castle: "stranger" })).toEqual({
     kind: "stranger",
   });
 });
 
-it("says why a node is silent", async () => {
+it("reports why a node does not respond", async () => {
   const answer = await found({
     resources: {
       Get: (_call: ServerUnaryCall<object, object>, reply: sendUnaryData<object>) =>
@@ -54,7 +54,7 @@ it("says why a node is silent", async () => {
   });
 });
 
-it("asks a silent node again, for a while", async () => {
+it("retries an unresponsive node until the timeout", async () => {
   let callCount = 0;
   node = await fakeNode({
     resources: {

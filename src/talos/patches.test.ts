@@ -17,7 +17,7 @@ function ours(castle: Castle, node: CastleNode, environment = lab) {
 }
 
 describe("patches", () => {
-  it("have a control plane's controllers call its own API server, unless the user's say otherwise", () => {
+  it("point a control plane's controllers at its own API server, unless the user overrides that", () => {
     const [own] = buildPatches(fortress, controlPlane, lab);
     const config = JSON.stringify(own);
     expect(callOwnApiServer(config)).toBe(true);
@@ -26,7 +26,7 @@ describe("patches", () => {
     );
   });
 
-  it("make a control plane of a lab", () => {
+  it("configure a control plane in a lab", () => {
     expect(buildPatches(fortress, controlPlane, lab)).toMatchInlineSnapshot(`
       [
         {
@@ -142,14 +142,14 @@ describe("patches", () => {
     `);
   });
 
-  it("give workers no VIP and no certificate of the API", () => {
+  it("give workers no VIP and no API server settings", () => {
     const patch = ours(fortress, worker);
     expect(JSON.stringify(patch)).not.toContain("192.168.1.210");
     expect(patch).not.toHaveProperty("cluster.apiServer");
     expect(patch).not.toHaveProperty("cluster.controllerManager");
   });
 
-  it("give control planes the VIP's warden, and only them", () => {
+  it("run vip-warden only on control planes", () => {
     const castle = { ...fortress, network: { ...fortress.network, vipWarden: "castle.local/vip-warden:v1" } };
     expect(ours(castle, controlPlane)).toMatchObject({
       machine: {
@@ -206,14 +206,14 @@ describe("patches", () => {
     expect(ours(fortressOnRack, worker, rack)).toMatchObject({ machine: { network: machineNetwork(inLab) } });
   });
 
-  it("use the castle's time servers also where the ground has none", () => {
+  it("use the spec's time servers even if the environment has none", () => {
     const castle = { ...fortress, network: { ...fortress.network, ntp: ["192.168.1.2"] } };
     expect(ours(castle, worker)).toMatchObject({ machine: { time: { servers: ["192.168.1.2"] } } });
   });
 
   it.each([
-    ["the castle's", "https://discovery.lan/", "https://discovery.lan/"],
-    ["the ground's", undefined, "http://192.168.1.1:3000"],
+    ["the spec's", "https://discovery.lan/", "https://discovery.lan/"],
+    ["the environment's", undefined, "http://192.168.1.1:3000"],
   ])("name %s discovery service", (_whose, discovery, endpoint) => {
     const talos = { ...fortress.talos, ...(discovery === undefined ? {} : { discovery }) };
     expect(ours({ ...fortress, talos }, worker)).toMatchObject({
@@ -223,7 +223,7 @@ describe("patches", () => {
     });
   });
 
-  it("leave Talos' public discovery service where none is named", () => {
+  it("keep Talos' public discovery service if no other is configured", () => {
     expect(ours(fortressOnRack, worker, rack)).toMatchObject({
       cluster: { discovery: { registries: { service: { disabled: false } } } },
     });
@@ -234,7 +234,7 @@ describe("patches", () => {
     expect(ours(castle, worker)).toHaveProperty("cluster.discovery", { enabled: false });
   });
 
-  it("open what Prometheus asks on control planes, and only where it runs", () => {
+  it("expose the control planes' metrics only if Prometheus is enabled", () => {
     const gitops = { repository: "https://git.lan/k8s.git", branch: "main", path: "clusters/fortress" };
     const monitored = { ...fortress, gitops, monitoring: { prometheus: true, grafana: false } };
     const shown = {
@@ -260,7 +260,7 @@ describe("patches", () => {
     }
   });
 
-  it("end with the user's: all nodes' first, the node's own last", () => {
+  it("end with the user's patches, cluster-wide first and node-specific last", () => {
     const castle = {
       ...fortress,
       talos: {
@@ -277,7 +277,7 @@ describe("patches", () => {
     );
   });
 
-  it("do not depend on the order of the ground's mirrors", () => {
+  it("do not depend on the order of the environment's mirrors", () => {
     const mirrors = Object.fromEntries(Object.entries(lab.mirrors).reverse());
     expect(JSON.stringify(buildPatches(fortress, worker, { ...lab, mirrors }))).toBe(
       JSON.stringify(buildPatches(fortress, worker, lab)),

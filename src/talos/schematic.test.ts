@@ -30,7 +30,7 @@ describe("schematicId", () => {
     ]);
   });
 
-  it("does not depend on the order or the number of mentions", () => {
+  it("does not depend on the order of extensions or on duplicates", () => {
     const other = "siderolabs/iscsi-tools";
     expect(schematicId([GUEST_AGENT, other, other])).toBe(schematicId([other, GUEST_AGENT]));
   });

@@ -14,7 +14,7 @@ async function historyOf(state: string, ...events: object[]) {
 }
 
 describe("a service's history", () => {
-  it("tells since when it is what it is, and when it was started", async () => {
+  it("has the time of the last state change and of the last start", async () => {
     const history = await historyOf(
       "Preparing",
       event("Starting", 100),
@@ -25,7 +25,7 @@ describe("a service's history", () => {
     expect(history).toEqual({ state: "Preparing", since: new Date(105_000), started: new Date(100_000) });
   });
 
-  it("does not take the end of a program for a new start", async () => {
+  it("does not count the exit of the process as a new start", async () => {
     const history = await historyOf(
       "Waiting",
       event("Starting", 100),
@@ -35,7 +35,7 @@ describe("a service's history", () => {
     expect(history).toMatchObject({ since: new Date(120_000), started: new Date(100_000) });
   });
 
-  it("says what a node does not remember any more", async () => {
+  it("has no times if the node has no events for the service", async () => {
     expect(await historyOf("Running")).toEqual({ state: "Running", since: undefined, started: undefined });
   });
 });

@@ -37,7 +37,7 @@ async function collect<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   return all;
 }
 
-it("tells a node's events without the empty one that opens the stream", async () => {
+it("streams a node's events without the initial empty one", async () => {
   const client = await connected({
     machine: {
       Events: send(
@@ -77,7 +77,7 @@ it("tells a node's events without the empty one that opens the stream", async ()
   ] satisfies MachineEvent[]);
 });
 
-it("cancels the call when the loop over a stream is left", async () => {
+it("cancels the call when the consumer stops reading the stream", async () => {
   const server = new EventEmitter();
   const cancelled = once(server, "cancelled");
   const client = await connected({
@@ -117,12 +117,12 @@ it("reads a kubeconfig out of Talos' unpadded archive", async () => {
   expect(String(read)).not.toContain("Config");
 });
 
-it("refuses an archive that ends too early", async () => {
+it("rejects a truncated kubeconfig archive", async () => {
   const client = await connected({ machine: { Kubeconfig: send({ bytes: gzipSync(Buffer.alloc(100)) }) } });
   await expect(downloadKubeconfig(client)).rejects.toMatchObject({ code: "talos/malformed" });
 });
 
-it("cuts logs into lines, also where a line or a letter is split between two parts", async () => {
+it("splits logs into lines, even if a line or character spans two chunks", async () => {
   const bytes = Buffer.from("erste Zeile\nzweite für alle\nletzte");
   const inside = bytes.indexOf("ü") + 1;
   const client = await connected({
@@ -189,14 +189,14 @@ it("reads resources from their YAML", async () => {
   });
 });
 
-it("names the resource that is of another form than expected", async () => {
+it("names the resource type if a resource is malformed", async () => {
   const client = await connected({ resources: { List: send({ resource: resource("x", "nodeId: [1]\n") }) } });
   const listing = listResources(client, members);
   await expect(listing).rejects.toMatchObject({ code: "talos/malformed" });
   await expect(listing).rejects.toThrow("Members.cluster.talos.dev");
 });
 
-it("watches resources from what exists to what changes", async () => {
+it("a resource watch yields the existing resources, then changes, and throws on an error event", async () => {
   const seen = resource("fortress-cp-1", MEMBER);
   const client = await connected({
     resources: {
@@ -217,7 +217,7 @@ it("watches resources from what exists to what changes", async () => {
   expect(types).toEqual(["set", "current", "set", "gone"]);
 });
 
-it("does not take an address for another one that begins like it", async () => {
+it("holdsAddress does not match an address by its prefix", async () => {
   const held = "address: 192.168.1.210/32\nlinkName: eth0\n";
   const client = await connected({
     resources: { List: send({ resource: resource("eth0/192.168.1.210/32", held) }) },

@@ -12,7 +12,7 @@ it("relabels Talos' key so that Node can read it", () => {
   expect(read.certificate).toBe(credentials("fortress").certificate);
 });
 
-it("changes targets and nothing else", () => {
+it("withTargets changes only the endpoints and nodes", () => {
   const original = talosconfig("fortress");
   const aimed = withTargets(original, {
     endpoints: ["127.0.0.1:40001"],
@@ -35,8 +35,8 @@ it("gives the same bytes for the same targets", () => {
 it.each([
   ["is not YAML", "{context: [QUxMIE9G"],
   ["has no current context", "context: other\ncontexts: {}\n"],
-  ["has a key that is none", "context: a\ncontexts: { a: { ca: QQ==, crt: QQ==, key: QUxMIE9G } }\n"],
-])("refuses a talosconfig that %s, without quoting it", (_what, text) => {
+  ["has an invalid key", "context: a\ncontexts: { a: { ca: QQ==, crt: QQ==, key: QUxMIE9G } }\n"],
+])("rejects a talosconfig that %s, without printing it", (_what, text) => {
   let failure: unknown;
   try {
     readCredentials(new Secret(text));

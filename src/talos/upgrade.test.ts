@@ -7,7 +7,7 @@ import { readBootId } from "./upgrade.ts";
 const connect = connectedNodes();
 const request = z.object({ path: z.string() });
 
-it("each boot has an id of its own, also of a container, whose kernel stays", async () => {
+it("the boot ID changes with every boot, even in a container whose kernel keeps running", async () => {
   const node = { kernel: "93f6bd62-5ae3-4a5d-a44b-6dd1d4e1c3a7", started: 1_204 };
   const client = await connect({
     machine: {

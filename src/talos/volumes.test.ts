@@ -18,7 +18,7 @@ const encrypted = (key: DiskEncryption["key"], state = false) => ({
 });
 
 describe("encrypted volumes", () => {
-  it("are /var alone, unless STATE is asked for", () => {
+  it("include only EPHEMERAL, unless STATE is requested", () => {
     expect(buildVolumePatches(encrypted("nodeID"), vm, undefined)).toMatchObject([{ name: "EPHEMERAL" }]);
     expect(buildVolumePatches(encrypted("nodeID", true), vm, undefined)).toMatchObject([
       { name: "EPHEMERAL" },
@@ -31,7 +31,7 @@ describe("encrypted volumes", () => {
     ["its TPM", "tpm", { tpm: { checkSecurebootStatusOnEnroll: true } }],
     ["a KMS", { kms: "https://kms.lan:4443" }, { kms: { endpoint: "https://kms.lan:4443" } }],
     ["the store's key", "static", { static: { passphrase: "from the store" } }],
-  ])("are opened by %s", (_whose, key, slot) => {
+  ])("are unlocked with %s", (_whose, key, slot) => {
     expect(buildVolumePatches(encrypted(key), vm, new Secret("from the store"))).toEqual([
       {
         apiVersion: "v1alpha1",
@@ -42,19 +42,19 @@ describe("encrypted volumes", () => {
     ]);
   });
 
-  it("are none in a container, nor without encryption in the spec", () => {
+  it("are not configured in a container, or without encryption in the spec", () => {
     expect(buildVolumePatches(encrypted("nodeID"), container, undefined)).toEqual([]);
     expect(buildVolumePatches(fortress, vm, undefined)).toEqual([]);
   });
 
-  it("need the store's key only where it is static and the disk is one", () => {
+  it("need the stored key only if the key is static and the node is not a container", () => {
     const { hypervisor } = fortressOnRack;
     expect(needsDiskKey({ ...encrypted("static"), hypervisor })).toBe(true);
     expect(needsDiskKey(encrypted("static"))).toBe(false);
     expect(needsDiskKey({ ...encrypted("tpm"), hypervisor })).toBe(false);
   });
 
-  it("are never rendered with a key that is missing", () => {
+  it("fail to render if the static key is missing", () => {
     expect(() => buildVolumePatches(encrypted("static"), vm, undefined)).toThrow("static key");
   });
 });
@@ -82,7 +82,7 @@ describe.each(["ETCD", "CRI", "KUBELET", "LOG"])("the volume %s", (name) => {
     });
   });
 
-  it("stays as it is as a folder, with its own keys, or without disks.encryption", () => {
+  it("is unchanged if it is a directory, has its own keys, or disks.encryption is not set", () => {
     const own = { ...partition, encryption: { keys: [{ kms: {} }] } };
     expect([folder, own].map(encrypt)).toEqual([folder, own]);
     expect(encryptSeparateVolume(partition, fortress, undefined)).toEqual(partition);

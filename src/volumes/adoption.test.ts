@@ -23,7 +23,7 @@ test.each([
   expect(plan(state)).toEqual({ bind, warning: expect.stringMatching(warning) });
 });
 
-test("it does not choose between two unbound copies", () => {
+test("adoption does not choose between two unbound copies", () => {
   expect(() => plan({ volumes: ["a", "b"] })).toThrow("shop/db has data on a and on b");
 });
 

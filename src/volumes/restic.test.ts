@@ -23,7 +23,7 @@ async function givesUp(...events: readonly (string | number)[]): Promise<boolean
   return failure.signal.aborted;
 }
 
-it("outlasts a short outage, however long the uploads take afterward", async () => {
+it("restic survives a short outage, regardless of how long the uploads take afterward", async () => {
   expect(await givesUp(READ_ALL, RETRY, 15, RETRY, 3600, RETRY, 15, RETRY)).toBe(false);
 });
 

@@ -42,7 +42,7 @@ describe.each([
   ["a folder", () => createFolderStorage(join(folder, "made", "on demand"))],
   ["a bucket", () => bucket("s3://backups/castles & more/fortress/")],
 ])("%s", (_, open) => {
-  it("keeps what it is given, lists it newest first, and forgets what is removed", async () => {
+  it("stores backups, lists them newest first, and removes them", async () => {
     const shelf = open();
     expect(await readBackups(shelf, "fortress")).toEqual([]);
     expect(await shelf.read(name(1))).toBeUndefined();
@@ -70,7 +70,7 @@ describe.each([
 });
 
 describe("a folder's files", () => {
-  it("are for their owner alone, and a place that is none is reported", async () => {
+  it("are readable only by their owner, and an invalid location is reported", async () => {
     const shelf = createFolderStorage(join(folder, "private"));
     await shelf.write(name(1), Buffer.from("x"));
     expect((await stat(join(folder, "private", name(1)))).mode & 0o777).toBe(0o600);
@@ -84,14 +84,14 @@ describe("a folder's files", () => {
 });
 
 describe("a bucket's server", () => {
-  it("refuses another secret key, in its own words", async () => {
+  it("rejects a wrong secret key, and its message is quoted", async () => {
     await expect(bucket("s3://backups/x", { secret: "wrong" }).list()).rejects.toMatchObject({
       code: "backup/place",
       message: expect.stringContaining("SignatureDoesNotMatch"),
     });
   });
 
-  it("that is busy is asked again, and one that stays busy is reported", async () => {
+  it("is retried if it is busy, and reported if it stays busy", async () => {
     const shelf = bucket("s3://backups/busy");
     s3.busy = 2;
     await shelf.write("a", Buffer.from("x"));
@@ -100,7 +100,7 @@ describe("a bucket's server", () => {
     await expect(shelf.list()).rejects.toMatchObject({ message: expect.stringContaining("503") });
   });
 
-  it("that has no such bucket, or is not there, is reported", async () => {
+  it("is reported if it lacks the bucket or does not respond", async () => {
     await expect(bucket("s3://elsewhere").list()).rejects.toMatchObject({
       message: expect.stringContaining("no bucket elsewhere"),
     });

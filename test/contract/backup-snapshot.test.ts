@@ -42,7 +42,7 @@ describe.skipIf(!canRunLab)("an etcd snapshot", () => {
     return readFile(path);
   }
 
-  it("holds what etcd says that it holds", async () => {
+  it("contains the keys and revisions that etcd reports", async () => {
     const history = new EtcdHistory(extractDatabase(await snapshot("whole.db"), "whole"));
     const response = responseShape.parse(JSON.parse(await etcd.ctl("get", "", "--prefix", "-w", "json")));
     expect(history.revision).toBe(BigInt(response.header.revision));
@@ -60,7 +60,7 @@ describe.skipIf(!canRunLab)("an etcd snapshot", () => {
     expect(history.objects).toBe(response.kvs.length - 1);
   });
 
-  it("is refused where a byte of it is another, or its end is missing", async () => {
+  it("is rejected if a byte is changed or its end is missing", async () => {
     const whole = await snapshot("damage.db");
     const flipped = Buffer.from(whole);
     flipped[10_000] = (flipped[10_000] ?? 0) ^ 1;
@@ -71,7 +71,7 @@ describe.skipIf(!canRunLab)("an etcd snapshot", () => {
     }
   });
 
-  it("tells what was made, changed and deleted since, and what a living cluster still had at its revision", async () => {
+  it("shows what was created, changed and deleted since, and what existed at its revision", async () => {
     const before = new EtcdHistory(extractDatabase(await snapshot("before.db"), "before"));
     await etcd.ctl("put", "/registry/things/ns/new", "made");
     await etcd.ctl("put", "/registry/things/ns/5", "changed");

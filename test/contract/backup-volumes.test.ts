@@ -98,7 +98,7 @@ async function backUp() {
 }
 
 describe("volumes in a folder", { timeout: 120_000 }, () => {
-  it("come back, pass plain restic's check, expire with their backup, and can be repaired", async () => {
+  it("are restored, pass plain restic's check, expire with their backup, and can be repaired", async () => {
     const [first, second] = [await backUp(), await backUp()];
     expect(second.removed).toEqual([first.name]);
     const ids = await listIds(repository, "snapshots");

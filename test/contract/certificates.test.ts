@@ -40,7 +40,7 @@ const ACCOUNT_KEY = Buffer.alloc(32, 1).toString("base64url");
 const now = () => new Date();
 
 /** The real cert-manager and the real pebble, on two clusters one after the other: real API servers. */
-describe.skipIf(!canRunLab)("certificates that a cluster is given", () => {
+describe.skipIf(!canRunLab)("certificates in a cluster", () => {
   let folder: string;
   let directory: string;
   let chain: string;
@@ -91,7 +91,7 @@ describe.skipIf(!canRunLab)("certificates that a cluster is given", () => {
     await rm(folder, { recursive: true, force: true });
   });
 
-  it("go on in cert-manager where castle's own controller had ordered them, and no order is made", async () => {
+  it("are adopted by cert-manager from castle's former controller, without a new order", async () => {
     const { api, issuer } = await cluster("standing");
     await createFormerSecret(api);
     await adoptClusterCertificates(api, [SITE], issuer);
@@ -104,7 +104,7 @@ describe.skipIf(!canRunLab)("certificates that a cluster is given", () => {
     expect(await orders()).toBe(0);
   });
 
-  it("come back from the store to a new cluster, which orders none; another authority's do not", async () => {
+  it("are restored from the store to a new cluster without an order, unless the CA differs", async () => {
     const { api, issuer } = await cluster("rebuilt");
     const context = { api, sites: [SITE], issuer: issuer.name, now: now(), store: store() };
     expect(await restoreCertificates({ ...context, directory: "https://elsewhere/dir" })).toEqual([]);
@@ -116,7 +116,7 @@ describe.skipIf(!canRunLab)("certificates that a cluster is given", () => {
     expect(await orders()).toBe(0);
   });
 
-  it("are ordered where the Secret says nothing of its issuer", async () => {
+  it("are ordered again if the Secret does not name its issuer", async () => {
     const { api } = await cluster("unknown");
     await createFormerSecret(api);
     await request(api);
@@ -159,7 +159,7 @@ describe.skipIf(!canRunLab)("certificates that a cluster is given", () => {
     await expect(wait(api, 2_000)).rejects.toThrow("Not all site certificates were issued");
   });
 
-  it("are waited for while the authority is away", async () => {
+  it("are waited for while the CA is unreachable", async () => {
     tlsSettings = { acme: `https://127.0.0.1:${(await freePorts(1))[0]}/dir` };
     const { api } = await cluster("away");
     await request(api);

@@ -50,7 +50,7 @@ describe.skipIf(!canRunLab)("beside an application whose webhooks do not run", (
   });
   afterAll(() => server.close());
 
-  it("the proof of a backup lists every kind", async () => {
+  it("the verification of a backup lists every kind", async () => {
     expect(await listServedObjects(server.kubeconfig, new Map(), signal)).toMatchObject({ refused: [] });
   });
 

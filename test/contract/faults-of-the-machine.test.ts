@@ -18,8 +18,8 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true, force: true }));
 
-describe.skipIf(!canRunLab)("on a machine that lacks something", () => {
-  test("not root", async () => {
+describe.skipIf(!canRunLab)("castle fails with a specific error", () => {
+  test("if it does not run as root", async () => {
     const asNobody = ["setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups"];
     expect(await here.runFailing(["up"], { before: asNobody })).toMatchObject({
       exit: 1,
@@ -28,7 +28,7 @@ describe.skipIf(!canRunLab)("on a machine that lacks something", () => {
     });
   });
 
-  test("no Terraform", async () => {
+  test("if Terraform is missing", async () => {
     expect(await here.runFailing(["up"], { env: { PATH: SYSTEM_PATH } })).toMatchObject({
       exit: 1,
       code: "infra/terraform-missing",
@@ -36,7 +36,7 @@ describe.skipIf(!canRunLab)("on a machine that lacks something", () => {
     });
   });
 
-  test("no Go where parts have to be built", async () => {
+  test("if Go is missing and parts must be built", async () => {
     const parts = join(folder, "no-parts");
     expect(await here.runFailing(["up"], { env: { PATH: SYSTEM_PATH, CASTLE_PARTS: parts } })).toMatchObject({
       exit: 1,
@@ -45,7 +45,7 @@ describe.skipIf(!canRunLab)("on a machine that lacks something", () => {
     });
   });
 
-  test("a Go that is too old", async () => {
+  test("if Go is too old", async () => {
     const old = join(folder, "old-go");
     await mkdir(old);
     await writeFile(join(old, "go"), "#!/bin/sh\necho go1.24.1\n", { mode: 0o755 });
@@ -58,7 +58,7 @@ describe.skipIf(!canRunLab)("on a machine that lacks something", () => {
     });
   });
 
-  test("a disk that is full in the middle of a build, and has room again", { timeout: 120_000 }, async () => {
+  test("if the disk fills up in a build, and succeeds once there is room", { timeout: 120_000 }, async () => {
     const small = join(folder, "full");
     await mkdir(small);
     // Room for bytes enough, but for 300 files: full once Go has made its cache and starts to compile.
@@ -79,7 +79,7 @@ mount -o remount,nr_inodes=1m "$0" && "$@" && "$0"/store/objects/*/greeter 2>&1`
     expect(rest.at(-1)).toBe("hello");
   });
 
-  test("no free disk for the lab", async () => {
+  test("if there is no disk space for the lab", async () => {
     const labs = join(folder, "labs");
     await mkdir(labs);
     const script = 'mount -t tmpfs -o size=64m none "$0" && exec "$@"';
@@ -93,7 +93,7 @@ mount -o remount,nr_inodes=1m "$0" && "$@" && "$0"/store/objects/*/greeter 2>&1`
     expect(await findLabLeftovers({ labs: { name: "t-lacking" }, states: labs })).toEqual([]);
   });
 
-  test("no free disk for the parts", async () => {
+  test("if there is no disk space for the parts", async () => {
     const small = join(folder, "small");
     await mkdir(small);
     // A file system of its own in a mount namespace of its own: it goes with the process.

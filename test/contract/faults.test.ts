@@ -52,8 +52,8 @@ async function closedPort(): Promise<number> {
   return port;
 }
 
-describe("before anything is made", () => {
-  test("a spec with faults, or none", async () => {
+describe("before anything is created", () => {
+  test("an invalid or missing spec exits with code 2", async () => {
     await writeSpec("bad.yaml", "castle: siege\nhypervisor: lab\nnodes: {controlPlanes: {count: 2}}\n");
     expect(await runFailing(["up", "-f", "bad.yaml"])).toMatchObject({ exit: 2, code: "spec/invalid" });
     expect(await runFailing(["up", "-f", "none.yaml"])).toMatchObject({
@@ -64,7 +64,7 @@ describe("before anything is made", () => {
     });
   });
 
-  test("a rack without a token, and one that does not answer", async () => {
+  test("a missing token and an unreachable rack are reported", async () => {
     const file = await writeSpec("silent.yaml", rack(`https://127.0.0.1:${await closedPort()}`));
     expect(await runFailing(["up", "-f", file], { PROXMOX_VE_API_TOKEN: "" })).toMatchObject({
       exit: 2,
@@ -78,7 +78,7 @@ describe("before anything is made", () => {
     });
   });
 
-  test("a castle that is not raised has no status, credentials or machines", async () => {
+  test("status and kubeconfig fail for a cluster that does not exist, and down succeeds", async () => {
     expect(await runFailing(["status"])).toMatchObject({ code: "lifecycle/not-raised", hint: "castle up" });
     expect(await runFailing(["kubeconfig"])).toMatchObject({
       code: "lifecycle/not-raised",
@@ -87,7 +87,7 @@ describe("before anything is made", () => {
     expect(await runFailing(["down", "--yes"])).toMatchObject({ exit: 0, code: "" });
   });
 
-  test("secrets of another identity, damaged secrets, a lost identity", async () => {
+  test("secrets of another identity, damaged secrets and a lost identity are reported", async () => {
     const secrets = join(folder, "siege.secrets.age");
     const identity = join(folder, "config", "castle", "identity");
     await writeFile(secrets, "-----BEGIN AGE ENCRYPTED FILE-----\nAAAA\n");
@@ -138,11 +138,11 @@ describe.skipIf(!canRunLab)("a lab", () => {
     if (left.length > 0) throw new Error(`left behind: ${JSON.stringify(left)}`);
   });
 
-  test("two that bring it up at once get the same one", async () => {
+  test("can be started by two commands at once", async () => {
     expect((await Promise.all([labUp(), labUp()])).map(({ exit }) => exit)).toEqual([0, 0]);
   });
 
-  test("interrupted on its way up it is found by the next", async () => {
+  test("keeps its daemon for the next command if its start is interrupted", async () => {
     const first = here.start("lab", "up", LAB);
     await expect.poll(daemon, { timeout: 20_000 }).toBeGreaterThan(0);
     const started = await daemon();
@@ -152,7 +152,7 @@ describe.skipIf(!canRunLab)("a lab", () => {
     expect(await daemon()).toBe(started);
   });
 
-  test("its daemon killed, or its descriptor damaged: the next one picks up", async () => {
+  test("recovers after its daemon is killed or its descriptor is damaged", async () => {
     expect(await labUp()).toMatchObject({ exit: 0 });
     const killed = await killDaemon();
     expect(await labUp()).toMatchObject({ exit: 0 });
@@ -162,7 +162,7 @@ describe.skipIf(!canRunLab)("a lab", () => {
     expect(JSON.parse(await readFile(folders().descriptor, "utf8"))).toMatchObject({ name: LAB });
   });
 
-  test("its record of machines, its settings or its port taken away", async () => {
+  test("reports a damaged state file, damaged settings, and a port that is in use", async () => {
     expect(await labUp()).toMatchObject({ exit: 0 });
     await killDaemon();
     const record = join(folders().state, "hypervisor.json");
@@ -191,7 +191,7 @@ describe.skipIf(!canRunLab)("a lab", () => {
     });
   });
 
-  test("a lab of that name with its state elsewhere is neither joined nor taken away", async () => {
+  test("is neither joined nor deleted if its state is in another folder", async () => {
     await labUp();
     const states = join(folder, "labs");
     const elsewhere = { CASTLE_LABS: join(folder, "labs-elsewhere") };
@@ -210,7 +210,7 @@ describe.skipIf(!canRunLab)("a lab", () => {
     expect(await runFailing(["lab", "status", LAB])).toMatchObject({ exit: 0 });
   });
 
-  test("a castle of another network, another one at work, a wrong token", async () => {
+  test("refuses a cluster with another network, a concurrent command, and a wrong token", async () => {
     await labUp();
     const other = await writeSpec(
       "other.yaml",
@@ -236,7 +236,7 @@ describe.skipIf(!canRunLab)("a lab", () => {
     });
   });
 
-  test("a part whose hash is wrong is named, and nothing is started with it", async () => {
+  test("does not start if a part has the wrong hash, and names the part", async () => {
     const parts = join(folder, "parts");
     const digest = await linkedStore(parts, "runc");
     const program = join(parts, "objects", digest, "runc");

@@ -77,7 +77,7 @@ async function publishChart() {
   });
 }
 
-describe.skipIf(!canRunLab)("Flux' controllers with the flags that castle renders", () => {
+describe.skipIf(!canRunLab)("Flux's controllers with the flags that castle renders", () => {
   const access = { interval: "1h", insecure: true, secretRef: { name: "login" } };
 
   beforeAll(async () => {

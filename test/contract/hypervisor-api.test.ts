@@ -16,7 +16,7 @@ afterEach(async () => {
   await lab.remove();
 });
 
-describe("who may call", () => {
+describe("the API's access control", () => {
   it.each([
     ["another secret", "castle@pve!lab=00000000-0000-0000-0000-000000000000"],
     ["another token id", "root@pam!lab=SECRET"],
@@ -41,7 +41,7 @@ describe("who may call", () => {
     );
   });
 
-  it("names the port that another program has", async () => {
+  it("reports a port that another program uses", async () => {
     const port = Number(new URL(lab.hypervisor.endpoint).port);
     const { settings, driver } = lab;
     const second = startHypervisor({ settings, driver, port, stateFolder: join(lab.folder, "second") });
@@ -53,7 +53,7 @@ describe("who may call", () => {
     await rm(join(lab.folder, "second"), { recursive: true });
   });
 
-  it("keeps token and key out of the log and away from others", async () => {
+  it("keeps the token out of the log, and its files unreadable to other users", async () => {
     await lab.machine(100);
     expect(lab.log.join("\n")).not.toContain(lab.settings.token.secret.reveal());
     for (const name of await readdir(lab.folder)) {
@@ -70,8 +70,8 @@ describe("who may call", () => {
   });
 });
 
-describe("what it shows", () => {
-  it("has the names that it is given", async () => {
+describe("the hypervisor's API", () => {
+  it("reports the configured hosts, storages and bridges", async () => {
     await lab.remove();
     lab = await TestLab.start({
       hosts: ["rack-a"],
@@ -113,7 +113,7 @@ describe("what it shows", () => {
     expect((await lab.call("GET", encoded)).data).toMatchObject({ format: "qcow2" });
   });
 
-  it("tells the next free id, and which is taken", async () => {
+  it("returns the next free ID, and rejects one that is in use", async () => {
     expect((await lab.call("GET", "cluster/nextid")).data).toBe("100");
     await lab.machine(100);
     expect((await lab.call("GET", "cluster/nextid")).data).toBe("101");
@@ -123,7 +123,7 @@ describe("what it shows", () => {
     });
   });
 
-  it("answers what it does not know with errors that end a client's wait", async () => {
+  it("returns errors for unknown tasks, paths and machines, so that clients stop waiting", async () => {
     expect((await lab.call("GET", "nodes/pve1/tasks/UPID:x/status")).status).toBe(400);
     expect((await lab.call("GET", "nodes/pve1/ceph/status")).status).toBe(501);
     expect((await lab.call("GET", "nodes/pve1/qemu/100/config")).reason).toContain("does not exist");
@@ -148,7 +148,7 @@ describe("images", () => {
     expect(rejected.status).toBe(400);
   });
 
-  it("refuses a name that is no disk image, and a storage without the content type", async () => {
+  it("refuses a name that is not a disk image, and a storage without the content type", async () => {
     const url = "https://x/v1.11.5/nocloud-amd64.raw.gz";
     expect((await download({ url, filename: "talos.raw.gz" })).errors["filename"]).toContain("extension");
     const reply = await lab.call("POST", "nodes/pve1/storage/local-lvm/download-url", {
@@ -160,8 +160,8 @@ describe("images", () => {
   });
 });
 
-describe("machines, by a client that speaks JSON", () => {
-  it("makes, starts, stops and removes one", async () => {
+describe("the machine API, with a JSON client,", () => {
+  it("creates, starts, stops and deletes a machine", async () => {
     expect(await lab.machine(100)).toBe("OK");
     expect(await lab.task("POST", "nodes/pve1/qemu/100/status/start")).toBe("OK");
     expect(await lab.task("POST", "nodes/pve1/qemu/100/status/start")).toBe("VM 100 already running");
@@ -173,7 +173,7 @@ describe("machines, by a client that speaks JSON", () => {
     expect(lab.driver.machines.has(100)).toBe(false);
   });
 
-  it("names every faulty parameter at once, and makes nothing", async () => {
+  it("reports all invalid parameters at once, and creates nothing", async () => {
     const reply = await lab.call("POST", "nodes/pve1/qemu", {
       vmid: 100,
       cores: "many",
@@ -217,7 +217,7 @@ describe("machines, by a client that speaks JSON", () => {
     expect(lab.driver.machines.get(100)?.config?.image).toBe("v1.11.5");
   });
 
-  it("pulls and plugs the network cable of a running machine", async () => {
+  it("disconnects and reconnects the network link of a running machine", async () => {
     await lab.machine(100, "pve1", { start: 1 });
     const net0 = "virtio=BC:24:11:00:00:01,bridge=vmbr0";
     await lab.call("PUT", "nodes/pve1/qemu/100/config", { net0: `${net0},link_down=1` });
@@ -241,7 +241,7 @@ describe("machines, by a client that speaks JSON", () => {
     expect(await lab.task("POST", "nodes/pve1/qemu/101/status/start")).toBe("OK");
   });
 
-  it("does not clone what may hold data, because it cannot copy it", async () => {
+  it("refuses to clone a machine that may hold data", async () => {
     await lab.machine(100, "pve1", { start: 1 });
     expect(await lab.call("POST", "nodes/pve1/qemu/100/clone", { newid: 101 })).toMatchObject({
       status: 400,
@@ -262,7 +262,7 @@ describe("machines, by a client that speaks JSON", () => {
     expect(await scsi0()).toMatch(/^local:100\/vm-100-disk-\d\.raw,size=21G$/);
   });
 
-  it("ends a shutdown that the guest does not hear with a failed task", async () => {
+  it("fails the task of a shutdown that the guest ignores", async () => {
     await lab.machine(100, "pve1", { start: 1 });
     lab.driver.deaf.add(100);
     expect(await lab.task("POST", "nodes/pve1/qemu/100/status/shutdown", { timeout: 1 })).toContain(

@@ -30,7 +30,7 @@ describe.skipIf(provider === undefined)(
     const config = async (vmid: number) =>
       record((await lab.call("GET", `nodes/pve1/qemu/${vmid}/config`)).data);
 
-    it("makes a template and a machine cloned from it, and then has nothing to change", async () => {
+    it("creates a template and a clone of it, and then plans no changes", async () => {
       const applied = await terraform("apply", "-auto-approve", "-input=false");
       expect(applied.output).toContain("Apply complete!");
       expect(await config(900)).toMatchObject({ template: 1 });

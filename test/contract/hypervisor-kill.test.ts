@@ -21,7 +21,7 @@ afterEach(async () => {
 });
 
 describe("a daemon killed with SIGKILL", () => {
-  it("while it makes a machine leaves none, and the same call makes it afterwards", async () => {
+  it("while creating a machine leaves none, and the same call succeeds afterward", async () => {
     await doomed("create");
     await lab.image(100);
     const upid = (await lab.call("POST", "nodes/pve1/qemu", machineBody(100))).data;
@@ -35,7 +35,7 @@ describe("a daemon killed with SIGKILL", () => {
     expect(await lab.task("POST", "nodes/pve1/qemu", machineBody(100))).toBe("OK");
   });
 
-  it("while it starts a machine starts it when it resumes", async () => {
+  it("while starting a machine starts it when it resumes", async () => {
     await doomed("start");
     await lab.machine(100);
     await lab.call("POST", "nodes/pve1/qemu/100/status/start");
@@ -47,7 +47,7 @@ describe("a daemon killed with SIGKILL", () => {
     expect(await lab.status(100)).toBe("running");
   });
 
-  it("while it removes a machine has removed it afterwards", async () => {
+  it("while deleting a machine finishes the deletion after its restart", async () => {
     await doomed("destroy");
     await lab.machine(100);
     await lab.call("DELETE", "nodes/pve1/qemu/100");

@@ -25,8 +25,8 @@ async function exit(cause: Exit): Promise<void> {
   await lab.call("PUT", "nodes/pve1/qemu/100/config", { description: "later" });
 }
 
-describe("a machine that ends by itself", () => {
-  it("starts again where it asked for a reboot, with its disks", async () => {
+describe("a machine that stops by itself", () => {
+  it("restarts with its disks if it requested a reboot", async () => {
     await exit({ kind: "reboot-requested" });
     expect(machine()).toMatchObject({ power: "running", starts: 2, wipes: 0 });
   });
@@ -54,7 +54,7 @@ describe("a machine that ends by itself", () => {
     expect(machine()).toMatchObject({ power: "stopped", starts: 1, wipes: 0 });
   });
 
-  it("is not taken for off by late news of an earlier life", async () => {
+  it("is not marked as off by a late exit event from an earlier boot", async () => {
     const shutdown = new EventEmitter();
     lab.driver.slowness = once(shutdown, "over");
     await lab.call("POST", "nodes/pve1/qemu/100/status/shutdown");
@@ -80,7 +80,7 @@ describe("a restart", () => {
     expect(machine()).toMatchObject({ power: "running", starts: 1 });
   });
 
-  it("of the host brings back what was on, and only that", async () => {
+  it("of the host starts only the machines that were running", async () => {
     await lab.machine(101, "pve2");
     await lab.machine(102, "pve3", { start: 1 });
     await lab.task("POST", "nodes/pve3/qemu/102/status/stop");
@@ -95,7 +95,7 @@ describe("a restart", () => {
     expect(machine()).toMatchObject({ starts: 2, wipes: 0 });
   });
 
-  it("names the machines that it cannot bring back, and tries them again the next time", async () => {
+  it("reports the machines that fail to start, and retries them the next time", async () => {
     lab.driver.restartHost();
     await reopen();
     lab.driver.refusals.set("start", "no memory");
@@ -105,7 +105,7 @@ describe("a restart", () => {
     expect(machine()?.power).toBe("running");
   });
 
-  it("removes what a kill left half-made, so that it can be made again", async () => {
+  it("removes a machine that a kill left incomplete, so that it can be created again", async () => {
     await edit((state) => {
       for (const vm of list(state["vms"])) vm["lock"] = "create";
     });
@@ -116,7 +116,7 @@ describe("a restart", () => {
     expect(await lab.machine(100)).toBe("OK");
   });
 
-  it("ends the tasks that a kill cut off", async () => {
+  it("marks the tasks that a kill cut off as interrupted", async () => {
     await edit((state) => {
       for (const task of list(state["tasks"])) {
         delete task["endTime"];
@@ -127,7 +127,7 @@ describe("a restart", () => {
     expect(task).toMatchObject({ status: "stopped", exitstatus: expect.stringContaining("interrupted") });
   });
 
-  it("empties the disks of a machine whose reset a kill cut off", async () => {
+  it("wipes the disks of a machine whose reset was interrupted by a kill", async () => {
     await edit((state) => {
       for (const vm of list(state["vms"])) vm["wipeWanted"] = true;
     });
@@ -136,7 +136,7 @@ describe("a restart", () => {
     expect(machine()).toMatchObject({ power: "running", wipes: 1 });
   });
 
-  it("does not begin on a damaged state file", async () => {
+  it("fails if the state file is damaged", async () => {
     await lab.close();
     await writeFile(join(lab.folder, "hypervisor.json"), '{"format": 1, "vms": [');
     await expect(lab.open()).rejects.toMatchObject({ code: "hypervisor/state-damaged" });

@@ -26,7 +26,7 @@ describe("as strict as a real Proxmox, the hypervisor", () => {
     expect((await remove("local-lvm")).status).toBe(200);
   });
 
-  it("keeps whoever has no valid token waiting for three seconds", async () => {
+  it("delays the response to an invalid token by three seconds", async () => {
     await lab.remove();
     lab = await TestLab.start({ timing: {} });
     const startedAt = performance.now();
@@ -34,7 +34,7 @@ describe("as strict as a real Proxmox, the hypervisor", () => {
     expect(performance.now() - startedAt).toBeGreaterThan(2900);
   });
 
-  it("starts no machine from an image that is still packed", async () => {
+  it("does not start a machine from an image that is still compressed", async () => {
     const url = "https://x/v1.11.5/nocloud-amd64.raw.gz";
     const body = { content: "import", url, filename: "talos-v1.11.5-100.qcow2" };
     await lab.task("POST", "nodes/pve1/storage/local/download-url", body);
@@ -42,7 +42,7 @@ describe("as strict as a real Proxmox, the hypervisor", () => {
     expect(await lab.task("POST", "nodes/pve1/qemu/100/status/start")).toContain("no bootable disk");
   });
 
-  it("leaves what the host cannot do to the task, which leaves nothing behind", async () => {
+  it("reports a missing image in the task's result, and leaves nothing behind", async () => {
     const disk = { scsi0: "local-lvm:0,import-from=local:import/none.qcow2" };
     expect(await lab.task("POST", "nodes/pve1/qemu", { vmid: 100, ...disk })).toBe(
       "unable to create VM 100 - failed to stat '/var/lib/vz/import/none.qcow2'",
@@ -50,12 +50,12 @@ describe("as strict as a real Proxmox, the hypervisor", () => {
     expect((await lab.call("GET", "nodes/pve1/qemu")).data).toEqual([]);
   });
 
-  it("starts no machine on a bridge that the host has not got", async () => {
+  it("does not start a machine on a bridge that the host lacks", async () => {
     await lab.machine(100, "pve1", { net0: "virtio,bridge=vmbr9" });
     expect(await lab.task("POST", "nodes/pve1/qemu/100/status/start")).toBe("bridge 'vmbr9' does not exist");
   });
 
-  it("shows of a machine that is being made its lock alone", async () => {
+  it("shows only the lock of a machine that is being created", async () => {
     await lab.remove();
     lab = await TestLab.start({ timing: {} });
     await lab.image(100);
@@ -70,7 +70,7 @@ describe("as strict as a real Proxmox, the hypervisor", () => {
     ]);
   });
 
-  it("lets memory and cores of a running machine wait for its next start, and name and tags not", async () => {
+  it("defers changes to memory and cores until the next start, but applies a new name immediately", async () => {
     await lab.machine(100, "pve1", { start: 1 });
     const config = "nodes/pve1/qemu/100/config";
     await lab.call("PUT", config, { memory: 4096, cores: 4, name: "renamed", delete: "boot" });
@@ -95,7 +95,7 @@ describe("as strict as a real Proxmox, the hypervisor", () => {
     expect(lab.driver.machines.get(100)?.config).toMatchObject({ memory: 4096, cores: 4 });
   });
 
-  it("takes a machine to another host, with its disks", async () => {
+  it("migrates a machine to another host, with its disks", async () => {
     await lab.machine(100, "pve1", { start: 1 });
     const migrate = "nodes/pve1/qemu/100/migrate";
     expect((await lab.call("POST", migrate, { target: "pve2" })).reason).toContain("without --online");
@@ -105,7 +105,7 @@ describe("as strict as a real Proxmox, the hypervisor", () => {
     expect(await lab.task("POST", "nodes/pve2/qemu/100/status/reboot")).toBe("OK");
   });
 
-  it("is shown as offline, answers late and badly, and takes no other host along", async () => {
+  it("shows a host that is off as offline, fails its requests, and keeps serving the others", async () => {
     await lab.remove();
     const off = new Set<string>();
     lab = await TestLab.start({ outages: { hosts: off } });

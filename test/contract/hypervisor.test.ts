@@ -45,7 +45,7 @@ describe.skipIf(provider === undefined)("terraform with bpg/proxmox against the 
     expect(plan.exitCode).toBe(0);
   }
 
-  it("refuses a wrong token, and makes nothing", async () => {
+  it("refuses a wrong token, and creates nothing", async () => {
     const wrong = `${lab.settings.token.id}=wrong`;
     const applied = await workspace.run(["apply", "-auto-approve", "-input=false"], wrong);
     expect(applied.exitCode).toBe(1);
@@ -132,7 +132,7 @@ describe.skipIf(provider === undefined)("terraform with bpg/proxmox against the 
     await apply({ disk: 30 });
   });
 
-  it("takes a machine over that its state has lost, without a restart", async () => {
+  it("imports a machine that is missing from its state, without a restart", async () => {
     const starts = machine()?.starts;
     await terraform("state", "rm", "proxmox_virtual_environment_vm.cp1");
     const lost = configuration({ endpoint: lab.hypervisor.endpoint, machine: { disk: 30 } });
@@ -152,7 +152,7 @@ describe.skipIf(provider === undefined)("terraform with bpg/proxmox against the 
     expect((await lab.call("GET", "cluster/resources?type=vm")).data).toEqual([]);
   });
 
-  it("leaves nothing of a machine that the driver cannot make", async () => {
+  it("leaves nothing of a machine that the driver cannot create", async () => {
     lab.driver.refusals.set("create", "no space left on device");
     await configure({});
     const applied = await terraform("apply", "-auto-approve", "-input=false");
@@ -164,7 +164,7 @@ describe.skipIf(provider === undefined)("terraform with bpg/proxmox against the 
     expect(await terraform("destroy", "-auto-approve", "-input=false")).toMatchObject({ exitCode: 0 });
   });
 
-  it("refuses a Talos version that the lab has not got", async () => {
+  it("refuses a Talos version that the lab does not have", async () => {
     await configure({ talos: "v1.12.0" });
     const applied = await terraform("apply", "-auto-approve", "-input=false");
     expect(applied.exitCode).toBe(1);

@@ -41,30 +41,27 @@ afterAll(async () => {
 });
 
 describe.skipIf(program === undefined)("a real registry", () => {
-  it.each(["none", "gzip"] as const)(
-    "gives back the image that was pushed (layer: %s)",
-    async (compression) => {
-      const source = await layout(`pushed-${compression}`, compression);
-      const digest = await pushImage(client, source, { repository: "some/image", tag: compression });
-      expect(await client.digest("some/image", compression)).toBe(digest);
-      const fetched: string[] = [];
-      const options = {
-        repository: "some/image",
-        reference: compression,
-        architecture: "amd64",
-        folder: join(home, `pulled-${compression}`),
-        onBlob: (blob: { digest: string }) => fetched.push(blob.digest),
-      } as const;
-      expect((await pullImage(client, options)).digest).toBe(digest);
-      expect(fetched).toHaveLength(2);
-      const blob = join("blobs/sha256", digest.slice(7));
-      expect(await readFile(join(options.folder, blob))).toEqual(await readFile(join(source, blob)));
-      await pullImage(client, options);
-      expect(fetched).toHaveLength(2);
-    },
-  );
+  it.each(["none", "gzip"] as const)("returns the image that was pushed (layer: %s)", async (compression) => {
+    const source = await layout(`pushed-${compression}`, compression);
+    const digest = await pushImage(client, source, { repository: "some/image", tag: compression });
+    expect(await client.digest("some/image", compression)).toBe(digest);
+    const fetched: string[] = [];
+    const options = {
+      repository: "some/image",
+      reference: compression,
+      architecture: "amd64",
+      folder: join(home, `pulled-${compression}`),
+      onBlob: (blob: { digest: string }) => fetched.push(blob.digest),
+    } as const;
+    expect((await pullImage(client, options)).digest).toBe(digest);
+    expect(fetched).toHaveLength(2);
+    const blob = join("blobs/sha256", digest.slice(7));
+    expect(await readFile(join(options.folder, blob))).toEqual(await readFile(join(source, blob)));
+    await pullImage(client, options);
+    expect(fetched).toHaveLength(2);
+  });
 
-  it("says that a tag is not there", async () => {
+  it("reports a missing tag", async () => {
     expect(await client.digest("some/image", "nothing")).toBeUndefined();
     await expect(client.manifest("some/image", "nothing")).rejects.toMatchObject({ code: "image/not-found" });
   });

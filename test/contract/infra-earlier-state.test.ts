@@ -11,7 +11,7 @@ const castle = testCastle();
 const [, earlier] = listCommonVolumes(castle);
 
 /** Earlier versions of castle had images unpacked by Proxmox and stored them as `.raw`. */
-describe.skipIf(provider === undefined)("a castle that an earlier version raised", () => {
+describe.skipIf(provider === undefined)("a cluster that an earlier version created", () => {
   let rack: Rack;
 
   beforeEach(async () => {
@@ -64,7 +64,7 @@ describe.skipIf(provider === undefined)("a castle that an earlier version raised
     expect(await images()).toEqual([]);
   });
 
-  it("is taken down whole without its state", async () => {
+  it("is destroyed completely without its state", async () => {
     await rm(rack.directory, { recursive: true });
     expect(await rack.terraform(castle).destroy()).toHaveLength(5);
     expect(await images()).toEqual([]);

@@ -21,7 +21,7 @@ const [first, second] = castle.nodes;
 const isSilent = () => Promise.reject(new CastleError("talos/unreachable", { message: "no answer" }));
 
 /** Each test goes on with the machines that the one before left, as days of a castle follow each other. */
-describe.skipIf(provider === undefined)("machines on hosts that live their own lives", () => {
+describe.skipIf(provider === undefined)("infra, on hosts that change outside of castle,", () => {
   const offline = new Set<string>();
   const silent = new Set(castle.nodes.map(({ vmid }) => vmid));
   let rack: Rack;
@@ -44,7 +44,7 @@ describe.skipIf(provider === undefined)("machines on hosts that live their own l
   const starts = () => [...rack.lab.driver.machines.values()].map((machine) => machine.starts);
 
   // The provider would wait 15 minutes for each machine's agent.
-  it("takes machines over whose guest agents are silent, without waiting for them", {
+  it("adopts machines whose guest agents do not respond, without waiting for them", {
     timeout: 900_000,
   }, async () => {
     await rm(rack.directory, { recursive: true });
@@ -78,7 +78,7 @@ describe.skipIf(provider === undefined)("machines on hosts that live their own l
     expect(await machinePower(client, { vmid })).toBe("running");
   });
 
-  it("shows a change that waits for a restart, and that the restart ends it", async () => {
+  it("plans a pending change until the machine restarts", async () => {
     const { vmid = 0, name = "" } = first ?? {};
     const wanted = {
       ...castle,
@@ -94,7 +94,7 @@ describe.skipIf(provider === undefined)("machines on hosts that live their own l
     await rack.lab.task("POST", `nodes/pve1/qemu/${vmid}/status/reboot`);
   });
 
-  it("names the host that is off, and the nodes on it, before anything is tried", async () => {
+  it("reports an offline host and its nodes before it attempts anything", async () => {
     offline.add("pve1");
     const named = {
       code: "infra/host-offline",
@@ -106,7 +106,7 @@ describe.skipIf(provider === undefined)("machines on hosts that live their own l
     expect(await machinePower(client, { host: "pve3", vmid: second?.vmid ?? 0 })).toBe("running");
   });
 
-  it("makes a node anew whose host is lost, once the cluster has forgotten its machine", async () => {
+  it("recreates a node whose host is lost, once Proxmox no longer lists its machine", async () => {
     const node = first ?? castle.nodes[0];
     if (node === undefined) throw new Error("the castle has no nodes");
     const moved = {
@@ -133,7 +133,7 @@ describe.skipIf(provider === undefined)("machines on hosts that live their own l
     expect(await rack.terraform(moved).plan()).toMatchObject({ clean: true });
   });
 
-  it("takes down what it can reach, and names what stays", async () => {
+  it("destroys the machines that it can reach, and reports those that remain", async () => {
     offline.clear();
     offline.add("pve3");
     const stays = (await client.machines()).filter(({ host }) => host === "pve3").map(({ vmid }) => vmid);
@@ -147,7 +147,7 @@ describe.skipIf(provider === undefined)("machines on hosts that live their own l
     expect(rack.lab.driver.machines.size).toBe(0);
   });
 
-  it("waits for a machine that is still being made, which is its own by the id", async () => {
+  it("waits for a machine with one of its IDs that is still being created", async () => {
     const { vmid = 0 } = first ?? {};
     await rack.lab.image(vmid);
     rack.lab.driver.hold("create");
@@ -159,7 +159,7 @@ describe.skipIf(provider === undefined)("machines on hosts that live their own l
     expect(messages).toContain(`pve1 is still creating VM ${vmid}`);
   });
 
-  it("takes a task that ends with warnings for done", async () => {
+  it("treats a task that ends with warnings as successful", async () => {
     const { vmid = 0 } = first ?? {};
     rack.lab.driver.refusals.set("start", "WARNINGS: 2");
     await powerOn(client, { host: "pve1", vmid });
@@ -168,7 +168,7 @@ describe.skipIf(provider === undefined)("machines on hosts that live their own l
     rack.lab.driver.refusals.clear();
   });
 
-  it("says that a container holds an id", async () => {
+  it("reports a VM ID that a container uses", async () => {
     const nodes = castle.nodes.map((node, index) => (index === 0 ? { ...node, vmid: 900 } : node));
     const faults = await preflight({ ...castle, nodes }, rack.connection, { client });
     expect(faults).toContainEqual({

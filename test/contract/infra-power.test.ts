@@ -105,7 +105,7 @@ it("names the jobs that a deleted machine leaves", async () => {
   ]);
 });
 
-it("tells nodes from clones and restored backups, without a state", async () => {
+it("distinguishes nodes from clones and restored backups, without a state", async () => {
   const unlisted = {
     name: "fortress-worker-1",
     tags,

@@ -17,7 +17,7 @@ describe.skipIf(provider === undefined)("removal of single machines", () => {
   });
   afterEach(() => rack.lab.remove());
 
-  it("takes control planes too, and touches no other, also after a lost state", async () => {
+  it("also removes control planes, and changes no other machine, even after the state is lost", async () => {
     expect(await rack.terraform(castle).remove(["fortress-cp-2"])).toEqual(["fortress-cp-2"]);
     await rm(rack.directory, { recursive: true });
     expect(await rack.terraform(castle).remove(["fortress-worker-1"])).toEqual(["fortress-worker-1"]);

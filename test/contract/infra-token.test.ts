@@ -34,14 +34,14 @@ describe.skipIf(provider === undefined)("a token of the hypervisor", () => {
     return rack;
   };
 
-  it("that is fresh hears of its privileges, and of no missing storage or bridge", async () => {
+  it("without privileges is reported as such, not as a missing storage or bridge", async () => {
     const [fault, ...others] = await faultsOf(await start({}));
     expect(others).toEqual([]);
     expect(fault?.message).toContain("the API token castle@pve!lab has no privileges yet");
     expect(fault?.hint).toContain("pveum acl modify / --users castle@pve --tokens 'castle@pve!lab'");
   });
 
-  it("raises, changes and deletes a castle with exactly the privileges that are printed", async () => {
+  it("creates, changes and deletes a cluster with exactly the privileges that are printed", async () => {
     const [fault] = await faultsOf(await start({}));
     const printed = [...(fault?.hint ?? "").matchAll(/--privs (?:"([^"]+)"|(\S+))/g)];
     // Proxmox VE 9 refuses the line with the privilege that only older versions know.

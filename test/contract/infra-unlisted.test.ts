@@ -70,7 +70,7 @@ it("prunes nodes at their present addresses, and records how to resume", async (
   expect(resumeCommand(operation)).toBe("castle scale --control-planes 1 --workers 0 --pool web=1 --prune");
 });
 
-it("accepts a new node, a machine that was renamed in Proxmox, and a clone with the castle's tag", async () => {
+it("accepts a new node, a machine that was renamed in Proxmox, and a clone with the cluster's tag", async () => {
   const run = await edit("ash", "ash, yew");
   const node = getNode(run, "oak");
   await editMachine(rack, node, { name: "mine" });
@@ -86,7 +86,7 @@ it.each([
   expect(castle.nodes.slice(1).map(({ labels }) => labels[ZONE_LABEL])).toEqual(zones);
 });
 
-it("neither rebuilds nor shifts a castle that its hosts could not raise again", async () => {
+it("neither rebuilds nor shifts a cluster that its hosts could not create again", async () => {
   const listed = await edit("ash]", "ash], pci: [{ mapping: typo }]");
   const hypervisor = { ...rack.connection, kind: "proxmox", insecure: false } as const;
   const report = vi.fn<CastleRun["report"]>();

@@ -77,7 +77,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
     expect(starts()).toEqual([1, 1, 1, 1, 1]);
   });
 
-  it("waits for no guest agent, and adopts machines with one and with a VLAN as quietly", async () => {
+  it("adopts machines with a guest agent and a VLAN without waiting or restarting", async () => {
     const rich = {
       ...withExtensions(castle, ["siderolabs/qemu-guest-agent"]),
       network: { ...castle.network, vlan: 42 },
@@ -132,7 +132,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
     expect(existing()).toEqual(ids);
   });
 
-  it("lets no worker go either, and names the command that does", async () => {
+  it("refuses to drop a worker, and names the command that removes it", async () => {
     await raise();
     const terraform = rack.terraform({ ...castle, nodes: castle.nodes.slice(0, 4) });
     expect((await terraform.plan()).destroys.map(({ title }) => title)).toEqual([
@@ -145,7 +145,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
     expect(existing()).toEqual(ids);
   });
 
-  it("destroys all that is its own", async () => {
+  it("destroys all of its own machines and images", async () => {
     await raise();
     expect(await rack.terraform(castle).destroy()).toHaveLength(5);
     expect(existing()).toEqual([]);
@@ -207,7 +207,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
     expect(rack.lab.driver.machines.get(8101)?.starts).toBe(0);
   });
 
-  it("names a wrong token as such, from the client and from the provider", async () => {
+  it("reports a wrong token, from both the client and the provider", async () => {
     await raise();
     const wrong = { ...rack.connection, token: new Secret("castle@pve!lab=not-the-token") };
     await expect(rack.terraform(castle, wrong).plan()).rejects.toMatchObject({
@@ -218,7 +218,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
     await client.close();
   });
 
-  it("names an endpoint that does not answer, and a certificate that no authority vouches for", async () => {
+  it("reports an unreachable endpoint and an untrusted certificate", async () => {
     const nobody = { ...rack.connection, endpoint: "https://127.0.0.1:9" };
     await expect(rack.terraform(castle, nobody).plan()).rejects.toMatchObject({
       code: "infra/endpoint-unreachable",
@@ -255,7 +255,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
     expect(await second.plan()).toMatchObject({ clean: true });
   });
 
-  it("converges after an interrupt, and keeps what was made", async () => {
+  it("converges after an interrupt, and keeps what was created", async () => {
     const controller = new AbortController();
     const first = rack.terraform(castle);
     await first.plan();
@@ -283,7 +283,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
 });
 
 describe.skipIf(provider === undefined)("preflight against the hypervisor", () => {
-  it("finds nothing to say of a hypervisor that is ready", async () => {
+  it("finds no faults in a hypervisor that is ready", async () => {
     const rack = await startRack(provider ?? "");
     const client = new ProxmoxClient(rack.connection);
     expect(await preflight(castle, rack.connection, { client })).toEqual([]);

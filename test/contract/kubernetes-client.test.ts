@@ -59,14 +59,14 @@ async function controlPlane(name: string) {
 const kubeconfig = (first: string, ...others: readonly string[]) =>
   kubeconfigFor(certificate, first, ...others);
 
-it("asks another control plane where the first does not accept", async () => {
+it("tries another control plane if the first does not accept connections", async () => {
   const [lost, other] = [await controlPlane("lost"), await controlPlane("other")];
   lost.losePower();
   api = new KubernetesApi(kubeconfig(lost.url, other.url));
   expect((await api.call({ path: "/" })).body).toEqual({ name: "other" });
 });
 
-it("passes over those that accept and hang, and those that are gone", async () => {
+it("skips control planes that hang or are unreachable", async () => {
   const [hanging, lost, other] = [
     await startHangingServer(),
     await controlPlane("lost"),
@@ -79,7 +79,7 @@ it("passes over those that accept and hang, and those that are gone", async () =
   await expect.poll(() => hanging.connections.map(({ closed }) => closed)).toEqual([true, true]);
 });
 
-it("leaves no connection open when all of them hang", async () => {
+it("leaves no connection open if all control planes hang", async () => {
   const { url, connections } = await startHangingServer();
   api = new KubernetesApi(kubeconfig(url, url));
   await expect(api.call({ path: "/", timeout: 3_000 })).rejects.toThrow(
@@ -88,7 +88,7 @@ it("leaves no connection open when all of them hang", async () => {
   await expect.poll(() => connections.map(({ closed }) => closed)).toEqual([true, true]);
 });
 
-it("asks another one when a connection that was kept falls silent", async () => {
+it("tries another control plane if a kept-alive connection stops responding", async () => {
   const [first, other] = [await controlPlane("first"), await controlPlane("other")];
   api = new KubernetesApi(kubeconfig(first.url, other.url));
   expect((await api.call({ path: "/" })).body).toEqual({ name: "first" });
@@ -97,7 +97,7 @@ it("asks another one when a connection that was kept falls silent", async () => 
   expect((await api.call({ method: "POST", path: "/" })).body).toEqual({ name: "other" });
 });
 
-it("asks another one when a connection that was kept is closed", async () => {
+it("tries another control plane if a kept-alive connection is closed", async () => {
   const [first, other] = [await controlPlane("first"), await controlPlane("other")];
   api = new KubernetesApi(kubeconfig(first.url, other.url));
   await api.call({ path: "/" });
@@ -105,7 +105,7 @@ it("asks another one when a connection that was kept is closed", async () => {
   expect((await api.call({ path: "/" })).body).toEqual({ name: "other" });
 });
 
-it("does not ask twice for what may happen only once", async () => {
+it("does not retry a request that is not idempotent", async () => {
   const [first, other] = [await controlPlane("first"), await controlPlane("other")];
   api = new KubernetesApi(kubeconfig(first.url, other.url));
   await api.call({ path: "/" });
@@ -115,7 +115,7 @@ it("does not ask twice for what may happen only once", async () => {
   });
 });
 
-it("believes only who shows the castle's certificate", async () => {
+it("trusts only servers that present the cluster's certificate", async () => {
   const only = await controlPlane("only");
   const stranger = new Secret(
     kubeconfig(only.url)
@@ -126,7 +126,7 @@ it("believes only who shows the castle's certificate", async () => {
   await expect(api.call({ path: "/" })).rejects.toMatchObject({ code: "kubernetes/unreachable" });
 });
 
-it("takes fresh credentials, once for all calls, where those that it has are refused", async () => {
+it("renews rejected credentials once for all concurrent calls", async () => {
   let [good, renewals] = ["Bearer fresh", 0];
   const { url } = await serve(({ headers }, response) => {
     response.statusCode = headers.authorization === good ? 200 : 401;
@@ -146,7 +146,7 @@ it("takes fresh credentials, once for all calls, where those that it has are ref
   expect(renewals).toBe(2);
 });
 
-it("begins anew where a server does not serve a kind yet that another one has named", async () => {
+it("retries if one server does not yet serve a kind that another one has listed", async () => {
   let patches = 0;
   const { url } = await serve((request, response) => {
     if (request.method === "GET") {

@@ -99,12 +99,12 @@ describe("an installation", () => {
   });
 });
 
-describe("the way back", () => {
+describe("a rollback", () => {
   beforeEach(async () => {
     await add("v1.12.6");
   });
 
-  it("is taken by hand, and back again", async () => {
+  it("switches between the two systems on request", async () => {
     await install("v1.12.6");
     await restart();
     expect(await control.call("rollback", { vmid: VMID })).toEqual({ version: "v1.11.5" });
@@ -113,13 +113,13 @@ describe("the way back", () => {
     expect(running()).toBe("v1.12.6");
   });
 
-  it("takes an installation back that was not booted yet", async () => {
+  it("cancels an installation that has not been booted yet", async () => {
     await install("v1.12.6");
     expect(await control.call("rollback", { vmid: VMID })).toEqual({ version: "v1.11.5" });
     expect(running()).toBe("v1.11.5");
   });
 
-  it("is refused where nothing was installed", async () => {
+  it("is refused if nothing was installed", async () => {
     await expect(control.call("rollback", { vmid: VMID })).rejects.toMatchObject({
       code: "lifecycle/upgrade-order",
     });
@@ -127,7 +127,7 @@ describe("the way back", () => {
   });
 
   it.each(["crashed", "reboot-requested"] as const)(
-    "is taken by itself after a first boot that %s before it was ready",
+    "is automatic after a first boot that ends with %s before it is ready",
     async (kind) => {
       driver.unbootable.add("v1.12.6");
       await install("v1.12.6");
@@ -137,7 +137,7 @@ describe("the way back", () => {
     },
   );
 
-  it("is taken by itself where the machine does not even start", async () => {
+  it("is automatic if the machine does not start", async () => {
     await install("v1.12.6");
     const start = driver.start.bind(driver);
     driver.start = async (config) => {
@@ -148,7 +148,7 @@ describe("the way back", () => {
     expect([running(), driver.machines.get(VMID)?.power]).toEqual(["v1.11.5", "running"]);
   });
 
-  it("is no longer taken by itself once the new system got ready", async () => {
+  it("is no longer automatic once the new system has become ready", async () => {
     await install("v1.12.6");
     await restart();
     await exit("reboot-requested");
@@ -160,7 +160,7 @@ describe("the way back", () => {
   });
 });
 
-it("a daemon of an older castle is named, with what to do about it", async () => {
+it("a daemon of an older castle version is reported with a fix", async () => {
   const socket = join(daemon.folders.states, "old.sock");
   const old = createServer((_, response) => {
     response.writeHead(404);

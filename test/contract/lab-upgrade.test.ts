@@ -98,7 +98,7 @@ async function open() {
 
 const wanted = { talos: "v1.12.6" };
 
-it("a lab's machines get a newer Talos and the old one back, each with its disks", async () => {
+it("a lab's machines are upgraded to a newer Talos and rolled back, and keep their disks", async () => {
   const { run, tools, source, path, nodes, built, versions, reports } = await open();
   await upgradeCastle(run, { wanted, source, tools });
   expect(new Set(versions())).toEqual(new Set(["v1.12.6"]));
@@ -128,7 +128,7 @@ it("an upgrade that is killed after an installation and resumed can still be und
   expect(new Set(versions())).toEqual(new Set(["v1.11.5"]));
 });
 
-it("a machine that does not boot the newer Talos goes back, and no other one is touched", async () => {
+it("a machine that does not boot the newer Talos is rolled back, and no other one is changed", async () => {
   const { run, tools, source, versions } = await open();
   const start = daemon.driver.start.bind(daemon.driver);
   daemon.driver.start = async (config) => {

@@ -42,7 +42,7 @@ describe.skipIf(!canRunLab)("the ACME server on the lab's LAN", () => {
 
   afterAll(assertRootIsClean);
 
-  it("shows a directory behind its own certificate, and roots that outlive a restart", async () => {
+  it("serves a directory with its own certificate, and keeps its roots across a restart", async () => {
     const { acme } = await lan.ensureServices({ acme: true, pebble });
     if (acme === undefined) throw new Error("there is no ACME server");
     expect(acme.directory).toBe("https://192.168.1.1:14000/dir");
@@ -89,7 +89,7 @@ describe.skipIf(!canRunLab)("the ACME server on the lab's LAN", () => {
     expect((await readFile(acme.log, "utf8")).match(/Added order/g)).toHaveLength(1);
   });
 
-  it("is distinguished from one that cannot be started", async () => {
+  it("is reported if it cannot be started, and starts on a later attempt", async () => {
     await expect(lan.ensureServices({ acme: true })).rejects.toMatchObject({ code: "lan/service-failed" });
     const missing = join(folder, "nothing");
     await expect(lan.ensureServices({ acme: true, pebble: missing })).rejects.toMatchObject({

@@ -86,7 +86,7 @@ describe.skipIf(!canRunLab)("services of the lab's LAN on demand", () => {
     expect(await echo().catch(() => "")).toHaveLength(0);
   });
 
-  it("serves Git to who knows the token: begin, push, clone, fetch, and 401 to others", async () => {
+  it("serves Git init, push, clone and fetch with the token, and returns 401 without it", async () => {
     expect(lan.endpoints.git).toBeUndefined();
     const endpoints = await startGit();
     expect(lan.endpoints.git).toEqual(endpoints);
@@ -144,7 +144,7 @@ describe.skipIf(!canRunLab)("services of the lab's LAN on demand", () => {
     expect(command.filter((line) => line.includes(endpoints.token))).toEqual([]);
   });
 
-  it("takes a push of 20 MB in chunks, and pushes at the same time", async () => {
+  it("accepts a chunked push of 20 MB, and concurrent pushes", async () => {
     const endpoints = await startGit();
     const url = withLogin(`${endpoints.inside}/big.git`, endpoints);
     const work = join(folder, "work");
@@ -173,7 +173,7 @@ describe.skipIf(!canRunLab)("services of the lab's LAN on demand", () => {
     expect(race.filter(({ exitCode }) => exitCode === 0)).toHaveLength(1);
   });
 
-  it("survives a client that goes away in the middle of a push", async () => {
+  it("survives a client that disconnects during a push", async () => {
     const endpoints = await startGit();
     const url = withLogin(`${endpoints.inside}/cut.git`, endpoints);
     const work = join(folder, "work");

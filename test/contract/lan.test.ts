@@ -132,7 +132,7 @@ describe.skipIf(!canRunLab)("the lab's LAN", () => {
     expect([plugged, await readMac()]).toEqual([before, before]);
   });
 
-  it("hears everybody who answers for an address: two machines on one are two", async () => {
+  it("finds all machines that reply for one address", async () => {
     const lan = await open(optionsOf("lan-test"));
     const [one, other] = [await plugIn(lan, "192.168.1.211"), await plugIn(lan, "192.168.1.211", "m1")];
     const lone = await plugIn(lan, "192.168.1.212", "m2");
@@ -165,7 +165,7 @@ describe.skipIf(!canRunLab)("the lab's LAN", () => {
     }
   });
 
-  it("is finished when it was left half-made", async () => {
+  it("is completed if an earlier setup was interrupted", async () => {
     const options = optionsOf("lan-test");
     const namespace = lanNamespace(options.lab);
     // Killed between making the file and mounting the namespace on it.
@@ -249,7 +249,7 @@ describe.skipIf(!canRunLab)("the lab's LAN", () => {
     expect(await processesOf(options.run)).toEqual([]);
   });
 
-  it("is removed twice, or although it never was", async () => {
+  it("can be removed twice, or before it was created", async () => {
     const options = optionsOf("lan-test");
     await removeLan(options);
     await open(options);

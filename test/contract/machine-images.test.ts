@@ -52,7 +52,7 @@ describe.skipIf(!canRunLab)("images that machines share", () => {
     return { exitCode, output: stdout + stderr };
   }
 
-  test("no write of one, not even root's, reaches another or the copy itself", async () => {
+  test("cannot be changed by one machine for another or on the host, even by root", async () => {
     await machines.start(machineConfig(211));
     await machines.start(machineConfig(212));
     const write = await inside(211, `echo changed > ${PROGRAM}`);
@@ -67,7 +67,7 @@ describe.skipIf(!canRunLab)("images that machines share", () => {
     expect(await readFile(join(images, "io.containerd.metadata.v1.bolt/meta.db"), "utf8")).toBe("names");
   });
 
-  test("a machine finds them again after a power-off, and after its disk was wiped", async () => {
+  test("are still available after a power-off, and after the machine's disk was wiped", async () => {
     await machines.powerOff(211);
     await machines.start(machineConfig(211));
     expect((await inside(211, LOOK)).output).toBe("as unpacked");

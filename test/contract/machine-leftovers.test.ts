@@ -73,7 +73,7 @@ test.skipIf(!canRunLab).each(Object.entries(plants))(
 );
 
 test.skipIf(!canRunLab)(
-  "a process that sits in the lab's cgroup or namespace is the lab's, whatever its name",
+  "a process in the lab's cgroup or namespace belongs to the lab, regardless of its name",
   async () => {
     await plants.cgroup(NAME);
     await plants.namespace(NAME);
@@ -95,12 +95,12 @@ test.skipIf(!canRunLab)(
   },
 );
 
-test.skipIf(!canRunLab)("a lab without leftovers has none, and sweeping it is no error", async () => {
+test.skipIf(!canRunLab)("a clean lab has no leftovers, and sweeping it succeeds", async () => {
   expect(await findLabLeftovers({ labs: { name: NAME }, states })).toEqual([]);
   expect(await sweep({ lab: NAME, states, state: "remove" })).toEqual([]);
 });
 
-test.skipIf(!canRunLab)("one lab's sweep leaves its neighbour alone; a prefix finds both", async () => {
+test.skipIf(!canRunLab)("a sweep does not affect another lab, and a prefix finds both labs", async () => {
   for (const plant of Object.values(plants)) {
     await plant(NAME);
     await plant(NEIGHBOUR);
@@ -112,7 +112,7 @@ test.skipIf(!canRunLab)("one lab's sweep leaves its neighbour alone; a prefix fi
   expect(await findLabLeftovers({ labs: { name: NEIGHBOUR }, states })).toEqual(before);
 });
 
-test.skipIf(!canRunLab)("a user's reader of a console is not the lab's", async () => {
+test.skipIf(!canRunLab)("a user's process that reads a console log does not belong to the lab", async () => {
   await mkdir(join(states, NAME, "machines/211"), { recursive: true });
   await writeFile(join(states, NAME, "machines/211/console.log"), "");
   const reader = spawn("tail", ["-f", join(states, NAME, "machines/211/console.log")], { stdio: "ignore" });
@@ -125,7 +125,7 @@ test.skipIf(!canRunLab)("a user's reader of a console is not the lab's", async (
   }
 });
 
-test.skipIf(!canRunLab)("a sweep that keeps the state keeps disks and forgets the boot", async () => {
+test.skipIf(!canRunLab)("a sweep that keeps the state keeps disks, and deletes boot files", async () => {
   const machine = join(states, NAME, "machines/211");
   await mkdir(join(machine, "disk/var"), { recursive: true });
   await mkdir(join(machine, "boot/upper"), { recursive: true });

@@ -104,7 +104,7 @@ describe.skipIf(!canRunLab)("a Talos node in a container", () => {
     expect(await readResponse("get", "hostname", "--insecure")).toContain("node211");
   });
 
-  test("starts with the runtime spec that Talos would write: containerd never reads half of it", async () => {
+  test("starts with Talos' runtime spec in place, so containerd never reads a partial one", async () => {
     await configure();
     expect(await readResponse("read", "/etc/cri/conf.d/base-spec.json")).toBe(
       renderBaseRuntimeSpec(versions.talos),
@@ -112,7 +112,7 @@ describe.skipIf(!canRunLab)("a Talos node in a container", () => {
   });
 
   // Only reads: a write to the host's kernel.unprivileged_bpf_disabled could not be undone.
-  test("keeps Cilium in a privileged pod from the host's settings and sockets", async () => {
+  test("isolates a privileged Cilium pod from the host's settings and sockets", async () => {
     await readResponse("get", "links", "--insecure");
     const pod = {
       ociVersion: "1.0.2",
@@ -160,7 +160,7 @@ describe.skipIf(!canRunLab)("a Talos node in a container", () => {
     expect(stdout.split("\n")).toContain(`cgroup ${(await stat(own ?? "")).ino}`);
   });
 
-  test("is refused for Cilium while it runs as an earlier castle started it", async () => {
+  test("is refused for Cilium while it runs as an earlier castle version started it", async () => {
     const folders = labFolders(lab.states, NAME);
     await assertConfinedMachines(folders);
     await writeFile(join(machineNames(folders, 211).boot, "config.json"), "{}");
@@ -191,7 +191,7 @@ describe.skipIf(!canRunLab)("a Talos node in a container", () => {
     expect(await readResponse("get", "links", "--insecure")).toContain("eth0");
   });
 
-  test("takes another configuration without a restart: Talos 1.14 knows no other way", async () => {
+  test("applies another configuration without a restart, the only mode in Talos 1.14", async () => {
     await configure();
     await readResponse("apply-config", "--mode=auto", "-f", join(folder, "controlplane.yaml"));
     expect(await readResponse("version")).toContain("Server:");

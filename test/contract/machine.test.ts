@@ -133,7 +133,7 @@ describe.skipIf(!canRunLab)("power", () => {
     expect(exits).toEqual([]);
   });
 
-  test("a cut cable silences a machine that goes on, and comes back with its address", async () => {
+  test("a disconnected machine keeps running, and responds again when it is reconnected", async () => {
     await machines.start(machineConfig(211));
     await machines.setLink(211, false);
     expect([await answers(211), await machines.state(211)]).toEqual([false, "running"]);
@@ -141,7 +141,7 @@ describe.skipIf(!canRunLab)("power", () => {
     await until(async () => (await answers(211)) || undefined);
   });
 
-  test("shutdown waits for init; one that does not react is reported, or has its plug pulled", async () => {
+  test("shutdown waits for init, and times out or forces a power-off if init does not react", async () => {
     await machines.start(machineConfig(211));
     // Before its init listens, a machine hears no more of the power button than a real one in its firmware.
     await until(async () => (await lab.boots(211)) === 1 || undefined);
@@ -168,7 +168,7 @@ describe.skipIf(!canRunLab)("power", () => {
     expect(exits).toEqual([]);
   });
 
-  test("without the LAN a start says which command brings it", async () => {
+  test("a start without the LAN fails, and names the command that creates it", async () => {
     const elsewhere = await lab.open("t-machine-no-lan");
     try {
       await expect(elsewhere.start(machineConfig(211))).rejects.toMatchObject({
@@ -188,13 +188,13 @@ describe.skipIf(!canRunLab)("power", () => {
   });
 });
 
-describe.skipIf(!canRunLab)("a machine that ends by itself", () => {
+describe.skipIf(!canRunLab)("a machine that stops by itself", () => {
   beforeEach(async () => {
     await machines.start(machineConfig(211));
     await until(async () => (await lab.boots(211).catch(() => 0)) === 1 || undefined);
   });
 
-  test("after a Reset its disks are empty", async () => {
+  test("has empty disks after a Reset", async () => {
     await lab.command(211, "reset");
     expect(await exited()).toEqual([211, { kind: "reset", reboot: false }]);
     await expect(access(machineNames({ lab: NAME, state: lab.state }, 211).disk)).rejects.toMatchObject({
@@ -219,13 +219,13 @@ describe.skipIf(!canRunLab)("a machine that ends by itself", () => {
     },
   );
 
-  test("after a reboot its disks are kept", async () => {
+  test("keeps its disks after a reboot", async () => {
     await lab.command(211, "reboot");
     expect(await exited()).toEqual([211, { kind: "reboot-requested" }]);
     expect(await lab.boots(211)).toBe(1);
   });
 
-  test("after a crash the hypervisor tells the code and the last words, once", async () => {
+  test("is reported once after a crash, with its exit code and last output", async () => {
     await lab.command(211, "crash");
     expect(await exited()).toEqual([
       211,
@@ -241,7 +241,7 @@ describe.skipIf(!canRunLab)("a machine that ends by itself", () => {
 describe.skipIf(!canRunLab)("a daemon that is killed", () => {
   beforeEach(() => machines.close());
 
-  test("leaves its machines running; the next one finds them and learns of their end", async () => {
+  test("leaves its machines running, and the next daemon finds them and detects their exit", async () => {
     const kill = await daemon("start", "done");
     await kill();
     await openDriver();
@@ -250,7 +250,7 @@ describe.skipIf(!canRunLab)("a daemon that is killed", () => {
     expect(await exited()).toMatchObject([211, { kind: "crashed" }]);
   });
 
-  test("is not needed for the cables to go when a machine ends, and the next one reports why", async () => {
+  test("is not needed to remove the links of a machine that exits, and the next reports why", async () => {
     const kill = await daemon("start", "done");
     await kill();
     await lab.command(211, "reset");
@@ -274,7 +274,7 @@ describe.skipIf(!canRunLab)("a daemon that is killed", () => {
   );
 });
 
-describe.skipIf(!canRunLab)("a daemon that is killed while it ends a machine", () => {
+describe.skipIf(!canRunLab)("a daemon that is killed while it stops a machine", () => {
   test.each([0, 3, 6, 10, 15, 20, 30, 50])(
     "%i ms into it: the same call finishes, and no exit is reported",
     async (ms) => {
@@ -295,7 +295,7 @@ describe.skipIf(!canRunLab)("a daemon that is killed while it ends a machine", (
 });
 
 test.skipIf(!canRunLab)(
-  "after a restart of the host a start makes all anew from config and disks, and no exit is reported",
+  "after a host restart, a machine starts from its config and disks, and no exit is reported",
   async () => {
     await machines.start(machineConfig(211));
     await until(async () => (await lab.boots(211).catch(() => 0)) === 1 || undefined);

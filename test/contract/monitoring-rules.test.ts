@@ -157,7 +157,7 @@ describe.skipIf(found === undefined)("the alerts", () => {
   });
   afterAll(() => rm(folder, { recursive: true, force: true }));
 
-  it("are rules and a configuration that Prometheus takes", async () => {
+  it("have rules and a configuration that Prometheus accepts", async () => {
     const config = await run(promtool, ["check", "config", "--syntax-only", join(folder, "prometheus.yml")]);
     expect(config.stdout).toContain("is valid prometheus config file syntax");
     const checked = await run(promtool, [
@@ -191,7 +191,7 @@ describe.skipIf(found === undefined)("the alerts", () => {
     expect((await run(promtool, ["test", "rules", file])).stdout).toContain("SUCCESS");
   });
 
-  it("are all among those that a fault was made for", () => {
+  it("are each triggered by at least one tested fault", () => {
     const names = [...JSON.stringify(rules(fortress)).matchAll(/"alert":"(\w+)"/g)].map(([, name]) => name);
     const fired = new Set(Object.values(faults).flatMap(({ fires }) => fires));
     expect(names.length).toBeGreaterThan(8);

@@ -73,7 +73,7 @@ describe.each([
   ["a ref of the GitOps repository", gitPlace],
   ["a pool of the hypervisor", hypervisorPlace],
 ])("the operators' lock in %s", (_, place) => {
-  it("refuses the second and says who holds it; and is free once the first has ended, well or badly", async () => {
+  it("refuses a second operator, names the holder, and is released after success or failure", async () => {
     const [one, other] = [await place(), await place()];
     const record = await operator("up");
     const mine = await operator("reset");
@@ -92,7 +92,7 @@ describe.each([
     expect(await one.read()).toBeUndefined();
   });
 
-  it("lets one in at a time of many that come at once", async () => {
+  it("admits only one of many concurrent operators at a time", async () => {
     let inside = 0;
     const outcomes = await Promise.allSettled(
       Array.from({ length: 6 }, async () => {
@@ -111,7 +111,7 @@ describe.each([
     expect(await (await place()).read()).toBeUndefined();
   });
 
-  it("goes over from a holder of another machine that says nothing any more, once it was watched", async () => {
+  it("is taken over from a holder on another machine that has stopped renewing it", async () => {
     const backend = await place();
     const dead = await operator("up", {
       ...afar,
@@ -127,7 +127,7 @@ describe.each([
     ]);
   });
 
-  it("stays with a holder of another machine whose clock is slow: it moves while it is watched", async () => {
+  it("stays with a holder on another machine that renews it, even if its clock is slow", async () => {
     const [theirs, ours] = [await place(), await place()];
     const refused = new AbortController();
     const held = withOperatorsLock(
@@ -151,7 +151,7 @@ describe.each([
     await held;
   });
 
-  it("stops a holder that was taken for dead", async () => {
+  it("stops a holder whose lock was taken over", async () => {
     const [theirs, ours] = [await place(), await place()];
     const holder = { backends: [theirs], record: await operator("up"), heartbeat: 5 * HEARTBEAT_MS };
     const working = take(holder, async (signal) => {
@@ -174,7 +174,7 @@ describe.each([
 });
 
 describe("two processes", () => {
-  it("one holds the ref, the other is refused; one that is killed is seen to be dead at once", async () => {
+  it("cannot both hold the Git lock, and the lock of a killed one is taken over immediately", async () => {
     const program = fileURLToPath(new URL("backup/lock-holder.ts", import.meta.url));
     const child = execa(process.execPath, ["--import", "tsx", program, git.url, git.folder], {
       reject: false,
@@ -196,8 +196,8 @@ describe("two processes", () => {
   });
 });
 
-describe("a place that takes no lock", () => {
-  it("is reported, and the hypervisor has it all the same", async () => {
+describe("a backend that refuses the lock", () => {
+  it("is reported, and the lock is still taken on the hypervisor", async () => {
     await git.hook("update", 'case "$1" in refs/castle/*) echo no locks here; exit 1;; esac');
     const events: StepEvent[] = [];
     const record = await operator("up");
@@ -210,7 +210,7 @@ describe("a place that takes no lock", () => {
     ]);
   });
 
-  it("blocks no command where the token may not make pools, and says so", async () => {
+  it("causes only a warning if the token cannot create pools", async () => {
     const poor = await TestLab.start({ grants: { "/": ["VM.Audit", "Pool.Audit"] } });
     const backend = createLock(poor.connection);
     const events: StepEvent[] = [];

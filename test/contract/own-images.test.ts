@@ -48,7 +48,7 @@ describe.skipIf(!canRunLab)("castle's own images and a rack's registry", () => {
     expect(requests.map((request) => request.url)).toEqual(["/v2/tazlab/vip-warden/manifests/v1"]);
   });
 
-  it("are refused by name where the registry does not answer", async () => {
+  it("fail with an error that names the registry if it does not respond", async () => {
     const { found } = await images("tazlab");
     const gone = await openRegistry();
     await gone.close();

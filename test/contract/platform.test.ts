@@ -56,14 +56,14 @@ describe.skipIf(!canRunLab)("the rendered platform", () => {
     await rm(folder, { recursive: true, force: true });
   });
 
-  it("passes the API server's dry run, every object of it", async () => {
+  it("passes the API server's dry run with every object", async () => {
     const applied = await applyObjects(server.api, all(), { dryRun: true });
     expect(applied).toHaveLength(all().length);
     const warned = applied.filter(({ warnings }) => warnings.length > 0);
     expect(warned.map(({ object, warnings }) => [object.metadata, warnings])).toEqual([]);
   });
 
-  it("runs no pod that Pod Security refuses, and asks for more than restricted only for the nodes' own network and files", async () => {
+  it("passes Pod Security, and is privileged only where it needs the nodes' network or files", async () => {
     const pods = all().flatMap(podOf);
     expect(pods.length).toBeGreaterThanOrEqual(12);
     await applyObjects(server.api, pods, { dryRun: true });
@@ -78,7 +78,7 @@ describe.skipIf(!canRunLab)("the rendered platform", () => {
     expect(levels).toEqual(expected);
   });
 
-  it("the dry run is one that can fail: a pod that is root is refused in a site's namespace", async () => {
+  it("makes the dry run reject a pod that runs as root in a site's namespace", async () => {
     const root = {
       apiVersion: "v1",
       kind: "Pod",
@@ -113,7 +113,7 @@ describe.skipIf(!canRunLab)("the rendered platform", () => {
     await applyObjects(server.api, [config("one")]);
   });
 
-  it("a GitRepository that cannot be cloned is reported with Flux' own message, at once", async () => {
+  it("a GitRepository that cannot be cloned is reported immediately, with Flux's message", async () => {
     const repository = all().find(
       ({ kind, metadata }) => kind === "GitRepository" && metadata.name === "flux-system",
     );

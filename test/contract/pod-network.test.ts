@@ -241,7 +241,7 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
     expect(await read(agentsPath("manual"))).toContain("agent:1");
   });
 
-  it("says at once that it waits for a network, and names the key in the end", async () => {
+  it("reports immediately that it waits for a network, and finally names the key to set", async () => {
     const events: StepEvent[] = [];
     const waiting = {
       ...(await createRun({ cni: "none" })),
@@ -263,7 +263,7 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
     await expect(installPodNetwork(wrong, server)).rejects.toThrow('Invalid value: "***"');
   });
 
-  it("keeps Cilium at the spec, and touches Flux' release only when Flux cannot run", async () => {
+  it("keeps Cilium at the spec, and changes Flux's release only if Flux cannot run", async () => {
     await install(withMtu(1400));
     expect(await read(agentsPath("cilium"))).toContain("SYS_RESOURCE");
     await schedule("cilium");

@@ -20,7 +20,7 @@ describe.runIf(hugo !== undefined && base !== undefined)("the example blog", () 
   });
   afterAll(() => blog.source.remove());
 
-  it("has thirty posts and more, taxonomies, a feed, pictures and a page for what is not there", async () => {
+  it("has at least thirty posts, taxonomies, a feed, pictures and a 404 page", async () => {
     const { files, pages } = await blog.release();
     const paths = files.map(({ path }) => path);
     expect(paths.filter((path) => /^posts\/[^/]+\/index\.html$/.test(path)).length).toBeGreaterThanOrEqual(
@@ -80,8 +80,8 @@ describe.runIf(hugo !== undefined && base !== undefined)("the example blog", () 
     await blog.source.git("push", "-q");
   });
 
-  describe("rows of the table of failures", () => {
-    it("Hugo error: file and line", async () => {
+  describe("fails to build", () => {
+    it("with the file and line of a Hugo error", async () => {
       const error = await blog.refusal({
         "content/posts/broken.md": "---\ntitle: x\n---\n\n{{< nowhere >}}\n",
       });
@@ -94,7 +94,7 @@ describe.runIf(hugo !== undefined && base !== undefined)("the example blog", () 
       ["draft", "buildDrafts = false", "buildDrafts = true", front("draft: true")],
       ["future", "buildFuture = false", "buildFuture = true", front("publishDate: 2999-01-01")],
       ["expired", "buildExpired = false", "buildExpired = true", front("expiryDate: 2024-02-01")],
-    ])("%s page in the output", async (_kind, off, on, text) => {
+    ])("with a page in the output that is marked as %s", async (_kind, off, on, text) => {
       const settings = await blog.source.git("show", "HEAD:hugo.toml");
       const error = await blog.refusal({
         // A site below a folder of its address: the folder is in every link and not in the output.
@@ -114,23 +114,20 @@ describe.runIf(hugo !== undefined && base !== undefined)("the example blog", () 
           "static/imprint.html": "<p>Imprint</p>",
         },
       ],
-    ])(
-      "no theme: the pages are missing, and the warning that says why is reported%s",
-      async (_case, more) => {
-        const settings = await blog.source.git("show", "HEAD:hugo.toml");
-        const plain = "---\ntitle: Plain\n---\nNo shortcode of the theme's.\n";
-        const error = await blog.refusal({
-          "hugo.toml": `${settings.replace('theme = "keep"', "")}\n`,
-          "content/posts/one-address-for-three-brains/index.md": plain,
-          "content/posts/throw-it-away/index.md": plain,
-          ...more,
-        });
-        expect(error).toMatchObject({ code: "build/no-pages", exitCode: 20 });
-        expect(error.message).toContain('for kind "home"');
-      },
-    );
+    ])("without a theme, and reports the warning that explains the missing pages%s", async (_case, more) => {
+      const settings = await blog.source.git("show", "HEAD:hugo.toml");
+      const plain = "---\ntitle: Plain\n---\nNo shortcode of the theme's.\n";
+      const error = await blog.refusal({
+        "hugo.toml": `${settings.replace('theme = "keep"', "")}\n`,
+        "content/posts/one-address-for-three-brains/index.md": plain,
+        "content/posts/throw-it-away/index.md": plain,
+        ...more,
+      });
+      expect(error).toMatchObject({ code: "build/no-pages", exitCode: 20 });
+      expect(error.message).toContain('for kind "home"');
+    });
 
-    it("a page of the network is no page of the commit", async () => {
+    it("if a template fetches from a host that is not allowed", async () => {
       const error = await blog.refusal({
         "themes/keep/layouts/_partials/footer.html":
           '{{ with try (resources.GetRemote "https://example.org/x") }}{{ with .Err }}{{ errorf "%s" . }}{{ end }}{{ end }}',
@@ -138,7 +135,7 @@ describe.runIf(hugo !== undefined && base !== undefined)("the example blog", () 
       expect(error.message).toContain("security.http.urls");
     });
 
-    it("no Hugo of that version", async () => {
+    it("if the pinned Hugo version is missing", async () => {
       await expect(blog.release({ hugo: () => Promise.resolve(undefined) })).rejects.toMatchObject({
         code: "build/hugo-missing",
         exitCode: 20,
@@ -146,7 +143,7 @@ describe.runIf(hugo !== undefined && base !== undefined)("the example blog", () 
     });
   });
 
-  it("may have a neighbour in a folder of the same repository, whose pages know their last commit", async () => {
+  it("can share its repository with a site in a subfolder, whose pages get their Git info", async () => {
     await blog.commit({
       "small/hugo.toml":
         'enableGitInfo = true\ndisableKinds = ["404", "page", "rss", "section", "sitemap", "taxonomy", "term"]\n',

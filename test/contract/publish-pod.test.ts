@@ -35,7 +35,7 @@ describe.runIf(canRunLab)("the example blog", () => {
       return found;
     };
 
-    it("answers which release it is, in every location", async () => {
+    it("reports its release at /healthz and in a header of every response", async () => {
       expect(await pod.get("/healthz")).toMatchObject({ status: 200, body: packed.tag });
       const style = named(/\.css$/).path;
       for (const path of [
@@ -63,7 +63,7 @@ describe.runIf(canRunLab)("the example blog", () => {
       }
     });
 
-    it("sends the compressed copy to whoever takes it, with an ETag of its own", async () => {
+    it("sends the compressed copy to clients that accept it, with its own ETag", async () => {
       const plain = await pod.get("/");
       const packedPage = await pod.get("/", "-H", "Accept-Encoding: gzip", "-o", "/dev/null", "-D", "-");
       expect(packedPage.headers["content-encoding"]).toBe("gzip");
@@ -71,7 +71,7 @@ describe.runIf(canRunLab)("the example blog", () => {
       expect(packedPage.headers["etag"]).not.toBe(plain.headers["etag"]);
     });
 
-    it("lets browsers keep what carries a hash, and asks again for pages", async () => {
+    it("lets browsers cache files with a hash in their name, but not pages", async () => {
       expect((await pod.get(`/${named(/\.css$/).path}`)).headers["cache-control"]).toContain("immutable");
       expect(
         (await pod.get(`/${named(/_hu_.*\.webp$/).path}`, "-o", "/dev/null", "-D", "-")).headers[
@@ -81,7 +81,7 @@ describe.runIf(canRunLab)("the example blog", () => {
       expect((await pod.get("/")).headers["cache-control"]).toBe("no-cache");
     });
 
-    it("has a page for what is not there, and redirects by path alone", async () => {
+    it("serves its 404 page, and redirects without naming a host", async () => {
       expect(await pod.get("/posts/nowhere/")).toMatchObject({
         status: 404,
         body: expect.stringContaining("No such room"),
@@ -89,7 +89,7 @@ describe.runIf(canRunLab)("the example blog", () => {
       expect((await pod.get("/posts")).headers["location"]).toBe("/posts/");
     });
 
-    it("answers 304 for what stayed and 200 for an edit of the same size", async () => {
+    it("returns 304 for an unchanged page, and 200 for an edit of the same size", async () => {
       const [page, other] = [await pod.get("/about/"), await pod.get("/posts/kill-nine/")];
       await blog.commit({ "content/about/index.md": "---\ntitle: About\n---\n\nOther wordz.\n" });
       const edited = await blog.release();
@@ -156,7 +156,7 @@ describe.runIf(canRunLab)("the example blog", () => {
       for (const pod of pods) await pod.stop();
     });
 
-    it("each has assets that the other has not", async () => {
+    it("each release has assets that the other lacks", async () => {
       expect(style(after)).not.toBe(style(before));
       for (const [release, other] of [
         [before, after],
@@ -166,7 +166,7 @@ describe.runIf(canRunLab)("the example blog", () => {
       }
     });
 
-    it("either serves the pages' assets of both, whole and to be kept", async () => {
+    it("both pods serve the assets of both releases as immutable", async () => {
       for (const pod of pods) {
         for (const release of [before, after]) {
           const { status, headers } = await pod.get(`/${style(release)}`, "-H", "Accept-Encoding: identity");
@@ -185,7 +185,7 @@ describe.runIf(canRunLab)("the example blog", () => {
     });
   });
 
-  it("without neighbours, an asset that is not here is asked for again a bounded number of times", async () => {
+  it("without peers, redirects a request for a missing asset a limited number of times", async () => {
     const pod = await SitePod.start((await blog.release()).layout);
     try {
       const missing = `/css/none.${"0".repeat(64)}.css`;

@@ -45,7 +45,7 @@ describe.skipIf(provider === undefined)("machines of an edited spec", () => {
       .toSorted(([one], [other]) => one - other)
       .map(([vmid, { starts, config }]) => [vmid, starts, config?.memory]);
 
-  it("are made first, and those that restart go one after the other, the holder of the VIP last", async () => {
+  it("are created first, and then restart one at a time, the holder of the VIP last", async () => {
     await rack.terraform({ ...castle, nodes: castle.nodes.slice(0, 4) }).apply();
     const before = machines();
     const nodes = castle.nodes.map((node) =>

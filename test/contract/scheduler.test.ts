@@ -53,7 +53,7 @@ describe.skipIf(!canRunLab)("a pod that the real scheduler refuses", () => {
     for (const path of [PODS, EVENTS, NODE]) await send("DELETE", path, { gracePeriodSeconds: 0 });
   });
 
-  it("ends a rollout after the scheduler had time for another attempt", async () => {
+  it("fails a rollout after the scheduler had time for another attempt", async () => {
     const advance = useManualClock();
     const watcher = new SchedulingWatcher();
     const check = async () => {
@@ -73,7 +73,7 @@ describe.skipIf(!canRunLab)("a pod that the real scheduler refuses", () => {
     });
   });
 
-  it("ends the wait for the platform, but not while a node is cordoned", async () => {
+  it("fails the wait for the platform, but not while a node is cordoned", async () => {
     const stalls = new StalledWorkloads(server.api, signal, { now: 0 });
     await send("PATCH", NODE, { spec: { unschedulable: true } });
     for (const now of [2_000, 90_000]) await stalls.assertProgress(now);
@@ -103,7 +103,7 @@ describe.skipIf(!canRunLab)("a pod that the real scheduler refuses", () => {
     expect(await findFinal()).toEqual([]);
   });
 
-  it("gets the place of an old pod that is ending", async () => {
+  it("is scheduled once an old pod has terminated", async () => {
     await send("DELETE", `${PODS}/old`);
     expect(await readRefusal()).toBeDefined();
     expect(await findFinal()).toEqual([]);

@@ -44,7 +44,7 @@ describe.runIf(canRunLab)("a site's image", () => {
     await rm(home, { recursive: true, force: true });
   });
 
-  it("serves pages that are asked for again and answered 304 while they are the same", async () => {
+  it("serves pages with no-cache, and returns 304 while they are unchanged", async () => {
     const page = await get("/");
     expect(page).toMatchObject({ status: 200, body: "<h1>Placeholder</h1>" });
     expect(page.headers).toMatchObject({
@@ -58,12 +58,12 @@ describe.runIf(canRunLab)("a site's image", () => {
     expect(output()).toContain('"GET / HTTP/1.1" 200');
   });
 
-  it("answers which release it is", async () => {
+  it("reports its release at /healthz", async () => {
     expect(await get("/healthz")).toMatchObject({ status: 200, body: "blog-0123abcd" });
     expect(output()).not.toContain("/healthz");
   });
 
-  it("has the site's page for what is not there, and shows no dotfile", async () => {
+  it("serves the site's 404 page, and hides dotfiles", async () => {
     for (const path of ["/nothing", "/.secret"]) {
       const page = await get(path);
       expect([path, page.status, page.body]).toEqual([path, 404, "<h1>Not here</h1>"]);
@@ -79,7 +79,7 @@ describe.runIf(canRunLab)("a site's image", () => {
     expect((await get("/posts/")).body).toBe("<h1>Posts</h1>");
   });
 
-  it("lets browsers keep what carries its hash in its name", async () => {
+  it("lets browsers cache files with a hash in their name", async () => {
     const { status, headers } = await get(`/${FINGERPRINTED}`);
     expect([status, headers["cache-control"]]).toEqual([200, "public, max-age=31536000, immutable"]);
     expect(headers["x-content-type-options"]).toBe("nosniff");

@@ -104,7 +104,7 @@ describe("a file that sops encrypted", () => {
   });
 });
 
-test("a backup's proof needs neither the files nor Cilium", async () => {
+test("the verification of a backup needs neither the files nor Cilium", async () => {
   await write("p.yaml", await encrypt(PATCH));
   await write(
     "castle.yaml",

@@ -35,7 +35,7 @@ describe.skipIf(found === undefined)("talosctl", () => {
     await rm(tool.folder, { recursive: true });
   });
 
-  it("is of the version that the castle pins, so that its contract is known", async () => {
+  it("has the version that castle pins", async () => {
     expect((await run(path, ["version", "--client", "--short"])).stdout).toContain(versions.talos);
   });
 
@@ -61,7 +61,7 @@ describe.skipIf(found === undefined)("talosctl", () => {
     ["container", lab],
     ["metal", rack],
     ["cloud", rack],
-  ])("takes every node's configuration as valid in %s mode", async (mode, environment) => {
+  ])("validates every node's configuration in %s mode", async (mode, environment) => {
     const folder = join(tool.folder, mode);
     const castle = {
       ...(environment === lab ? fortress : fortressOnRack),
@@ -89,7 +89,7 @@ describe.skipIf(found === undefined)("talosctl", () => {
     ["the node's id", { key: "nodeID", state: true }],
     ["a TPM", { key: "tpm", state: true }],
     ["a KMS", { key: { kms: "https://kms.lan:4443" }, state: true }],
-  ])("takes disks that are opened by %s, on the metal", async (_what, encryption) => {
+  ])("validates disks that are unlocked by %s in metal mode", async (_what, encryption) => {
     const folder = await mkdtemp(join(tool.folder, "disks-"));
     const castle = { ...fortressOnRack, disks: { encryption }, nodes: [fortressNode("controlplane", 1)] };
     const keys = { bundle: secrets, diskKey: new Secret("only in the store") };
@@ -104,7 +104,7 @@ describe.skipIf(found === undefined)("talosctl", () => {
     expect(JSON.stringify(volumes).includes("only in the store")).toBe(encryption.key === "static");
   });
 
-  it("takes a data disk, which has the stored key even if the system disk has another", async () => {
+  it("validates a data disk, which has the stored key even if the system disk has another", async () => {
     const folder = await mkdtemp(join(tool.folder, "storage-"));
     const nodes = [{ ...fortressNode("controlplane", 1), storage: { size: 1 } }];
     const disks = { encryption: { key: "nodeID", state: true } } as const;
@@ -125,7 +125,7 @@ describe.skipIf(found === undefined)("talosctl", () => {
     });
   });
 
-  it("gives the same bytes for the same castle, environment and secrets", async () => {
+  it("renders the same bytes for the same cluster, environment and secrets", async () => {
     const [once, again] = await Promise.all([
       renderConfigs(tool, fortress, lab, { bundle: secrets }),
       renderConfigs(tool, fortress, lab, { bundle: secrets }),
@@ -171,7 +171,7 @@ describe.skipIf(found === undefined)("talosctl", () => {
     expect((await readdir(tool.folder)).filter((name) => name.startsWith(".talosctl"))).toEqual([]);
   });
 
-  it("makes a talosconfig that castle reads and aims, and talosctl reads back", async () => {
+  it("creates a talosconfig that castle can read and retarget, and that talosctl reads back", async () => {
     const { talosconfig } = await renderConfigs(tool, fortress, lab, { bundle: secrets });
     expect(readCredentials(talosconfig).certificate).toContain("BEGIN CERTIFICATE");
     const aimed = withTargets(talosconfig, { endpoints: ["127.0.0.1:40001"], nodes: ["192.168.1.211"] });

@@ -186,7 +186,7 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
     expect(await readdir(cwd)).toEqual(["bin", "castle.yaml", "tmp"]);
   });
 
-  it("stops an operation that raises a castle before its lab starts", async () => {
+  it("stops an operation that creates a cluster before its lab starts", async () => {
     const context = await load(withPatches(UNKNOWN_KEY, LAB));
     await expect(
       changeCastle(context, { verb: "rebuild", overwrite: false }, async () => {}),

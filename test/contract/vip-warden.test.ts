@@ -21,7 +21,7 @@ const keysShape = z.object({ kvs: z.array(z.object({ value: z.string() })).defau
 const lineShape = z.object({ msg: z.string(), holder: z.string().optional() });
 
 /** The real program beside a real member of etcd; the test plays the machines at the addresses. */
-describe.skipIf(!canRunLab)("the VIP's warden", () => {
+describe.skipIf(!canRunLab)("vip-warden", () => {
   let folder: string;
   let etcd: { readonly kill: () => boolean } & PromiseLike<unknown>;
   let endpoint: string;
@@ -135,7 +135,7 @@ describe.skipIf(!canRunLab)("the VIP's warden", () => {
     }
   }
 
-  it("leaves a holder that answers where it is, and takes the VIP from one that does not", async () => {
+  it("leaves the VIP with a holder that responds, and takes it from one that does not", async () => {
     const vip = await listen(VIP, ports.vip);
     const own = await listen(OWN, ports.own);
     try {
@@ -158,7 +158,7 @@ describe.skipIf(!canRunLab)("the VIP's warden", () => {
     }
   });
 
-  it("does not take it while its own API does not answer, and then at once", async () => {
+  it("does not take the VIP until its own API responds", async () => {
     await candidate("cp-1");
     await candidate("cp-2");
     await watching([], async () => {
@@ -174,7 +174,7 @@ describe.skipIf(!canRunLab)("the VIP's warden", () => {
     });
   });
 
-  it("does no harm to a holder that has won since the silence began", async () => {
+  it("does not evict a new holder that was elected after the outage began", async () => {
     const first = await candidate("cp-1");
     await candidate("cp-2");
     const reads = await countReads();

@@ -108,7 +108,7 @@ describe.skipIf(!canRunLab)("volumes from a real restic repository", { timeout: 
     }
   });
 
-  it("are proved, unless a pack is damaged or files are missing", async () => {
+  it("are verified, unless a pack is damaged or files are missing", async () => {
     const { sh, held, repository, folder } = await backUp(`.${DISK_PATH}`);
     const proof = { ...run, repository, restic, folder, env: { RESTIC_PASSWORD_FILE: "/nonexistent" } };
     expect(await proveVolumes(proof, held)).toEqual({ same: ["shop/large", "shop/small"], failed: [] });

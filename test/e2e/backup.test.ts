@@ -60,7 +60,7 @@ describe.skipIf(!canRunLab)(`backup and restore (CASTLE_TEST_SEED=${seed.value})
 
   stopAfterFailure();
 
-  it("is taken, and proved beside the running castle, object by object", async () => {
+  it("takes a backup, and verifies each of its objects beside the running cluster", async () => {
     backup = await castle.ask(backupShape, "backup", "--prove");
     expect(backup.proof).toMatchObject({ proved: true, same: backup.objects });
     expect(backup.proof?.kinds).toBeGreaterThan(40);
@@ -72,7 +72,7 @@ describe.skipIf(!canRunLab)(`backup and restore (CASTLE_TEST_SEED=${seed.value})
     expect(await readdir(castle.home)).not.toContain("proof");
   });
 
-  it("can be read while another command changes it, and not changed by a second one", async () => {
+  it("allows plan while another command holds the lock, but refuses restore", async () => {
     await withLocalLock(join(castle.home, "lock"), "rebuild", async () => {
       expect((await castle.try("plan")).exitCode).toBe(0);
       const refused = await castle.try("restore", "newest", "--yes");
@@ -83,13 +83,13 @@ describe.skipIf(!canRunLab)(`backup and restore (CASTLE_TEST_SEED=${seed.value})
     });
   });
 
-  it("shows nothing of what is in it, on the disk", async () => {
+  it("stores no plaintext secret in the backup file", async () => {
     const file = join(castle.folder, "kept", backup.name);
     const { stdout } = await run("grep", ["-c", "psst", file], { accept: [1] });
     expect(stdout.trim()).toBe("0");
   });
 
-  it("is refused where it is damaged, another castle's, or not for this user; and nothing was touched", async () => {
+  it("refuses a damaged backup, another cluster's backup and a wrong identity, and changes nothing", async () => {
     const kept = join(castle.folder, "kept", backup.name);
     const torn = join(castle.folder, "torn.age");
     await run("sh", ["-c", 'head -c 20000 "$0" > "$1"', kept, torn]);
@@ -111,7 +111,7 @@ describe.skipIf(!canRunLab)(`backup and restore (CASTLE_TEST_SEED=${seed.value})
     expect(status.etcd.voters).toHaveLength(3);
   });
 
-  it("lets nobody raise the castle empty, once it is killed behind the wipe of a castle without quorum", async () => {
+  it("refuses up after a restore without quorum is killed following the wipe", async () => {
     await castle.kubectl("create", "configmap", "after", "--from-literal=a=b");
     const dry = await castle.ask(restoredShape, "restore", "newest", "--dry-run");
     expect(dry.loss.kind).toBe("counted");
@@ -127,7 +127,7 @@ describe.skipIf(!canRunLab)(`backup and restore (CASTLE_TEST_SEED=${seed.value})
     ]);
   });
 
-  it("brings the castle back: killed once more, and run again from an empty home", async () => {
+  it("restores the cluster after another kill, when it is run again from an empty home", async () => {
     const { at, lines } = await killCommand(castle, restore, seed.next(MIN_STEP_EVENTS));
     expect(at, `after ${lines.join(", ")}`).toBeDefined();
     // castle.yaml, the identity and the backup are all that this home has.

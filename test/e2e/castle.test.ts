@@ -33,7 +33,7 @@ const platformShape = raisedShape.extend({
 const openedShape = z.object({ kind: z.literal("SiteOpened"), host: z.literal(HOST), url: z.url() });
 
 /** The one cluster of `npm test`: five real nodes with the platform, from `castle up` to `castle down`. */
-describe.skipIf(!canRunLab)("a castle in the lab", () => {
+describe.skipIf(!canRunLab)("a cluster in the lab", () => {
   let castle: CastleCommand;
   let nodes: readonly Node[];
   let raised: z.infer<typeof platformShape>;
@@ -49,14 +49,14 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
 
   stopAfterFailure();
 
-  it("rises from its file", async () => {
+  it("is created from its spec", async () => {
     raised = await castle.ask(platformShape, "up", "--install-tools");
     expect(raised).toMatchObject({ castle: NAME, vip: "192.168.1.210" });
     expect(raised.nodes).toEqual(nodes.map(({ name }) => name));
     expect(raised.nodes).toHaveLength(5);
   });
 
-  it("rises to a page over HTTPS with a certificate of its authority", async () => {
+  it("serves a page over HTTPS with a certificate from the lab's CA", async () => {
     expect(raised.platform).toMatchObject({
       ingress: INGRESS,
       sites: [{ name: "blog", host: HOST, url: expect.stringMatching(/^http:\/\/blog\.localhost:\d+\/$/) }],
@@ -73,14 +73,14 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
     expect((await run("curl", [...args, `http://${host}:${port}/`])).stdout).toBe(`301 https://${HOST}/`);
   });
 
-  it("opens in a browser of this machine as it stands", async () => {
+  it("serves its site at a URL that a local browser opens without setup", async () => {
     const opened = await castle.ask(openedShape, "open", "blog");
     // Like a browser, curl takes *.localhost for this machine without DNS.
     expect((await run("curl", ["-sS", opened.url])).stdout).toContain("The castle stands");
     expect((await run("curl", ["-sS", opened.url.replace("blog", "shop")])).stdout).toContain(opened.url);
   });
 
-  it("is healthy to the real talosctl", async () => {
+  it("is healthy according to the real talosctl", async () => {
     await castle.talosctl(
       "health",
       "--control-plane-nodes",
@@ -99,7 +99,7 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
     expect(await watch).toMatchObject({ exitCode: 1, isForcefullyTerminated: false });
   });
 
-  it("has three voters to the real etcdctl", async () => {
+  it("has three voters according to the real etcdctl", async () => {
     const controlPlanes = nodes.filter(({ role }) => role === "controlplane");
     const { health, members } = await etcdctl(castle, controlPlanes);
     expect(health.map((endpoint) => endpoint.health)).toEqual([true, true, true]);
@@ -107,7 +107,7 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
     expect(members.filter(({ isLearner }) => isLearner === true)).toEqual([]);
   });
 
-  it("keeps every kubelet from making an oops restart the host", async () => {
+  it("prevents every kubelet from setting panic_on_oops on the host", async () => {
     const mountTables: string[] = [];
     for (const pid of await cgroupProcesses(labCgroup(castle.name))) {
       const read = (file: string) => readFile(`/proc/${pid}/${file}`, "utf8").catch(() => "");
@@ -119,7 +119,7 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
     for (const table of kubelets) expect(table).toMatch(/ \/proc\/sys\/kernel\/panic_on_oops .* tmpfs /);
   });
 
-  it("has five Ready nodes to the real kubectl", async () => {
+  it("has five Ready nodes according to the real kubectl", async () => {
     const lines = (await castle.kubectl("get", "nodes", "--no-headers")).trim().split("\n");
     expect(lines.map((line) => line.split(/\s+/).slice(0, 2))).toEqual(
       nodes.map(({ name }) => [name, "Ready"]),
@@ -127,7 +127,7 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
     await waitForStatus(castle, ({ healthy }) => healthy, "healthy");
   });
 
-  it("runs pods, and their network carries", async () => {
+  it("runs pods, and resolves names over the pod network", async () => {
     await castle.kubectl(
       "run",
       "visitor",
@@ -165,7 +165,7 @@ describe.skipIf(!canRunLab)("a castle in the lab", () => {
     expect((await castle.try("plan")).exitCode).toBe(0);
   });
 
-  it("changes nothing when it is raised again", async () => {
+  it("is unchanged by a second castle up", async () => {
     const boots = await bootsOf(castle, nodes);
     // A kubelet tells the API of a static pod up to a minute after it has started it.
     const planes = nodes.filter(({ role }) => role === "controlplane");

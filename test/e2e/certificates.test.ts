@@ -33,7 +33,7 @@ const recipientShape = z.object({ sopsRecipient: z.string() });
 const loginShape = z.object({ answers: z.literal(true) });
 
 /** One castle, raised, shifted and raised again: what it has to keep to come back as the same to its visitors. */
-describe.skipIf(!canRunLab)("a castle that is rebuilt", () => {
+describe.skipIf(!canRunLab)("a cluster that is rebuilt", () => {
   let castle: CastleCommand;
   let before: PageVisit;
   /** Of the first raise; more than one where the authority had a bad moment. */
@@ -51,7 +51,7 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
 
   stopAfterFailure();
 
-  it("has kept its certificate and all else that may not lie in Git", async () => {
+  it("has saved its certificate and its other secrets in the store", async () => {
     expect((await castle.ask(certsShape, "certs")).certificates).toMatchObject([{ host: HOST }]);
     const { secrets, cluster } = await castle.ask(namesShape, "secrets");
     const kept = [`certificate-${HOST}`, "kubeconfig", "sops-age-key", "talos-secrets", "talosconfig"];
@@ -66,7 +66,7 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
     expect(ordered).toBeGreaterThan(0);
   });
 
-  it("gives certificates to an Ingress and to HTTPRoutes of others, a wildcard among them", async () => {
+  it("issues certificates for the user's own Ingress and HTTPRoutes, including a wildcard", async () => {
     const list = { apiVersion: "v1", kind: "List", items: ownWorkload };
     await castle.kubectl("apply", "-f", await castle.file("shop.json", list));
     await poll(
@@ -98,7 +98,7 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
     await rm(mirror, { recursive: true });
   });
 
-  it("opens a Secret that its owner encrypted for it in Git", async () => {
+  it("decrypts a Secret that the user encrypted for it in Git", async () => {
     const { sopsRecipient } = await castle.ask(recipientShape, "secrets");
     const folder = `${castle.folder}/manifests`;
     await castle.run("lab", "manifests", folder);
@@ -119,7 +119,7 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
     expect(await git("log", "-p", "--all")).not.toContain("from its owner");
   });
 
-  it("opens to another machine that has the spec and the identity", async () => {
+  it("accepts a login from another machine that has the spec and the identity", async () => {
     const elsewhere = await castle.elsewhere();
     try {
       await run("cp", [`${castle.folder}/${NAME}.secrets.age`, elsewhere.folder]);
@@ -131,7 +131,7 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
     }
   });
 
-  it("is shifted: pool, name and site follow, the certificate stays, and what Git holds comes back", async () => {
+  it("keeps its certificate and Git content after a shift, and moves its pool, DNS name and site", async () => {
     await castle.run("shift", "--to", SHIFTED.to, "--yes");
     const pools = ["-n", "metallb-system", "get", "ipaddresspools", "-o"];
     expect(await castle.kubectl(...pools, "jsonpath={.items[*].spec.addresses[*]}")).toBe(SHIFTED.pool);
@@ -145,7 +145,7 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
     expect(await castle.kubectl("-n", "site-blog", "get", "secret", "own", "-o", "name")).toBe("secret/own");
   });
 
-  it("comes back with the same certificate, and asks the authority for nothing", async () => {
+  it("has the same certificate after down and up, without a new order", async () => {
     await castle.run("down", "--yes");
     await castle.run("up");
     const after = await visit(castle, SHIFTED.ingress);

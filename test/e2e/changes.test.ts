@@ -39,7 +39,7 @@ const file = {
   machine: { files: [{ op: "create", path: "/var/greeting", content: "hello", permissions: 420 }] },
 };
 
-describe.skipIf(!canRunLab)("a castle whose spec is edited", () => {
+describe.skipIf(!canRunLab)("a cluster whose spec is edited", () => {
   let castle: CastleCommand;
   let nodes: readonly Node[];
   let proxmox: ProxmoxClient;

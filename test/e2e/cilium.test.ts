@@ -34,7 +34,7 @@ async function listPrograms(...flags: string[]) {
   return list.match(/cil_\w+/g)?.toSorted() ?? [];
 }
 
-describe.skipIf(!canRunLab)("a castle with Cilium", () => {
+describe.skipIf(!canRunLab)("a cluster with Cilium", () => {
   let blog: BlogCastle;
   let host: readonly string[];
 
@@ -86,7 +86,7 @@ describe.skipIf(!canRunLab)("a castle with Cilium", () => {
     await castle.run("plan");
   });
 
-  it("proves a backup", async () => {
+  it("verifies a backup", async () => {
     expect(await castle.try("backup", "--prove")).toMatchObject({ exitCode: 0 });
   });
 

@@ -49,7 +49,7 @@ const VOLUME = {
 };
 
 /** Everything is wiped at once, and the same castle is raised again. */
-describe.skipIf(!canRunLab)("the clean slate", () => {
+describe.skipIf(!canRunLab)("reset and rebuild", () => {
   let castle: CastleCommand;
 
   beforeAll(async () => {
@@ -87,13 +87,13 @@ describe.skipIf(!canRunLab)("the clean slate", () => {
     return folders.map((vmid) => join(machines, vmid, "disk", "var", "canary"));
   }
 
-  it("starts from a castle that its own doctor finds healthy", async () => {
+  it("the cluster is healthy at the start", async () => {
     expect(await becomesHealthy()).toBe(true);
   });
 
   const cps = async () => (await nodesOf(castle)).filter(({ role }) => role === "controlplane");
 
-  it("names the node that is off, and what it takes with it", async () => {
+  it("health reports the node that is off", async () => {
     await castle.run("lab", "power", "cut", "t-slate-worker-1");
     const { exitCode, checks } = await health();
     expect(exitCode).toBe(3);
@@ -104,7 +104,7 @@ describe.skipIf(!canRunLab)("the clean slate", () => {
   it.each([
     ["reset", "wiped"],
     ["rebuild", "made anew"],
-  ])("tells what %s would do, and does nothing of it", async (verb, change) => {
+  ])("%s --dry-run shows its plan, and changes nothing", async (verb, change) => {
     const boots = await bootsOf(castle, await cps());
     const { exitCode, stdout } = await castle.try(verb, "--dry-run", "-o", "json");
     expect([exitCode, planShape.parse(JSON.parse(stdout))]).toMatchObject([
@@ -119,7 +119,7 @@ describe.skipIf(!canRunLab)("the clean slate", () => {
     expect(await bootsOf(castle, await cps())).toEqual(boots);
   });
 
-  it("wipes every disk, also of the node that is off, and proves it", async () => {
+  it("reset wipes every disk, including that of the node that is off", async () => {
     const planted = await canaries();
     await Promise.all(planted.map((file) => writeFile(file, "still here\n")));
     const { nodes } = await castle.ask(resetShape, "reset", "--yes");
@@ -135,7 +135,7 @@ describe.skipIf(!canRunLab)("the clean slate", () => {
     expect(left.filter((file) => file !== undefined)).toEqual([]);
   });
 
-  it("lets every machine unmount its disk, which Talos tries ten times", async () => {
+  it("every machine unmounts its disk within the ten attempts that Talos makes", async () => {
     const machines = join(castle.labs.state, "machines");
     const tries = await Promise.all(
       (await readdir(machines)).map(async (vmid) => {
@@ -148,7 +148,7 @@ describe.skipIf(!canRunLab)("the clean slate", () => {
     expect(Math.max(...tries)).toBeLessThan(10);
   });
 
-  it("changes nothing when it is asked again", async () => {
+  it("a second reset changes nothing", async () => {
     const { nodes } = await castle.ask(resetShape, "reset", "--yes");
     expect(nodes.map(({ outcome }) => outcome)).toEqual(["was empty", "was empty"]);
     const { exitCode, stdout } = await castle.try("reset", "--dry-run", "-o", "json");
@@ -156,12 +156,12 @@ describe.skipIf(!canRunLab)("the clean slate", () => {
     expect([exitCode, machines.map(({ change }) => change)]).toEqual([0, ["empty already", "empty already"]]);
   });
 
-  it("needs a yes", async () => {
+  it("both commands require confirmation", async () => {
     expect((await castle.try("reset")).exitCode).toBe(2);
     expect((await castle.try("rebuild")).exitCode).toBe(2);
   });
 
-  it("raises the same castle again, with the credentials of before", async () => {
+  it("rebuild creates the same cluster again, with the same credentials", async () => {
     const before = await castle.run("talosconfig");
     const { nodes } = await castle.ask(raisedShape, "rebuild", "--yes");
     expect(nodes).toEqual(NODES);

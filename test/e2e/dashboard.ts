@@ -32,7 +32,7 @@ function useDashboard(getCastle: () => CastleCommand) {
 export function testDashboard(getCastle: () => CastleCommand, ingress: string): void {
   const getDashboard = useDashboard(getCastle);
 
-  it("says on its first screen that the castle is healthy, and shows every node", async () => {
+  it("shows on its first screen that the cluster is healthy, and lists every node", async () => {
     const { castle, page } = getDashboard();
     await waitForVerdict(page, "good", `${castle.name} is healthy`);
     const names = (await nodesOf(castle)).map(({ name }) => name);
@@ -43,7 +43,7 @@ export function testDashboard(getCastle: () => CastleCommand, ingress: string): 
     expect(await page.locator(".machine").getByText("VIP", { exact: true }).count()).toBe(1);
   });
 
-  it("shows a site's title as the text that it is", async () => {
+  it("shows a site's title as plain text", async () => {
     const { castle, page } = getDashboard();
     const blog = await BlogCastle.on(castle, ingress);
     const file = join(blog.source, "hugo.toml");
@@ -59,7 +59,7 @@ export function testDashboard(getCastle: () => CastleCommand, ingress: string): 
     expect(await page.title()).toContain(castle.name);
   });
 
-  it("is for the browser that has its address, under its own name", async () => {
+  it("accepts only the browser that opened its URL, and only its own host name", async () => {
     const { page, address } = getDashboard();
     const { origin, port, search } = address;
     const [cookie] = await page.context().cookies();
@@ -70,7 +70,7 @@ export function testDashboard(getCastle: () => CastleCommand, ingress: string): 
     expect(await ask(`${origin}/${search}`, {})).toBe(403);
   });
 
-  it("ends with Ctrl-C, and the page says that it is gone", async () => {
+  it("exits on Ctrl-C, and the page shows an alert", async () => {
     const { dashboard, page } = getDashboard();
     dashboard.kill("SIGINT");
     expect(await dashboard).toMatchObject({ exitCode: 0 });
@@ -98,7 +98,7 @@ export function testDashboardOnFaults(getCastle: () => CastleCommand): void {
     expect(await page.locator(".machine.bad").count()).toBe(0);
   });
 
-  it("keeps the cut in its timeline, tells its details to the keyboard, and filters by a kind", async () => {
+  it("shows the power cut in its timeline, with details on keyboard focus, and filters by kind", async () => {
     const { page } = getDashboard();
     const cut = page.locator(".lane").getByRole("button", { name: /worker-\d off/ });
     await cut.first().focus();
@@ -114,7 +114,7 @@ export function testDashboardOnFaults(getCastle: () => CastleCommand): void {
     await page.getByRole("img", { name: /^CPU: .*cp-1 \d+ %/ }).waitFor();
   });
 
-  it("tells the truth with all nodes off, and follows up to its end", async () => {
+  it("reports that all nodes are off, and shows the progress of castle up until it ends", async () => {
     const { castle, page } = getDashboard();
     for (const { name } of await nodesOf(castle)) await castle.run("lab", "power", "cut", name);
     await waitForVerdict(page, "bad", "All 5 machines are off");

@@ -11,7 +11,7 @@ const NAME = "t-ward";
 const INGRESS = "192.168.1.230";
 
 /** Five nodes, because the injected network faults need separate ones. */
-describe.skipIf(!canRunLab)("a castle with faults", () => {
+describe.skipIf(!canRunLab)("a cluster with faults", () => {
   let castle: CastleCommand;
 
   beforeAll(async () => {

@@ -23,7 +23,7 @@ describe.skipIf(!canRunLab)("a cluster whose repository gets a commit", () => {
 
   stopAfterFailure();
 
-  it("follows a plain push to overrides, with nobody triggering", async () => {
+  it("applies a plain push to the overrides without castle reconcile", async () => {
     await manifests.push(`${FOLDER}/overrides/sites/kustomization.yaml`, overrideReplicas(3));
     await expect.poll(() => readReplicas(castle), EVENTUALLY).toBe(3);
     await castle.run("reconcile");

@@ -34,7 +34,7 @@ const moveShape = z.object({
 });
 
 /** Another number of nodes, and nodes made anew, on one castle; each verb is killed once and run again. */
-describe.skipIf(!canRunLab)(`a castle whose nodes change (CASTLE_TEST_SEED=${seed.value})`, () => {
+describe.skipIf(!canRunLab)(`a cluster whose nodes change (CASTLE_TEST_SEED=${seed.value})`, () => {
   let castle: CastleCommand;
   /** castle.yaml, as its author wrote it. */
   let written = "";
@@ -75,7 +75,7 @@ describe.skipIf(!canRunLab)(`a castle whose nodes change (CASTLE_TEST_SEED=${see
     await castle.run(...args);
   }
 
-  it("plans the replacement of a dead control plane: out, then in, with the arithmetic", async () => {
+  it("plans to remove and then add a dead control plane, with the quorum at each step", async () => {
     await castle.run("lab", "power", "cut", `${NAME}-cp-2`);
     const { allowed, edit, quorum } = await plan("replace", `${NAME}-cp-2`);
     expect({ allowed, edit }).toEqual({ allowed: true, edit: [] });
@@ -85,7 +85,7 @@ describe.skipIf(!canRunLab)(`a castle whose nodes change (CASTLE_TEST_SEED=${see
     ]);
   });
 
-  it("refuses to replace another one meanwhile, and touches nothing", async () => {
+  it("refuses to replace another control plane meanwhile, and changes nothing", async () => {
     const nodes = (await nodesOf(castle)).filter(({ name }) => name !== `${NAME}-cp-2`);
     const boots = await bootsOf(castle, nodes);
     const { exitCode, stdout } = await castle.try("replace", `${NAME}-cp-1`, "--yes", "-o", "json");
@@ -94,12 +94,12 @@ describe.skipIf(!canRunLab)(`a castle whose nodes change (CASTLE_TEST_SEED=${see
     expect(await bootsOf(castle, nodes)).toEqual(boots);
   });
 
-  it("replaces it without it, killed on the way", async () => {
+  it("replaces the dead control plane despite a kill", async () => {
     await killedOnce("replace", `${NAME}-cp-2`, "--yes");
     expect(await countMembers()).toEqual({ voters: 3, nodes: 4 });
   });
 
-  it("refuses at once to look for who stands at other addresses", async () => {
+  it("refuses castle up if the spec has another VIP", async () => {
     await castle.spec(`${SPEC}network: { vip: 192.168.1.209 }\n`);
     const { exitCode, stdout } = await castle.try("up", "-o", "json");
     expect([exitCode, JSON.parse(stdout)]).toMatchObject([2, { code: "lifecycle/address-changed" }]);
@@ -110,7 +110,7 @@ describe.skipIf(!canRunLab)(`a castle whose nodes change (CASTLE_TEST_SEED=${see
   const neighbour = (change: "add" | "delete") =>
     castle.run("lab", "exec", "--network", `${NAME}-worker-1`, "--", "ip", "address", change, ...NEIGHBOUR);
 
-  it("adds a worker and edits one number of the file, or goes round a neighbour's address", async () => {
+  it("adds a worker by editing one number in the spec, or skips an address that is in use", async () => {
     const before = await text();
     const { edit, machines } = await plan("scale", "--workers", "2");
     expect(edit).toEqual(["-     count: 1", "+     count: 2"]);
@@ -122,12 +122,12 @@ describe.skipIf(!canRunLab)(`a castle whose nodes change (CASTLE_TEST_SEED=${see
     expect(await countMembers()).toEqual({ voters: 3, nodes: 5 });
   });
 
-  it("needs a yes to take nodes away, and an odd number of control planes", async () => {
+  it("requires confirmation to remove nodes, and an odd number of control planes", async () => {
     expect((await castle.try("scale", "--workers", "1")).exitCode).toBe(2);
     expect((await castle.try("scale", "--control-planes", "2", "--yes")).exitCode).toBe(2);
   });
 
-  it("goes down to one control plane and one worker, killed on the way; up refuses meanwhile, the file is as it was", async () => {
+  it("scales down to one control plane and one worker despite a kill, and refuses up meanwhile", async () => {
     const down = ["scale", "--control-planes", "1", "--workers", "1", "--yes"];
     const { quorum } = await plan(...down);
     expect(quorum.map(({ verdict }) => verdict)).toEqual(["safe", "safe"]);
@@ -141,12 +141,12 @@ describe.skipIf(!canRunLab)(`a castle whose nodes change (CASTLE_TEST_SEED=${see
     expect(await countMembers()).toEqual({ voters: 1, nodes: 2 });
   });
 
-  it("does not take the last control plane", async () => {
+  it("refuses to replace the last control plane", async () => {
     const { exitCode, stdout } = await castle.try("replace", `${NAME}-cp-1`, "--yes", "-o", "json");
     expect([exitCode, JSON.parse(stdout)]).toMatchObject([1, { code: "lifecycle/quorum" }]);
   });
 
-  it("goes up to three again, one learner after the other, at the addresses of before", async () => {
+  it("scales up to three control planes again, at their earlier addresses", async () => {
     await castle.run("scale", "--control-planes", "3");
     expect(await text()).toBe(written);
     expect(await countMembers()).toEqual({ voters: 3, nodes: 4 });
@@ -154,7 +154,7 @@ describe.skipIf(!canRunLab)(`a castle whose nodes change (CASTLE_TEST_SEED=${see
 
   testChaos(() => castle, seed, 5);
 
-  it("has the nodes of before after the walk", async () => {
+  it("has its original node counts after the random operations", async () => {
     await castle.run("scale", "--control-planes", "3", "--workers", "1", "--yes");
     expect(await countMembers()).toEqual({ voters: 3, nodes: 4 });
   });

@@ -29,7 +29,7 @@ const ELSEWHERE = userKustomization({
 });
 
 /** Changes to a running platform, through Git and by hand. */
-describe.skipIf(!canRunLab)("a castle with a platform in the lab", () => {
+describe.skipIf(!canRunLab)("a cluster with a platform in the lab", () => {
   let castle: CastleCommand;
   let blog: BlogCastle;
   let nodes: readonly Node[];
@@ -45,7 +45,7 @@ describe.skipIf(!canRunLab)("a castle with a platform in the lab", () => {
 
   stopAfterFailure();
 
-  it("follows a plain push to the overrides of definitions", async () => {
+  it("applies a plain push to the overrides of CRDs", async () => {
     const name = "middlewares.traefik.io";
     const override = componentOverride(
       { kind: "CustomResourceDefinition", name },
@@ -58,7 +58,7 @@ describe.skipIf(!canRunLab)("a castle with a platform in the lab", () => {
     await blog.waitUntilIdle();
   });
 
-  it("keeps its Services when kube-proxy starts again and reads what the one before it wrote", async () => {
+  it("keeps its Service rules when kube-proxy restarts", async () => {
     const before = await Promise.all(nodes.map((node) => serviceRules(castle, node)));
     for (const rules of before) expect(rules).toContain(`${INGRESS} . tcp . 443`);
     const since = Date.now();
@@ -76,7 +76,7 @@ describe.skipIf(!canRunLab)("a castle with a platform in the lab", () => {
     expect(await visit(castle, INGRESS)).toMatchObject({ status: 200 });
   });
 
-  it("waits for nothing that follows another repository", async () => {
+  it("reconciles without waiting for objects that follow another repository", async () => {
     await castle.kubectl("apply", "-f", await castle.file("elsewhere.json", ELSEWHERE));
     const { components, unconcerned } = await castle.ask(reconciledShape, "reconcile");
     await castle.kubectl("delete", "-f", join(castle.folder, "elsewhere.json"));
@@ -84,12 +84,12 @@ describe.skipIf(!canRunLab)("a castle with a platform in the lab", () => {
     expect([...components, ...unconcerned]).not.toContain(ELSEWHERE.metadata.name);
   });
 
-  it("heals what was changed by hand in the cluster", async () => {
+  it("reverts a manual change in the cluster", async () => {
     await castle.kubectl("-n", "site-blog", "scale", "deployment/web", "--replicas=5");
     await expect.poll(() => readReplicas(castle), EVENTUALLY).toBe(2);
   });
 
-  it("shows a hand edit in its own folder, and does not write over it unless told", async () => {
+  it("reports a hand edit in the generated folder, and overwrites it only on request", async () => {
     const path = `${FOLDER}/castle/sites/site-blog.yaml`;
     const written = await manifests.read(path);
     await manifests.push(path, written.replace("maxUnavailable: 0", "maxUnavailable: 1"));
@@ -124,7 +124,7 @@ describe.skipIf(!canRunLab)("a castle with a platform in the lab", () => {
     expect(await castle.kubectl("-n", "site-blog", "get", "deployment/web", "-o", image)).toContain(digest);
   });
 
-  it("has journal, consoles, Flux conditions and events for a test that fails", async () => {
+  it("provides the journal, consoles, Flux conditions and events for a failed test", async () => {
     const report = await collectDiagnostics(castle);
     // The scan for secrets covers it.
     castle.keep(report);

@@ -73,7 +73,7 @@ describe.skipIf(!canRunLab)("a pool", () => {
   afterAll(() => castle.remove());
   stopAfterFailure();
 
-  it("is added to a running castle of one node", async () => {
+  it("is added to a running cluster of one node", async () => {
     await castle.spec(BASE);
     await castle.run("up");
     planes = await nodesOf(castle);

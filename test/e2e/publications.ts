@@ -14,7 +14,7 @@ export function testFirstPublication(getCastle: () => CastleCommand, ingress: st
     blog = await BlogCastle.on(castle, ingress);
   });
 
-  it("goes online from its commit, proven in every pod, at an address that a browser opens as it stands", async () => {
+  it("is published from its commit, verified in every pod, and served at a URL for a local browser", async () => {
     first = await blog.publish();
     expect(first).toMatchObject({
       commit: await blog.git("rev-parse", "HEAD"),
@@ -31,7 +31,7 @@ export function testFirstPublication(getCastle: () => CastleCommand, ingress: st
     expect(stdout).toMatch(new RegExp(`^HTTP/1.1 200[\\s\\S]*castle-release: ${first.tag}`, "i"));
   });
 
-  it("its repository is made once and left alone", async () => {
+  it("has a repository that is created once and then left unchanged", async () => {
     const again = JSON.parse(await castle.run("lab", "source", "--from", "/nonexistent", "-o", "json"));
     expect(again).toMatchObject({ made: false, pushed: false, commit: first.commit });
   });

@@ -20,7 +20,7 @@ describe.skipIf(!canRunLab)("a published blog", () => {
 
   stopAfterFailure();
 
-  it("published again, nothing is built, pushed or committed", async () => {
+  it("builds, pushes and commits nothing when it is published again", async () => {
     const again = await blog.publish();
     expect(again).toMatchObject({
       digest: first.digest,
@@ -29,7 +29,7 @@ describe.skipIf(!canRunLab)("a published blog", () => {
     expect(again.registry).toBeUndefined();
   });
 
-  it("one page changed: a new release, of which only the changed layers travel", async () => {
+  it("uploads only the changed layers when one page changes", async () => {
     await blog.write("One line more");
     expect((await castle.try("publish", "--plan")).exitCode).toBe(3);
     const result = await castle.try("publish", "-o", "json");
@@ -44,7 +44,7 @@ describe.skipIf(!canRunLab)("a published blog", () => {
     expect(registry.uploaded.bytes).toBeLessThan((first.registry?.uploaded.bytes ?? 0) / 4);
   });
 
-  it("taken back and published once more, nothing is uploaded", async () => {
+  it("uploads nothing when it is rolled back and published again", async () => {
     const back = await blog.rollback(first.commit.slice(0, 7));
     const forward = await blog.publish();
     expect(back).toMatchObject({ digest: first.digest, manifests: { pushed: true } });
@@ -53,7 +53,7 @@ describe.skipIf(!canRunLab)("a published blog", () => {
     expect(await castle.run("releases")).toMatch(new RegExp(`●  ${second.tag} .*\\n +${first.tag} `));
   });
 
-  it("two publications at once: both end well, one commit", async () => {
+  it("gets one commit from two concurrent publications, which both succeed", async () => {
     await blog.rollback(first.commit);
     const both = await Promise.all([blog.publish(), blog.publish()]);
     expect(new Set(both.map(({ manifests }) => manifests.commit)).size).toBe(1);

@@ -18,7 +18,7 @@ const ONE_WORKER = "nodes: { workers: { count: 1 } }\n";
 const seed = new SeededRandom();
 
 /** Three control planes and a worker, without the platform: lost state, power cuts and killed commands. */
-describe.skipIf(!canRunLab)("a castle that recovers", () => {
+describe.skipIf(!canRunLab)("a cluster that recovers", () => {
   let castle: CastleCommand;
   let nodes: readonly Node[];
 
@@ -31,7 +31,7 @@ describe.skipIf(!canRunLab)("a castle that recovers", () => {
 
   stopAfterFailure();
 
-  it(`rises although up is killed three times (CASTLE_TEST_SEED=${seed.value})`, async () => {
+  it(`is created although up is killed three times (CASTLE_TEST_SEED=${seed.value})`, async () => {
     const early = { after: /^… Machines on/, delay: seed.next(2500) };
     const bootstrapped = { after: /^✓ etcd bootstrap/, delay: seed.next(3000) };
     const late = { after: API_DONE, delay: seed.next(2000) };
@@ -46,14 +46,14 @@ describe.skipIf(!canRunLab)("a castle that recovers", () => {
     expect(status.etcd.voters).toHaveLength(3);
   });
 
-  it("changes nothing when it is raised again", async () => {
+  it("is unchanged by a second castle up", async () => {
     const boots = await bootsOf(castle, nodes);
     await castle.run("up");
     expect(await bootsOf(castle, nodes)).toEqual(boots);
     expect((await castle.try("plan")).exitCode).toBe(0);
   });
 
-  it("takes its machines back when .castle is lost", async () => {
+  it("adopts its machines when .castle is lost", async () => {
     const boots = await bootsOf(castle, nodes);
     await rm(join(castle.folder, ".castle"), { recursive: true });
     await castle.run("up");
@@ -61,7 +61,7 @@ describe.skipIf(!canRunLab)("a castle that recovers", () => {
     expect((await castle.try("plan")).exitCode).toBe(0);
   });
 
-  it("follows its file without a restart", async () => {
+  it("applies an edited spec without a restart", async () => {
     const boots = await bootsOf(castle, nodes);
     await castle.spec(
       "nodes: { workers: { count: 1 } }\ntalos: { patches: [{ machine: { nodeLabels: { castle.test/wing: north } } }] }\n",
@@ -82,7 +82,7 @@ describe.skipIf(!canRunLab)("a castle that recovers", () => {
 
   testFailover(() => castle, ["first", "second"]);
 
-  it("knows a kubelet whose restart lost its caller, and starts it", async () => {
+  it("reports a kubelet that an interrupted restart left stopped, and starts it", async () => {
     const [, node] = nodes;
     if (node === undefined) throw new Error("it has no second node");
     await stopKubelet(castle, node);

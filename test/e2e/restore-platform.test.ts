@@ -15,7 +15,7 @@ const NODES = "nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }\n";
 const backupShape = z.object({ name: z.string() });
 const restoredShape = z.object({ workloads: z.array(z.object({ object: z.string(), command: z.string() })) });
 
-describe.skipIf(!canRunLab)("recovery of a castle with a published site", () => {
+describe.skipIf(!canRunLab)("recovery of a cluster with a published site", () => {
   let first: CastleCommand;
   let castle: CastleCommand;
   let blog: BlogCastle;

@@ -42,7 +42,7 @@ export function testGhosts(getCastle: () => CastleCommand): void {
     const cure = () => castle.ask(curedShape, "ghosts", "--cure", "--yes");
     const allThree = () => waitForGhosts(castle, isAllThree, "haunted by G3, G4 and G7");
 
-    it("sees none in a healthy castle", async () => {
+    it("finds no ghosts in a healthy cluster", async () => {
       // A late node is no ghost.
       expect(ghostNames(await queryGhosts(castle))).toEqual([]);
       const found = await waitForThreeHealthy(castle, "before anything is done to it");
@@ -50,7 +50,7 @@ export function testGhosts(getCastle: () => CastleCommand): void {
       expect(found.quorum.standing).toEqual(expect.objectContaining({ voters: 3, healthy: 3, tolerance: 1 }));
     });
 
-    it("G3, G4 and G7: names all three at once, with the arithmetic of each", async () => {
+    it("G3, G4 and G7: reports all three at once, with the effect of a cure on quorum", async () => {
       await injector.lingeringNode("old-worker");
       // In this order: a voter that never started keeps etcd from adding any member.
       await injector.addMember("192.168.1.251", { learner: true });
@@ -65,7 +65,7 @@ export function testGhosts(getCastle: () => CastleCommand): void {
       });
     });
 
-    it("shows what a cure would do, and does nothing without a yes", async () => {
+    it("shows what a cure would do, and does nothing without confirmation", async () => {
       let planned: CommandResult | undefined;
       await poll(
         async () => {
@@ -85,7 +85,7 @@ export function testGhosts(getCastle: () => CastleCommand): void {
       expect(await injector.members()).toHaveLength(5);
     });
 
-    it("cures them, and finds nothing to do the second time", async () => {
+    it("cures the ghosts, and finds nothing to do the second time", async () => {
       await allThree();
       const { cured, left, waiting } = await cure();
       expect(cured.map(({ class: name }) => name).toSorted()).toEqual(["G3", "G4", "G7"]);
@@ -97,7 +97,7 @@ export function testGhosts(getCastle: () => CastleCommand): void {
       expect(await cure()).toMatchObject({ cured: [], left: [], waiting: [] });
     });
 
-    it("G2: names the seed's ghost with its evidence, and cures it", async () => {
+    it("G2: reports a member at a joining node's address with its evidence, and cures it", async () => {
       await injector.otherName(node(1), "new-cp-2");
       const facts = [
         `name ${node(1).name}, peer ${node(1).address}`,
@@ -113,7 +113,7 @@ export function testGhosts(getCastle: () => CastleCommand): void {
       expect(ghostNames(await waitForThreeHealthy(castle, "after the cure of G2"))).toEqual([]);
     });
 
-    it("G5: names the node that carries a removed member's data, and lets it join anew", async () => {
+    it("G5: reports a node that has a removed member's data, and rejoins it", async () => {
       await injector.removedData(node(2));
       const wanted = `G5 ${node(2).name}`;
       await waitForGhosts(castle, (look) => ghostNames(look).join() === wanted, `haunted by ${wanted} alone`);
@@ -134,7 +134,7 @@ export function testGhosts(getCastle: () => CastleCommand): void {
       expect(text.join("")).toContain(`"id":"rejoin-${node(2).name}"`);
     });
 
-    it("without quorum names the ways out and what each loses, and touches nothing", async () => {
+    it("without quorum, lists the recovery commands and refuses to cure", async () => {
       for (const one of [node(1), node(2)]) await castle.run("lab", "power", "cut", one.name);
       const found = await waitForGhosts(castle, ({ quorum }) => quorum.state === "lost", "without quorum");
       expect(found.exitCode).toBe(3);

@@ -35,7 +35,7 @@ spec:
  * @param getCastle a running castle with a control plane and a worker, healthy
  */
 export function testShift(getCastle: () => CastleCommand): void {
-  describe(`at other addresses (CASTLE_TEST_SEED=${seed.value})`, () => {
+  describe(`a shift to other addresses (CASTLE_TEST_SEED=${seed.value})`, () => {
     let castle: CastleCommand;
     let written: string;
 
@@ -77,7 +77,7 @@ export function testShift(getCastle: () => CastleCommand): void {
       return at;
     }
 
-    it("plans the shift: what is lost first, everybody's new address, the end of etcd", async () => {
+    it("is planned with the lost volumes, each node's new address, and the loss of etcd", async () => {
       const { allowed, lost, machines, quorum } = await plan();
       expect({ allowed, lost, verdicts: quorum.map(({ verdict }) => verdict) }).toEqual({
         allowed: true,
@@ -90,7 +90,7 @@ export function testShift(getCastle: () => CastleCommand): void {
       ]);
     });
 
-    it("sees by ARP who has a new address already, and changes nothing", async () => {
+    it("is refused if ARP shows that a new address is in use", async () => {
       await address("add");
       try {
         expect(await plan()).toMatchObject({
@@ -104,13 +104,13 @@ export function testShift(getCastle: () => CastleCommand): void {
       }
     });
 
-    it("needs a yes, and names the volume when it asks for one", async () => {
+    it("requires confirmation, and names the volume that would be lost", async () => {
       const { exitCode, stderr } = await castle.try(...shift);
       expect(exitCode).toBe(2);
       expect(stderr).toContain("lose the persistent volumes photos (unclaimed)");
     });
 
-    it("moves everything, killed on the way, with the credentials of before", async () => {
+    it("moves all nodes and the VIP despite a kill, and keeps the credentials", async () => {
       const before = authorityOf(await castle.run("talosconfig"));
       expect(await killedOnce("shift", "--to", "192.168.1.221", "--yes")).toBeDefined();
       const { nodes, vip } = await healthy("healthy at its new addresses");
@@ -123,14 +123,14 @@ export function testShift(getCastle: () => CastleCommand): void {
       expect(await castle.kubectl("get", "persistentvolumes", "-o", "name")).toBe("");
     });
 
-    it("edited what says the addresses, and nothing else", async () => {
+    it("edits only the addresses in the spec", async () => {
       const text = await readFile(join(castle.folder, "castle.yaml"), "utf8");
       expect(text).toBe(
         `${written.replace("{ count: 1 }", "{ count: 1, from: 192.168.1.221 }").replace("{ count: 1 }", "{ count: 1, from: 192.168.1.224 }")}network: { vip: 192.168.1.220 }\n`,
       );
     });
 
-    it("becomes another castle where that is asked for, and keeps who it was", async () => {
+    it("can be followed by a rebuild with a new identity, which saves the former secrets", async () => {
       const before = authorityOf(await castle.run("talosconfig"));
       expect(await killedOnce("rebuild", "--new-identity", "--yes")).toBeDefined();
       await healthy("healthy with new secrets");
@@ -138,7 +138,7 @@ export function testShift(getCastle: () => CastleCommand): void {
       expect(await castle.run("secrets")).toContain("former-talos-secrets-");
     });
 
-    it("is reset, killed on the way", async () => {
+    it("can be followed by a reset, despite a kill", async () => {
       expect(await killedOnce("reset", "--yes")).toBeDefined();
       const { exitCode } = await castle.try("status");
       expect(exitCode).toBe(3);

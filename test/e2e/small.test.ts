@@ -8,7 +8,7 @@ import { fetchPage } from "./page-visit.ts";
 const NO_VIP = "network: { vip: off }\n";
 const formatNodes = (keys: string) => `nodes: { controlPlanes: { workloads: true, ${keys} } }\n`;
 
-describe.skipIf(!canRunLab)("castles without workers", () => {
+describe.skipIf(!canRunLab)("clusters without workers", () => {
   let castle: CastleCommand;
   let blog: BlogCastle;
   let published: string;

@@ -6,7 +6,7 @@ import { cutHolder } from "./failover.ts";
 /** One power cut for each of these holders of the VIP. `npm run bench -- failover` measures how long the API is away. */
 export function testFailover(getCastle: () => CastleCommand, holders: readonly string[]): void {
   it.each(holders)(
-    "answers on the LAN again when the VIP's %s holder loses its power, and takes it back",
+    "responds on the LAN again after the VIP's %s holder loses power, and the node rejoins",
     async () => {
       const castle = getCastle();
       const { holder, summary } = await cutHolder(castle, 12_000);

@@ -16,7 +16,7 @@ export function testTeardown(getCastle: () => CastleCommand, { hasVolumes = true
     return () => monitor.stop();
   });
 
-  it("keeps its secrets", async () => {
+  it("leaks no secret into journals, output, command lines, logs or readable files", async () => {
     const castle = getCastle();
     const secrets = await secretsOf(castle);
     // The nodes' configurations, two credentials, a token, an identity: fewer means that this test looks at nothing.
@@ -32,7 +32,7 @@ export function testTeardown(getCastle: () => CastleCommand, { hasVolumes = true
     expect(await findExposedFiles(castle.folder, secrets)).toEqual([]);
   });
 
-  it("goes and leaves nothing", async () => {
+  it("is deleted without leftovers", async () => {
     await getCastle().run("down", "--yes");
     expect((await getCastle().findLeftovers()).filter(({ kind }) => kind !== "state")).toEqual([]);
     if (hasVolumes) await getCastle().run("down", "--yes", "--delete-volumes");
@@ -40,7 +40,7 @@ export function testTeardown(getCastle: () => CastleCommand, { hasVolumes = true
     expect(await getCastle().findLeftovers()).toEqual([]);
   });
 
-  it("never gave the root namespace a lab's address", () => {
+  it("never adds a lab's address to the host's root network namespace", () => {
     expect([...monitor.addresses].filter((address) => !own.has(address))).toEqual([]);
   });
 }

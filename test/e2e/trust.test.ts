@@ -32,7 +32,7 @@ describe.skipIf(!canRunLab)("a cluster with data that matters", () => {
 
   stopAfterFailure();
 
-  it("is managed from another machine with what castle has said once to keep", async () => {
+  it("can be managed from another machine with the files that castle up says to keep", async () => {
     const { recovery = [] } = await castle.ask(documents.CastleRaised, "up", "--install-tools");
     const kept = [join("config", "castle", "identity"), "castle.yaml", "t-trust.secrets.age"];
     expect(recovery).toEqual([...kept, "s3://backups/trust"].map((item) => expect.stringContaining(item)));

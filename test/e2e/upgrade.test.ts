@@ -16,7 +16,7 @@ const withVersions = ({ talos, kubernetes }: typeof nextPatch) =>
   `${ONE_WORKER}talos: { version: ${talos} }\nkubernetes: { version: ${kubernetes} }\n`;
 
 /** Three control planes, because an upgrade has to keep their quorum. */
-describe.skipIf(!canRunLab)("a castle that is upgraded", () => {
+describe.skipIf(!canRunLab)("a cluster that is upgraded", () => {
   let castle: CastleCommand;
 
   beforeAll(async () => {

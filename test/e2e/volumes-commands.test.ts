@@ -34,7 +34,7 @@ describe.skipIf(!canRunLab)("the volume of a database", () => {
     await database.expectIntact();
   });
 
-  it("is backed up and proved while the database writes", async () => {
+  it("is backed up and verified while the database writes", async () => {
     const { name, proof } = await database.whileWriting(() => database.backUp("--prove"));
     expect(proof).toMatchObject({ proved: true, volumes: { same: [CLAIM], failed: [] } });
     expect(await listVolumes(castle)).toMatchObject([{ state: "in-use", backup: { name } }]);

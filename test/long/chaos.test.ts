@@ -6,7 +6,7 @@ import { testChaos } from "../fixtures/test-chaos.ts";
 
 const seed = new SeededRandom();
 
-describe.skipIf(!canRunLab)(`a castle that much happens to (CASTLE_TEST_SEED=${seed.value})`, () => {
+describe.skipIf(!canRunLab)(`a cluster under random operations (CASTLE_TEST_SEED=${seed.value})`, () => {
   let castle: CastleCommand;
 
   beforeAll(async () => {

@@ -50,7 +50,7 @@ function useCastle(versions = ""): void {
 const allVote = (voters: number, after: string) =>
   waitForStatus(castle, ({ healthy, etcd }) => healthy && etcd.voters.length === voters, `healthy ${after}`);
 
-describe.skipIf(!canRunLab)("kill -9 at every journal step, from the releases before", () => {
+describe.skipIf(!canRunLab)("from older releases, a command survives kill -9 at every journal step", () => {
   useCastle(
     `talos: { version: ${talosReleases.at(-2)} }\nkubernetes: { version: ${kubernetesReleases.at(-2)} }\n`,
   );
@@ -89,7 +89,7 @@ describe.skipIf(!canRunLab)("kill -9 at every journal step, from the releases be
   });
 });
 
-describe.skipIf(!canRunLab)("kill -9 at every journal step", () => {
+describe.skipIf(!canRunLab)("a command survives kill -9 at every journal step", () => {
   useCastle();
 
   it.each(Object.entries(verbs))(

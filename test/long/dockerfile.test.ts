@@ -151,7 +151,7 @@ describe.skipIf(!canRunLab)("the Dockerfile, built by buildah", () => {
     expect(ours.size).toBeGreaterThan(300);
   });
 
-  it("each with the same kind, mode, owner, size and bytes, and in the site the same time", () => {
+  it("has the same type, mode, owner, size and bytes for each path, and the same times in the site", () => {
     const wrong = [...ours].flatMap(([path, wanted]) => {
       const found = theirs.get(path);
       return JSON.stringify(found) === JSON.stringify(wanted) ? [] : [{ path, wanted, found }];

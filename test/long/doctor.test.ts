@@ -30,7 +30,7 @@ interface Drill {
 const isSlowDisk = (name: string) => name.startsWith("etcd-slow-disk: ");
 
 /** What cannot be sick beside others: each upsets the castle as a whole, so each is healed before the next. */
-describe.skipIf(!canRunLab)("diseases that a castle has one at a time", () => {
+describe.skipIf(!canRunLab)("the doctor detects one injected fault at a time", () => {
   let castle: CastleCommand;
 
   beforeAll(async () => {
@@ -205,7 +205,7 @@ describe.skipIf(!canRunLab)("diseases that a castle has one at a time", () => {
     await isWell();
   });
 
-  it("an API server that hangs behind the VIP stops no command, and is named", async () => {
+  it("an API server that hangs behind the VIP blocks no command, and is reported", async () => {
     const { vip } = await waitForStatus(castle, ({ healthy }) => healthy, "healthy");
     const holder = vip.holder ?? "";
     const pid = await findPid(holder, "kube-apiserver");
@@ -222,7 +222,7 @@ describe.skipIf(!canRunLab)("diseases that a castle has one at a time", () => {
     await isWell();
   });
 
-  it("a leader that waits for its disk says so", async () => {
+  it("an etcd leader with a slow disk is reported", async () => {
     const { etcd } = z
       .object({ etcd: z.object({ leader: z.string() }) })
       .parse(JSON.parse(await castle.run("status", "-o", "json")));

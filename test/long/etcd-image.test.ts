@@ -21,7 +21,7 @@ describe.skipIf(!canRunLab)("control planes that cannot pull the image of etcd",
 
   stopAfterFailure();
 
-  it("end castle up with the node and the image", async () => {
+  it("make castle up fail with the names of the node and the image", async () => {
     const { stdout } = await castle.try("up", "--install-tools", "-o", "json");
     expect(JSON.parse(stdout)).toMatchObject({
       code: "lifecycle/etcd-failed",

@@ -28,7 +28,7 @@ const errorShape = z.object({
 });
 
 /** Faults of a running castle; each is reported, and the next `up` mends it. */
-describe.skipIf(!canRunLab)("a castle and its faults", () => {
+describe.skipIf(!canRunLab)("a cluster with faults", () => {
   let castle: CastleCommand;
   let nodes: readonly Node[] = [];
 
@@ -64,7 +64,7 @@ describe.skipIf(!canRunLab)("a castle and its faults", () => {
 
   stopAfterFailure();
 
-  it("interrupted with Ctrl-C on its way up it ends with 130, and rises when it is run again", async () => {
+  it("exits castle up with code 130 on Ctrl-C, and is created by the next run", async () => {
     const interrupted = await killUp(castle, {
       after: /^✓ Machine configurations/,
       delay: 500,
@@ -75,7 +75,7 @@ describe.skipIf(!canRunLab)("a castle and its faults", () => {
     await healthyAgain();
   });
 
-  it("whose lab's daemon crashed is reported as such, and is found again without a restart", async () => {
+  it("reports a crashed lab daemon, and recovers without restarting a node", async () => {
     const boots = await bootsOf(castle, nodes);
     const { daemonLock } = labFolders(castle.labs.states, NAME);
     const holder = await findLockHolder(daemonLock);
@@ -98,7 +98,7 @@ describe.skipIf(!canRunLab)("a castle and its faults", () => {
     expect(await bootsOf(castle, nodes)).toEqual(boots);
   });
 
-  it.each(["worker", "controlplane"] as const)("with its %s powered off: up switches it on", async (role) => {
+  it.each(["worker", "controlplane"] as const)("has its %s powered on again by castle up", async (role) => {
     const { name } = nodeOf(role);
     await castle.run("lab", "power", "cut", name);
     expect((await castle.try("plan")).exitCode).toBe(3);
@@ -106,12 +106,12 @@ describe.skipIf(!canRunLab)("a castle and its faults", () => {
     await healthyAgain();
   });
 
-  it("whose spec names its hosts in another order stays where it is", async () => {
+  it("plans no change if its spec lists the hosts in another order", async () => {
     await spec(["pve2", "pve1"]);
     expect((await castle.try("plan")).exitCode).toBe(0);
   });
 
-  it("whose spec lacks its worker is refused, and nothing of it is done", async () => {
+  it("refuses castle up and changes nothing if its spec lacks its worker", async () => {
     const boots = await bootsOf(castle, nodes);
     await spec(["pve1", "pve2"], 0);
     const { name } = nodeOf("worker");
@@ -128,7 +128,7 @@ describe.skipIf(!canRunLab)("a castle and its faults", () => {
     expect((await castle.try("plan")).exitCode).toBe(0);
   });
 
-  it("whose secrets were exchanged for another castle's does not touch its nodes", async () => {
+  it("refuses castle up and restarts no node if it has another cluster's secrets", async () => {
     const boots = await bootsOf(castle, nodes);
     const file = join(castle.folder, `${NAME}.secrets.age`);
     await rename(file, `${file}.own`);
@@ -152,7 +152,7 @@ describe.skipIf(!canRunLab)("a castle and its faults", () => {
     expect(await bootsOf(castle, nodes)).toEqual(boots);
   });
 
-  it("whose worker does not answer any more: up names it and ends in its time", async () => {
+  it("fails castle up at the timeout if its worker is unreachable, and names the worker", async () => {
     const { name, vmid } = nodeOf("worker");
     const cable = (state: "up" | "down") =>
       run("ip", ["-n", lanNamespace(NAME), "link", "set", cableName(vmid, 0), state]);
@@ -170,7 +170,7 @@ describe.skipIf(!canRunLab)("a castle and its faults", () => {
     await healthyAgain();
   });
 
-  it("goes and leaves nothing", async () => {
+  it("is deleted without leftovers", async () => {
     await castle.run("down", "--yes");
     expect(await findLabLeftovers({ labs: { name: NAME }, states: castle.labs.states })).toEqual([]);
   });

@@ -16,7 +16,7 @@ interface Look {
 }
 
 /** A hundred looks at castles that have no ghosts, most of them while something goes on that resembles one. */
-describe.skipIf(!canRunLab)("ghosts' false alarms", () => {
+describe.skipIf(!canRunLab)("ghost detection", () => {
   let castle: CastleCommand;
   let nodes: readonly Node[];
 
@@ -47,7 +47,7 @@ describe.skipIf(!canRunLab)("ghosts' false alarms", () => {
     return looks;
   }
 
-  it(`are none in ${LOOKS} looks: at joins, power-offs, changed configurations and rest`, async () => {
+  it(`has no false alarm in ${LOOKS} checks during joins, power-offs, changes and idle time`, async () => {
     const looks = [...(await look("up", castle.run("up", "--install-tools")))];
     await healthy();
     for (const { name } of nodes.slice(1)) {

@@ -9,7 +9,7 @@ import { canRunLab } from "../fixtures/parts.ts";
 const SPEC = "nodes: { controlPlanes: { count: 3 }, workers: { count: 1 } }\n";
 
 /** Every class that can be made on real nodes, made, named and cured. */
-describe.skipIf(!canRunLab)("ghosts, all of them", () => {
+describe.skipIf(!canRunLab)("each class of ghost", () => {
   let castle: CastleCommand;
   let injector: GhostInjector;
   const node = (index: number) => injector.node(index);
@@ -36,21 +36,21 @@ describe.skipIf(!canRunLab)("ghosts, all of them", () => {
     return names;
   }
 
-  it("G1: joins, and Talos ends it", async () => {
+  it("G1: a wiped node rejoins under its old name after Talos removes the old member", async () => {
     await injector.sameName(node(1));
     await castle.run("ghosts", "--cure", "--yes");
     await injector.votes(node(1).name);
     expect(ghostNames(await waitForThreeHealthy(castle, "after Talos' own cure"))).toEqual([]);
   });
 
-  it("G2: a former member on the same address", async () => {
+  it("G2: a former member at the same address is removed", async () => {
     await injector.samePeer(node(1), "old-cp-2");
     await waitForGhost(castle, "G2");
     expect(await cure()).toContain("G2 old-cp-2");
     await injector.votes(node(1).name);
   });
 
-  it("G2: a machine that came under another name joins with it, and castle replace gives it its own back", async () => {
+  it("G2: a machine joins under another name, and castle replace restores its own name", async () => {
     await injector.otherName(node(1), "new-cp-2");
     await waitForGhost(castle, "G2");
     expect(await cure()).toContain(`G2 ${node(1).name}`);
@@ -61,7 +61,7 @@ describe.skipIf(!canRunLab)("ghosts, all of them", () => {
     await healthy();
   });
 
-  it("G4: a learner that was added and never started stands in the way of a node", async () => {
+  it("G4: a learner that never started and blocks a node is removed", async () => {
     await injector.emptyDisk(node(1));
     await injector.removeMember(node(1).name);
     // A learner at the node's own address would be no ghost: Talos starts as that member.
@@ -72,7 +72,7 @@ describe.skipIf(!canRunLab)("ghosts, all of them", () => {
     await injector.votes(node(1).name);
   });
 
-  it("G5: an old disk comes back into a node that has joined again since", async () => {
+  it("G5: a node that has rejoined and then gets its old disk back is cured", async () => {
     const disk = await injector.keepDisk(node(2));
     await injector.removeMember(node(2).name);
     await injector.sameName(node(2));
@@ -82,7 +82,7 @@ describe.skipIf(!canRunLab)("ghosts, all of them", () => {
     expect(await cure()).toContain(`G5 ${node(2).name}`);
   });
 
-  it("G8: another castle's disk, in a control plane and in a worker", async () => {
+  it("G8: another cluster's disk is cured in a control plane and in a worker", async () => {
     for (const one of [node(1), node(3)]) {
       await injector.foreignDisk(one);
       await waitForGhost(castle, "G8");
@@ -91,7 +91,7 @@ describe.skipIf(!canRunLab)("ghosts, all of them", () => {
     }
   });
 
-  it("G8 twice at once: both machines go before either comes back", async () => {
+  it("G8: two machines with another cluster's disks are cured in one run", async () => {
     for (const one of [node(1), node(3)]) await injector.foreignDisk(one);
     await waitForGhosts(castle, (look) => ghostNames(look).length === 2, "haunted by two");
     const cured = await cure();
@@ -99,7 +99,7 @@ describe.skipIf(!canRunLab)("ghosts, all of them", () => {
     await healthy();
   });
 
-  it("G8 beside G5: the machine that was taken out comes back, whoever is wiped meanwhile", async () => {
+  it("G8 and G5: both are cured in one run", async () => {
     await injector.foreignDisk(node(3));
     await waitForGhost(castle, "G8");
     await injector.removedData(node(2));
@@ -108,7 +108,7 @@ describe.skipIf(!canRunLab)("ghosts, all of them", () => {
     await healthy();
   });
 
-  it("a worker is not taken out while a voter that nobody knows would keep it from coming back", async () => {
+  it("G3: replacing a worker is refused while an unknown voter would keep it from rejoining", async () => {
     await injector.addMember("192.168.1.250", { learner: false });
     const { exitCode, stdout } = await castle.try("replace", node(3).name, "--yes", "-o", "json");
     expect([exitCode, JSON.parse(stdout)]).toMatchObject([1, { code: "lifecycle/foreign-node" }]);
@@ -117,7 +117,7 @@ describe.skipIf(!canRunLab)("ghosts, all of them", () => {
     await healthy();
   });
 
-  it("G3 and G7: what is left of nodes that castle.yaml does not have any more", async () => {
+  it("G3 and G7: the remains of nodes that are no longer in castle.yaml are removed", async () => {
     await castle.run("lab", "power", "cut", node(3).name);
     await castle.spec("nodes: { controlPlanes: { count: 3 }, workers: { count: 0 } }\n");
     await injector.addMember("192.168.1.250", { learner: false });

@@ -163,7 +163,7 @@ describe("the installed package, for an ordinary user with only Node and git", (
     expect(await registry.client.digest("fortress/blog", digest)).toBe(digest);
   });
 
-  test("has then used nothing but the mirror, and lacks only kubectl", async () => {
+  test("has used only the mirror, and lacks only kubectl", async () => {
     expect((await castle(0, "parts", "pull")).stdout).toContain("Pulled kubectl.");
     expect(mirror.tunnels).toEqual([]);
   });

@@ -23,7 +23,7 @@ const certsShape = z.object({
 });
 
 /** Authorities that are harder to deal with than a lab's own. */
-describe.skipIf(!canRunLab)("a castle's issuers", () => {
+describe.skipIf(!canRunLab)("a cluster's issuers", () => {
   let castle: CastleCommand;
   let strict: ChildProcess;
 
@@ -55,7 +55,7 @@ describe.skipIf(!canRunLab)("a castle's issuers", () => {
     await castle.kubectl("apply", "-f", await castle.file("certificate.json", certificate));
   }
 
-  it("have an account that their authority gave out, whose key is given once", async () => {
+  it("use an external account binding whose key is provided only once", async () => {
     const { certificate } = await serverCertificate(castle.folder, "IP:192.168.1.1");
     const tls = join(castle.folder, "tls.pem");
     const config = join(castle.folder, "strict.json");
@@ -92,7 +92,7 @@ describe.skipIf(!canRunLab)("a castle's issuers", () => {
       .toMatchObject({ state: "valid" });
   });
 
-  it("wait for an authority that is away, and go on by themselves", async () => {
+  it("wait for an unreachable CA, and continue automatically", async () => {
     const { stdout: pid } = await execa("pgrep", ["-f", `config ${castle.labs.lanRun}/.*pebble`]);
     process.kill(Number(pid), "SIGSTOP");
     try {

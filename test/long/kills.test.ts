@@ -13,7 +13,7 @@ const MAX_RAISE_MS = 30_000;
 const seed = new SeededRandom();
 const isSelected = selectMoments();
 
-describe.skipIf(!canRunLab)(`castle up, killed again and again (CASTLE_TEST_SEED=${seed.value})`, () => {
+describe.skipIf(!canRunLab)(`castle up, killed repeatedly (CASTLE_TEST_SEED=${seed.value})`, () => {
   let castle: CastleCommand;
 
   beforeAll(async () => {
@@ -42,7 +42,7 @@ describe.skipIf(!canRunLab)(`castle up, killed again and again (CASTLE_TEST_SEED
     expect(await findLabLeftovers({ labs: { name: "t-long" }, states: castle.labs.states })).toEqual([]);
   });
 
-  it("can be interrupted while it goes down", async () => {
+  it("can be followed by a down that is killed repeatedly and leaves nothing", async () => {
     await castle.run("up", "--install-tools");
     for (let kill = 0; kill < 3; kill++) {
       const down = castle.start("down", "--yes");

@@ -45,7 +45,7 @@ describe.skipIf(!canRunLab)("the machine API of a real node", () => {
     await castle.remove();
   });
 
-  it("tells version, stage, services and the VIP", async () => {
+  it("reports the version, the stage, the services and the VIP", async () => {
     expect(await getVersion(client)).toMatchObject({ talos: versions.talos, platform: "container" });
     expect(await machineState(client)).toMatchObject({ stage: "running" });
     expect(await listServices(client)).toContainEqual(
@@ -55,7 +55,7 @@ describe.skipIf(!canRunLab)("the machine API of a real node", () => {
     expect(await holdsAddress(client, "192.168.1.99")).toBe(false);
   });
 
-  it("tells etcd's members and who leads", async () => {
+  it("reports etcd's members and leader", async () => {
     const found = await etcdMembers(client);
     expect(found).toMatchObject([{ name: NODE, learner: false, peerUrls: ["https://192.168.1.211:2380"] }]);
     const status = await etcdStatus(client);
@@ -64,11 +64,11 @@ describe.skipIf(!canRunLab)("the machine API of a real node", () => {
     expect(await etcdHasData(client)).toBe(true);
   });
 
-  it("says that it was bootstrapped already", async () => {
+  it("reports that etcd is already bootstrapped", async () => {
     expect(await bootstrap(client)).toBe("already-bootstrapped");
   });
 
-  it("gives resources, lists and watches them", async () => {
+  it("gets, lists and watches resources", async () => {
     expect((await getResource(client, machineStatuses, "machine"))?.spec.stage).toBe("running");
     expect(await getResource(client, machineStatuses, "nothing")).toBeUndefined();
     expect((await listResources(client, members)).map(({ id }) => id)).toEqual([NODE]);
@@ -94,7 +94,7 @@ describe.skipIf(!canRunLab)("the machine API of a real node", () => {
     expect((await downloadKubeconfig(client)).reveal()).toContain(`server: https://${VIP}:6443`);
   });
 
-  it("tells friend from stranger", async () => {
+  it("accepts the cluster's credentials, and rejects a client without them", async () => {
     const credentials = readCredentials(talosconfig);
     expect(await queryOwnership({ endpoint, credentials })).toMatchObject({ kind: "ours", stage: "running" });
     const stranger = new TalosClient({ endpoint, name: NODE });
@@ -102,7 +102,7 @@ describe.skipIf(!canRunLab)("the machine API of a real node", () => {
     stranger.close();
   });
 
-  it("is on again with its disks after lab down --keep-disks and lab up", async () => {
+  it("responds again after lab down --keep-disks and lab up", async () => {
     await castle.run("lab", "down", "--keep-disks", "--yes");
     await castle.run("lab", "up");
     const credentials = readCredentials(talosconfig);
@@ -116,7 +116,7 @@ describe.skipIf(!canRunLab)("the machine API of a real node", () => {
     expect(back).toMatchObject({ kind: "ours", stage: "running" });
   });
 
-  it("is wiped by a reset, and off: the next start finds a machine without a configuration", async () => {
+  it("wipes and powers off the node on reset, so that it next starts without a configuration", async () => {
     const states = z.object({ machines: z.array(z.object({ name: z.string(), state: z.string() })) });
     await reset(client, { graceful: false, reboot: false });
     await poll(

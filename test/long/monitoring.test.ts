@@ -46,7 +46,7 @@ const chartsShape = z.object({
 });
 
 /** Faults made by hand in a monitored castle, and the alerts that its webhook gets. */
-describe.skipIf(!canRunLab)("a castle that is watched", () => {
+describe.skipIf(!canRunLab)("a cluster with monitoring", () => {
   let castle: CastleCommand;
   let planes: readonly Node[];
   let listener: AlertListener;
@@ -89,13 +89,13 @@ describe.skipIf(!canRunLab)("a castle that is watched", () => {
     );
   }
 
-  it("rises with its monitoring", async () => {
+  it("is created with its monitoring", async () => {
     const { exitCode, stderr } = await castle.try("up", "--install-tools");
     expect([exitCode, stderr.split("\n").slice(-6)]).toEqual([0, expect.anything()]);
     listener = new AlertListener(NAME, PORT);
   });
 
-  it("answers on every target", async () => {
+  it("has every scrape target up", async () => {
     let down: readonly unknown[] = [];
     await until(
       "every target is up",
@@ -176,7 +176,7 @@ describe.skipIf(!canRunLab)("a castle that is watched", () => {
     expect(lines).toEqual({ answer: 1, cpu: 5, memory: 5, requests: 1 });
   });
 
-  it("is silent while nothing is amiss", async () => {
+  it("fires no alert while it is healthy", async () => {
     await until(
       "two minutes were watched",
       4,
@@ -194,7 +194,7 @@ describe.skipIf(!canRunLab)("a castle that is watched", () => {
     expect(memory).toBeLessThanOrEqual(6);
   });
 
-  it("tells of a ghost, a Flux that stopped or cannot read, a site that is down and a certificate that ends", async () => {
+  it("alerts on a ghost, a stopped or stalled Flux, a site that is down and an expiring certificate", async () => {
     // Flux first: it would mend the others.
     await castle.kubectl("-n", "flux-system", "scale", "deployment/kustomize-controller", "--replicas=0");
     await castle.kubectl("-n", "cert-manager", "scale", "deployment/cert-manager", "--replicas=0");
@@ -228,7 +228,7 @@ describe.skipIf(!canRunLab)("a castle that is watched", () => {
     ]);
   });
 
-  it("is silent again when they are gone", async () => {
+  it("resolves the alerts when the faults are fixed", async () => {
     const [ghost] = await query('castle_etcd_member{known="false"}');
     await askEtcd(castle, planes, ["member", "remove", ghost?.metric["id"] ?? ""]);
     await castle.kubectl("-n", "site-blog", "delete", "secret", "web-tls");
@@ -244,7 +244,7 @@ describe.skipIf(!canRunLab)("a castle that is watched", () => {
     expect(listener.names("resolved")).toEqual(listener.names("firing"));
   });
 
-  it("tells of a quorum at risk, of a lost one, and of a VIP that nobody holds", async () => {
+  it("alerts on a quorum at risk, a lost quorum, and a VIP without a holder", async () => {
     const holder = (await status(castle))?.vip.holder ?? "";
     const other = planes.find(({ name }) => name !== holder)?.name ?? "";
     await castle.run("lab", "power", "cut", other);

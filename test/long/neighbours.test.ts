@@ -6,7 +6,7 @@ import { CastleCommand } from "../e2e/castle-command.ts";
 import { status, waitForStatus } from "../e2e/cluster.ts";
 
 /** Two labs with the same addresses on one host: neither may see the other. */
-describe.skipIf(!canRunLab)("castles side by side", () => {
+describe.skipIf(!canRunLab)("clusters side by side", () => {
   let east: CastleCommand;
   let west: CastleCommand;
 
@@ -26,7 +26,7 @@ describe.skipIf(!canRunLab)("castles side by side", () => {
     await west.remove();
   });
 
-  it("have the same addresses and are not the same", async () => {
+  it("have the same addresses but separate nodes", async () => {
     const [one, other] = [
       await waitForStatus(east, ({ healthy }) => healthy, "healthy"),
       await waitForStatus(west, ({ healthy }) => healthy, "healthy"),
@@ -37,7 +37,7 @@ describe.skipIf(!canRunLab)("castles side by side", () => {
     expect(await west.kubectl("get", "nodes", "-o", "name")).toBe("node/t-side-west-cp-1");
   });
 
-  it("go one by one", async () => {
+  it("can be deleted independently", async () => {
     await east.run("down", "--yes");
     expect(await findLabLeftovers({ labs: { name: "t-side-east" }, states: east.labs.states })).toEqual([]);
     expect(await status(west)).toMatchObject({ healthy: true });

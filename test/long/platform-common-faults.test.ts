@@ -12,7 +12,7 @@ const NAME = "t-wrong";
 const OTHER = `shop.${NAME}.lan`;
 
 /** Faults of a running platform: reported by name within seconds, and mended by the next `up`. */
-describe.skipIf(!canRunLab)("a platform and its faults", () => {
+describe.skipIf(!canRunLab)("a platform with common faults", () => {
   let castle: CastleCommand;
   const patch = (...args: readonly string[]) => castle.kubectl("patch", "--type=merge", ...args);
 
@@ -38,7 +38,7 @@ describe.skipIf(!canRunLab)("a platform and its faults", () => {
     expect(running.filter((image) => image.startsWith("castle.local/"))).toEqual([]);
   });
 
-  it("with a key that Git refuses: reconcile names the repository, up gives Flux the right one", async () => {
+  it("with a key that Git rejects: reconcile names the repository, and up restores the key", async () => {
     const wrong = JSON.stringify({ stringData: { password: "wrong" } });
     await patch("-n", "flux-system", "secret", "git-access", "-p", wrong);
     expect(await runFailing(castle, 1, "reconcile")).toMatchObject({
@@ -50,7 +50,7 @@ describe.skipIf(!canRunLab)("a platform and its faults", () => {
     await castle.run("reconcile");
   });
 
-  it("with a challenge that is answered wrongly: up tells the authority's words, and goes on when it is mended", async () => {
+  it("with a failed challenge: up quotes the CA's error, and succeeds once it is fixed", async () => {
     // cert-manager's own look before the order is let through: the authority's is not.
     const route = {
       apiVersion: "traefik.io/v1alpha1",
@@ -85,7 +85,7 @@ describe.skipIf(!canRunLab)("a platform and its faults", () => {
     expect((await castle.try("certs")).exitCode).toBe(0);
   });
 
-  it("with a pool that somebody else has emptied: up names the Service and who may hold its address", async () => {
+  it("with an exhausted pool: up names the Service, and suggests how to find its address's holder", async () => {
     const pool = "192.168.1.231-192.168.1.231";
     await apply({
       apiVersion: "v1",

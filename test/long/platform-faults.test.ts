@@ -37,7 +37,7 @@ require("node:https").createServer({ key, cert }, (request, response) => {
 const corefile = z.object({ data: z.object({ Corefile: z.string() }) });
 
 /** Faults that take a while, or that other programs report. */
-describe.skipIf(!canRunLab)("a platform and its rarer faults", () => {
+describe.skipIf(!canRunLab)("a platform with rarer faults", () => {
   let castle: CastleCommand;
 
   beforeAll(async () => {
@@ -49,7 +49,7 @@ describe.skipIf(!canRunLab)("a platform and its rarer faults", () => {
 
   stopAfterFailure();
 
-  it("with a remote that declines a push: up tells its words, nothing of it is done", async () => {
+  it("with a remote that declines a push: up fails, and quotes the remote's message", async () => {
     const repository = await findRepository(castle.labs.state);
     const hook = join(repository, "hooks", "pre-receive");
     await mkdir(join(repository, "hooks"), { recursive: true });
@@ -68,7 +68,7 @@ describe.skipIf(!canRunLab)("a platform and its rarer faults", () => {
     await castle.run("up");
   });
 
-  it("with a remote that was set back: up puts its folder there again, and Flux follows", async () => {
+  it("with a remote that was reset: up pushes its folder again, and Flux applies it", async () => {
     const repository = await findRepository(castle.labs.state);
     await execa("git", ["-C", repository, "update-ref", "refs/heads/main", "refs/heads/main~1"]);
     await castle.run("up");
@@ -100,7 +100,7 @@ describe.skipIf(!canRunLab)("a platform and its rarer faults", () => {
     await castle.run("up");
   });
 
-  it("with an authority that limits orders: up tells its words and when the castle tries again", async () => {
+  it("with a CA that limits orders: up quotes its error and the time of the next attempt", async () => {
     const [key, certificate] = await privateAuthority(castle.folder);
     const node = [process.execPath, "-e", LIMITED, "--", key, certificate];
     const inside = [`--net=/run/netns/${lanNamespace(NAME)}`, "--", ...node];

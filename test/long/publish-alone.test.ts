@@ -33,7 +33,7 @@ const podsShape = z.object({
 });
 
 /** A cluster that castle did not raise, a private registry, and a folder with nothing but a file of sites. */
-describe.skipIf(!canRunLab)("castle publish without a castle, on a cluster whose nodes have no login", () => {
+describe.skipIf(!canRunLab)("castle publish without a cluster spec, to nodes that have no login", () => {
   let castle: CastleCommand;
   let registry: LanRegistry;
   let site: SiteSource;
@@ -141,7 +141,7 @@ sites:
   const publish = async (...args: string[]) =>
     aloneShape.parse(JSON.parse(await alone("publish", "-o", "json", ...args)));
 
-  it("brings a release to every pod, pulled with the pull secret, and proves it", async () => {
+  it("rolls out a release to every pod with the pull secret, and verifies it", async () => {
     // The lab reaches no public registry, so the site has a lock with castle's own base, which --lock renews.
     await site.write({
       "castle.lock": `layout: 1\nbase: castle.local/nginx-base@sha256:${"1".repeat(64)}\nbuild: none\n`,
@@ -166,7 +166,7 @@ sites:
     );
   });
 
-  it("changes a page, and goes back, from the same folder", async () => {
+  it("publishes a changed page and rolls it back, from the same folder", async () => {
     const before = await publish();
     await site.commit({ "index.html": "<h1>Still alone</h1>\n" });
     await site.git("push", "-q");

@@ -10,8 +10,7 @@ import { stopAfterFailure } from "../e2e/one-castle.ts";
 const NAME = "t-releases";
 const QUOTA = "one-more-is-too-many";
 
-/** publish.md's rows that only a cluster that runs pods can show: each test is called as its row. */
-describe.skipIf(!canRunLab)("a release that goes wrong in the cluster", () => {
+describe.skipIf(!canRunLab)("a release that meets a fault in the cluster", () => {
   let castle: CastleCommand;
   let blog: BlogCastle;
   let first: Released;
@@ -27,7 +26,7 @@ describe.skipIf(!canRunLab)("a release that goes wrong in the cluster", () => {
 
   const kubectl = (...args: string[]) => castle.kubectl("-n", "site-blog", ...args);
 
-  it("quota: 50 at once with the text; --auto-rollback commits forward to the previous release and proves it", async () => {
+  it("exits with code 50 if it exceeds a quota, and --auto-rollback restores the previous release", async () => {
     await kubectl("create", "quota", QUOTA, "--hard=pods=2");
     const commit = await blog.write("Too many pods");
     const { exitCode, stderr } = await castle.try("publish", "--auto-rollback");
@@ -41,7 +40,7 @@ describe.skipIf(!canRunLab)("a release that goes wrong in the cluster", () => {
     expect((await blog.publish()).commit).toBe(commit);
   });
 
-  it("someone commits after us: accept descendants that still hold our digest", async () => {
+  it("succeeds if a later commit still contains its digest", async () => {
     const commit = await blog.write("Somebody is quick");
     await committedAfterEveryPush();
     const released = await blog.publish();
@@ -52,7 +51,7 @@ describe.skipIf(!canRunLab)("a release that goes wrong in the cluster", () => {
     });
   });
 
-  it("Ready, but wrong bytes: 60, name the pod", async () => {
+  it("exits with code 60 and names the pod if a Ready pod serves wrong content", async () => {
     await blog.manifests(async (git, folder) => {
       const overrides = join(folder, "clusters", NAME, "overrides", "sites");
       await mkdir(overrides, { recursive: true });

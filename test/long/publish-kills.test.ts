@@ -12,7 +12,7 @@ import { canRunLab } from "../fixtures/parts.ts";
 const WHEN_FLUX_IS_LATE = /PATCH .*\/kustomizations\//;
 
 /** Castles that publish at once would only wait for each other: one castle, one kill after the other. */
-describe.skipIf(!canRunLab)("castle publish, killed at every call to others", () => {
+describe.skipIf(!canRunLab)("castle publish, killed at every external call", () => {
   let castle: CastleCommand;
   let blog: BlogCastle;
   let folder: string;
@@ -34,7 +34,7 @@ describe.skipIf(!canRunLab)("castle publish, killed at every call to others", ()
     await rm(folder, { recursive: true, force: true });
   });
 
-  it("talks to Git, Hugo, registry, Flux, pods and the site's address", () => {
+  it("calls Git, Hugo, the registry, Flux, the pods and the site's address", () => {
     const all = calls.join("\n");
     for (const call of [
       "begins git push",
@@ -50,7 +50,7 @@ describe.skipIf(!canRunLab)("castle publish, killed at every call to others", ()
     }
   });
 
-  it("run again: one tag, one commit, one rollout each time", async () => {
+  it("converges to one tag, one commit and one rollout when it is run again", async () => {
     const wrong: unknown[] = [];
     const isSelected = selectMoments();
     const chosen = [...calls.entries()].filter(([index]) => isSelected(index));

@@ -5,7 +5,7 @@ import { CastleCommand } from "../e2e/castle-command.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 
 /** What the cluster knows of a blog's origin, and what it serves while the origin does not answer. */
-describe.skipIf(!canRunLab)("a blog whose source is away", () => {
+describe.skipIf(!canRunLab)("a blog whose source is unavailable", () => {
   let castle: CastleCommand;
   let blog: BlogCastle;
   let first: Released;
@@ -17,7 +17,7 @@ describe.skipIf(!canRunLab)("a blog whose source is away", () => {
   });
   afterAll(() => castle.remove());
 
-  it("castle up keeps the release, and the cluster has no credential of where the blog comes from", async () => {
+  it("keeps its release in castle up, and the cluster has no credentials for its source", async () => {
     const { digest } = await blog.publish();
     await castle.run("up");
     expect((await blog.publish("--resume")).digest).toBe(digest);
@@ -33,7 +33,7 @@ describe.skipIf(!canRunLab)("a blog whose source is away", () => {
     await expect(run("git", ["ls-remote", url], { timeout: 30_000 })).rejects.toThrow("403");
   });
 
-  it("with both git servers stopped, all its pods deleted come back and serve", async () => {
+  it("serves again after all its pods are deleted while both Git servers are stopped", async () => {
     const wake = await blog.freezeGit();
     try {
       await castle.kubectl("-n", "site-blog", "delete", "pods", "--all", "--wait=true");

@@ -23,7 +23,7 @@ describe.skipIf(!canRunLab)("a blog with fifty visitors a second", () => {
   });
   afterAll(() => castle.remove());
 
-  it("loses none of them in a rollback and a rollout, nor an asset of a page", async () => {
+  it("loses no request for a page or an asset during a rollback and a rollout", async () => {
     const leave = await blog.visitors(PACE);
     const back = await blog.rollback(first.commit.slice(0, 7));
     await blog.waitUntilIdle();

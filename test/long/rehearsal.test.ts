@@ -94,7 +94,7 @@ async function rehearse(castle: CastleCommand, exitCode: number, ...flags: reado
   return shape.parse(JSON.parse(result.stdout));
 }
 
-describe.skipIf(!canRunLab)("the rehearsal of a bare castle", () => {
+describe.skipIf(!canRunLab)("the rehearsal of a cluster without a platform", () => {
   let castle: CastleCommand;
 
   beforeAll(async () => {
@@ -113,7 +113,7 @@ describe.skipIf(!canRunLab)("the rehearsal of a bare castle", () => {
   }
 
   it.for([1, 2, 3])(
-    "finds nothing where nothing is wrong, run %i",
+    "has no findings for a healthy cluster, run %i",
     { timeout: HOUR_MS },
     async (run, context) => {
       if (run > 1) skipUnlessFullRun(context);
@@ -121,7 +121,7 @@ describe.skipIf(!canRunLab)("the rehearsal of a bare castle", () => {
     },
   );
 
-  it("names at once what the castle itself shows", { timeout: HOUR_MS }, async () => {
+  it("reports the obstacles that the cluster shows, without a twin", { timeout: HOUR_MS }, async () => {
     await castle.spec(REMOVED);
     await castle.run("up", "--yes");
     await apply(barePod);
@@ -145,7 +145,7 @@ describe.skipIf(!canRunLab)("the rehearsal of a bare castle", () => {
     await castle.run("up", "--yes");
   });
 
-  it("names what only the new versions show, on the twin", { timeout: HOUR_MS }, async () => {
+  it("reports the problems that only the upgraded twin shows", { timeout: HOUR_MS }, async () => {
     const images = join(castle.labs.state, "registry/docker/registry/v2/repositories");
     await cp(join(images, "pause"), join(images, "tea"), { recursive: true });
     await apply(bound, deployment("tea", { image: "castle.local/tea:3.10" }));
@@ -161,7 +161,7 @@ describe.skipIf(!canRunLab)("the rehearsal of a bare castle", () => {
   });
 });
 
-describe.skipIf(!canRunLab)("the rehearsal of a castle with a blog", () => {
+describe.skipIf(!canRunLab)("the rehearsal of a cluster with a blog", () => {
   let castle: CastleCommand;
 
   beforeAll(async () => {
@@ -172,7 +172,7 @@ describe.skipIf(!canRunLab)("the rehearsal of a castle with a blog", () => {
   afterAll(() => castle.remove());
   stopAfterFailure();
 
-  it("names the budgets of ingress and blog, whose pods have no other worker to go to", async () => {
+  it("reports the budgets of the ingress and the blog, whose pods have no other worker", async () => {
     const { obstacles } = await rehearse(castle, 3);
     expect(obstacles).toEqual([
       { object: "PodDisruptionBudget site-blog/web" },
@@ -180,12 +180,12 @@ describe.skipIf(!canRunLab)("the rehearsal of a castle with a blog", () => {
     ]);
   });
 
-  it("finds nothing with a spare worker, and leaves the castle as it is", { timeout: HOUR_MS }, async () => {
+  it("has no findings with a spare worker, and changes nothing", { timeout: HOUR_MS }, async () => {
     expect(await rehearse(castle, 0, "--surge")).toEqual({ ...CLEAN, done: false });
     expect(await systemsOf(castle)).toEqual(Array(2).fill(`Talos (${talos}), ${kubernetes}`));
   });
 
-  it("has the castle follow its twin with --yes", { timeout: HOUR_MS }, async () => {
+  it("upgrades the cluster after its twin with --yes", { timeout: HOUR_MS }, async () => {
     expect(await rehearse(castle, 0, "--surge", "--yes", "--no-prove")).toEqual({ ...CLEAN, done: true });
     expect(await systemsOf(castle)).toEqual(
       Array(2).fill(`Talos (${versions.talos}), ${versions.kubernetes}`),

@@ -2,6 +2,6 @@ import { describe } from "vitest";
 import { canRunLab } from "../fixtures/parts.ts";
 import { testMoveFrom } from "./released-move.ts";
 
-describe.skipIf(!canRunLab)("a castle that cb11b8c has raised", () => {
+describe.skipIf(!canRunLab)("a cluster that cb11b8c created", () => {
   testMoveFrom("cb11b8c");
 });

@@ -113,18 +113,18 @@ export function testMoveFrom(
     expect(await castle.try("plan")).toMatchObject({ exitCode: 0 });
   });
 
-  it("publishes its blog, and goes back to the release of before", async () => {
+  it("publishes its blog, and rolls back to the earlier release", async () => {
     const commit = await blog.write("After the move");
     expect(await blog.publish()).toMatchObject({ commit });
     expect(await blog.rollback(release.commit)).toMatchObject({ digest: release.digest });
   });
 
-  it("comes back from the backup of before, with the same certificate", async () => {
+  it("is restored from the earlier backup, with the same certificate", async () => {
     await castle.run("restore", "newest", "--yes");
     expect(await visit(castle, blog.ingress)).toEqual(page);
   });
 
-  it("comes back from that backup in a new lab, which lacks the older images", async () => {
+  it("is restored from that backup in a new lab, which lacks the older images", async () => {
     await castle.run("down", "--yes");
     await castle.run("lab", "down", "--yes");
     const { stdout, stderr } = await castle.try("restore", "newest", "--yes");

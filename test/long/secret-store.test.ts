@@ -21,7 +21,7 @@ const syncedShape = z.object({ written: z.array(z.string()) });
 const KEPT = ["kubeconfig", "talos-secrets", "talosconfig"];
 
 /** A castle of one node whose secrets are in Infisical: its SDK is the real one, its server the lab's stand-in. */
-describe.skipIf(!canRunLab)("a castle with its secrets in Infisical", () => {
+describe.skipIf(!canRunLab)("a cluster with its secrets in Infisical", () => {
   let castle: CastleCommand;
   let monitor: HostMonitor;
   let infisical: Awaited<ReturnType<typeof serve>>;
@@ -41,7 +41,7 @@ describe.skipIf(!canRunLab)("a castle with its secrets in Infisical", () => {
     await castle.remove();
   });
 
-  it("reports within seconds what the store lacks or refuses, before anything is made", async () => {
+  it("reports missing or rejected store credentials before anything is created", async () => {
     const missing = await castle.try("up", "-o", "json");
     expect(missing.exitCode).toBe(1);
     expect(errorShape.parse(JSON.parse(missing.stdout))).toMatchObject({
@@ -59,7 +59,7 @@ describe.skipIf(!canRunLab)("a castle with its secrets in Infisical", () => {
     expect(await findLabLeftovers({ labs: { name: castle.name }, states: castle.labs.states })).toEqual([]);
   });
 
-  it("rises although the store is away, says so at the end too, and keeps the secrets meanwhile", async () => {
+  it("is created while the store is unreachable, with a warning, and keeps the secrets locally", async () => {
     Object.assign(castle.env, infisical.credentials);
     await infisical.stop();
     const raised = await castle.ask(
@@ -86,7 +86,7 @@ describe.skipIf(!canRunLab)("a castle with its secrets in Infisical", () => {
     expect(await castle.kubectl("get", "nodes", "-o", "name")).toBe(`node/${castle.name}-cp-1`);
   });
 
-  it("catches up once the store is back", async () => {
+  it("syncs its secrets once the store is reachable again", async () => {
     infisical = await serve(castle, Number(new URL(infisical.url).port));
     expect((await castle.ask(syncedShape, "secrets", "sync")).written.toSorted()).toEqual(KEPT);
     expect((await castle.ask(listShape, "secrets")).secrets).toEqual(
@@ -96,7 +96,7 @@ describe.skipIf(!canRunLab)("a castle with its secrets in Infisical", () => {
     expect(await castle.ask(syncedShape, "secrets", "sync")).toEqual({ written: [] });
   });
 
-  it("opens to another machine that has the spec and the store's credentials, and nothing else", async () => {
+  it("accepts a login from another machine that has only the spec and the store's credentials", async () => {
     const elsewhere = await castle.elsewhere();
     try {
       expect((await elsewhere.try("login")).stderr).toContain("secrets/credentials");
@@ -113,7 +113,7 @@ describe.skipIf(!canRunLab)("a castle with its secrets in Infisical", () => {
     }
   });
 
-  it("keeps its secrets", async () => {
+  it("leaks no secret into journals, output, command lines or readable files", async () => {
     const secrets = [...(await secretsOf(castle)), ...Object.values(infisical.credentials)];
     const texts = await Promise.all(
       (await readdir(join(castle.home, "journal"))).map(async (name) =>
@@ -128,7 +128,7 @@ describe.skipIf(!canRunLab)("a castle with its secrets in Infisical", () => {
     }
   });
 
-  it("comes back the same when its home is lost and its machines are gone", async () => {
+  it("is recreated with the same credentials after its home and its machines are lost", async () => {
     const before = await castle.run("kubeconfig", "--lan");
     await castle.run("down", "--yes");
     await rm(join(castle.folder, ".castle"), { recursive: true });

@@ -42,7 +42,7 @@ const volume = Object.entries({
   PersistentVolumeClaim: { accessModes, resources: { requests: size } },
 }).map(([kind, spec]) => ({ apiVersion: "v1", kind, metadata: { name: "kept" }, spec }));
 
-describe.skipIf(!canRunLab)("a castle with the oldest Talos and Kubernetes", () => {
+describe.skipIf(!canRunLab)("a cluster with the oldest Talos and Kubernetes", () => {
   let castle: CastleCommand;
   let blog: BlogCastle;
   let release: Released;
@@ -65,7 +65,7 @@ describe.skipIf(!canRunLab)("a castle with the oldest Talos and Kubernetes", () 
   }, HOUR_MS);
   afterAll(() => castle.remove());
 
-  it("reaches the newest ones, and cuts off only visitors of its blog whose answer is on its way when the address moves", {
+  it("is upgraded to the newest versions, and its blog loses only a few requests, to cut connections", {
     timeout: 3 * HOUR_MS,
   }, async () => {
     const leave = await blog.visitors(PACE);
@@ -81,7 +81,7 @@ describe.skipIf(!canRunLab)("a castle with the oldest Talos and Kubernetes", () 
     expect(visitors).toBeGreaterThan(10_000);
   });
 
-  it("is healthy and whole afterwards, and castle.yaml says what runs", async () => {
+  it("is healthy and has its data afterward, and castle.yaml has the running versions", async () => {
     await waitForStatus(castle, ({ healthy }) => healthy, "healthy");
     expect(await systemsOf(castle)).toEqual(
       Array(5).fill(`Talos (${versions.talos}), ${versions.kubernetes}`),

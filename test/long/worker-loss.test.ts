@@ -7,7 +7,7 @@ const NAME = "t-loss";
 const SITE = { host: `blog.${NAME}.lan`, address: "192.168.1.230" };
 
 /** Two workers, two replicas of everything that serves a page, and the power of one of them cut. */
-describe.skipIf(!canRunLab)("a castle that loses a worker", () => {
+describe.skipIf(!canRunLab)("a cluster that loses a worker", () => {
   let castle: CastleCommand;
 
   beforeAll(async () => {

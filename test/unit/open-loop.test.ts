@@ -12,7 +12,7 @@ function answering(...silences: readonly (readonly [from: number, to: number])[]
   return { answers };
 }
 
-it("only the time counts in which the witness is heard", () => {
+it("an outage counts only the time in which the reference probe gets responses", () => {
   expect(longestOutage(answering(), answering())).toBe(0);
   expect(longestOutage(answering([2_000, 6_000]), answering())).toBe(4_000);
   expect(longestOutage(answering([2_000, 6_000]), answering([2_000, 5_000]))).toBe(900);
@@ -22,7 +22,7 @@ it("only the time counts in which the witness is heard", () => {
   expect(longestOutage(answering([2_000, 10_000]), answering())).toBe(8_000);
 });
 
-it("an hour's answers are summed up as well", () => {
+it("a summary handles 200,000 responses", () => {
   const answers = Array.from({ length: 200_000 }, (_, at) => ({
     at,
     end: at,

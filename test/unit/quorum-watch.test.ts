@@ -6,7 +6,7 @@ import { useManualClock } from "../fixtures/manual-clock.ts";
 import { QuorumWatch } from "../fixtures/quorum-watch.ts";
 import { credentials, fakeNode } from "../fixtures/talos/node.ts";
 
-it("a watcher that had no time to ask does not call quorum lost", async () => {
+it("a watcher that was paused does not report a loss of quorum", async () => {
   const advance = useManualClock();
   let answers = 0;
   const EtcdMemberList = (_: unknown, reply: sendUnaryData<object>) => {

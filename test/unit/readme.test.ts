@@ -32,7 +32,7 @@ const linksOf = (page: string) =>
       return { link, target: path === "" ? page : join(dirname(page), path), anchor };
     });
 
-test.each(pages)("the links of %s lead somewhere", (page) => {
+test.each(pages)("the links in %s are valid", (page) => {
   const broken = linksOf(page).filter(
     ({ target, anchor }) =>
       !existsSync(join(root, target)) || (anchor !== undefined && !anchors(target).includes(anchor)),
@@ -40,7 +40,7 @@ test.each(pages)("the links of %s lead somewhere", (page) => {
   expect(broken).toEqual([]);
 });
 
-test("the README leads to every page under docs, through the list of decisions where it is one", () => {
+test("the README links to every page under docs, directly or through the list of decisions", () => {
   const linked = ["README.md", "docs/decisions/README.md"].flatMap((page) =>
     linksOf(page).map(({ target }) => target),
   );
@@ -48,7 +48,7 @@ test("the README leads to every page under docs, through the list of decisions w
   expect(pages.filter((page) => page !== "README.md" && !linked.includes(page))).toEqual([]);
 });
 
-test.each(pages)("the files of the code that %s names are there", (page) => {
+test.each(pages)("the source files that %s names exist", (page) => {
   const named = [...prose(page).matchAll(/`((?:src|test|bench|scripts|examples)\/[^`*\s]+)`/g)].map(
     ([, path = ""]) => path,
   );

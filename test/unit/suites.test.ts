@@ -24,7 +24,7 @@ it("every test file belongs to exactly one suite of test/suites.ts", () => {
   expect(tests.filter((file) => assigned.filter((one) => one === file).length !== 1)).toEqual([]);
 });
 
-it("npm test has one file that raises a cluster", () => {
+it("npm test has one file that creates a cluster", () => {
   expect(listTests(coreSuite).filter((file) => /^test\/(e2e|long)\//.test(file))).toEqual([
     "test/e2e/castle.test.ts",
   ]);

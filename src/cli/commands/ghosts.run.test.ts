@@ -19,18 +19,18 @@ const text = (report: MembershipReport) =>
     milliseconds: 430,
   });
 
-it("says little of a castle that is well", () => {
+it("prints only a summary for a healthy cluster", () => {
   expect(text(healthyReport())).toBe("No ghosts (0.4s)\n  etcd: 3 voters, 3 healthy, quorum 2, tolerance 1");
 });
 
-it("names a control plane without a vote where no ghost explains it", () => {
+it("names a control plane that is not a voter if no ghost explains it", () => {
   const etcd = { state: "Waiting", seconds: 4, healthy: false, complaints: [] };
   expect(text(changeReport(healthyReport(), { node: { name: "fortress-cp-2", etcd } }))).toContain(
     "No ghosts (0.4s)\n  etcd: 3 voters, 2 healthy, quorum 2, tolerance 0\n  fortress-cp-2 is not a voter yet: etcd is Waiting for 4 s",
   );
 });
 
-it("shows class, name, object, evidence, arithmetic and cure", () => {
+it("shows the class, name, evidence, effect on quorum and cure of a ghost", () => {
   const seed = changeReport(
     changeReport(healthyReport(), {
       node: { name: "fortress-cp-2", etcd: preparingEtcd(31, "unhealthy-cluster") },
@@ -51,7 +51,7 @@ Next: castle ghosts --cure`,
   );
 });
 
-it("calls joining what needs time, with the age at which it becomes a ghost", () => {
+it("shows a joining node with the age at which it becomes a ghost", () => {
   const joining = changeReport(healthyReport(), {
     node: { name: "fortress-cp-2", etcd: preparingEtcd(12.4) },
   });

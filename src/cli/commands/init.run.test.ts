@@ -102,7 +102,7 @@ test.each<[string, StubHost]>([
   ["no active storage local-lvm", { storages: [LOCAL, { ...LOCAL_LVM, active: 0 }] }],
   ["no bridge vmbr0", onBridge({ iface: "vmbr1" })],
   ["no bridge vmbr0 in 192.0.2.0/24", onBridge({ cidr: "198.51.100.2/24", gateway: "198.51.100.1" })],
-])("a host is left out: %s", async (reason, a) => {
+])("a host is skipped with the reason: %s", async (reason, a) => {
   const { hypervisor, stderr } = await fit({ hosts: { a, b: {}, c: {} } });
   expect(hypervisor.hosts).toEqual(["b", "c"]);
   expect(stderr).toMatch(new RegExp(`a was skipped: .*${reason}`));
@@ -187,7 +187,7 @@ test("the token is not sent to an endpoint with an unknown certificate", async (
   expect(methods.size).toBe(0);
 });
 
-test("an existing spec stays", async () => {
+test("an existing spec is not overwritten", async () => {
   await writeFile(file, "mine");
   expect(await init(ONE)).toMatchObject({ text: "mine", exit: 1 });
 });
@@ -198,12 +198,12 @@ test.each([
   "http://pve.lan",
   "https://pve.lan:8006/#v1:0:=node%2Fpve:4",
   "https://pve.lan:8006/api2/json",
-])("%j is an endpoint", (typed) => {
+])("%j is accepted as an endpoint", (typed) => {
   expect(parseEndpoint(typed)).toBe("https://pve.lan:8006");
 });
 
 test.each(["", "pve lan", "ssh://pve.lan", "pve.lan:99999", "https://root:12/3@pve.lan"])(
-  "%j is no endpoint",
+  "%j is rejected as an endpoint",
   (typed) => {
     expect(() => parseEndpoint(typed)).toThrow(
       /^--endpoint is not a host name or IPv4 address with an optional port$/,

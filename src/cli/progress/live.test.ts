@@ -50,7 +50,7 @@ function played(columns: number, ...events: readonly StepEvent[]) {
   return { live, writes, all: () => writes.join("") };
 }
 
-test("pieces stand below their step, and are gone without a line once they are done", () => {
+test("substeps appear below their step and disappear when they finish", () => {
   const { live, writes, all } = played(80, machines, { type: "started", id: "z", title: "Other" }, piece);
   const picture = stripVTControlCharacters(writes.at(-1) ?? "").split("\n");
   expect(picture[0]).toContain("Machines");
@@ -62,7 +62,7 @@ test("pieces stand below their step, and are gone without a line once they are d
   live.stop();
 });
 
-test("a finished step stays, and after the last one the cursor is back", () => {
+test("a finished step stays on the screen, and the cursor is restored after the last step", () => {
   const screen = new Screen();
   const live = createLiveProgress(screen, { color: false });
   live.report(machines);
@@ -73,7 +73,7 @@ test("a finished step stays, and after the last one the cursor is back", () => {
   live.stop();
 });
 
-test("stopping in the middle takes the moving lines away and gives the cursor back", () => {
+test("stopping early removes the live lines and restores the cursor", () => {
   const screen = new Screen();
   const live = createLiveProgress(screen, { color: false });
   live.report(machines);
@@ -100,14 +100,14 @@ test("no line is as wide as the terminal, so none wraps", () => {
   live.stop();
 });
 
-test("nothing is cleared before it is written again, which would flicker", () => {
+test("lines are overwritten before the rest of the screen is cleared, to avoid flicker", () => {
   const { live, writes } = played(80, machines, piece);
   const picture = writes.at(-1) ?? "";
   expect(picture.indexOf("Machines")).toBeLessThan(picture.indexOf("\u001B[0J"));
   live.stop();
 });
 
-test("without colour there is none", () => {
+test("the output has no color sequences when color is off", () => {
   const { live, all } = played(80, machines, { type: "failed", id: "machines", milliseconds: 1, error: "x" });
   // oxlint-disable-next-line no-control-regex -- color sequences begin with one
   expect(all()).not.toMatch(/\u001B\[[0-9;]*m/);

@@ -9,7 +9,7 @@ function printed(...events: readonly StepEvent[]): string {
   return written.join("");
 }
 
-test("one line for each start and end, and nothing that moves", () => {
+test("plain progress prints one line for each start and end, without escape sequences", () => {
   const text = printed(
     { type: "started", id: "machines", title: "Machines" },
     { type: "progress", id: "machines", message: "half", done: 1, total: 2 },
@@ -21,7 +21,7 @@ test("one line for each start and end, and nothing that moves", () => {
   expect(text).not.toContain("\u001B");
 });
 
-test("pieces of a step get a line below it if they took long, or failed", () => {
+test("a substep gets a line only if it was slow or failed", () => {
   const text = printed(
     { type: "started", id: "machines", title: "Machines" },
     { type: "started", id: "a", title: "machine a", parent: "machines" },
@@ -34,7 +34,7 @@ test("pieces of a step get a line below it if they took long, or failed", () => 
   expect(text).toBe("… Machines\n  · machine b 1.5s\n✗ machine c 0.0s\n");
 });
 
-test("a long step says once a minute how far it is", () => {
+test("a long step prints its progress once a minute", () => {
   const written: string[] = [];
   let seconds = 0;
   const report = createPlainProgress({ write: (text) => written.push(text) }, () => seconds * 1000);

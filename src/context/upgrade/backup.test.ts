@@ -13,7 +13,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(cwd, { recursive: true }));
 
-test("a machine that cannot prove the backup says what it lacks", async () => {
+test("a host that cannot prove the backup reports what is missing", async () => {
   await copyFile(new URL("../../../examples/rack/castle.yaml", import.meta.url), join(cwd, "castle.yaml"));
   const bootable = selectLabVersions();
   const explain = async (uid: number, talos: string = bootable.talos) => {

@@ -81,6 +81,6 @@ it.each([
   ["a dead webhook", webhook("Fail"), ["applications/shop"]],
   ["a dead webhook that Kubernetes ignores", webhook("Ignore"), []],
   ["a webhook with a ready pod", webhook("Fail", { namespace: "kube-system", name: "kube-dns" }), []],
-])("the checks that fail for %s", (_, added, ids) => {
+])("the expected checks fail for %s", (_, added, ids) => {
   expect(listFailing(added)).toEqual(ids);
 });

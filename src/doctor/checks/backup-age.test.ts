@@ -46,7 +46,7 @@ it.each<[string, BackupsExamination, string | undefined]>([
   expect(found[0]?.object).toBe("s3://b");
 });
 
-it("says nothing of a castle whose spec has no backups, and that it does not know where the place is silent", () => {
+it("reports nothing without backups in the spec, and unknown if the backup location is unreachable", () => {
   expect(backupAge.judge(healthyExamination())).toEqual([]);
   expect(backupAge.judge(examined({ silent: "no answer" }))).toEqual({ unknown: "no answer" });
 });

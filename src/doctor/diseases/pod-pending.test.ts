@@ -25,7 +25,7 @@ function diagnosePending(lastTransitionTime: string, ...more: readonly Manifest[
   return diagnose(platformDoctorInput({ objects: (healthy) => [...healthy, pending, ...more] }));
 }
 
-test("a pod that no node takes is named by its workload, with the scheduler's reason and what to change", () => {
+test("an unschedulable pod is reported by its workload, with the scheduler's reason and a fix", () => {
   expect(diagnosePending("2026-01-31T06:50:00Z")).toMatchObject([
     {
       disease: "pod-pending",
@@ -37,7 +37,7 @@ test("a pod that no node takes is named by its workload, with the scheduler's re
   ]);
 });
 
-test("a pod may wait for some seconds, and for a node that is away", () => {
+test("a pending pod is not reported in its first seconds, or while a node is unreachable", () => {
   const away = object({
     kind: "Node",
     name: "fortress-worker-2",

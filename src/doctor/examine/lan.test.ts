@@ -39,19 +39,19 @@ async function probe(late: number) {
   return { holders, questions };
 }
 
-test("who answers at once is asked once, whoever is silent in the pool", async () => {
+test("the ARP probe runs once if the used addresses reply, even if free pool addresses do not", async () => {
   const { holders, questions } = await probe(1);
   expect(questions).toHaveLength(1);
   expect(holders?.get(FREE)).toEqual([]);
 });
 
-test("the holder of a load balancer's address may be late, and is asked for alone", async () => {
+test("a load balancer address that does not reply is probed again on its own", async () => {
   const { holders, questions } = await probe(2);
   expect(questions.slice(1)).toEqual([[INGRESS]]);
   expect(holders?.get(INGRESS)).toEqual([MAC]);
 });
 
-test("who never answers is not there", async () => {
+test("an address that does not reply to three ARP probes has no holder", async () => {
   const { holders, questions } = await probe(99);
   expect(questions).toHaveLength(3);
   expect(holders?.get(INGRESS)).toEqual([]);
@@ -64,7 +64,7 @@ test.each<[string, () => Promise<undefined>, object]>([
     () => Promise.reject(new Error("too late")),
     { arpError: "the ARP probe failed: too late" },
   ],
-])("who %s", async (_, holders, expected) => {
+])("a client that %s", async (_, holders, expected) => {
   const lan = { timeout: 1_000, verified: true, dial: rejectConnection, holders };
   const {
     exposedPorts: _doors,
@@ -78,7 +78,7 @@ test.each<[string, () => Promise<undefined>, object]>([
   expect(arp).toEqual({ holders: undefined, ...expected });
 });
 
-test("a silent load balancer that a slow API names is not waited for longer than for everybody", async () => {
+test("an unreachable load balancer that a slow API reports does not extend the overall timeout", async () => {
   const service = manifestOf(
     {
       apiVersion: "v1",
@@ -115,7 +115,7 @@ test("a silent load balancer that a slow API names is not waited for longer than
   expect(found.late).toContain("timed out");
 });
 
-test("an API server hangs where it accepts and is silent: not where it refuses or hangs up, and no other server", async () => {
+test("only an API server that accepts connections and then does not respond is reported as hanging", async () => {
   const silent = await startHangingServer();
   const [refusing, hangingUp, hanging] = castle.nodes;
   const dial = async (address: string, port: number) => {

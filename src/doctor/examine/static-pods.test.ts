@@ -22,20 +22,20 @@ const pod = (ready: boolean): PodState => ({
   ready,
 });
 
-it("believes Kubernetes that a static pod is ready", () => {
+it("a static pod counts as ready if Kubernetes reports it as ready", () => {
   expect(refreshStaticPods(lateNode([late]), [pod(true)])).toMatchObject({
     staticPods: [{ id: late.id, ready: true }],
     state: { stage: "running", ready: true, unmet: [] },
   });
 });
 
-it("adds a static pod that Talos has not heard of", () => {
+it("a static pod that Talos has not reported yet is added", () => {
   expect(refreshStaticPods(lateNode([]), [pod(true)])).toMatchObject({
     staticPods: [{ id: late.id, ready: true }],
   });
 });
 
-it("keeps what else a machine waits for", () => {
+it("a machine's other unmet conditions are kept", () => {
   const time = { name: "time", reason: "not synced" };
   expect(refreshStaticPods(lateNode([late], [time]), [pod(true)])).toMatchObject({
     state: { ready: false, unmet: [time] },
@@ -45,6 +45,6 @@ it("keeps what else a machine waits for", () => {
 it.each([
   ["calls it not ready", [pod(false)]],
   ["has no such pod", []],
-])("changes nothing while Kubernetes %s", (_, pods) => {
+])("a node's state is unchanged while Kubernetes %s", (_, pods) => {
   expect(refreshStaticPods(lateNode([late]), pods)).toEqual(lateNode([late]));
 });

@@ -76,7 +76,7 @@ labels: [{pairs: {part: tv}, includeSelectors: true}, {pairs: {only: here}}]
     });
   });
 
-  test("a strategic merge finds list items by their keys, a JSON patch by their place", () => {
+  test("strategic merge patches by key, and JSON patches by index", () => {
     const { object, faults } = build({
       "app/kustomization.yaml": `
 resources: [films.yaml]
@@ -139,7 +139,7 @@ configMapGenerator: [{name: settings, behavior: merge, literals: [HOST=b.example
     });
   });
 
-  test("yes and off are text in its objects", () => {
+  test("no YAML 1.1 booleans: yes and off stay strings", () => {
     const { object } = build({
       "app/kustomization.yaml": "resources: [a.yaml]",
       "app/a.yaml": "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {a: yes, b: off, c: true}}",

@@ -81,7 +81,7 @@ describe("what Flux deploys", () => {
     expect(service?.body).toMatchObject({ spec: { ports: [{ port: 81, targetPort: "http" }] } });
   });
 
-  test("a path that is not there is reported with the one that is", async () => {
+  test("a missing path is reported with a similar path that exists", async () => {
     const { diagnoses } = await read({
       "clusters/home/films.yaml": flux("films", "./app/films"),
       "apps/films/app.yaml": app("films"),
@@ -127,7 +127,7 @@ test("components that Flux adds come before the patches of the folder's own kust
   expect(found).toEqual([]);
 });
 
-test("what no app deploys, in a repository that has apps, is no more than a warning; hidden folders are left alone", async () => {
+test("manifests that no app deploys cause only warnings, and hidden folders are ignored", async () => {
   const { diagnoses } = await read({
     "clusters/home/films.yaml": flux("films", "./apps/films"),
     "apps/films/app.yaml": app("films"),
@@ -144,7 +144,7 @@ test("what no app deploys, in a repository that has apps, is no more than a warn
 });
 
 describe("what Argo CD deploys", () => {
-  test("goes into the destination's namespace, files of the folder alone", async () => {
+  test("gets the destination's namespace, and excludes subfolders", async () => {
     const { charts, found } = await read({
       "root/films.yaml": argo("films", "apps/films"),
       "apps/films/app.yaml": app("films"),
@@ -218,7 +218,7 @@ describe("a repository that castle generated", () => {
   ]);
   const apps = "clusters/fortress/apps";
 
-  test("has nothing that does not build or stays unseen", async () => {
+  test("has no build errors and no unchecked objects", async () => {
     const { found, unread, unseen } = await read(fresh);
     // The small upstream manifests are incomplete.
     expect([...found.filter((one) => !one.startsWith("refused-object")), ...unread, ...unseen]).toEqual([

@@ -128,7 +128,7 @@ spec:
     expect(check(crd + pool(spec))).toBe(""),
   );
 
-  test("gives up on a pattern that backtracks", () => {
+  test("stops evaluating a pattern that backtracks", () => {
     expect(check(crd + pool(`host: ${"a".repeat(80)}/`))).toBe("");
   });
 

@@ -15,7 +15,7 @@ function deployment(template: string, spec = "selector: { matchLabels: { app: x 
 const container = (more: string) =>
   `{ metadata: { labels: { app: x } }, spec: { containers: [{ name: x, image: "x:1.2.3", ${more} }] } }`;
 
-describe("what the API server refuses is critical", () => {
+describe("a manifest that the API server rejects is critical", () => {
   it.each([
     [
       "a number where a text belongs",
@@ -58,7 +58,7 @@ describe("what the API server refuses is critical", () => {
   });
 });
 
-describe("what it leaves out is a warning with its place", () => {
+describe("a field that the API server drops is a warning with its path", () => {
   it.each([
     [
       deployment(container("hostNetwork: true")),
@@ -77,7 +77,7 @@ describe("what it leaves out is a warning with its place", () => {
   });
 });
 
-test("variables, SOPS and kinds of others fit everywhere", () => {
+test("variables, SOPS values and unknown kinds are accepted", () => {
   expect(judged(deployment(container('ports: [{ containerPort: "${PORT}" }]')))).toEqual([]);
   expect(
     judged(
@@ -89,7 +89,7 @@ test("variables, SOPS and kinds of others fit everywhere", () => {
   );
 });
 
-test("a Secret's words are never repeated", () => {
+test("a finding never quotes the values of a Secret", () => {
   const yaml =
     "apiVersion: v1\nkind: Secret\nmetadata: { name: x }\ndata: { key: hunter-2 }\nstringData: { pin: 4711 }\n";
   const [first] = diagnose(readYaml(yaml, "a.yaml"));
@@ -97,7 +97,7 @@ test("a Secret's words are never repeated", () => {
   expect(JSON.stringify(first)).not.toMatch(/hunter|4711/);
 });
 
-test("an apiVersion that was removed is named with its successor", () => {
+test("a removed apiVersion is reported with its replacement", () => {
   expect(judged("apiVersion: batch/v1beta1\nkind: CronJob\nmetadata: { name: x }\n")).toEqual([
     expect.stringMatching(/^warning .*it is in batch\/v1$/),
   ]);

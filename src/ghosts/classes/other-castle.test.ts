@@ -16,13 +16,13 @@ const verdicts = (membership: MembershipReport) =>
 const silent = (kubelet: "trusted" | "foreign") =>
   changeReport(healthyReport(), { node: { name: "fortress-worker-1", answer: "silent", kubelet } });
 
-describe("G8: another castle's disk", () => {
-  it("answers with another authority", () => {
+describe("G8: a disk from another cluster", () => {
+  it("is detected when the node uses a different CA", () => {
     const membership = changeReport(healthyReport(), { node: { name: "fortress-cp-1", answer: "foreign" } });
     expect(verdicts(membership)).toEqual(["G8 fortress-cp-1 ghost"]);
   });
 
-  it("is silent, and has a kubelet of another castle's", () => {
+  it("is detected on an unresponsive node whose kubelet does not trust the cluster's CA", () => {
     expect(verdicts(silent("trusted"))).toEqual([]);
     const [ghost] = classify(silent("foreign"));
     expect(ghost).toMatchObject({
@@ -37,7 +37,7 @@ describe("G8: another castle's disk", () => {
     );
   });
 
-  it("speaks of another cluster", () => {
+  it("is detected when etcd reports a different cluster", () => {
     const etcd = preparingEtcd(4, "other-cluster");
     expect(verdicts(changeReport(healthyReport(), { node: { name: "fortress-cp-1", etcd } }))).toEqual([
       "G8 fortress-cp-1 ghost",
@@ -46,7 +46,7 @@ describe("G8: another castle's disk", () => {
 });
 
 describe("G8: a control plane whose member is listed", () => {
-  it("is taken out of etcd before its machine is made anew", () => {
+  it("is removed from etcd before its machine is recreated", () => {
     const membership = changeReport(healthyReport(), {
       node: { name: "fortress-cp-1", answer: "foreign", etcd: { ...runningEtcd("x"), healthy: false } },
     });
@@ -55,7 +55,7 @@ describe("G8: a control plane whose member is listed", () => {
     expect(ghost?.quorum.map(({ step }) => step.kind)).toEqual(["remove", "add"]);
   });
 
-  it("is one ghost, whatever that member is called", () => {
+  it("counts as one ghost, even if the member has a different name", () => {
     const renamed = changeReport(healthyReport(), {
       node: { name: "fortress-cp-1", answer: "foreign" },
       member: { id: memberId(0), name: "old-cp-1" },

@@ -59,7 +59,7 @@ ${more}images:
     expect(findImage(files, wanted)).toMatchObject({ file: wantedFile, kind: "kustomize" });
   });
 
-  it("says nothing of a Deployment that it does not build", () => {
+  it("does not override a Deployment that it does not build", () => {
     const files = [
       file(container(`${OURS}:1`), "other/web.yaml"),
       ...base.slice(1),
@@ -69,7 +69,7 @@ ${more}images:
   });
 });
 
-describe("a line that Flux' image automation writes", () => {
+describe("a line that Flux's image automation writes", () => {
   it.each([
     [
       "image",
@@ -89,7 +89,7 @@ describe("a line that Flux' image automation writes", () => {
     expect(() => assertNotAutomated(place)).toThrow(/flux-system:blog/);
   });
 
-  it("is none for a mark on another line, and what Flux only looks at runs nothing", () => {
+  it("is not detected from a marker on another line, or from an ImageRepository", () => {
     const watch = `kind: ImageRepository\nmetadata: { name: blog, namespace: flux-system }\nspec: { image: "${OURS}" }\n`;
     const files = [
       file(`${container(OURS)}# {"$imagepolicy": "flux-system:blog"}\n`),

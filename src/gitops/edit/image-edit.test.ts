@@ -133,7 +133,7 @@ const manifest = fc
   });
 
 describe("the image of a manifest", () => {
-  it("is replaced and no other byte, in whatever YAML it stands", () => {
+  it("is replaced without changing any other byte, in any YAML style", () => {
     fc.assert(
       fc.property(manifest, ({ text, expected, old, fresh }) => {
         const written = edit(text);
@@ -157,7 +157,7 @@ describe("the image of a manifest", () => {
     );
   });
 
-  it("carries what it was and whose it is", () => {
+  it("is returned with its name, tag, line and object", () => {
     const place = findImage([file(container(`${OURS}:blog-8c945ac`))], wanted);
     expect(place).toMatchObject({
       name: OURS,
@@ -168,7 +168,7 @@ describe("the image of a manifest", () => {
     expect(place.digest).toBeUndefined();
   });
 
-  it("may get another name, as the page before a site's first release does", () => {
+  it("can get another name, as the placeholder does at a site's first release", () => {
     const one = file(container("castle.local/placeholder:v1"));
     const placeholder: WantedImage = { name: OURS, isOurs: (name) => name === "castle.local/placeholder" };
     const written = writeImage(one, findImage([one], placeholder), release, OURS);
@@ -199,7 +199,7 @@ describe("castle refuses to write", () => {
     );
   });
 
-  it("where two places name the image, and reports both", () => {
+  it("if two places reference the image, and reports both", () => {
     const files = [file(container(`${OURS}:blog-1111111`)), file(`image: ${OURS}:blog-1111111\n`, "b.yaml")];
     expect(() => findImage(files, wanted)).toThrowError(
       expect.objectContaining({
@@ -209,7 +209,7 @@ describe("castle refuses to write", () => {
     );
   });
 
-  it("where no place does, with the nearest ones and where they stand", () => {
+  it("if no place references the image, and lists the closest matches with file and line", () => {
     const files = [
       file("a: 1\nimage: nginx:1.27\n", "nginx.yaml"),
       file("image: registry.lan:5000/tazlab/wiki:wiki-1111111\n", "wiki.yaml"),
@@ -238,7 +238,7 @@ describe("castle refuses to write", () => {
     expect(findImage(files.slice(0, 1), wanted)).toMatchObject({ file: "base/web.yaml" });
   });
 
-  it("and files that are no text say nothing", () => {
+  it("if the only file is binary, and reports that it found no image", () => {
     const files = [{ path: "x.yaml", bytes: Buffer.from([0xff, 0xfe, 0x61, 0x00]) }];
     expect(() => findImage(files, wanted)).toThrowError(
       expect.objectContaining({ message: expect.stringContaining("or any other image") }),

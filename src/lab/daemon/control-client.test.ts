@@ -7,7 +7,7 @@ import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { labControl } from "./control-client.ts";
 
-test("a daemon that has closed its idle connections while castle computed answers the next call", async () => {
+test("a call succeeds after the daemon has closed its idle connections", async () => {
   const folder = await mkdtemp(join(tmpdir(), "castle-control-"));
   const socket = join(folder, "control.sock");
   const daemon = createServer((request, response) => request.resume().on("end", () => response.end("{}")));

@@ -43,7 +43,7 @@ afterEach(async () => {
   await rm(folder, { recursive: true });
 });
 
-it("a daemon that answers late is there all the same", async () => {
+it("a daemon that responds slowly is still found", async () => {
   const status = { name: NAME, pid: PID, machines: [], memory: 0, forwards: [] };
   const daemon = createServer((_, response) => {
     void delay(3_500).then(() => response.end(JSON.stringify(status)));
@@ -53,7 +53,7 @@ it("a daemon that answers late is there all the same", async () => {
   daemon.close();
 });
 
-it("one that is gone is reported at once", async () => {
+it("a daemon that has exited is reported as absent immediately", async () => {
   // The timeout is longer than the test's own, so the result cannot come from it.
   expect(await findLab(folders, 3_600_000)).toBeUndefined();
 });
@@ -96,7 +96,7 @@ async function ensure(version: string, program: string, ...operations: readonly 
   return descriptor.pid;
 }
 
-it("a running lab gets a Talos that it was not started with", async () => {
+it("a running lab accepts a new Talos version without a restart", async () => {
   await writeSettings(folders, settingsFor("v1.11.5"));
   const pid = await ensure("v1.11.5", "this", "system");
   expect(await ensure("v1.11.5", "this")).toBe(pid);
@@ -107,7 +107,7 @@ it("a running lab gets a Talos that it was not started with", async () => {
   ]);
 });
 
-it("a daemon of another castle makes room for a new one, which knows both versions", async () => {
+it("a daemon from another build of castle is replaced by one that has both Talos versions", async () => {
   await writeSettings(folders, settingsFor("v1.11.5"));
   const pid = await ensure("v1.11.5", "older");
   expect(await ensure("v1.12.6", "this")).not.toBe(pid);

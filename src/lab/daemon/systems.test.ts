@@ -47,14 +47,14 @@ async function readOld(): Promise<LabSettings> {
 
 const versions = (settings: LabSettings) => listSystems(settings).map(({ version }) => version);
 
-it("a lab from before there were several systems opens, and boots all of its machines with its own", async () => {
+it("a lab with the older single-system settings opens and uses that system for all machines", async () => {
   const settings = await readOld();
   expect(settings).toEqual(old);
   expect(findSystem(settings, "v1.11.5").path).toBe("/parts/1.11");
   expect(findSystem(settings, "v1.11.4").path).toBe("/parts/1.11");
 });
 
-it("each version has its own system, and a missing one is named with the next command", async () => {
+it("each version has its own system, and a missing version fails with a hint", async () => {
   const settings = withSystem(await readOld(), next, newImages);
   expect(findSystem(settings, "v1.12.6")).toEqual(next);
   expect(findSystem(settings, "v1.11.5").path).toBe("/parts/1.11");
@@ -67,7 +67,7 @@ it("each version has its own system, and a missing one is named with the next co
   );
 });
 
-it("the last system is that of new machines, and replaces the one of the same version", async () => {
+it("the last system added becomes the default and replaces the one with the same version", async () => {
   const settings = withSystem(await readOld(), next, newImages);
   expect(settings.parts).toMatchObject({ rootfs: { version: "v1.12.6" }, images: newImages });
   const rebuilt = withSystem(settings, { ...next, path: "/parts/rebuilt" }, newImages);
@@ -78,7 +78,7 @@ it("the last system is that of new machines, and replaces the one of the same ve
   expect(findSystem(again, "v1.11.5").path).toBe("/parts/renewed");
 });
 
-it("a lab that starts with another version keeps what its machines have on their disks", async () => {
+it("a lab that starts with another version keeps its earlier systems", async () => {
   const kept = await readOld();
   const wanted = { ...kept, parts: { ...kept.parts, rootfs: { version: "v1.12.6", path: "/parts/1.12" } } };
   expect(versions(keepSystems(wanted, kept))).toEqual(["v1.12.6", "v1.11.5"]);
@@ -86,7 +86,7 @@ it("a lab that starts with another version keeps what its machines have on their
   expect(keepSystems(kept, kept)).toEqual(kept);
 });
 
-it("a system that lies on no disk is dropped, and its version does not boot another one then", async () => {
+it("a system that no disk uses is dropped, and its version does not fall back to another one", async () => {
   const settings = withSystem(await readOld(), next, newImages);
   expect(dropUnusedSystems(settings, new Set(["v1.11.5", "v1.12.6"]))).toEqual(settings);
   const dropped = dropUnusedSystems(settings, new Set(["v1.12.6"]));
@@ -94,7 +94,7 @@ it("a system that lies on no disk is dropped, and its version does not boot anot
   expect(() => findSystem(dropped, "v1.11.5")).toThrow("v1.11.5 is not in lab fortress");
 });
 
-it("systems that are added at the same time are all on the disk", async () => {
+it("systems that are added concurrently are all saved", async () => {
   const folders = labFolders(folder, "fortress");
   const file = new SettingsFile(folders, await readOld());
   const added = ["v1.12.6", "v1.13.9", "v1.14.1"];

@@ -15,7 +15,7 @@ afterEach(async () => {
 });
 
 describe("the server's certificate", () => {
-  it("is made once, in one file that only its owner reads", async () => {
+  it("is created once, in one file that only its owner can read", async () => {
     const made = await serverCertificate(folder);
     expect(made.fingerprint).toMatch(/^([0-9A-F]{2}:){31}[0-9A-F]{2}$/);
     expect(await serverCertificate(folder)).toEqual(made);
@@ -23,7 +23,7 @@ describe("the server's certificate", () => {
     expect((await stat(join(folder, "tls.pem"))).mode & 0o777).toBe(0o600);
   });
 
-  it("is made again where the file is damaged or key and certificate do not belong together", async () => {
+  it("is recreated if the file is damaged or the key does not match the certificate", async () => {
     const first = await serverCertificate(folder);
     await writeFile(join(folder, "tls.pem"), first.certificate);
     const second = await serverCertificate(folder);

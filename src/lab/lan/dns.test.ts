@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { addHosts, writeHosts, zoneFile } from "./dns.ts";
 
-test("a new daemon keeps the names and wildcards of the one before", async () => {
+test("adding hosts keeps the existing names and wildcards", async () => {
   const folder = await mkdtemp(join(tmpdir(), "castle-dns-"));
   onTestFinished(() => rm(folder, { recursive: true }));
   const file = join(folder, "hosts");

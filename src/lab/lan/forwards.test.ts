@@ -73,7 +73,7 @@ async function freePort(): Promise<number> {
 }
 
 describe("the agent", () => {
-  it("dials, passes a half-close on, and loses no byte of a large answer", async () => {
+  it("connects, forwards a half-close, and delivers a large response intact", async () => {
     const port = await machine(echoAtEnd);
     const connection = await dialLan(socket, "127.0.0.1", port);
     const sent = "0123456789".repeat(400_000);
@@ -81,18 +81,18 @@ describe("the agent", () => {
     expect((await text(connection)) === sent).toBe(true);
   });
 
-  it("is for its owner only", async () => {
+  it("has a socket that only its owner can access", async () => {
     expect((await stat(socket)).mode & 0o777).toBe(0o600);
   });
 
-  it("says how a dial failed", async () => {
+  it("reports the error code of a failed connection", async () => {
     await expect(dialLan(socket, "127.0.0.1", await freePort())).rejects.toMatchObject({
       code: "lan/unreachable",
       details: { code: "ECONNREFUSED" },
     });
   });
 
-  it("keeps to the deadline", async () => {
+  it("causes a timeout error if it does not respond", async () => {
     const silent = createServer({ pauseOnConnect: true });
     const path = join(folder, "silent.sock");
     await new Promise<void>((resolve) => silent.listen(path, resolve));
@@ -105,14 +105,14 @@ describe("the agent", () => {
     );
   });
 
-  it("is distinguished from a machine that is not there", async () => {
+  it("has its own error code when it is unreachable", async () => {
     await expect(dialLan(join(folder, "none.sock"), "127.0.0.1", 1)).rejects.toMatchObject({
       code: "lan/agent-unreachable",
     });
   });
 
   it.each(["nonsense\n", '{"address":"example.org","port":1}\n', `${"x".repeat(5_000)}\n`])(
-    "refuses %j and goes on",
+    "rejects %j and keeps serving",
     async (line) => {
       const client = connect({ path: socket, allowHalfOpen: true });
       client.write(line);
@@ -185,7 +185,7 @@ describe("forwards", () => {
     expect(await readFile(join(folder, "forwards.json"), "utf8")).toContain(String(moved));
   });
 
-  it("pass a break of the machine on", async () => {
+  it("close the client's connection when the machine resets it", async () => {
     const target = await machine((socket) => {
       socket.write("half");
       socket.once("data", () => socket.resetAndDestroy());
@@ -200,7 +200,7 @@ describe("forwards", () => {
     expect(client.destroyed).toBe(true);
   });
 
-  it("close even while connections are open, and forget a removed one", async () => {
+  it("can be removed and closed while connections are open", async () => {
     const target = await machine(() => {});
     const forwards = await open();
     const { port } = await forwards.forward("api", [{ address: "127.0.0.1", port: target }]);

@@ -8,7 +8,7 @@ const feature = (module: string, present: boolean): KernelFeature => ({
 });
 
 describe("ensureKernelFeatures", () => {
-  it("wants nothing where everything is there, whether a module or built in", async () => {
+  it("succeeds if all features are present, as modules or built in", async () => {
     await expect(ensureKernelFeatures([feature("built_in_and_not_loadable", true)])).resolves.toBeUndefined();
   });
 

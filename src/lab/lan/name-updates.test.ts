@@ -45,7 +45,7 @@ async function update(name: string, text: string, taken = false): Promise<string
   }
 }
 
-it("texts come and go, beside what the zone has, and its serial number rises", async () => {
+it("TXT records are added and removed, other records stay, and the serial number increases", async () => {
   expect(await update("_acme-challenge.apps.fortress.lan", "token")).toBe("NOERROR");
   const changed = await readFile(zone(), "utf8");
   expect(changed).toContain('_acme-challenge.apps.fortress.lan. 5 IN TXT "token"\n');

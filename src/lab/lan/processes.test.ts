@@ -46,7 +46,7 @@ function identityOf(supervised: SupervisedProcess) {
 const sleeper = { name: "sleeper", command: ["sleep", "1000"] as const };
 
 describe("supervised processes", () => {
-  it("do not outlive a pid file that cannot be written: they could not be found again", async () => {
+  it("are stopped if their pid file cannot be written", async () => {
     await writeFile(join(folder, "blocked"), "");
     const blocked = new Processes({ run: join(folder, "blocked"), logs: folder });
     const pidFile = join(folder, "pid");
@@ -84,7 +84,7 @@ describe("supervised processes", () => {
     expect(recorded).toEqual(identityOf(supervised));
   });
 
-  it("are given up when they keep ending", async () => {
+  it("are no longer restarted if they keep exiting", async () => {
     processes = newProcesses(2);
     const supervised = await processes.start({ name: "broken", command: ["sh", "-c", "echo no; exit 7"] });
     await until(() => supervised.state.kind === "failed");
@@ -92,7 +92,7 @@ describe("supervised processes", () => {
     expect(events.at(-1)).toMatchObject({ message: expect.stringContaining("exited with code 7") });
   });
 
-  it("say with their log why they never became ready", async () => {
+  it("report their log or the timeout if they never become ready", async () => {
     const broken = await processes.start({
       name: "broken",
       command: ["sh", "-c", "echo the port is taken; exit 1"],
@@ -116,7 +116,7 @@ describe("supervised processes", () => {
     expect(await isAlive(fresh)).toBe(true);
   });
 
-  it("insist when a program ignores the request to end", async () => {
+  it("are killed if they ignore SIGTERM", async () => {
     const stubborn = await processes.start({
       name: "stubborn",
       command: ["sh", "-c", 'trap "" TERM; echo ready; while :; do sleep 0.2; done'],
@@ -129,7 +129,7 @@ describe("supervised processes", () => {
 });
 
 describe("pid files", () => {
-  it("end the process that they name, and no other that got its pid later", async () => {
+  it("stop the recorded process, but not another process that reuses its pid", async () => {
     const bystander = spawn("sleep", ["1000"]);
     const identity = await identify(bystander.pid ?? 0);
     if (identity === undefined) throw new Error("sleep did not start");

@@ -77,7 +77,7 @@ describe("seedRegistry", () => {
     expect(await readFile(data, "utf8")).toBe("the whole layer");
   });
 
-  it("takes the image that is called like the tag from a layout of several", async () => {
+  it("selects the image whose name matches the tag from a layout with several images", async () => {
     await writeLayout(layout, { layers: ["one"], reference: "v1" });
     const second = await writeLayout(layout, { layers: ["two"], reference: "v2" });
     await seed("v2");
@@ -89,7 +89,7 @@ describe("seedRegistry", () => {
     });
   });
 
-  it("follows an index of platforms and leaves out those that are not there", async () => {
+  it("follows a multi-platform index and skips platforms that are missing", async () => {
     const image = await writeLayout(layout, { layers: ["amd64"], index: true });
     await seed();
     expect(await files(join(root(), "repositories/team/app/_manifests/revisions"))).toHaveLength(2);
@@ -108,7 +108,7 @@ describe("seedRegistry", () => {
     await expect(stat(join(root(), "repositories/team/app/_manifests/tags/v1"))).rejects.toThrow("ENOENT");
   });
 
-  it("refuses a manifest whose content is not what its name says, and a layout without an index", async () => {
+  it("rejects a manifest that does not match its digest, and a layout without an index", async () => {
     const image = await writeLayout(layout, { layers: ["a layer"] });
     const path = join(layout, "blobs", image.manifest.replace(":", "/"));
     await writeFile(path, (await readFile(path, "utf8")).replace("layers", "Layers"));

@@ -79,7 +79,7 @@ afterEach(async () => {
 
 const SITES = [{ name: "blog", host: HOST, address: "127.0.0.1", secure: true }];
 
-it("shows a site under NAME.localhost, and asks the ingress by its real name", async () => {
+it("serves a site as NAME.localhost and sends its real host name to the ingress", async () => {
   const port = await proxy.setSites(SITES);
   expect(await browse(port, "blog.localhost", "/posts/?page=2")).toMatchObject({
     status: 200,
@@ -87,7 +87,7 @@ it("shows a site under NAME.localhost, and asks the ingress by its real name", a
   });
 });
 
-it("asks an ingress without certificates by HTTP", async () => {
+it("uses HTTP for an ingress without certificates", async () => {
   const plain = createPlainServer((incoming, response) =>
     response.end(`${incoming.headers.host} ${incoming.url}`),
   );
@@ -106,7 +106,7 @@ it("asks an ingress without certificates by HTTP", async () => {
   }
 });
 
-it("keeps a redirect to the site's own host where the browser is", async () => {
+it("rewrites a redirect to the site's own host to its localhost name", async () => {
   const port = await proxy.setSites(SITES);
   expect(await browse(port, "blog.localhost", "/moved")).toMatchObject({
     status: 301,
@@ -114,14 +114,14 @@ it("keeps a redirect to the site's own host where the browser is", async () => {
   });
 });
 
-it("names the sites that there are where another is asked for", async () => {
+it("lists the available sites when an unknown site is requested", async () => {
   const port = await proxy.setSites(SITES);
   const { status, body } = await browse(port, "shop.localhost");
   expect(status).toBe(404);
   expect(body).toContain(`http://blog.localhost:${port}/`);
 });
 
-it("does not show what a certificate of another authority vouches for", async () => {
+it("responds with 502 if the certificate is from an untrusted CA", async () => {
   const port = await proxy.setSites(SITES);
   roots = (await serverCertificate(join(folder, "other"), `DNS:${HOST}`)).certificate;
   const { status, body } = await browse(port, "blog.localhost");
@@ -129,7 +129,7 @@ it("does not show what a certificate of another authority vouches for", async ()
   expect(body).toContain("cannot be reached");
 });
 
-it("says why where the ingress is away", async () => {
+it("responds with 502 if the ingress is unreachable", async () => {
   const port = await proxy.setSites(SITES);
   ingress.closeAllConnections();
   await new Promise((resolve) => ingress.close(resolve));

@@ -36,7 +36,7 @@ const get = async (path: string) => (await readFile(join(folder, "proc", path), 
 const instances = () => get("fs/inotify/max_user_instances");
 
 describe("sysctls", () => {
-  it("are raised, and put back with what machines changed", async () => {
+  it("are raised, then restored along with those that machines changed", async () => {
     await raiseSysctls(lab("a"));
     expect(await instances()).toBe("8192");
     await set("vm/panic_on_oom", "1");
@@ -60,13 +60,13 @@ describe("sysctls", () => {
     expect([await get("vm/swappiness"), await instances()]).toEqual(["60", "128"]);
   });
 
-  it("stay when they are high enough", async () => {
+  it("are not changed if they are already high enough", async () => {
     await set("fs/inotify/max_user_instances", "10000");
     await raiseSysctls(lab("a"));
     expect(await instances()).toBe("10000");
   });
 
-  it("stay raised until the last lab goes", async () => {
+  it("stay raised until the last lab stops", async () => {
     await raiseSysctls(lab("a"));
     await raiseSysctls(lab("b"));
     await restoreSysctls(lab("a"), async () => ["castle-b-lan"]);
@@ -75,7 +75,7 @@ describe("sysctls", () => {
     expect(await instances()).toBe("128");
   });
 
-  it("are raised for a lab that comes while the last one goes, and put back when it goes itself", async () => {
+  it("are raised for a lab that starts while the last one stops, and restored when it stops", async () => {
     await raiseSysctls(lab("a"));
     let coming: Promise<void> | undefined;
     await restoreSysctls(lab("a"), async () => {
@@ -89,7 +89,7 @@ describe("sysctls", () => {
     expect(await instances()).toBe("128");
   });
 
-  it("come back although the shared folder was wiped and the lab raised again", async () => {
+  it("are restored even if the shared folder was deleted and the lab started again", async () => {
     await raiseSysctls(lab("a"));
     await rm(join(folder, "shared"), { recursive: true });
     await raiseSysctls(lab("a"));
@@ -97,7 +97,7 @@ describe("sysctls", () => {
     expect(await instances()).toBe("128");
   });
 
-  it("are not taken from before the last boot", async () => {
+  it("are not restored to values from before the last boot", async () => {
     await raiseSysctls(lab("a"));
     await set("kernel/random/boot_id", "boot-2");
     await set("fs/inotify/max_user_instances", "256");

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";
 import { serveTime } from "./time-server.ts";
 
-test("a request gets its own timestamp back with this machine's time, and a short packet gets nothing", async () => {
+test("the time server echoes the timestamp with the host's time, and ignores short packets", async () => {
   const server = await serveTime({ host: "127.0.0.1", port: 0 });
   const client = createSocket("udp4");
   onTestFinished(async () => {

@@ -19,7 +19,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
-test("only this boot's words count", async () => {
+test("only the console output since the last boot is returned", async () => {
   const first = await openConsole(path);
   await first.write("[talos] reset sequence: 2 phase(s)\n");
   await first.close();
@@ -29,7 +29,7 @@ test("only this boot's words count", async () => {
   expect(await consoleSinceBoot(path)).toBe("hello\n");
 });
 
-test("a console that was put aside is still read, and an open one goes on at its new end", async () => {
+test("a rotated console is still read, and an open console continues in the truncated file", async () => {
   const file = await openConsole(path);
   await file.write("before\n");
   await rotateConsole(path, 10);
@@ -40,19 +40,19 @@ test("a console that was put aside is still read, and an open one goes on at its
   expect(await consoleSinceBoot(path)).toBe("before\nafter\n");
 });
 
-test("a short console is left alone", async () => {
+test("a short console is not rotated", async () => {
   const file = await openConsole(path);
   await file.close();
   await rotateConsole(path, 1000);
   expect(await readFile(path, "utf8")).toContain("powered on");
 });
 
-test("a console that cannot be read is no error", async () => {
+test("rotating an unreadable console does not fail", async () => {
   await symlink(path, path);
   await expect(rotateConsole(path, 0)).resolves.toBeUndefined();
 });
 
-test("a machine counts as ready once it has said so in this boot, or has run for long", async () => {
+test("a machine counts as ready once it logs readiness in this boot, or after a long run", async () => {
   const first = await openConsole(path);
   await first.write("[talos] machine is running and ready\n");
   expect(await hasBeenReady(path)).toBe(true);
@@ -83,7 +83,7 @@ test.each([
   expect(findFatalError(output)).toBe(error);
 });
 
-test("a virtual machine has failed only when Talos gives up in two boots in a row", () => {
+test("a virtual machine counts as failed only when Talos fails in two consecutive boots", () => {
   const boot = "[ 0.0] Linux version 6\na\nb\n[talos] failed to write GPT\n[talos] rebooting in 10 seconds\n";
   expect(findFatalError(boot)).toBeUndefined();
   expect(findFatalError(boot + boot)).toContain("failed to write GPT");

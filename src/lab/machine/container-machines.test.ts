@@ -47,15 +47,15 @@ const start = (image: string) => machines.start(config(image));
 const version = () => readFile(join(machineNames(location, 211).disk, "opt/version"), "utf8");
 
 // Without a LAN no machine starts: its disk, which is filled before, shows what it would have booted.
-describe.skipIf(!canRunLab)("a machine boots the system of its own version", () => {
-  it("and another one after an upgrade", async () => {
+describe.skipIf(!canRunLab)("starting a container machine", () => {
+  it("uses the system of its Talos version, also after an upgrade", async () => {
     for (const image of VERSIONS) {
       await expect(start(image)).rejects.toMatchObject({ code: "machine/no-lan" });
       expect(await version()).toBe(image);
     }
   });
 
-  it("and says which parts are gone, with what brings them back", async () => {
+  it("fails with a hint if the parts for its Talos version are missing", async () => {
     await expect(start("v1.13.9")).rejects.toMatchObject({
       code: "machine/no-image",
       message: expect.stringContaining("Talos v1.13.9"),

@@ -31,7 +31,7 @@ test("a filled disk is never filled again", async () => {
   expect(await readFile(join(disk, "opt/cni/bin/bridge"), "utf8")).toBe("changed");
 });
 
-test("what a kill in the middle of filling left is thrown away", async () => {
+test("a partial disk from an interrupted fill is discarded", async () => {
   await mkdir(join(folder, "disk.partial/opt/half"), { recursive: true });
   await fillDisk(disk, rootfs);
   expect(await readdir(join(disk, "opt"))).toEqual(["cni"]);
@@ -47,7 +47,7 @@ test("an emptied disk is filled from the image again, and emptying twice is the 
   expect(await readdir(folder)).toEqual(["disk", "rootfs"]);
 });
 
-test("another system replaces its own files on a full disk, and nothing else", async () => {
+test("a different system replaces only the system's files on a filled disk", async () => {
   await fillDisk(disk, rootfs);
   const own = {
     "opt/cni/bin/cilium-cni": "the user's plugin",

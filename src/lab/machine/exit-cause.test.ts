@@ -18,7 +18,7 @@ const reboot = `${boot}[talos] reboot sequence: 4 phase(s)
 [talos] phase reboot (4/4): 1 tasks(s)
 `;
 
-describe("with the exit code seen", () => {
+describe("findExitCause with a known exit code", () => {
   test.each([
     ["power-off after a Reset", 130, reset, { kind: "reset", reboot: false }],
     ["power-off after a shutdown", 130, shutdown, { kind: "shut-down" }],
@@ -40,7 +40,7 @@ describe("with the exit code seen", () => {
   });
 });
 
-describe("when the exit code was lost", () => {
+describe("findExitCause without an exit code", () => {
   test.each([
     ["a finished Reset", reset, { kind: "reset", reboot: false }],
     ["a finished shutdown", shutdown, { kind: "shut-down" }],

@@ -16,7 +16,7 @@ test("init gets another uid_map only on a host without CAP_SYS_RESOURCE", async 
   expect((await prepareInit(folder, folder, ["CAP_SYS_RESOURCE"])).args.at(-1)).not.toContain("uid_map");
 });
 
-test("the wrapper takes the place of the root file system's runc, whose own folder stays reachable", async () => {
+test("the wrapper replaces the root file system's runc, whose folder stays reachable", async () => {
   const rootfs = join(folder, "rootfs");
   await mkdir(join(rootfs, "usr/bin"), { recursive: true });
   await writeFile(join(rootfs, "usr/bin/runc"), "real");
@@ -38,7 +38,7 @@ async function passThrough(text: string, config: object): Promise<unknown> {
   return JSON.parse(await readFile(join(folder, "config.json"), "utf8"));
 }
 
-test("a negative score in a bundle becomes 0, and runc gets its arguments as they were", async () => {
+test("a negative OOM score in a bundle becomes 0, and runc gets its arguments unchanged", async () => {
   const config = { process: { args: ["a b"], oomScoreAdj: -998 }, annotations: { note: '"oomScoreAdj":-5' } };
   expect(await passThrough(runcWrapper([]), config)).toEqual({
     ...config,
@@ -49,8 +49,8 @@ test("a negative score in a bundle becomes 0, and runc gets its arguments as the
 test.each([
   ["a container of Talos", undefined, ["GOGC=300", "GOMAXPROCS=1", "GOGC=50"]],
   ["a pod of Kubernetes", "kube-system", ["GOGC=300", "GOMAXPROCS=1", "GOGC=50"]],
-  ["no pod of a user", "kube-system-of-mine", ["GOGC=50"]],
-])("%s gets the machine's settings of Go before its own", async (_, namespace, env) => {
+  ["no user pod", "kube-system-of-mine", ["GOGC=50"]],
+])("%s gets the machine's Go settings before its own", async (_, namespace, env) => {
   const annotations = { "io.kubernetes.cri.sandbox-namespace": namespace };
   const args = ['"env":["in a text"]'];
   const wrapper = runcWrapper([], ["GOGC=300", "GOMAXPROCS=1"]);
@@ -80,7 +80,7 @@ const bundle = (own: readonly string[], groups: readonly string[]) => ({
 test.each([
   ["Talos 1.11", ["bind", "ro"], ["rbind", "rshared", "rw"]],
   ["Talos 1.14", ["bind", "ro"], ["bind", "rw"]],
-])("the kubelet of %s sees all mounts below /sys, and gives none back", async (_, system, cgroups) => {
+])("the kubelet of %s receives mounts below /sys, but propagates none back", async (_, system, cgroups) => {
   expect(await passThrough(runcWrapper(["CAP_SYS_RESOURCE"]), bundle(system, cgroups))).toEqual(
     bundle(["rbind", "rslave", "ro"], ["rbind", "rslave", "rw"]),
   );
@@ -105,7 +105,7 @@ test.each([{ readonlyPaths: ["/proc/sys"] }, { uidMappings: [] }])(
   },
 );
 
-test("a hook does not ask for a capability that the host lacks", async () => {
+test("the wrapper removes a capability that the host lacks from runc exec", async () => {
   await passThrough(runcWrapper([]), {});
   const file = join(folder, "process.json");
   await writeFile(file, JSON.stringify({ bounding: ["CAP_KILL", "CAP_SYS_RESOURCE"] }));

@@ -17,7 +17,7 @@ const config: MachineConfig = {
 };
 
 describe("a machine's network", () => {
-  test("one cable for each card, the first one to the LAN", () => {
+  test("has one veth pair for each card, the first one connected to the LAN", () => {
     expect(cableLines(config, "castle-x-101")).toEqual([
       "link add vm101n0 type veth peer name eth0 address bc:24:11:00:00:01 netns castle-x-101",
       "link set vm101n0 master vmbr0 up",

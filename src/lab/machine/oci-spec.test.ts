@@ -57,14 +57,14 @@ describe("config.json of a machine", () => {
     );
   });
 
-  test("is mounted in an order in which no mount hides one before it", () => {
+  test("orders mounts so that none hides an earlier one", () => {
     const order = ociMounts(names, []).map((mount) => mount.destination);
     for (const [index, destination] of order.entries()) {
       expect(order.slice(0, index).filter((earlier) => earlier.startsWith(`${destination}/`))).toEqual([]);
     }
   });
 
-  test("gives the same bytes for the same machine", () => {
+  test("is byte-identical for the same machine", () => {
     expect(JSON.stringify(ociSpec(config, names, host))).toBe(JSON.stringify(spec));
   });
 });

@@ -4,8 +4,8 @@ import { mountsOnDisk } from "./pods.ts";
 const line = (point: string, source: string) =>
   `2043 2042 254:0 /castle${point} ${point} rw,relatime - ext4 ${source} rw`;
 
-describe("what is mounted on a machine's disk", () => {
-  it("is all below /var, the innermost first, and not the disk itself", () => {
+describe("the list of mounts on a machine's disk", () => {
+  it("contains all mounts below /var, innermost first, but not /var itself", () => {
     const info = [
       line("/", "castle-machine"),
       line("/var", "/dev/vda"),
@@ -19,7 +19,7 @@ describe("what is mounted on a machine's disk", () => {
     ]);
   });
 
-  it("is named as it is called, blanks and all", () => {
+  it("decodes escaped spaces and backslashes in paths", () => {
     expect(mountsOnDisk(line("/var/a\\040blank\\134", "tmpfs"))).toEqual(["/var/a blank\\"]);
   });
 });

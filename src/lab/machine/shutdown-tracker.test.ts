@@ -9,7 +9,7 @@ const RESET = "[talos] 2026/11/23 18:11:48 reset sequence: 2 phase(s)\n";
 const LAST = "[talos] 2026/11/23 18:11:49 phase shutdown (2/2): 1 tasks(s)\n";
 const up = { resets: false, inLastPhase: false };
 
-describe("a machine on its way down", () => {
+describe("ShutdownTracker", () => {
   let folder: string;
   let console: string;
 
@@ -19,7 +19,7 @@ describe("a machine on its way down", () => {
   });
   afterEach(() => rm(folder, { recursive: true }));
 
-  it("is heard in whatever pieces it speaks", async () => {
+  it("tracks a reset from console output that arrives in arbitrary chunks", async () => {
     const tracker = new ShutdownTracker();
     expect(await tracker.readProgress(console)).toEqual(up);
     for (const piece of [`${BOOT_MARKER}\n`, "boot sequence: 8 phase(s)\n", RESET.slice(0, 40)]) {
@@ -33,12 +33,12 @@ describe("a machine on its way down", () => {
     expect(await tracker.readProgress(console)).toEqual({ resets: true, inLastPhase: true });
   });
 
-  it("does not reset because it reboots or shuts down", async () => {
+  it("does not report a reboot as a reset", async () => {
     await appendFile(console, `${BOOT_MARKER}\n[talos] phase reboot (3/3): 1 tasks(s)\n`);
     expect(await new ShutdownTracker().readProgress(console)).toEqual({ resets: false, inLastPhase: true });
   });
 
-  it("is up again with the next boot, also for who begins to listen then", async () => {
+  it("clears its state at the next boot, as does a tracker that starts then", async () => {
     const tracker = new ShutdownTracker();
     await appendFile(console, `${BOOT_MARKER}\n${RESET}${LAST}`);
     expect(await tracker.readProgress(console)).toEqual({ resets: true, inLastPhase: true });
@@ -47,7 +47,7 @@ describe("a machine on its way down", () => {
     expect(await new ShutdownTracker().readProgress(console)).toEqual(up);
   });
 
-  it("is heard in a console that was put aside meanwhile", async () => {
+  it("keeps tracking after the console is rotated", async () => {
     const tracker = new ShutdownTracker();
     await appendFile(console, `${BOOT_MARKER}\n${"x".repeat(500)}`);
     await tracker.readProgress(console);

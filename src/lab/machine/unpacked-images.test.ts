@@ -27,7 +27,7 @@ afterEach(() => rm(folder, { recursive: true }));
 
 const inDisk = (path: string) => join(disk, STORE, path);
 
-test("a disk gets records of its own, and places for files that it shares", async () => {
+test("a disk gets its own containerd metadata, and empty mount points for shared files", async () => {
   await installImages(disk, images);
   await writeFile(inDisk("io.containerd.metadata.v1.bolt/meta.db"), "more names");
   expect(await readFile(join(images, "io.containerd.metadata.v1.bolt/meta.db"), "utf8")).toBe("names");
@@ -48,7 +48,7 @@ test("the files are mounted read-only where containerd looks for them", async ()
   );
 });
 
-test("an image that the node removed stays away", async () => {
+test("an image that the node removed is not mounted again", async () => {
   await installImages(disk, images);
   await rm(inDisk(`${SNAPSHOTTER}/snapshots/2`), { recursive: true });
   expect((await imageMounts(disk)).map(({ source }) => source)).toEqual([
@@ -62,7 +62,7 @@ test("a disk without unpacked images has no mounts", async () => {
   expect(await readdir(join(disk, STORE))).toEqual(["of its own"]);
 });
 
-test("where the shared files are gone, the node's store is emptied and it pulls anew", async () => {
+test("the node's image store is emptied if the shared files are missing", async () => {
   await installImages(disk, images);
   await rm(images, { recursive: true });
   expect(await imageMounts(disk)).toEqual([]);

@@ -18,7 +18,7 @@ async function plant(files: Readonly<Record<string, string>>): Promise<void> {
   }
 }
 
-test("version 1: usage less the inactive cache of the whole tree", async () => {
+test("cgroup v1: memory usage excludes the inactive cache of the whole tree", async () => {
   await plant({
     "memory/castle/x/101/memory.usage_in_bytes": "1000\n",
     "memory/castle/x/101/memory.stat": "inactive_file 1\ntotal_inactive_file 300\n",
@@ -31,7 +31,7 @@ test("version 1: usage less the inactive cache of the whole tree", async () => {
   expect(await cgroupProcesses("/castle/x", root)).toEqual([7, 8, 9]);
 });
 
-test("version 2: one tree holds everything", async () => {
+test("cgroup v2: memory and CPU usage are read from the unified hierarchy", async () => {
   await plant({
     "castle/x/101/memory.current": "5000\n",
     "castle/x/101/memory.stat": "anon 9\ninactive_file 1000\n",
@@ -46,7 +46,7 @@ test("version 2: one tree holds everything", async () => {
   expect(await readUsage("/castle/x/101", root)).toEqual({ memory: 4000, processorTime: 1.5 });
 });
 
-test("a lab that is not there uses nothing", async () => {
+test("a lab that does not exist has no usage and no cgroups", async () => {
   await plant({ "memory/castle/y/101/cgroup.procs": "" });
   expect(await readMemoryUsage("x", root)).toEqual([]);
   expect(await cgroupFolders("/castle/x", root)).toEqual([]);

@@ -35,7 +35,7 @@ it.each([
   "fd00::1",
   "fe80::1",
   "2001:db8:1::1",
-])("refuses %s unless the host is named", async (address) => {
+])("refuses %s unless a rule allows the host", async (address) => {
   for (const env of [{}, PROXY]) {
     const { dialer } = createDialer([address], "", env);
     for (const host of [HOST, address])
@@ -76,7 +76,7 @@ it("uses the proxy, also for names that the host cannot resolve, except for NO_P
   expect(dialProxy.mock.calls).toEqual([[new URL("http://proxy.invalid:3128"), HOST, 22]]);
 });
 
-it("logs in to a proxy, and keeps the bytes that follow its answer", async () => {
+it("authenticates to a proxy, and keeps the bytes that follow its response", async () => {
   const { server, host } = await serveOnLoopback(() => {});
   server.on("connect", ({ url, headers }, socket) => {
     const status = headers["proxy-authorization"] === `Basic ${btoa("me:p@ss")}` ? 200 : 407;
@@ -88,7 +88,7 @@ it("logs in to a proxy, and keeps the bytes that follow its answer", async () =>
 });
 
 it.each(["a=https://me:secret@b", "a:0", "a=b:65536", "a*", "=b", "a..lan"])(
-  "refuses the rule %s without quoting it",
+  "rejects the rule %s without printing it",
   (rule) => {
     expect(() => parseUpstreamRules(`ok,${rule}`)).toThrow(/^entry 2 of CASTLE_LAB_UPSTREAMS is invalid$/);
   },

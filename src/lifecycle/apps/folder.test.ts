@@ -22,7 +22,7 @@ it("adds to a folder that was pushed by hand only if it has nothing but encrypte
   expect(plan({ "secret.yaml": "kind: Secret\nsops: {}\n" })).toEqual(created);
 });
 
-it("commits after a push to another folder, and stops after one to its own", async () => {
+it("a commit succeeds after a push to another folder, but not after one to the same folder", async () => {
   const remote = await GitRemote.create();
   onTestFinished(() => remote.remove());
   const web = { repository: await remote.open(), folder: "apps/web" };

@@ -4,7 +4,7 @@ import { needsHairpin, selectHost, selectIssuer } from "./host.ts";
 
 const { castle: rack } = parseRack("registry.lan/castle");
 
-it("uses a rack's wildcard and its certificate", () => {
+it("an application on a rack uses the wildcard host and its certificate", () => {
   const castle = { ...rack, ingress: { ...rack.ingress, hosts: ["a.example.com", "*.example.org"] } };
   expect(selectHost(castle, "shop", undefined)).toBe("shop.example.org");
   const hosts = ["shop.example.org", "a.example.com", "a.b.example.org"];
@@ -13,7 +13,7 @@ it("uses a rack's wildcard and its certificate", () => {
 });
 
 it.each([undefined, "https://example.org", "*.example.org", "10.0.0.1"])(
-  "asks for a host instead of %s",
+  "the host %s is rejected as missing or invalid",
   (host) => {
     expect(() => selectHost(rack, "shop", host)).toThrow(/needs a host|not a valid host name/);
   },

@@ -25,7 +25,7 @@ it.each([
   ["https://g.lan/a.git", { ref: { branch: "main" } }, { chart: "./" }],
   [`https://g.lan/a//c@${COMMIT}`, { ref: { commit: COMMIT } }, { chart: "./c" }],
   ["./charts/shop/", undefined, { chart: "./charts/shop", sourceRef: { name: "castle-apps" } }],
-])("renders %s", (reference, source, chart) => {
+])("renders the source and chart for %s", (reference, source, chart) => {
   const files = render(reference);
   expect([
     parse(files["source.yaml"] ?? "")?.spec,
@@ -37,7 +37,7 @@ it.each([
   ["oci://r.lan/shop", "1.2.3"],
   ["https://c.lan/shop", "v1.2.3"],
   ["https://g.lan/a.git//c@next", COMMIT],
-])("pins %s", (reference, pin) => {
+])("pins the version of %s", (reference, pin) => {
   expect(findPin(render(reference))).toBeUndefined();
   expect(findPin(render(reference, pin))).toBe(pin);
 });
@@ -49,11 +49,11 @@ it.each(["stable/shop", "https://c.lan", "https://c.lan/shop-1.0.0.tgz", "./../s
   },
 );
 
-it("refuses a login without repeating it", () => {
+it("rejects a chart URL with credentials without printing them", () => {
   expect(() => parseChartReference("https://me:hunter2@c.lan/shop")).toThrow(/^(?!.*hunter2).*credentials/);
 });
 
-it("reaches a backend that serves HTTPS", () => {
+it("routes to an HTTPS backend through a ServersTransport", () => {
   const files = renderIngress("a", "a.lan", { service: "web", port: 443, secure: true }, "ca");
   const [transport, route, certificate] = parseAllDocuments(files["ingress.yaml"] ?? "").map((one) =>
     one.toJS(),

@@ -56,7 +56,7 @@ const restored = {
 };
 const halfRemoved = { namespaces: [buildObject("/db", {}, {}, { [REMOVAL_ANNOTATION]: "db" })] };
 
-it.each([{}, installed, restored])("accepts a name that is free or its own: %#", async (lists) => {
+it.each([{}, installed, restored])("accepts a free or already owned name: %#", async (lists) => {
   await expect(assertNameFree(...(await open(lists)))).resolves.toBeUndefined();
 });
 

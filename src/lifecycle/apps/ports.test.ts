@@ -7,7 +7,7 @@ it.each([
   [[22, 8443, 9000], 9000],
   [[33060, 3306], 3306],
   [[], undefined],
-])("selects from the image's ports %j", (ports, expected) => {
+])("selects the port to expose from the image's ports %j", (ports, expected) => {
   expect(selectPort(ports)).toBe(expected);
 });
 
@@ -16,7 +16,7 @@ it.each([
   [["a tcp-postgresql 5432", "a-metrics http 9187"], undefined, undefined],
   [["a http-metrics 8080", "a-webhook https 443"], undefined, undefined],
   [["a http 80", "a-console console 9001"], 9001, "a-console"],
-])("selects from the Services %j", (lines, wanted, expected) => {
+])("selects the HTTP backend, if any, from the Services %j", (lines, wanted, expected) => {
   const services = lines.map((line) => {
     const [service, name, port] = line.split(" ");
     return Services.shape.parse({

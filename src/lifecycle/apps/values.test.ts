@@ -29,7 +29,7 @@ it.each(["utf8", "utf16le"] as const)(
 );
 
 it.each(["", "# nothing\n", "---\n", "null\n", '{\n\t"a": 1\n}', "a: &x 1\nb: *x", "a: 1\n---\n"])(
-  "embeds %j",
+  "embeds the values file %j in the HelmRelease",
   async (text) => {
     expect(parse(await renderRelease(text)).spec.values).toEqual(parse(text.replace("---", "")) ?? {});
   },

@@ -46,7 +46,7 @@ it.each([200, 302, 401, 404])("accepts the application's %i", async (status) => 
   expect(await visit(status, "page")).toBe(status);
 });
 
-it("tells Traefik's 404 from the same one of an application", async () => {
+it("distinguishes Traefik's 404 from an identical 404 of the application", async () => {
   await expect(visit(404, GO_404)).rejects.toThrow("Traefik has no route");
   expect(await visit(404, GO_404, 404)).toBe(404);
 });

@@ -14,6 +14,6 @@ it.each([
     ["send scheduled backups to s3://old at https://nas instead of s3://backups at https://nas"],
   ],
   [{ s3: { ...s3, accessKey: "KEY-2222" } }, ["give the cluster the S3 key …2222 instead of …1111"]],
-])("the change %j needs agreement to %j", (change, expected) => {
+])("the change %j requires confirmation of %j", (change, expected) => {
   expect(describeWeakening(before, { ...before, ...change })).toEqual(expected);
 });

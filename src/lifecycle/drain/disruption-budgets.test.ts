@@ -55,15 +55,15 @@ const expression = (operator: string, ...values: string[]) => ({
 
 test.each([
   ["has its pods on the only worker", {}, "--surge"],
-  ["finds them by values", expression("In", "web"), "--surge"],
-  ["finds them by a key", expression("Exists"), "--surge"],
+  ["selects its pods by label value", expression("In", "web"), "--surge"],
+  ["selects its pods by label key", expression("Exists"), "--surge"],
   ["has no other worker than a tainted one", { others: [node("worker-2", "gpu")] }, "--surge"],
   [
     "has its pods bound to their node",
     { spec: { nodeSelector: { [HOSTNAME]: "worker-1" } }, others: [node("worker-2")], surge: true },
     "nodeSelector",
   ],
-])("a budget that %s is in the way", async (_, changes, fix) => {
+])("a budget that %s blocks the drain", async (_, changes, fix) => {
   expect(await find(changes)).toMatchObject([
     { object: "PodDisruptionBudget blog/web", fix: expect.stringContaining(fix) },
   ]);
@@ -84,9 +84,9 @@ test.each([
   ["the pods are of another namespace", { namespace: "shop" }],
   ["it leaves the pods out by value", expression("NotIn", "web")],
   ["it leaves the pods out by key", expression("DoesNotExist")],
-  ["it does without all of them", { status: { expectedPods: 2, desiredHealthy: 0 } }],
+  ["it allows the eviction of all its pods", { status: { expectedPods: 2, desiredHealthy: 0 } }],
   ["it has no pods", { status: { expectedPods: 0, desiredHealthy: 1 } }],
   ["it has no status yet", { status: undefined }],
-])("a budget is not in the way where %s", async (_, changes) => {
+])("a budget does not block the drain if %s", async (_, changes) => {
   expect(await find(changes)).toEqual([]);
 });

@@ -54,14 +54,14 @@ async function drain({
   return events;
 }
 
-test("overridden storage is stopped after the pods that may use it", async () => {
+test("with overridden budgets, storage pods stop after the pods that may use them", async () => {
   expect(await drain({ ignoredBudgets: ["shop/storage", "shop/db"] })).toEqual(["db", "storage", "restart"]);
 });
 
 test.each([
   ["shop/db", ["shop/storage"]],
   ["shop/storage", ["shop/db", "shop/storage"]],
-])("an override of %s leaves %j alone", async (budget, budgets) => {
+])("with an override of %s, the drain is still blocked by %j", async (budget, budgets) => {
   await expect(drain({ ignoredBudgets: [budget], timeout: 0 })).rejects.toMatchObject({
     code: "lifecycle/drain-blocked",
     details: { budgets },

@@ -16,7 +16,7 @@ async function drainWith(looks: object[][], timeout: number) {
   return { left: await drainIngressFirst(stub.api, "worker-1", { timeout }), calls };
 }
 
-test("no other pod is evicted until the ingress has ended", async () => {
+test("no other pod is evicted until the ingress pod has terminated", async () => {
   const ending = { metadata: { ...traefik.metadata, deletionTimestamp: "2026-12-24T12:00:00Z" } };
   expect(await drainWith([[web, traefik], [web, ending], [web], [web], []], 60_000)).toEqual({
     left: [],
@@ -24,7 +24,7 @@ test("no other pod is evicted until the ingress has ended", async () => {
   });
 });
 
-test("an ingress that stays does not keep the other pods from being evicted", async () => {
+test("an ingress pod that does not terminate does not prevent the eviction of other pods", async () => {
   const both = [web, traefik];
   const { left, calls } = await drainWith([both, both], 0);
   expect(left).toEqual(["blog/web", "traefik/traefik"]);

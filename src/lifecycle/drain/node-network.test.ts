@@ -9,7 +9,7 @@ function wait(containerID: string, ready: string, command: "up" | "upgrade" = "u
   return waitForNodeNetwork(run, { call }, { node: "db-1", before: ["old"], command });
 }
 
-test("only a ready agent of the new boot ends the wait", async () => {
+test("the wait for the pod network ends only when a CNI pod from the new boot is ready", async () => {
   await expect(wait("old", "True")).rejects.toThrow("db-1 has restarted, but its pod network is not ready");
   await expect(wait("new", "False")).rejects.toMatchObject({ code: "lifecycle/upgrade-failed" });
   await expect(wait("new", "False", "up")).rejects.toMatchObject({ code: "lifecycle/timed-out" });

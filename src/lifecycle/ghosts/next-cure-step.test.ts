@@ -43,13 +43,13 @@ describe("the next step of a cure", () => {
   const half = { unfinished: { verb: "replace", node: WORKER } } as const;
   const gone = { missing: [WORKER] };
 
-  it("removes an unknown member before it resumes an unfinished operation", () => {
+  it("is to remove an unknown member before resuming an unfinished operation", () => {
     for (const ledger of [{}, half, gone, { ...half, missing: [CP] }]) {
       expect(nextStep([unknown], ledger)).toEqual({ kind: "treat", ghost: unknown });
     }
   });
 
-  it("resumes a half-removed node once no stale record is left", () => {
+  it("is to resume a half-removed node once no stale record is left", () => {
     const [member] = foreign(CP).cures;
     expect(nextStep([foreign(CP)], half)).toMatchObject({ kind: "treat", ghost: { cures: [member] } });
     expect(nextStep([ghost(CP, [{ kind: "reprovision", node: CP }])], half)).toEqual({
@@ -58,24 +58,24 @@ describe("the next step of a cure", () => {
     });
   });
 
-  it("removes every broken machine before it recreates any", () => {
+  it("is to remove every broken machine before recreating any", () => {
     expect(nextStep([foreign(CP), foreign(OTHER)], {})).toMatchObject({ ghost: { subject: CP } });
     expect(nextStep([foreign(OTHER)], { missing: [CP] })).toMatchObject({ ghost: { subject: OTHER } });
     expect(nextStep([], { ...half, missing: [CP] })).toMatchObject({ kind: "go-on" });
     expect(nextStep([], { missing: [CP, OTHER] })).toEqual({ kind: "raise" });
   });
 
-  it("does not run castle up while it would fail", () => {
+  it("is not castle up while that would fail", () => {
     expect(nextStep([foreign(OTHER)], gone, { treatable: false })).toEqual({ kind: "look" });
     expect(nextStep([], gone, { allResponded: false })).toEqual({ kind: "look" });
   });
 
-  it("waits while a node joins", () => {
+  it("is to wait while a node joins", () => {
     const joining = { ...unknown, state: { kind: "joining", seconds: 3, ghostAt: 30 } } as const;
     for (const ledger of [half, gone]) expect(nextStep([joining], ledger)).toEqual({ kind: "look" });
   });
 
-  it("waits if nothing is left", () => {
+  it("is to wait if nothing is left to do", () => {
     expect(nextStep([], {})).toEqual({ kind: "look" });
     expect(nextStep([], { missing: ["a node that castle.yaml has no more"] })).toEqual({ kind: "look" });
   });

@@ -19,7 +19,7 @@ const LAB_ONLY = [
   /\/(?:console-hint|missing-workloads|watch-consoles|render\.run|app\.run|down\.run|diseases\/image-pull)\.ts/,
 ];
 
-it("no message that a rack can reach suggests castle lab", () => {
+it("no message that can appear on a rack suggests castle lab", () => {
   const root = new URL("../../", import.meta.url);
   const files = readdirSync(root, { recursive: true, encoding: "utf8" }).filter(
     (file) => /(?<!\.test)\.ts$/.test(file) && !LAB_ONLY.some((pattern) => pattern.test(file)),

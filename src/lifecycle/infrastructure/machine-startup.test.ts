@@ -25,7 +25,7 @@ test("a node is late only after its machine has run for the whole timeout", asyn
   expect(await waiting).toBeUndefined();
 });
 
-test("reports which nodes it waits for, and why", () => {
+test("MachineStartup reports which nodes it waits for, and why", () => {
   const events: StepEvent[] = [];
   const startup = new MachineStartup(nodes, (event) => events.push(event));
   startup.markRunning(["cp-1"]);

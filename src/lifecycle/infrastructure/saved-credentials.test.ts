@@ -28,7 +28,7 @@ afterAll(() => rm(certificateFolder, { recursive: true }));
 const DAY = 86_400_000;
 const inDays = (days: number) => new Date(Date.now() + days * DAY);
 
-it("a credential is kept until half of its life is over", () => {
+it("a credential is kept until half of its lifetime has passed", () => {
   const one = { authority: "a", certificate, endpoint: "here" };
   expect(isStillValid(one, one, inDays(0))).toBe(true);
   expect(isStillValid(one, one, inDays(365 * 99))).toBe(false);
@@ -40,7 +40,7 @@ it("a credential of another authority, or one that cannot be read, is replaced",
   expect(isStillValid({ ...fresh, certificate: "" }, fresh, inDays(0))).toBe(false);
 });
 
-it("a credential that leads to the castle's old addresses is replaced", () => {
+it("a credential that points to the cluster's old address is replaced", () => {
   const fresh = { authority: "a", certificate, endpoint: "https://192.168.1.220:6443/" };
   expect(isStillValid({ ...fresh, endpoint: "https://192.168.1.210:6443/" }, fresh, inDays(0))).toBe(false);
 });
@@ -143,8 +143,8 @@ async function valueOf(store: SecretStore, name: CredentialName): Promise<Secret
 describe.each([
   ["ed25519", "ecdsa"],
   ["ed25519", "rsa"],
-])("credentials of a castle whose authorities sign with %s and %s", (os, k8s) => {
-  it.each(["talosconfig", "kubeconfig"] as const)("%s serves after its year", async (name) => {
+])("credentials of a cluster whose CAs sign with %s and %s", (os, k8s) => {
+  it.each(["talosconfig", "kubeconfig"] as const)("an expired %s is renewed for a year", async (name) => {
     const store = storeOf(os, k8s);
     const original = await valueOf(store, name);
     const renewed = await valueOf(
@@ -181,7 +181,7 @@ describe.each([
   });
 });
 
-it("a credential in its time stays as it is, and so does one of another authority", async () => {
+it("a credential is not renewed if it is still valid or was issued by another CA", async () => {
   const store = storeOf("ed25519", "ecdsa");
   const original = (await store.get("talosconfig"))?.reveal();
   expect((await withRenewedCredentials(store, () => later(100)).get("talosconfig"))?.reveal()).toBe(original);

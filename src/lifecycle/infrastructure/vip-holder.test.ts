@@ -7,7 +7,7 @@ import { handOverVip } from "./vip-holder.ts";
 const raised = fakeCastles();
 const CONFIG = "machine: { network: { interfaces: [{ dhcp: false, vip: { ip: 192.168.1.210 } }] } }\n";
 
-test("the holder of the VIP resigns before it leaves, and another control plane has it", async () => {
+test("the VIP moves to another control plane before its holder is removed", async () => {
   const nodes = new HealthyNodes(fortress, "fortress-cp-2", CONFIG);
   nodes.onConfigured = (_name, config) => {
     if (!config.includes("vip")) nodes.holder = "fortress-cp-3";

@@ -19,7 +19,7 @@ const plant = (holder: object) =>
   writeFile(path, JSON.stringify({ host: hostname(), work: "up", mark: "m", ...holder }));
 const taken = (answer: string) => withLocalLock(path, "up", async () => answer);
 
-test("the second process is refused with the holder's name, and the lock ends with its holder", async () => {
+test("a second process is refused with the holder's PID, and the lock is released afterward", async () => {
   await withLocalLock(path, "up", async () => {
     expect((await findLockHolder(path))?.process.pid).toBe(process.pid);
     await expect(withLocalLock(path, "down", async () => undefined)).rejects.toMatchObject({
@@ -32,7 +32,7 @@ test("the second process is refused with the holder's name, and the lock ends wi
   expect(await readdir(folder)).toEqual([]);
 });
 
-test("of many that come at once exactly one works at a time", async () => {
+test("only one of many concurrent callers holds the lock at a time", async () => {
   await plant({ process: nobody });
   let inside = 0;
   const work = () =>
@@ -49,7 +49,7 @@ test("of many that come at once exactly one works at a time", async () => {
   expect(await readdir(folder)).toEqual([]);
 });
 
-test("a failed holder gives the lock back", async () => {
+test("the lock is released when its holder fails", async () => {
   const failing = withLocalLock(path, "up", () => Promise.reject(new Error("no")));
   await expect(failing).rejects.toThrow("no");
   expect(await taken("mine")).toBe("mine");
@@ -67,7 +67,7 @@ test("a dead holder's lock is taken over, also when its pid was used again or th
   expect(await taken("torn")).toBe("torn");
 });
 
-test("a living holder, and one on another machine, are respected", async () => {
+test("the lock of a running holder, or of a holder on another host, is not taken over", async () => {
   await plant({ process: await identify(process.pid) });
   await expect(taken("no")).rejects.toMatchObject({ code: "lifecycle/locked" });
   await plant({ process: nobody, host: "elsewhere" });

@@ -35,7 +35,7 @@ async function take<T>(backends: readonly LockBackend[], work: () => Promise<T>,
   );
 }
 
-test("one failed call of Git's lets no second operator in", async () => {
+test("a second operator is still locked out when the Git backend is unreachable", async () => {
   const [git, hypervisor] = [place("the ref"), place("the pool")];
   const away: LockBackend = {
     ...git,

@@ -34,14 +34,14 @@ async function taken(edited: Castle, there: Readonly<Record<string, string>>, ar
   return found.map(({ who, address }) => `${who} ${address}`);
 }
 
-test("a printer on the new pool is seen before anything is wiped", async () => {
+test("a device in the new load balancer pool is reported as occupying its address", async () => {
   const printer = { "192.168.1.243": STRANGER };
   expect(await taken(shifted("192.168.1.221"), printer)).toEqual(["the load balancers 192.168.1.243"]);
   const pool = shifted("192.168.1.211", "192.168.1.240-192.168.1.249");
   expect(await taken(pool, printer)).toEqual(["the load balancers 192.168.1.243"]);
 });
 
-test("the castle's own ingress is no stranger on a node's new address, and a stranger in the old pool is", async () => {
+test("a node's new address is free if the cluster's ingress holds it, but not another host", async () => {
   const edited = shifted("192.168.1.226");
   expect(edited.nodes.at(-1)?.address).toBe(INGRESS);
   expect(await taken(edited, { [INGRESS]: node?.mac ?? "" })).toEqual([]);
@@ -49,7 +49,7 @@ test("the castle's own ingress is no stranger on a node's new address, and a str
   expect(await taken(edited, { [INGRESS]: STRANGER })).toEqual([`fortress-worker-2 ${INGRESS}`]);
 });
 
-test("the user learns which DNS records to change", () => {
+test("a shift lists the DNS records that the user has to change", () => {
   const edited = shifted("192.168.1.221");
   expect(findChangedRecords({ castle, infrastructure: {} }, edited)).toEqual([
     { host: "blog.fortress.lan", address: "192.168.1.240" },

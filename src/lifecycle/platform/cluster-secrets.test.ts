@@ -28,7 +28,7 @@ test("there is no webhook without an address in the spec, or without monitoring"
   expect(await buildWebhookObjects({ castle: idle, store }, undefined)).toEqual([]);
 });
 
-test("an address in the spec goes into the cluster, with the namespace that it needs", async () => {
+test("a webhook URL in the spec becomes a Secret, together with its namespace", async () => {
   const objects = await buildWebhookObjects(
     { castle: watched(ADDRESS), store: memoryStore(new Map()) },
     undefined,
@@ -37,7 +37,7 @@ test("an address in the spec goes into the cluster, with the namespace that it n
   expect(urls(objects)).toEqual([encoded(ADDRESS)]);
 });
 
-test("a secret address is given once, and kept", async () => {
+test("a secret webhook URL is stored and reused in later runs", async () => {
   const kept = new Map<string, Secret>();
   const run = { castle: watched("secret"), store: memoryStore(kept) };
   expect(urls(await buildWebhookObjects(run, new Secret(ADDRESS)))).toEqual([encoded(ADDRESS)]);
@@ -45,7 +45,7 @@ test("a secret address is given once, and kept", async () => {
   expect(urls(await buildWebhookObjects(run, undefined))).toEqual([encoded(ADDRESS)]);
 });
 
-test("a missing secret address is an error that asks for it", async () => {
+test("a missing secret webhook URL fails with a hint to set the variable", async () => {
   const run = { castle: watched("secret"), store: memoryStore(new Map()) };
   await expect(buildWebhookObjects(run, undefined)).rejects.toMatchObject({
     code: "platform/webhook-unknown",

@@ -28,13 +28,13 @@ async function warningsOf(container: object): Promise<readonly StepEvent[]> {
   return events;
 }
 
-it("a Grafana without its image is a warning with the reason, and no failure", async () => {
+it("a failed pull of Grafana's image causes only a warning with the reason", async () => {
   const state = { waiting: { reason: "ErrImagePull", message: "no such host" } };
   expect(await warningsOf({ ready: false, state })).toMatchObject([
     { type: "warning", message: expect.stringContaining("grafana:12: ErrImagePull: no such host") },
   ]);
 });
 
-it("a running one is not reported", async () => {
+it("a running Grafana causes no warning", async () => {
   expect(await warningsOf({ ready: true, state: { running: {} } })).toEqual([]);
 });

@@ -50,7 +50,7 @@ it.each([
   { cluster: "without them" },
   { cluster: "failing to pull" },
   { cluster: "without them", status: 503, isPushing: false },
-])("leaves out both, and the alert for a missing exporter: %j", async (given) => {
+])("omits vip-warden, the exporter and its alert if their images are unavailable: %j", async (given) => {
   const { castle, warnings } = await omit(given);
   expect(vipWarden(castle)).toEqual([]);
   const input = { castle, images: platformImages(castle), sources: new SourceObjects({}) };

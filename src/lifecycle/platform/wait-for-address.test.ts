@@ -21,7 +21,7 @@ async function wait(timeout: number, ...answers: (readonly string[])[]) {
   );
 }
 
-test("an address that comes late is awaited", async () => {
+test("an external address that is assigned late is awaited", async () => {
   expect(await wait(60_000, [], ["10.9.0.1"])).toEqual({ detail: "10.9.0.1" });
 });
 
@@ -29,6 +29,6 @@ test("without applications, a missing address does not fail the run", async () =
   expect(await wait(0, [])).toMatchObject({ incomplete: true });
 });
 
-test("another address than the spec's is named", async () => {
+test("an address that differs from the spec fails with both addresses in the message", async () => {
   await expect(wait(0, ["10.9.0.7"])).rejects.toThrow("10.9.0.7 instead of 10.9.0.1");
 });

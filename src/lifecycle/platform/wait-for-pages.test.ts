@@ -16,7 +16,7 @@ const { castle } = parsed;
 const infrastructure = { reach: () => Promise.resolve({ host: "127.0.0.1", port: 1 }) };
 const run = { castle, infrastructure, timeout: 60_000, signal: new AbortController().signal };
 
-it("a page's timeout starts when all in front of it is healthy, not when its certificate is valid", async () => {
+it("a page's timeout starts only when the components that serve it are healthy", async () => {
   vi.useFakeTimers({ toFake: ["performance", "setTimeout", "clearTimeout"], shouldAdvanceTime: true });
   onTestFinished(() => void vi.useRealTimers());
   const looks: string[] = [];
@@ -41,7 +41,7 @@ it("a page's timeout starts when all in front of it is healthy, not when its cer
   expect(looks).toEqual(["metallb", "metallb", "pods", "pods", "pods"]);
 });
 
-it("believes nothing that is ready before the nodes are", async () => {
+it("a page's timeout does not start before the nodes are ready", async () => {
   const end = new AbortController();
   const watcher = { latest: () => Promise.resolve(fluxWith(true)), api: podsThat(() => true) };
   const nodes = new Promise(() => undefined);

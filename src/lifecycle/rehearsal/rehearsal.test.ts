@@ -50,7 +50,7 @@ async function open(
   return stub.api;
 }
 
-test("what an upgrade takes away or changes is named with its fields, and what controllers do is not", async () => {
+test("objects that an upgrade removes or changes are reported, but controller updates are not", async () => {
   const old = await open([
     { name: "cart", spec: { selector: { matchLabels: { app: "cart" } }, minAvailable: 1 } },
     { name: "gone" },
@@ -82,7 +82,7 @@ test("what an upgrade takes away or changes is named with its fields, and what c
   ]);
 });
 
-test("an object that the new API server refuses, or whose version it no longer has, is named", async () => {
+test("an object is reported if the new API server rejects it or no longer serves its version", async () => {
   const writtenAs = { managedFields: [{ manager: "kustomize-controller", apiVersion: "policy/v1beta1" }] };
   const old = await open([{ name: "cart" }, { name: "old", metadata: writtenAs }]);
   const content = await readContent(old, signal);
@@ -138,7 +138,7 @@ test("a workload counts as broken only if it was ready before", async () => {
   expect(findBrokenWorkloads(crashing, ready)).toEqual([]);
 });
 
-test("a rack's twin has its nodes and addresses, in a lab, and of its patches what fits there", () => {
+test("a rack's twin is a lab with the same nodes and addresses, and only the portable patches", () => {
   const [first, ...others] = fortress.nodes;
   if (first === undefined) throw new Error("a castle has nodes");
   const machine = { disks: [], kubelet: { extraArgs: { v: 4 } } };
@@ -177,7 +177,7 @@ test("a rack's twin has its nodes and addresses, in a lab, and of its patches wh
   });
 });
 
-test("only the budgets of what does not run on the twin are taken out of the drains' way", async () => {
+test("only the disruption budgets of workloads that do not run on the twin are deleted", async () => {
   const items = Object.entries({ "shop/db": 0, "shop/cart": 2, "blog/late": 1 }).map(
     ([id, currentHealthy]) => {
       const [namespace, name] = id.split("/");

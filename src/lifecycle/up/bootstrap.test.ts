@@ -42,20 +42,20 @@ async function planes(...etcds: readonly Etcd[]) {
 
 const empty = { states: ["Starting", "Waiting", "Preparing"], data: false };
 
-test("etcd is bootstrapped on the first control plane if none has data, also after a long wait for joining", async () => {
+test("etcd is bootstrapped on the first control plane if none has data, even if one failed", async () => {
   const { run, clients, bootstrapped } = await planes(empty, empty, { states: ["Failed"], data: false });
   expect(await bootstrapOnce(run, clients, false)).toBe("bootstrapped");
   expect(bootstrapped).toEqual(["fortress-cp-1"]);
 });
 
-test("a first control plane that is new makes no second etcd beside two that are still Preparing with their data", async () => {
+test("a new first control plane is not bootstrapped while two others restart with their data", async () => {
   const restarting = { states: ["Preparing"], data: true };
   const { run, clients, bootstrapped } = await planes(empty, restarting, restarting);
   expect(await bootstrapOnce(run, clients, false)).toBe("already-bootstrapped");
   expect(bootstrapped).toEqual([]);
 });
 
-test("etcd is not bootstrapped empty after an interrupted restore, even without the castle's folder", async () => {
+test("an empty etcd is not bootstrapped after an interrupted restore", async () => {
   const { run, clients, bootstrapped } = await planes(empty, empty, empty);
   await markRestoreStarted(run, "fortress-1.castle-backup.age");
   await expect(bootstrapOnce(run, clients, true)).rejects.toMatchObject({
@@ -79,13 +79,13 @@ test("up does not finish a restore whose volumes are not on the disks yet", asyn
   await expect(assertUpMayResume(run)).resolves.toBeUndefined();
 });
 
-test("control planes are all new once each was found new, whatever the workers are", async () => {
+test("areAllNew is true once every control plane is found to be new, regardless of the workers", async () => {
   const found = new FoundControlPlanes(fortress);
   for (const node of fortress.nodes) found.add(node, node.role === "worker" ? "ours" : "new");
   expect(await found.areAllNew).toBe(true);
 });
 
-test("one control plane with a configuration of this castle ends the wait for the others", async () => {
+test("areAllNew is false as soon as one control plane has this cluster's configuration", async () => {
   const found = new FoundControlPlanes(fortress);
   for (const node of fortress.nodes.slice(1, 2)) found.add(node, "ours");
   expect(await found.areAllNew).toBe(false);

@@ -11,7 +11,7 @@ cluster:
   etcd: {subnets: [10.0.0.0/8]}
 `;
 
-test("nothing differs where only order and quoting do", () => {
+test("configurations that differ only in key order and quoting have no differences", () => {
   const same = `
 cluster: {"etcd": {"subnets": ["10.0.0.0/8"]}}
 machine:
@@ -23,7 +23,7 @@ machine:
   expect(findDifferingPaths(active, same)).toEqual([]);
 });
 
-test("paths of what changed, came and went", () => {
+test("the diff lists the paths that were changed, added or removed", () => {
   const wanted = `
 machine:
   token: other-secret
@@ -41,7 +41,7 @@ cluster:
   ]);
 });
 
-test("further documents go by kind and name", () => {
+test("additional documents appear in the diff under their kind", () => {
   const more = `${active}---\napiVersion: v1alpha1\nkind: WatchdogTimerConfig\ntimeout: 1m\n`;
   expect(findDifferingPaths(active, more)).toEqual(["WatchdogTimerConfig"]);
   expect(findDifferingPaths(more, more.replace("1m", "2m"))).toEqual(["WatchdogTimerConfig.timeout"]);

@@ -18,7 +18,7 @@ test("a voter that is not in castle.yaml is reported before a node is removed, n
   });
 });
 
-test("control planes that vote under other names may be removed one after the other, and no other node", async () => {
+test("only control planes that vote under other names can be removed, one at a time", async () => {
   const called = fortress.nodes.map((node) =>
     /cp-[23]/.test(node.name) ? { ...node, name: node.name.replace("fortress", "new") } : node,
   );

@@ -17,7 +17,7 @@ test("a failure is reported while the platform's parts are still compiling", asy
   await expect(all(run.infrastructure.platform(), etcd)).rejects.toThrow("etcd did not start");
 });
 
-test("a run that has failed does not begin to wait for them", async () => {
+test("an aborted run does not wait for the platform's parts", async () => {
   const { run, all } = await startRun();
   await expect(all(Promise.reject(new Error("failed")))).rejects.toThrow("failed");
   await expect(run.infrastructure.platform()).rejects.toMatchObject({ code: "command/interrupted" });

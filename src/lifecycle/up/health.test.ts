@@ -5,7 +5,7 @@ import { waitForHealthyNodes } from "./health.ts";
 
 const raised = fakeCastles();
 
-it("a node whose scheduler is not ready does not let the next one restart", async () => {
+it("the wait for healthy nodes times out and names a node whose scheduler is not ready", async () => {
   const metadata = { id: "machine", version: "1", phase: "running" };
   const yamlSpec = `stage: running
 status: { ready: false, unmetConditions: [{ name: staticPods, reason: kube-scheduler not ready }] }

@@ -18,15 +18,15 @@ async function joinOrder(prepare: (queue: JoinQueue) => void) {
   return configured;
 }
 
-test("workers of a new castle get their configuration after the control planes", async () => {
+test("workers of a new cluster get their configuration after the control planes", async () => {
   expect(await joinOrder(() => {})).toEqual(["fortress-cp-1", "fortress-w-1"]);
 });
 
-test("a worker that joins an existing castle does not wait", async () => {
+test("a worker that joins an existing cluster does not wait", async () => {
   expect((await joinOrder((queue) => queue.markEstablished()))[0]).toBe("fortress-w-1");
 });
 
-test("in a new castle the third control plane may wait for the second one's vote", async () => {
+test("with staggered joins, the third control plane waits until the second one is a voter", async () => {
   const order: string[] = [];
   let looks = 0;
   const EtcdMemberList = respondWith(() => {

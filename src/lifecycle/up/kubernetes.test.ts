@@ -9,7 +9,7 @@ const raised = fakeCastles();
 /** Seconds since 1970, by the clock of the nodes. */
 const STARTED = 1_800_000_000;
 
-it("a node that Kubernetes calls Ready from before a power cut is not, until its kubelet reports", async () => {
+it("a node that was Ready before a power cut is awaited until its kubelet renews its lease", async () => {
   const names = ["fortress-cp-1", "fortress-cp-2"];
   let looks = 0;
   const api = await StubApi.open((_method, path) => {

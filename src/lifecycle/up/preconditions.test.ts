@@ -7,7 +7,7 @@ import { assertClusterMatches, findVersionConflict } from "./preconditions.ts";
 
 const raised = fakeCastles();
 
-test("the control planes report their versions if the castle was ever raised", async () => {
+test("the running versions are checked against the spec only if the cluster was created before", async () => {
   const image = "registry.k8s.io/kube-apiserver:v1.31.4";
   const nodes = new HealthyNodes(
     fortress,
@@ -26,11 +26,11 @@ test.each([
   [["v1.35.12", "v1.34.4"], "v1.34.4"],
   // No version is reported: the cluster does not exist yet.
   [[], "v1.34.4"],
-])("beside %j, castle up works with %s", (running, wanted) => {
+])("a cluster that runs %j has no version conflict with %s", (running, wanted) => {
   expect(findVersionConflict(running, wanted)).toBeUndefined();
 });
 
-test("an edited version leads to castle upgrade", () => {
+test("a changed Kubernetes version is a conflict whose hint is castle upgrade", () => {
   expect(findVersionConflict(["v1.34.4", "v1.34.4"], "v1.35.12")).toEqual({
     message:
       "Kubernetes v1.34.4 is running, but castle.yaml specifies v1.35.12: castle up does not change versions",

@@ -12,7 +12,7 @@ test.each([
   ["of a running node", [[fatal]]],
   ["of a node that stops", [[], [{ ...fatal, state: "stopped" }]]],
   ["but not one from an earlier boot", [[{ state: "stopped", error: "panic: earlier" }], [fatal]]],
-  ["but not one of another castle", [[{ ...fatal, vmid: 99_999, error: "panic: other" }, fatal]]],
+  ["but not one of another cluster", [[{ ...fatal, vmid: 99_999, error: "panic: other" }, fatal]]],
 ])("a fatal error ends the wait and is quoted, %s", async (_, answers) => {
   const { run } = await createCastle(() => undefined);
   const node = { ...run.castle.nodes[0], host: "pve1", addresses: [] };

@@ -8,7 +8,7 @@ import { upgradeTalos } from "./upgrade-talos.ts";
 
 const raised = fakeCastles();
 
-it("touches no machine while a member of etcd is away", async () => {
+it("a Talos upgrade changes no machine while an etcd member is unhealthy", async () => {
   // Five members tolerate two failures, so only the Talos rule prevents this upgrade.
   const castle = {
     ...fortress,

@@ -28,7 +28,7 @@ function nodesWith(talos: string, kubernetes: string, planes = 3, workers = 2): 
 
 const label = ({ id, to, nodes }: UpgradeStep) => `${id} to ${to} on ${nodes.length}`;
 
-describe("the path", () => {
+describe("the upgrade path", () => {
   it("goes one minor version at a time, Talos before the Kubernetes that needs it", () => {
     const steps = solvePath(nodesWith("v1.11.5", "v1.34.4"), newestRelease(releases), releases);
     expect(steps.map(label)).toEqual([
@@ -41,7 +41,7 @@ describe("the path", () => {
     ]);
   });
 
-  it("upgrades Kubernetes first where the next Talos no longer runs the present one", () => {
+  it("upgrades Kubernetes first if the next Talos does not support the current version", () => {
     const steps = solvePath(
       nodesWith("v1.11.5", "v1.29.1"),
       { talos: "v1.12.6", kubernetes: "v1.30.14" },
@@ -50,7 +50,7 @@ describe("the path", () => {
     expect(steps.map(({ id }) => id)).toEqual(["kubernetes-1.30", "talos-1.12"]);
   });
 
-  it("has no steps where everything runs the targets, and one where a patch differs", () => {
+  it("has no steps if all nodes run the targets, and one step if only a patch version differs", () => {
     const nodes = nodesWith("v1.14.1", "v1.37.3");
     expect(solvePath(nodes, newestRelease(releases), releases)).toEqual([]);
     const targets = { talos: "v1.14.1", kubernetes: "v1.37.2" };
@@ -64,7 +64,7 @@ describe("the path", () => {
     expect(() => solvePath(nodesWith("v1.11.5", "v1.34.4"), targets, releases)).toThrow(message);
   });
 
-  it("names a release that is missing on the way", () => {
+  it("fails and names a required intermediate release that is unavailable", () => {
     const lab = releasesFor({ kind: "lab" });
     const targets = { talos: "v1.14.1", kubernetes: "v1.34.4" };
     expect(() => solvePath(nodesWith("v1.10.1", "v1.32.4"), targets, lab)).toThrow(/requires 1\.\d+ first/);
@@ -110,7 +110,7 @@ function findFault(nodes: readonly RunningNode[]): string | undefined {
   return Math.max(...minorsOf(others)) > Math.min(...servers) ? "newer than an API server" : undefined;
 }
 
-it("is supported at every single change, reaches the targets, and does so again after any interruption", () => {
+it("an upgrade keeps a supported version skew and reaches its targets, even after an interruption", () => {
   assert(
     property(interrupted, ({ talos, kubernetes, planes, workers, changes, goals }) => {
       const span = kubernetesOfTalos.get(talos) ?? { oldest: 0, newest: 0 };

@@ -74,19 +74,19 @@ const newest = { talos: "v1.14.1", kubernetes: "v1.37.3" };
 
 it.each([
   ["the newest versions", "v1.34.4", {}, newest],
-  ["castle.yaml's, if somebody has edited them", "v1.35.1", {}, { talos: "v1.11.5", kubernetes: "v1.35.1" }],
+  ["those in castle.yaml, if edited", "v1.35.1", {}, { talos: "v1.11.5", kubernetes: "v1.35.1" }],
   [
-    "the named one, and castle.yaml's other",
+    "the requested one, and the other from castle.yaml",
     "v1.34.4",
     { talos: "v1.12.6" },
     { talos: "v1.12.6", kubernetes: "v1.34.4" },
   ],
-])("an upgrade leads to %s", (_, kubernetes, wanted, targets) => {
+])("the target versions of an upgrade are %s", (_, kubernetes, wanted, targets) => {
   const spec = { talos: "v1.11.5", kubernetes };
   expect(chooseTargets({ nodes: [node("v1.11.5", "v1.34.4")], spec, newest }, wanted)).toEqual(targets);
 });
 
-it("goes on to the newest after an interruption, when castle.yaml still says what ran before", () => {
+it("an interrupted upgrade continues to the newest versions if castle.yaml still has the old ones", () => {
   const spec = { talos: "v1.11.5", kubernetes: "v1.34.4" };
   const nodes = [node("v1.12.6", "v1.34.4"), node("v1.11.5", "v1.34.4")];
   expect(chooseTargets({ nodes, spec, newest }, {})).toEqual(newest);

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { findRemovedArguments } from "./removals.ts";
 
-it("finds flags and feature gates that the next version does not know", () => {
+it("finds flags and feature gates that the next version has removed", () => {
   const args = [
     "--pod-infra-container-image=pause:3.9",
     "--feature-gates=SizeMemoryBackedVolumes=true,Other=true",

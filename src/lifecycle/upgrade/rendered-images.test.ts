@@ -5,7 +5,7 @@ import { renderImages, renderInstallers } from "./rendered-images.ts";
 
 const raised = fakeCastles();
 
-test("a castle whose secrets are lost gets no new ones from the plan of an upgrade", async () => {
+test("an upgrade plan fails instead of generating new secrets if the secrets are lost", async () => {
   const { run } = await raised(() => undefined, fortressOnRack);
   for (const rendered of [renderInstallers(run, "v1.14.1"), renderImages(run, "v1.37.3")])
     await expect(rendered).rejects.toMatchObject({ code: "lifecycle/secrets-lost" });

@@ -12,7 +12,7 @@ const MANAGERS: Readonly<Record<string, string>> = {
 };
 const object = (name: string, kind = "ConfigMap") => ({ apiVersion: "v1", kind, metadata: { name } });
 
-test("an upgrade leaves alone what Git has taken over or deleted, and runs no Job again", async () => {
+test("an upgrade skips manifests that Git has taken over or deleted, and does not rerun Jobs", async () => {
   const stub = await StubApi.open((_method, path) => {
     const resources = ["ConfigMap", "Job"].map((kind) => ({ kind, name: `${kind}s`, namespaced: true }));
     if (path === "/api/v1") return { body: { resources } };

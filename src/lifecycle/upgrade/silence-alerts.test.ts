@@ -82,7 +82,7 @@ function waitFor(check: () => boolean): Promise<boolean> {
   });
 }
 
-test("alerts of the node are silenced by one lease that is renewed, and lapses by itself", async () => {
+test("a node's alerts are muted by short silences that are renewed instead of duplicated", async () => {
   const alertmanager = new Alertmanager();
   const context = await alertmanager.open();
   await withSilencedAlerts(context, plane, () => waitFor(() => alertmanager.posts >= 6));
@@ -95,7 +95,7 @@ test("alerts of the node are silenced by one lease that is renewed, and lapses b
   expect(alertmanager.reports).toEqual([]);
 });
 
-test("after a failure the alerts sound at once, and after a restart of Alertmanager they are silenced again", async () => {
+test("silences are recreated after Alertmanager restarts, and end at once if the work fails", async () => {
   const alertmanager = new Alertmanager();
   const context = await alertmanager.open();
   const work = async () => {
@@ -109,7 +109,7 @@ test("after a failure the alerts sound at once, and after a restart of Alertmana
   expect(alertmanager.reports).toEqual([]);
 });
 
-test("an Alertmanager that refuses is one warning, and one that is not there is none", async () => {
+test("an Alertmanager error causes one warning, and a missing Alertmanager causes none", async () => {
   const alertmanager = new Alertmanager();
   const context = await alertmanager.open();
   alertmanager.refusal = refusal(503, 'no endpoints available for service "alertmanager"');

@@ -23,7 +23,7 @@ async function open() {
   return { ...opened, upgrade };
 }
 
-test("a spare worker is there while nodes are drained, and castle.yaml has the same bytes afterwards", async () => {
+test("a spare worker exists while nodes are upgraded, and leaves no trace in castle.yaml", async () => {
   const { nodes, upgrade, spec, start } = await open();
   await upgrade();
   const upgraded = ["fortress-cp-1", "fortress-worker-1", "fortress-worker-2"].map(
@@ -36,7 +36,7 @@ test("a spare worker is there while nodes are drained, and castle.yaml has the s
   expect(nodes.calls).toHaveLength(5);
 });
 
-test("after an interruption the next upgrade takes it away, whether it is asked to surge or not", async () => {
+test("the upgrade after an interruption removes the spare worker, even without --surge", async () => {
   const { nodes, upgrade, spec } = await open();
   nodes.unbootable.add("fortress-worker-1");
   await expect(upgrade()).rejects.toMatchObject({ code: "lifecycle/upgrade-failed" });
@@ -47,7 +47,7 @@ test("after an interruption the next upgrade takes it away, whether it is asked 
   expect(await spec()).toBe(UPGRADED);
 });
 
-test("one that is half removed is taken away first", async () => {
+test("the next upgrade finishes removing a half-removed spare worker", async () => {
   const { nodes, upgrade, tools, spec, start } = await open();
   const { home } = (await start()).run;
   const scale: UpgradeOptions["tools"]["scale"] = async (run, edit) => {
@@ -63,7 +63,7 @@ test("one that is half removed is taken away first", async () => {
   expect(await spec()).toBe(UPGRADED);
 });
 
-test("no worker is added for Kubernetes alone, nor where something stands in the way", async () => {
+test("no spare worker is added for a Kubernetes-only upgrade or a blocked upgrade", async () => {
   const { nodes, upgrade, tools, spec, start } = await open();
   const { run, source } = await start();
   const running = { talos: "v1.12.6", kubernetes: "v1.34.4" };
@@ -90,7 +90,7 @@ test("the spare joins a pool that takes ordinary pods, unless another is named",
 });
 
 test.each([[[3]], [[1, 2]]])(
-  "no node is taken for the spare after the user has scaled to %j",
+  "no node is removed as the spare after the user has scaled the workers to %j",
   async (counts) => {
     const { tools, spec, start } = await open();
     const shared = { running: { talos: "v1.12.6", kubernetes: "v1.34.4" }, scale: tools.scale };

@@ -85,7 +85,7 @@ test.each([
     ["agent device", `install ${OLD}`, "Reboot", "agent device", "agent device forced", "Rollback"],
   ],
 ])(
-  "a guest agent that was %s is undone, and never boots without its device",
+  "undo reverts a guest agent that was %s, and the agent never boots without its device",
   async (_, before, after, calls) => {
     const { nodes, upgrade, undo, listCalls } = await open(before, after);
     await upgrade(OLD);
@@ -96,7 +96,7 @@ test.each([
   },
 );
 
-test("only nodes whose own extensions changed are installed again, and one undo takes them all back", async () => {
+test("only nodes whose extensions changed are reinstalled, and one undo reverts them all", async () => {
   const { nodes, start, tools: usual } = await openCastle(2);
   const { run, source } = await start();
   const own = [[], ["siderolabs/i915"], ["siderolabs/zfs"]];

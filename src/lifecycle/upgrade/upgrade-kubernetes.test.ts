@@ -46,7 +46,7 @@ async function upgrade(context: UpgradeContext): Promise<void> {
   }
 }
 
-test("API servers come first, one after the other, and kubelets last", async () => {
+test("API servers are upgraded first, one at a time, and kubelets after the control plane", async () => {
   const nodes = new UpgradableNodes(castle, "v1.34.4");
   await upgrade(await open(nodes));
   const planes = ["fortress-cp-1", "fortress-cp-2"];
@@ -63,7 +63,7 @@ test("API servers come first, one after the other, and kubelets last", async () 
   ]);
 });
 
-test("a control plane's three restart together where its controllers call no other API server", async () => {
+test("control plane components restart together if the controllers use the local API server", async () => {
   const nodes = new UpgradableNodes(castle, "v1.34.4");
   const context = await open(nodes);
   const extraArgs = { master: "https://127.0.0.1:6443" };
@@ -83,7 +83,7 @@ test("a control plane's three restart together where its controllers call no oth
   );
 });
 
-test.each([1, 6])("interrupted after change %i, it goes on from there", async (count) => {
+test.each([1, 6])("an upgrade interrupted after change %i resumes from there", async (count) => {
   const nodes = new UpgradableNodes(castle, "v1.34.4");
   const context = await open(nodes);
   const killed = new AbortController();
@@ -98,7 +98,7 @@ test.each([1, 6])("interrupted after change %i, it goes on from there", async (c
   expect(new Set(nodes.changes).size).toBe(nodes.changes.length);
 });
 
-test("an API server that crashes is named at once, and no other node is touched", async () => {
+test("an API server that crashes fails the upgrade before any other node is changed", async () => {
   const nodes = new UpgradableNodes(castle, "v1.34.4");
   nodes.crashing.add("kube-apiserver");
   await expect(upgrade(await open(nodes))).rejects.toMatchObject({
@@ -110,7 +110,7 @@ test("an API server that crashes is named at once, and no other node is touched"
   expect(nodes.changes).toEqual(["fortress-cp-1 kube-apiserver v1.35.12"]);
 });
 
-test("every node pulls the images that it will run, and Talos' manifests are applied in Talos' name", async () => {
+test("every node pulls its images, and Talos' manifests are applied as field manager talos", async () => {
   const nodes = new UpgradableNodes(castle, "v1.34.4");
   const context = await open(nodes);
   const to = TARGETS.kubernetes;

@@ -70,7 +70,7 @@ async function open(from: string) {
 const step = (from: string, to: string) =>
   ({ product: "talos", id: "talos-1.13", from: [from], to, nodes: NAMES }) as const;
 
-test("a node of Talos 1.12 does the whole upgrade itself, one node after the other", async () => {
+test("nodes with Talos 1.12 are upgraded one at a time, each with a single Upgrade call", async () => {
   const { nodes, context, healthy, reached } = await open("v1.12.6");
   await upgradeTalos(context, step("v1.12.6", "v1.13.9"));
   expect(nodes.calls).toEqual(NAMES.map((name) => `${name} Upgrade v1.13.9`));
@@ -81,7 +81,7 @@ test("a node of Talos 1.12 does the whole upgrade itself, one node after the oth
   expect(reached).not.toContain(fortress.network.vip);
 });
 
-test("a node of Talos 1.13 gets its parts: the new system first, then the restart", async () => {
+test("a node with Talos 1.13 is upgraded with an install call followed by a reboot", async () => {
   const { nodes, context } = await open("v1.13.9");
   await upgradeTalos(context, step("v1.13.9", "v1.14.1"));
   expect(nodes.calls).toEqual(NAMES.flatMap((name) => [`${name} install v1.14.1`, `${name} Reboot`]));
@@ -104,7 +104,7 @@ test.each([
   expect(read().at(-1)?.["mount"]).toEqual(mount);
 });
 
-test("a node that goes back by itself is named, and no other one is touched", async () => {
+test("a node that falls back to its old version fails the upgrade before others are changed", async () => {
   const { nodes, context } = await open("v1.12.6");
   nodes.unbootable.add("fortress-cp-2");
   await expect(upgradeTalos(context, step("v1.12.6", "v1.13.9"))).rejects.toMatchObject({
@@ -115,7 +115,7 @@ test("a node that goes back by itself is named, and no other one is touched", as
   expect(nodes.cordoned.size).toBe(0);
 });
 
-test("a node that hangs on its way down is started again by the hypervisor", async () => {
+test("a node that hangs during shutdown is power-cycled through the hypervisor", async () => {
   const { nodes, context } = await open("v1.12.6");
   nodes.hanging.add("fortress-cp-2");
   const run = { ...context.run, timeout: 1_000 };
@@ -139,7 +139,7 @@ async function openLost() {
   return { nodes, upgrade, warnings };
 }
 
-test("a node that stays away goes back to the system in its old slot, and the upgrade ends", async () => {
+test("a node that stays unreachable is rolled back to its old boot slot, and the upgrade fails", async () => {
   const { nodes, upgrade, warnings } = await openLost();
   nodes.onCalled = (call) => call === "Rollback" && nodes.hanging.clear();
   await expect(upgrade()).rejects.toMatchObject({
@@ -154,7 +154,7 @@ test("a node that stays away goes back to the system in its old slot, and the up
   expect(nodes.cordoned.size).toBe(0);
 });
 
-test("a node that does not go back either is replaced, where the quorum allows it", async () => {
+test("a node that cannot be rolled back is replaced if quorum allows it", async () => {
   const { nodes, upgrade, warnings } = await openLost();
   await expect(upgrade()).rejects.toThrow(
     "did not come back with Talos v1.13.9 and was replaced with a new machine running v1.12.6",
@@ -167,7 +167,7 @@ test("a node that does not go back either is replaced, where the quorum allows i
   });
 });
 
-test("a node whose disk has the data of volumes is not replaced", async () => {
+test("a node whose disk holds volume data is not replaced", async () => {
   const { nodes, upgrade } = await openLost();
   for (const name of ["fortress-cp-2", "fortress-cp-3"]) {
     const matchExpressions = [{ key: "kubernetes.io/hostname", operator: "In", values: [name] }];
@@ -179,7 +179,7 @@ test("a node whose disk has the data of volumes is not replaced", async () => {
   expect(nodes.calls.at(-1)).toBe("fortress-cp-2 Rollback");
 });
 
-test("paused, it stops between two nodes", async () => {
+test("a paused upgrade stops between two nodes", async () => {
   const { nodes, context } = await open("v1.12.6");
   const { home } = context.run;
   await expect(requestPause(home)).rejects.toMatchObject({ code: "command/usage" });
@@ -196,14 +196,14 @@ const well = { started: true, healthy: true };
 it.each([
   ["two minor versions at once", { from: "v1.11.5", to: "v1.13.9", members: undefined }, "skip"],
   ["an older minor version", { from: "v1.13.9", to: "v1.12.6", members: undefined }, "downgrade"],
-  ["two members of etcd", { from: "v1.12.6", to: "v1.13.9", members: [well, well] }, "two members"],
+  ["two etcd members", { from: "v1.12.6", to: "v1.13.9", members: [well, well] }, "two members"],
   [
-    "a sick member",
+    "an upgrade with an unhealthy member",
     { from: "v1.12.6", to: "v1.13.9", members: [well, well, { ...well, healthy: false }] },
     "not healthy",
   ],
   [
-    "an unstarted one",
+    "an upgrade with an unstarted member",
     { from: "v1.12.6", to: "v1.13.9", members: [well, well, { ...well, started: false }] },
     "started",
   ],

@@ -26,7 +26,7 @@ function killBehind(run: CastleRun, id: string): CastleRun {
   };
 }
 
-test("Talos, then Kubernetes, and castle.yaml after each step that holds", async () => {
+test("an upgrade does Talos first, then Kubernetes, and updates castle.yaml after each step", async () => {
   const { nodes, run, source, tools, backups, spec, start } = await open();
   const wanted = { talos: "v1.13.9", kubernetes: "v1.35.12" };
   await upgradeCastle(run, { wanted, source, tools, until: "talos-1.13" });
@@ -41,7 +41,7 @@ test("Talos, then Kubernetes, and castle.yaml after each step that holds", async
   expect(backups).toEqual([0, 1]);
 });
 
-test("a step that was interrupted behind its last node is completed before the next one", async () => {
+test("a step that was interrupted after its last node is completed before the next one", async () => {
   const { nodes, run, source, tools, spec, start } = await open();
   const wanted = { talos: "v1.13.9", kubernetes: "v1.35.12" };
   const killed = killBehind(run, "talos-1.13-fortress-cp-1");
@@ -54,7 +54,7 @@ test("a step that was interrupted behind its last node is completed before the n
 });
 
 test.each(["flag", "castle.yaml"])(
-  "kube-proxy follows after an interruption behind the last kubelet, with the version from a %s",
+  "kube-proxy is upgraded on resuming after the last kubelet, with the version from a %s",
   async (origin) => {
     const { nodes, run, source, tools } = await open();
     const wanted = { kubernetes: "v1.35.12" };
@@ -67,7 +67,7 @@ test.each(["flag", "castle.yaml"])(
   },
 );
 
-test("changed extensions are installed with the version that runs, and a node without them is named", async () => {
+test("changed extensions are installed at the running version, and a failure names the node", async () => {
   const { nodes, run, source, tools } = await open();
   const [old, wanted] = [schematicId([]), schematicId(["siderolabs/iscsi-tools"])];
   nodes.schematics.set("fortress-cp-1", old);
@@ -91,7 +91,7 @@ test("changed extensions are installed with the version that runs, and a node wi
   expect((await upgradeCastle(run, options)).steps).toEqual([]);
 });
 
-test("a backup that does not come back whole stops the upgrade before its first change", async () => {
+test("a backup that fails verification stops the upgrade before its first change", async () => {
   const { nodes, run, source, tools } = await open();
   const proving: UpgradeOptions["tools"] = {
     ...tools,
@@ -111,7 +111,7 @@ test("a backup that does not come back whole stops the upgrade before its first 
   expect([nodes.calls, nodes.pulled]).toEqual([[], []]);
 });
 
-test("the last step of Talos is undone, once, and not below the Kubernetes that runs", async () => {
+test("undo reverts the last Talos step only once, and not to an incompatible version", async () => {
   const { nodes, run, source, tools, images, spec, start } = await open();
   await expect(undoUpgrade(run, { source, tools })).rejects.toMatchObject({
     code: "lifecycle/upgrade-order",
@@ -154,7 +154,7 @@ test("an undo that was interrupted after the restart is completed", async () => 
   expect(await spec()).toBe(SPEC);
 });
 
-test("nothing is touched where something stands in the way", async () => {
+test("a blocked upgrade lists its blockers and changes nothing", async () => {
   const { nodes, run, source, tools, backups, spec } = await open();
   nodes.barePods.push({ name: "shell", namespace: "blog" });
   nodes.flags.push("--feature-gates=SizeMemoryBackedVolumes=true");

@@ -16,7 +16,7 @@ async function serve(status: number): Promise<string> {
   return `http://127.0.0.1:${address.port}/`;
 }
 
-test("pages that answer and commands that end well are no findings; the others say why", async () => {
+test("user checks report failing URLs and commands with the reason, but not passing ones", async () => {
   const { signal } = new AbortController();
   const [well, sick] = [await serve(200), await serve(503)];
   expect(await findFailingUserChecks([{ url: well }, { command: "true" }], signal)).toEqual([]);

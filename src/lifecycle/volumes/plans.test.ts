@@ -55,7 +55,7 @@ it.each([
   ["no-claim", build({ oak: ["volumes"] }, { claims: [] })],
   ["unfinished", build({ oak: ["replaced"] })],
   ["missing", build({ oak: [] })],
-])("a volume is %s", (state, overview) => {
+])("findVolume reports the state %s", (state, overview) => {
   expect(findVolume(overview, "db").state).toBe(state);
 });
 
@@ -104,7 +104,7 @@ it("only data that no pod uses can be deleted", () => {
 });
 
 it.each(["incoming", "replaced"] as const)(
-  "a folder in %s is no reason to delete the data as a copy",
+  "a folder in %s does not count as a copy that allows deleting the current data",
   (area) => {
     const overview = build({ oak: ["volumes"], ash: [area] }, { consumers: [] });
     expect(() => planDeletion(overview, "db", "oak")).toThrow("only current copy");
@@ -119,7 +119,7 @@ it("a restore that was killed after its renames needs no room for a third copy",
   expect(() => planOneRestore(build({ oak: ["replaced"] }, {}, 0), source)).toThrow("free");
 });
 
-it("a sparse volume needs only the room that it took", () => {
+it("restoring a sparse volume needs only the space that it used on disk", () => {
   const sparse = { ...source, bytes: 90, diskBytes: 10 };
   expect(planOneRestore(build({ oak: ["volumes"] }), sparse).action).toBe("replaced");
 });

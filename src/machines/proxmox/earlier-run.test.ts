@@ -24,7 +24,7 @@ async function program(name: string, script: string): Promise<string> {
 }
 
 describe("clearEarlierRun", () => {
-  it("has nothing to do in a folder that was left in order", async () => {
+  it("does nothing if the last run left nothing behind", async () => {
     expect(await clearEarlierRun(directory)).toBe(false);
   });
 
@@ -40,7 +40,7 @@ describe("clearEarlierRun", () => {
     expect(await clearEarlierRun(directory)).toBe(false);
   });
 
-  it("leaves a living run alone", async () => {
+  it("keeps the lock of a run that is still in progress", async () => {
     const living = execa(await program("terraform", "sleep 30 & wait"), { detached: true, reject: false });
     const pid = living.pid ?? 0;
     await writeFile(lock, "{}");
@@ -53,7 +53,7 @@ describe("clearEarlierRun", () => {
     }
   });
 
-  it("ends a Terraform that outlived its castle, be it deaf to an interrupt", async () => {
+  it("stops an orphaned Terraform process, even if it ignores SIGINT", async () => {
     const terraform = await program("terraform", "sleep 30 & wait");
     // In the background of a shell a program ignores interrupts, and loses its parent when the shell ends.
     const { stdout } = await execa("sh", ["-c", `setsid ${terraform} >/dev/null 2>&1 & echo $!; sleep 0.2`]);
@@ -68,7 +68,7 @@ describe("clearEarlierRun", () => {
     });
   });
 
-  it("ends the provider that outlived its Terraform", async () => {
+  it("stops a provider that outlived its Terraform process", async () => {
     const provider = await program("terraform-provider-proxmox_v0.111.1", "sleep 30 & wait");
     const leader = execa(await program("terraform", `${provider} >/dev/null 2>&1 & echo $!`), {
       detached: true,

@@ -26,7 +26,7 @@ const withoutPve3 = {
 };
 
 describe("findOfflineHosts", () => {
-  it("shows how to go on without a host, whether castle.yaml still names it or not", () => {
+  it("shows how to continue without an offline host, whether or not castle.yaml still names it", () => {
     for (const spec of [castle, withoutPve3]) {
       const fault = findOfflineHosts(spec, [], { hosts, guests });
       expect(fault?.message).toBe("Proxmox host pve3 is offline; it has fortress-cp-3 (VM 8103)");
@@ -38,7 +38,7 @@ describe("findOfflineHosts", () => {
     }
   });
 
-  it("finds machines that a host has left behind which the cluster has forgotten", () => {
+  it("finds machines left on a host that is no longer in the Proxmox cluster", () => {
     const members = new Map([...hosts].filter(([host]) => host !== "pve3"));
     const fault = findOfflineHosts(withoutPve3, [], { hosts: members, guests });
     expect(fault?.message).toContain("pve3 is no longer in the Proxmox cluster; it has fortress-cp-3");
@@ -46,7 +46,7 @@ describe("findOfflineHosts", () => {
     expect(fault?.hint).toContain("rm /etc/pve/nodes/pve3/qemu-server/8103.conf");
   });
 
-  it("wants no machine forgotten that lives elsewhere, and none of others'", () => {
+  it("does not suggest removing machines that moved to another host or belong to another cluster", () => {
     const moved = guests.map((guest) => (guest.vmid === 8103 ? { ...guest, host: "pve1" } : guest));
     const fault = findOfflineHosts(castle, [], { hosts, guests: moved });
     expect(fault?.message).toBe("Proxmox host pve3 is offline; castle.yaml places fortress-cp-3 there");
@@ -56,7 +56,7 @@ describe("findOfflineHosts", () => {
     expect(findOfflineHosts(withoutPve3, [], { hosts, guests: foreign })).toBeUndefined();
   });
 
-  it("counts a leaving node's machine, and not the place that castle.yaml has for it", () => {
+  it("reports the host of a node that is being removed only while its machine exists", () => {
     const third = castle.nodes.filter(({ name }) => name === "fortress-cp-3");
     const rest = { ...castle, nodes: castle.nodes.filter(({ name }) => name !== "fortress-cp-3") };
     expect(findOfflineHosts(rest, third, { hosts, guests })?.message).toContain("VM 8103");
@@ -65,7 +65,7 @@ describe("findOfflineHosts", () => {
   });
 });
 
-it("lets the last of two hosts write, before it gets any command", () => {
+it("the commands to remove one of two hosts start with pvecm expected 1", () => {
   const two: Hosts = new Map([
     ["pve1", "online"],
     ["pve2", "offline"],
@@ -77,7 +77,7 @@ it("lets the last of two hosts write, before it gets any command", () => {
   ]);
 });
 
-it("finds what Terraform's state has on hosts that are off", () => {
+it("finds the resources in Terraform's state that are on offline hosts", () => {
   const state = [
     row("a", { image: "pve3/local:import/talos.qcow2" }),
     row("b", { image: "pve1/local:import/talos.qcow2" }),

@@ -50,7 +50,7 @@ describe("summarize", () => {
     expect(worker.refusal).toContain(words.replace("cp-1", "worker-1"));
   });
 
-  it("names what forces a replacement, not all that is unknown of the new machine", () => {
+  it("names only the attributes that force a replacement, not the unknown ones", () => {
     const change = {
       actions: ["delete", "create"],
       after: { name: "cp-1", vm_id: 100, node_name: "pve2" },
@@ -60,7 +60,7 @@ describe("summarize", () => {
     expect(summarize(plan(machine("cp-1", change))).refusal).toContain("replace cp-1 (node_name), but");
   });
 
-  it("lets an image go", () => {
+  it("allows the deletion of an image", () => {
     const image = { address: `${IMAGE_TYPE}.talos-pve1`, type: IMAGE_TYPE };
     const summary = summarize(plan({ ...image, change: { actions: ["delete"], before: {}, after: null } }));
     expect(summary.refusal).toBeUndefined();

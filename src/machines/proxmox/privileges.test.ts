@@ -6,19 +6,19 @@ import { missingPrivileges, OWN_USER_LINES, pveumLines, ROLE_PRIVILEGES } from "
 const required = [{ path: "/storage/local", privileges: ["Datastore.Audit", "Datastore.AllocateTemplate"] }];
 
 describe("missingPrivileges", () => {
-  it("finds what a parent path passes on", () => {
+  it("counts privileges that a parent path propagates", () => {
     const permissions = { "/": { "Datastore.Audit": 1, "Datastore.AllocateTemplate": 1 } };
     expect(missingPrivileges(permissions, required)).toEqual([]);
   });
 
-  it("does not count what a parent path keeps to itself", () => {
+  it("does not count privileges that a parent path does not propagate", () => {
     const permissions = { "/storage": { "Datastore.Audit": 1, "Datastore.AllocateTemplate": 0 } };
     expect(missingPrivileges(permissions, required)).toEqual([
       { path: "/storage/local", privileges: ["Datastore.AllocateTemplate"] },
     ]);
   });
 
-  it("lets the nearer path decide, as Proxmox does", () => {
+  it("uses the privileges of the most specific path, as Proxmox does", () => {
     const permissions = {
       "/": { "Datastore.Audit": 1, "Datastore.AllocateTemplate": 1 },
       "/storage/local": { "Datastore.Audit": 0 },
@@ -26,7 +26,7 @@ describe("missingPrivileges", () => {
     expect(missingPrivileges(permissions, required)[0]?.privileges).toEqual(["Datastore.AllocateTemplate"]);
   });
 
-  it("takes an alternative for the real thing", () => {
+  it("accepts an alternative privilege instead of the required one", () => {
     const alternative = { path: "/", privileges: ["Sys.Modify"] };
     const either = [{ path: "/nodes/pve1", privileges: ["Sys.AccessNetwork"], alternative }];
     expect(missingPrivileges({ "/": { "Sys.Modify": 1 } }, either)).toEqual([]);
@@ -58,27 +58,24 @@ async function paste(lines: readonly string[], unknown: string): Promise<readonl
   return stdout.split("\n");
 }
 
-describe("the lines for pveum", () => {
+describe("the pveum commands", () => {
   it.each([
     ["9", "VM.Monitor", "VM.GuestAgent.Audit"],
     ["8.4", "VM.GuestAgent", "VM.Monitor"],
-  ])(
-    "give the whole role on / to Proxmox VE %s, also when pasted twice",
-    async (_version, unknown, agent) => {
-      const made = await paste(pveumLines("castle@pve!t", {}, required), unknown);
-      expect(made).toEqual(
-        [...ROLE_PRIVILEGES, agent, "/ --users castle@pve --tokens castle@pve!t --roles Castle"].sort(),
-      );
-      expect(await paste(OWN_USER_LINES, unknown)).toContain("/ --users castle@pve --roles Castle");
-    },
-  );
+  ])("grant the whole role on / in Proxmox VE %s, even when run twice", async (_version, unknown, agent) => {
+    const made = await paste(pveumLines("castle@pve!t", {}, required), unknown);
+    expect(made).toEqual(
+      [...ROLE_PRIVILEGES, agent, "/ --users castle@pve --tokens castle@pve!t --roles Castle"].sort(),
+    );
+    expect(await paste(OWN_USER_LINES, unknown)).toContain("/ --users castle@pve --roles Castle");
+  });
 
-  it("stand in docs/first-cluster.md as they are printed", async () => {
+  it("appear in docs/first-cluster.md exactly as printed", async () => {
     const page = await readFile(new URL("../../../docs/first-cluster.md", import.meta.url), "utf8");
     expect(page).toContain(`\n${OWN_USER_LINES.join("\n")}\n`);
   });
 
-  it("grant the role where an earlier grant hides that on / as well", () => {
+  it("also grant the role on a path where an existing grant hides the one on /", () => {
     const permissions = {
       "/": { "VM.Audit": 1 },
       "/storage": { "VM.Audit": 1 },
@@ -88,7 +85,7 @@ describe("the lines for pveum", () => {
     expect(grants.map((line) => line.split(" ")[3])).toEqual(["/", "/storage/local"]);
   });
 
-  it("take nothing from a person whose groups give rights on /", () => {
+  it("do not change the grants of a personal account or of root", () => {
     expect(pveumLines("max@pam!t", {}, required).join("\n")).not.toContain("max@pam");
     expect(pveumLines("root@pam!t", {}, required).join("\n")).not.toContain("--users");
   });

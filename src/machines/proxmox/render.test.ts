@@ -25,18 +25,18 @@ function connectionOf(castle: Castle): ProxmoxConnection {
 }
 
 describe("render", () => {
-  it.each(["lab", "rack"] as const)("gives the recorded bytes for the %s example", async (name) => {
+  it.each(["lab", "rack"] as const)("matches the golden file for the %s example", async (name) => {
     const castle = await example(name);
     const file = new URL(`./golden/${name}.tf.json.golden`, import.meta.url).pathname;
     await expect(render(castle, connectionOf(castle))).toMatchFileSnapshot(file);
   });
 
-  it("holds no token", async () => {
+  it("does not include the token", async () => {
     const castle = await example("rack");
     expect(render(castle, connectionOf(castle))).not.toContain("11111111");
   });
 
-  it("calls an image as an earlier version of castle stored it, where it is there", async () => {
+  it("keeps the name of an image that an earlier version of castle stored", async () => {
     const castle = await example("lab");
     const connection = connectionOf(castle);
     const [usual, earlier] = listCommonVolumes(castle);
@@ -54,7 +54,7 @@ describe("render", () => {
     expect(render(reversed, connectionOf(castle))).toBe(render(castle, connectionOf(castle)));
   });
 
-  it("tags every machine as the castle's own", async () => {
+  it("tags every machine with the cluster's name", async () => {
     const castle = await example("lab");
     const text = render(castle, connectionOf(castle));
     expect(text.match(/"castle-fortress"/g)).toHaveLength(castle.nodes.length);
@@ -67,7 +67,7 @@ describe("render", () => {
     expect(render(castle, connectionOf(castle))).toContain('"vlan_id": null');
   });
 
-  it("promises an agent only where the extension is", async () => {
+  it("enables the guest agent only if its extension is installed", async () => {
     const rack = await example("rack");
     const bare = withExtensions(rack, []);
     expect(render(rack, connectionOf(rack))).toContain('"agent"');

@@ -37,7 +37,7 @@ describe("ResourceProgress", () => {
     ]);
   });
 
-  it("ends what Terraform left open", () => {
+  it("fails the steps that Terraform left unfinished", () => {
     const events = played({ type: "apply_start", hook: { resource: { addr }, action: "delete" } });
     expect(events.at(-1)).toMatchObject({
       type: "failed",
@@ -46,13 +46,13 @@ describe("ResourceProgress", () => {
     });
   });
 
-  it("passes warnings on, but not those about castle's own way of calling Terraform", () => {
+  it("forwards warnings, except those caused by the way castle calls Terraform", () => {
     expect(played(warning("Resource targeting is in effect"), warning("Old clock"))).toEqual([
       { type: "warning", message: "Old clock" },
     ]);
   });
 
-  it("survives a line that is no JSON", () => {
+  it("ignores a line that is not JSON", () => {
     expect(parseMessage("panic: runtime error")).toBeUndefined();
   });
 });

@@ -85,14 +85,14 @@ describe("secure boot", () => {
   });
 });
 
-it("a pool's driver replaces the lab's, and Proxmox has none", () => {
+it("a pool's driver overrides the lab's, and is ignored on Proxmox", () => {
   expect(listDrivers("driver: container", "", "castle: home\nhypervisor: { lab: { driver: qemu } }")).toEqual(
     ["qemu", undefined],
   );
   expect(listDrivers("driver: qemu")).toEqual([undefined, undefined]);
 });
 
-it("a lab's virtual machine needs the disk and the memory of one on Proxmox", () => {
+it("a lab's virtual machine has the same minimum disk and memory as one on Proxmox", () => {
   expect(parse("disk: 4GiB, memory: 512MiB", "", LAB).nodes).toHaveLength(2);
   expect(() => parse("driver: qemu, disk: 4GiB, memory: 512MiB", "", LAB)).toThrow(
     /disk .* at least 10GiB.*memory .* at least 1GiB/,

@@ -19,7 +19,7 @@ function resource(type: string, name: string, instance: object): object {
 }
 
 describe("readState", () => {
-  it("takes no file for no resources", async () => {
+  it("returns no resources if the file does not exist", async () => {
     expect(await readState(directory)).toEqual([]);
   });
 
@@ -45,14 +45,14 @@ describe("readState", () => {
     ]);
   });
 
-  it("says what to do with a damaged file", async () => {
+  it("fails with infra/state-unreadable if the file is damaged", async () => {
     await write('{"version": 4, "resour');
     await expect(readState(directory)).rejects.toMatchObject({ code: "infra/state-unreadable" });
   });
 });
 
 describe("protectState", () => {
-  it("takes the state away from other users", async () => {
+  it("makes the state file readable only by its owner", async () => {
     await write("{}");
     await protectState(directory);
     expect((await stat(join(directory, "terraform.tfstate"))).mode & 0o777).toBe(0o600);

@@ -7,7 +7,7 @@ function error(summary: string, detail = "") {
   return { diagnostics: [{ severity: "error" as const, summary, detail }], text: "" };
 }
 
-describe("diagnose", () => {
+describe("translateTerraformError", () => {
   it.each([
     ["received an HTTP 401 response - Reason: authentication failure", "infra/token-rejected"],
     [
@@ -42,7 +42,7 @@ describe("diagnose", () => {
     );
   });
 
-  it("names the machine in question", () => {
+  it("names the affected machine", () => {
     const address = "proxmox_virtual_environment_vm.fortress-cp-1";
     const diagnostics = [{ severity: "error" as const, summary: "oops", detail: "", address }];
     expect(translateTerraformError({ diagnostics, text: "" }, context).message).toContain(
@@ -50,14 +50,14 @@ describe("diagnose", () => {
     );
   });
 
-  it("overlooks warnings", () => {
+  it("ignores warnings", () => {
     const diagnostics = [{ severity: "warning" as const, summary: "HTTP 401 once", detail: "" }];
     expect(translateTerraformError({ diagnostics, text: "" }, context).code).toBe("infra/terraform-failed");
   });
 });
 
-describe("wantsInit", () => {
-  it("knows the words of a folder without the provider", () => {
+describe("needsInit", () => {
+  it("recognizes the errors that a missing provider causes", () => {
     expect(needsInit(error("Required plugins are not installed"))).toBe(true);
     expect(needsInit(error("Inconsistent dependency lock file"))).toBe(true);
     expect(needsInit(error("received an HTTP 401 response"))).toBe(false);

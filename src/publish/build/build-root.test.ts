@@ -14,20 +14,20 @@ const chooseWith = (mebibytes: number) =>
     measure: async (path) => ({ type: (await statfs(path)).type, bavail: mebibytes, bsize: MIB }),
   });
 
-it("is on the disk for a large site, a site's own program, little memory, or where TMPDIR says so", async () => {
+it("the build root is on disk for a large site, a custom command, low memory, or with TMPDIR set", async () => {
   expect(await chooseBuildRoot({ bytes: 80 * MIB }, HUGO, plenty)).toBe(tmpdir());
   expect(await chooseBuildRoot(small, COMMAND, plenty)).toBe(tmpdir());
   expect(await chooseBuildRoot(small, HUGO, { ...plenty, available: 300 * MIB })).toBe(tmpdir());
   expect(await chooseBuildRoot(small, HUGO, { ...plenty, environment: { TMPDIR: tmpdir() } })).toBe(tmpdir());
 });
 
-it("is on the disk where there is no file system in memory", async () => {
+it("the build root is on disk if there is no in-memory file system", async () => {
   expect(await chooseBuildRoot(small, HUGO, { ...plenty, memory: "/nowhere" })).toBe(tmpdir());
   expect(await chooseBuildRoot(small, HUGO, { ...plenty, memory: import.meta.dirname })).toBe(tmpdir());
 });
 
 it.runIf(process.platform === "linux")(
-  "is in memory for a small site that Hugo builds, if there is room",
+  "the build root is in memory for a small Hugo site, if there is room",
   async () => {
     expect(await chooseWith(1024)).toBe("/dev/shm");
     expect(await chooseWith(64)).toBe(tmpdir());

@@ -19,7 +19,7 @@ async function program(path: string, output: string): Promise<string> {
   return file;
 }
 
-describe("Hugo is recognised", () => {
+describe("Hugo is recognized", () => {
   it.each([
     [
       "a release archive",
@@ -35,13 +35,13 @@ describe("Hugo is recognised", () => {
       "one from before 0.81",
       "Hugo Static Site Generator v0.165.0-792EF0F4/extended linux/amd64 BuildDate: unknown",
     ],
-  ])("as %s has it", async (_packer, output) => {
+  ])("in the version output of %s", async (_packer, output) => {
     await program("bin/hugo", output);
     const path = `${join(folder, "bin")}${delimiter}/usr/bin${delimiter}/bin`;
     expect(await findHugo("0.165.0", { PATH: path }, async () => undefined)).toBe("hugo");
   });
 
-  it("as a snap has it: not by the command that hides the folder it would build in", async () => {
+  it("inside a snap, bypassing the launcher that hides the build folder", async () => {
     const launcher = await program("usr/bin/snap", "error: cannot find /tmp");
     const inside = await program(
       "snap/hugo/current/bin/hugo",
@@ -52,7 +52,7 @@ describe("Hugo is recognised", () => {
     expect(await findHugoOnPath(join(folder, "snap/bin"))).toBe(inside);
   });
 
-  it("and something else of that name is not", async () => {
+  it("and another program with that name is not", async () => {
     const other = await program("bin/hugo", "Hugo, a text adventure of 1995");
     expect(await readHugoVersion(other, "/usr/bin:/bin")).toBeUndefined();
   });

@@ -15,7 +15,7 @@ afterEach(() => rm(tree, { recursive: true, force: true }));
 const denied = (url: string) =>
   `WARN  Failed to fetch "${url}": access denied: "${url}" is not whitelisted in policy "security.http.urls"\n`;
 
-it("pages that lack a file of the network say whose", () => {
+it("blocked remote resources cause one warning that lists their hosts", () => {
   const output =
     denied("https://a.example/1.png") + denied("https://a.example/2.png") + denied("https://b.example/");
   expect(remoteWarnings(output)).toEqual([expect.stringContaining("remote: [a.example, b.example]")]);
@@ -71,14 +71,14 @@ describe("an error of Hugo has a hint", () => {
     ],
     [".tool-versions", "nodejs 20.1.0\nhugo extended_0.111.3\n", "0.111.3"],
     ["Dockerfile", "FROM hugomods/hugo:std-0.128.2 AS builder\n", "0.128.2"],
-  ])("the Hugo that %s names", async (file, text, version) => {
+  ])("to use the Hugo version that %s names", async (file, text, version) => {
     await mkdir(dirname(join(tree, file)), { recursive: true });
     await writeFile(join(tree, file), text);
     const hint = await hintFor('no such template "_internal/disqus.html"');
     expect(hint).toContain(`from ${file}: set hugo: "${version}" in castle.lock`);
   });
 
-  it("but not where that is the one that failed", async () => {
+  it("that does not suggest the Hugo version that failed", async () => {
     await writeFile(join(tree, ".tool-versions"), "hugo 0.165.0\n");
     expect(await hintFor('"content/a.md:5:1": no such shortcode')).toBe("fix the site, then commit and push");
   });
@@ -86,7 +86,7 @@ describe("an error of Hugo has a hint", () => {
 
 const TREE = "/tmp/castle-release-x/work/tree";
 
-it("each warning of Hugo is reported once, whole and with its place as the site's author knows it", () => {
+it("each Hugo warning is reported once, in full, with paths relative to the site", () => {
   const output = `WARN  deprecated: .Site.Author was deprecated in Hugo v0.124.0
 Start building sites …
 hugo v0.165.0-0123+extended linux/amd64 BuildDate=unknown
@@ -107,14 +107,14 @@ ignoreLogs = ['warning-goldmark-raw-html']`,
   ]);
 });
 
-it("a theme that warns of every page does not bury the rest", () => {
+it("only the first 20 warnings are shown, and the rest are counted", () => {
   const output = Array.from({ length: 500 }, (_, index) => `WARN  page ${index}`).join("\n");
   const warnings = parseHugoWarnings(output, TREE);
   expect(warnings).toHaveLength(21);
   expect(warnings.at(-1)).toBe("Hugo: 480 more warnings");
 });
 
-it("the warning of a first page without a layout leads, wherever Hugo printed it", () => {
+it("the warning about a home page without a layout is listed first", () => {
   const others = Array.from({ length: 30 }, (_, index) => `WARN  page ${index}`);
   const noLayout = 'found no layout file for "html" for kind "home": You should create a template file';
   const warnings = parseHugoWarnings([...others, `WARN  ${noLayout}`].join("\n"), TREE);
@@ -129,7 +129,7 @@ it("the cause of a failed build is not lost among warnings", () => {
   expect(extractCause("WARN  old\nsh: vite: not found\n", TREE)).toBe("sh: vite: not found");
 });
 
-it("an error is shown from its first line on, however much follows", () => {
+it("a long error is quoted from its first line", () => {
   const advice = Array.from({ length: 30 }, (_none, line) => `Line ${line} of what to do instead`).join("\n");
   const old = `Error: from config: MediaType.Suffix is removed. It was used as way\nto name a type.\n\n${advice}\nTotal in 1 ms`;
   expect(extractCause(old, TREE)).toBe(

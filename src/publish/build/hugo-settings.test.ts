@@ -23,7 +23,7 @@ it("Hugo may fetch from the hosts that castle.lock names, and from no other", ()
     expect(url).not.toMatch(pattern);
 });
 
-it("what a commit fetched is kept for it, and dropped after a month", async () => {
+it("remote resources are cached per commit, and deleted after a month without use", async () => {
   const cache = await mkdtemp(join(tmpdir(), "castle-remote-"));
   try {
     const now = Date.parse("2026-03-01T00:00:00Z");

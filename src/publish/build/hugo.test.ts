@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, it } from "vitest";
 import { cleanSourceMaps } from "./hugo.ts";
 
-it("a source map names no folder of this build or of an earlier one, and keeps all else", async () => {
+it("build folder paths are removed from source maps, and everything else is kept", async () => {
   const output = await mkdtemp(join(tmpdir(), "castle-maps-"));
   try {
     await mkdir(join(output, "css"));

@@ -49,7 +49,7 @@ const secrets: Readonly<Record<string, string>> = {
   "password-in-address": `postgres://blog:s3cretw0rd@db.lan/blog`,
 };
 
-describe("row: secret, .git, .env, key in layer bytes", () => {
+describe("the check for secrets in the output", () => {
   it.each(Object.entries(secrets))("finds a %s and never prints it", async (rule, value) => {
     await put("posts/index.html", `<pre>${value}</pre>`);
     const error = refusal();
@@ -58,7 +58,7 @@ describe("row: secret, .git, .env, key in layer bytes", () => {
     expect(JSON.stringify([error.message, error.hint, error.details])).not.toContain(value.slice(-20));
   });
 
-  it("finds them in files that are not text", async () => {
+  it("finds secrets in binary files", async () => {
     await put("archive.bin", `\u0000\u0001${secrets["age-identity"]}\u0000`);
     expect(refusal().code).toBe("build/secret");
   });
@@ -119,7 +119,7 @@ describe("row: secret, .git, .env, key in layer bytes", () => {
     });
   });
 
-  it("lets a text about secrets be", async () => {
+  it("accepts a text that only describes secrets", async () => {
     await put(
       "posts/index.html",
       "A key begins with -----BEGIN PRIVATE KEY----- and AWS shows AKIAIOSFODNN7EXAMPLE; write https://user:password@host and token: eyJhbGciOi…",
@@ -140,7 +140,7 @@ describe("hidden files", () => {
     expect(warnings).toEqual([expect.stringMatching(/left out: \.htaccess$/)]);
   });
 
-  it("are refused where one is a page", async () => {
+  it("are refused if one of them is a page", async () => {
     await put("posts/.draft.html", "x");
     expect(refusal()).toMatchObject({ code: "build/hidden-file" });
   });
@@ -151,7 +151,7 @@ describe("hidden files", () => {
   });
 });
 
-describe("row: symlink that leaves the root, device, setuid, case-colliding names", () => {
+describe("the check for unsafe files in the output", () => {
   it.each(["/etc/passwd", "../outside", "a/../../outside"])("refuses a link to %s", async (target) => {
     await symlink(target, join(folder, "link"));
     expect(refusal()).toMatchObject({ code: "build/unsafe-file" });
@@ -181,7 +181,7 @@ describe("row: symlink that leaves the root, device, setuid, case-colliding name
     expect(refusal()).toMatchObject({ code: "build/case-collision" });
   });
 
-  it("lets an old address of a page differ from its new one in case only", async () => {
+  it("accepts a redirect page whose path differs from its target only in case", async () => {
     await put("posts/DNS/index.html", "<h1>DNS</h1>");
     await put(
       "posts/dns/index.html",
@@ -190,12 +190,12 @@ describe("row: symlink that leaves the root, device, setuid, case-colliding name
     expect(readOutput({ folder, machinePaths: [] }).files).toHaveLength(3);
   });
 
-  it("knows two ways to write one letter", () => {
+  it("detects names that differ only in Unicode normalization", () => {
     expect(findCollisions(["caf\u00e9.html", "cafe\u0301.html", "tea.html"])).toHaveLength(1);
   });
 });
 
-it("lists files by bytes, with their hashes", async () => {
+it("lists files in byte order, with their hashes", async () => {
   await put("z.html", "");
   await put("B.html", "x");
   const { files } = readOutput({ folder, machinePaths: [] });

@@ -23,7 +23,7 @@ async function put(path: string, content: string): Promise<void> {
   await writeFile(join(output, path), content);
 }
 
-describe("a site's own address", () => {
+describe("a site's base URL is parsed", () => {
   it.each([
     ["https://blog.example.org/", "blog.example.org", ""],
     ["https://me.github.io/notes", "me.github.io", "notes"],
@@ -36,11 +36,11 @@ describe("a site's own address", () => {
     expect(parseBaseURL(baseURL)).toEqual({ baseURL, host, folder });
   });
 
-  it("needs its https://", () => {
+  it("and refused without a scheme", () => {
     expect(() => parseBaseURL("blog.example.org")).toThrow(/lacks https:\/\//);
   });
 
-  it("is read from the site's files where they leave no doubt", () => {
+  it("from the site's files if they are unambiguous", () => {
     expect(
       findPlainBaseURL(['baseURL = "https://blog.example.org/"', "baseurl: https://blog.example.org/"]),
     ).toBe("https://blog.example.org/");
@@ -51,7 +51,7 @@ describe("a site's own address", () => {
 });
 
 describe("a site below a folder of its host", () => {
-  it("lies where its links lead, and at the root for an ingress that takes the folder away", async () => {
+  it("is served both under that folder and at the root, for an ingress that strips the prefix", async () => {
     await put("index.html", "home");
     await put("posts/one/index.html", "one");
     // A section of the folder's own name.
@@ -85,7 +85,7 @@ describe("a site whose pages name another host", () => {
     });
   });
 
-  it("is served with a warning where only machines read that name", async () => {
+  it("is served with a warning if only feeds, sitemaps and canonical URLs name that host", async () => {
     await put(
       "index.html",
       '<link rel=canonical href=https://www.example.org/notes/><link href="https://www.example.org/notes/index.xml" rel="alternate"><a href=/notes/one/>One</a> https://www.example.org/notes/ <a href=https://www.example.org.evil.test/>x</a>',
@@ -96,7 +96,7 @@ describe("a site whose pages name another host", () => {
     expect(await assertSiteHost(output, address, "WWW.example.org")).toEqual([]);
   });
 
-  it("is refused where each language has a host", () => {
+  it("is refused if each language has its own host", () => {
     const hosts = new Map([
       ["en", "https://en.example.org/"],
       ["it", "https://it.example.org/"],

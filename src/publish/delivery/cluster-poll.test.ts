@@ -7,8 +7,8 @@ const silent = () => new CastleError("kubernetes/unreachable", { message: "nobod
 const stayAway = () => Promise.reject(silent());
 const options = { interval: 1, timeout: 10_000, onTimeout: () => new Error("late") };
 
-describe("a cluster that is silent for a moment", () => {
-  it("is asked again, however long it has answered before", async () => {
+describe("polling a cluster", () => {
+  it("retries after a brief outage, regardless of how long it has already run", async () => {
     const silence = 20;
     const advance = useManualClock();
     const began = performance.now();
@@ -26,7 +26,7 @@ describe("a cluster that is silent for a moment", () => {
     expect(answer).toBe("done");
   });
 
-  it("is given up where it stays away, and its silence is no verdict on the release", async () => {
+  it("reports the release as unverified if the cluster stays unreachable", async () => {
     await expect(pollCluster(stayAway, { ...options, silenceTimeout: 0 })).rejects.toMatchObject({
       code: "publish/unverified",
     });
@@ -35,7 +35,7 @@ describe("a cluster that is silent for a moment", () => {
     });
   });
 
-  it("is not asked again where it does not let us", async () => {
+  it("does not retry if access is denied", async () => {
     let asked = 0;
     const look = () => {
       asked += 1;

@@ -17,7 +17,7 @@ const found = (objects: Omit<FluxObjects, "configured">, configured?: FluxObject
   return [sync.source.metadata.name, ...sync.kustomizations.map(({ metadata: { name } }) => name)];
 };
 
-it("is the one nearest to the file, by the source that it follows", () => {
+it("selects the Kustomization closest to the file, and the source that it uses", () => {
   const objects = {
     sources: [source("flux-system"), source("traefik"), source("sites")],
     kustomizations: [
@@ -35,7 +35,7 @@ it("is the one nearest to the file, by the source that it follows", () => {
   expect(found({ ...objects, sources: inside }, configured)).toEqual(["sites", "sites"]);
 });
 
-it("is all that apply the file from one source", () => {
+it("selects all Kustomizations that apply the file from one source", () => {
   const objects = {
     sources: [source("flux-system")],
     kustomizations: [
@@ -47,7 +47,7 @@ it("is all that apply the file from one source", () => {
   expect(found(objects)).toEqual(["flux-system", "root", "sites"]);
 });
 
-it("is whoever applies anything where nobody's folder holds the file", () => {
+it("selects every Kustomization of the source if no path contains the file", () => {
   const objects = {
     sources: [source("flux-system"), source("old", "old")],
     kustomizations: [
@@ -58,7 +58,7 @@ it("is whoever applies anything where nobody's folder holds the file", () => {
   expect(found(objects)).toEqual(["flux-system", "overlay"]);
 });
 
-it("is refused where nobody follows the branch", () => {
+it("fails if no source follows the branch, or no Kustomization uses the source", () => {
   const kustomizations = [kustomization("x", "./", "old")];
   expect(() => found({ sources: [source("old", "old")], kustomizations })).toThrow("follows the branch old");
   expect(() => found({ sources: [source("flux-system")], kustomizations: [] })).toThrow(

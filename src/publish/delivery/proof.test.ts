@@ -26,7 +26,7 @@ const facts = {
   pages: 0,
 };
 
-describe("a pod, asked through the API server", () => {
+describe("a pod that is verified through the API server", () => {
   let cluster: StubApi | undefined;
   afterEach(() => cluster?.close());
 
@@ -45,7 +45,7 @@ describe("a pod, asked through the API server", () => {
     return provePods({ site, signal }, { api: cluster.api }, [{ workload, pods: [pod] }], facts);
   }
 
-  it("is not blamed for what the API server says in its own name", async () => {
+  it("does not fail verification because of the API server's own errors", async () => {
     const proofs = await prove(refusal(500, "etcdserver: leader changed"));
     expect(proofs).toMatchObject([{ pod: "web-1", files: 1 }]);
     cluster?.close();
@@ -54,7 +54,7 @@ describe("a pod, asked through the API server", () => {
     });
   });
 
-  it("is blamed for its own words", async () => {
+  it("fails verification if it returns an error itself", async () => {
     await expect(prove({ status: 503, body: "no page" })).rejects.toMatchObject({
       code: "publish/wrong-bytes",
       message: expect.stringContaining("Pod blog/web-1 returned 503"),
@@ -72,7 +72,7 @@ async function* openDroppingServer(): AsyncGenerator<string> {
   }
 }
 
-describe("the site's own address", () => {
+describe("a site's public endpoint", () => {
   const served = { status: 200, header: () => undefined, bytes: Buffer.from(text) };
   const open: SiteEndpoint = { url: "http://blog.lan/", request: async () => served };
   const silent: SiteEndpoint = {
@@ -80,7 +80,7 @@ describe("the site's own address", () => {
     request: () => Promise.reject(new CastleError("publish/no-answer", { message: "nobody there" })),
   };
 
-  it("is the one that answers, where an ingress has no certificates", async () => {
+  it("is the one that responds, if the ingress has no certificates", async () => {
     expect(await provePublic({ endpoints: [silent, open], signal }, facts)).toEqual({
       url: open.url,
       files: 1,
@@ -88,7 +88,7 @@ describe("the site's own address", () => {
     expect(await provePublic({ endpoints: [], signal }, facts)).toBeUndefined();
   });
 
-  it("may take its time with a file, as long as it is not silent", async () => {
+  it("may send a file slowly, but times out if no data arrives", async () => {
     const server = createServer(({ url }, response) => {
       if (url === "/slow") Readable.from(openDroppingServer()).pipe(response);
       else response.write("a");
@@ -104,7 +104,7 @@ describe("the site's own address", () => {
     server.close();
   });
 
-  it("that nobody answers at serves no wrong bytes", async () => {
+  it("is reported as not responding, not as serving wrong content, if it is closed", async () => {
     const door = createWebEndpoint({ host: "blog.lan", secure: true, at: { host: "127.0.0.1", port: 1 } });
     await expect(door.request("/", signal)).rejects.toMatchObject({ code: "publish/no-answer" });
   });

@@ -49,7 +49,7 @@ const late = ready("False", "GitOperationFailed", "dial tcp: i/o timeout");
 const working = ready("Unknown", "Progressing");
 const fetched = { condition: ready("True", "Succeeded"), status: { artifact: { revision: REVISION } } };
 
-it("Flux may say no once, however late, and fetch the commit then", async () => {
+it("the wait for a source tolerates one failed fetch, even a late one", async () => {
   const cluster = await openFluxStub((at) =>
     at < 5_500 ? { condition: working } : at < 6_500 ? { condition: late } : fetched,
   );
@@ -57,7 +57,7 @@ it("Flux may say no once, however late, and fetch the commit then", async () => 
   await expect(fetching).resolves.toBeUndefined();
 });
 
-it("a lasting error is reported in seconds, with Flux' words", async () => {
+it("a persistent fetch error is reported within seconds, with Flux's message", async () => {
   const began = performance.now();
   const refused = waitForSource(
     context,
@@ -75,7 +75,7 @@ it("a lasting error is reported in seconds, with Flux' words", async () => {
 const status = { lastAttemptedRevision: REVISION };
 const failed = { condition: ready("False", "BuildFailed", "no such file"), status };
 
-it("what Flux could not apply at its first attempt may be applied at the next", async () => {
+it("the wait for a Kustomization succeeds if the second attempt to apply succeeds", async () => {
   const applied = { condition: fetched.condition, status: { lastAppliedRevision: REVISION } };
   const says = (at: number) => (at < 1_000 ? failed : at < 2_000 ? { condition: working, status } : applied);
   const taken = waitForKustomizations(
@@ -93,7 +93,7 @@ it("repeated failures to apply are reported, also between two attempts", async (
   await expect(taken).rejects.toMatchObject({ message: expect.stringContaining("no such file") });
 });
 
-it("before anything is changed one that is not ready is looked at again", async () => {
+it("a source that is not ready is checked again before anything is changed", async () => {
   const remote = { url: URL, branch: "main" };
   const find = async (says: (at: number) => FluxStatus) => {
     const to = { cluster: await openFluxStub(says), signal };

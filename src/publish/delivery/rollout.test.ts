@@ -134,13 +134,13 @@ describe("a rollout", () => {
   }
   const done = deployment({ ready: 1 });
 
-  it("goes on where the API server has no leader of etcd for a moment, or too much to do", async () => {
+  it("continues if the API server briefly has no etcd leader or is overloaded", async () => {
     const away = [refusal(500, "etcdserver: leader changed"), refusal(429, "too many requests")];
     const rolled = await watch({ deployments: [...away, done], pods: [[pod()]] });
     expect(rolled.map(({ pods }) => pods.length)).toEqual([1]);
   });
 
-  it("quotes Flux' error if an attempt that had begun fails", async () => {
+  it("quotes Flux's error if an attempt that had begun fails", async () => {
     const advance = useManualClock();
     const message = 'Widget/blog/one dry-run failed: no matches for kind "Widget"';
     const fluxStatus = {
@@ -152,7 +152,7 @@ describe("a rollout", () => {
     ).rejects.toMatchObject({ code: "publish/flux", message: expect.stringContaining(message) });
   });
 
-  it("ends before its timeout if no node takes a pod", async () => {
+  it("fails before its timeout if a pod is unschedulable", async () => {
     const advance = useManualClock();
     const conditions = [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }];
     const pods = [[{ ...pod(), status: { conditions } }]];
@@ -161,21 +161,21 @@ describe("a rollout", () => {
     ).rejects.toMatchObject({ details: { reason: "Unschedulable" } });
   });
 
-  it("says at once that the kubeconfig may not look", async () => {
+  it("reports immediately that the kubeconfig lacks read access", async () => {
     await expect(watch({ deployments: [refusal(403, "deployments is forbidden")] })).rejects.toMatchObject({
       code: "publish/unverified",
       message: expect.stringContaining("deployments is forbidden"),
     });
   });
 
-  it("ends where somebody's next release has taken its place", async () => {
+  it("is reported as superseded if another release has replaced it", async () => {
     const deployments = [deployment(), deployment({ image: OLD })];
     await expect(watch({ deployments, pods: [[pod({ ready: false })]] })).rejects.toMatchObject({
       code: "publish/superseded",
     });
   });
 
-  it("fails by what its own ReplicaSet says", async () => {
+  it("fails with the error of its own ReplicaSet", async () => {
     const conditions = [refused];
     const replicasets = [replicaSet(2, { conditions }), replicaSet(1, { image: OLD })];
     await expect(watch({ deployments: [deployment({ conditions })], replicasets })).rejects.toMatchObject({
@@ -184,7 +184,7 @@ describe("a rollout", () => {
     });
   });
 
-  it("is not blamed for what an earlier ReplicaSet and its pods complain of, nor for a deadline missed before", async () => {
+  it("ignores the errors of an earlier ReplicaSet and its pods, and an earlier missed deadline", async () => {
     const conditions = [refused, late("2026-01-01T00:00:00Z")];
     const replicasets = [replicaSet(1, { conditions: [refused] }), replicaSet(2)];
     const crashing = pod({ of: "r1", ready: false, waiting: "CrashLoopBackOff" });
@@ -193,7 +193,7 @@ describe("a rollout", () => {
     expect(rolled.map(({ pods }) => pods.map(({ metadata }) => metadata.name))).toEqual([["web-r2"]]);
   });
 
-  it("fails by a deadline that is missed while it is watched", async () => {
+  it("fails if it misses its deadline while it is watched", async () => {
     const deployments = ["2026-01-01T00:00:00Z", "2026-01-01T00:10:00Z"].map((time) =>
       deployment({ conditions: [late(time)] }),
     );
@@ -237,14 +237,14 @@ const production = [
   { kind: "Kustomization", metadata: { name: "production", namespace: "flux-system" } },
 ] as const;
 
-it("is what comes from the Kustomization that applies the manifest, not staging beside it", () => {
+it("includes workloads of the Kustomization that applies the manifest, but not those of staging", () => {
   expect(isAppliedBy(labels("kustomize", "production"), production, undefined)).toBe(true);
   expect(isAppliedBy(labels("kustomize", "staging"), production, undefined)).toBe(false);
   expect(isAppliedBy(labels("kustomize", "production", "other"), production, undefined)).toBe(false);
   expect(isAppliedBy({ labels: {} }, production, undefined)).toBe(false);
 });
 
-it("is what comes from the Kustomization or the HelmRelease in which the image is named", () => {
+it("includes workloads of the Kustomization or HelmRelease that names the image", () => {
   const kustomization = { kind: "Kustomization", name: "apps", namespace: "flux-system" };
   expect(isAppliedBy(labels("kustomize", "apps"), production, kustomization)).toBe(true);
   const release = { kind: "HelmRelease", name: "blog" };

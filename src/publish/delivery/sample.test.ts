@@ -3,7 +3,7 @@ import { sampleFiles } from "./sample.ts";
 
 const file = (path: string, bytes: number) => ({ path, bytes, sha256: "" });
 
-it("a server is tried by its first page and small texts, not by what takes long to arrive", () => {
+it("the sample contains the home page and small text files, but no large files", () => {
   const films = Array.from({ length: 20 }, (_, index) => file(`films/${index}.mp4`, 50_000_000));
   const pages = Array.from({ length: 20 }, (_, index) => file(`posts/${index}/index.html`, 9_000));
   const all = [...films, file("all.js", 3_000_000), file("index.html", 900_000), ...pages];

@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import { expect, it } from "vitest";
 import { createWebEndpoint } from "./site-endpoint.ts";
 
-it("a response that is longer than wanted fails, and is not read to its end", async () => {
+it("a response that exceeds the size limit fails, and is not read to its end", async () => {
   const server = createServer((request, response) => {
     response.end(request.url === "/long" ? Buffer.alloc(1_000_000) : "short");
   });

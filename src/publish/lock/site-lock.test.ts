@@ -15,7 +15,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true, force: true }));
 
-it("comes back as it was written (property)", () => {
+it("a rendered lock is parsed back unchanged (property)", () => {
   const output = fc.stringMatching(/^[a-z]{1,5}(?:\/[a-z]{1,5})?$/);
   const build: fc.Arbitrary<Pick<SiteLock, "build" | "hugo" | "remote">> = fc.oneof(
     fc.constant({ build: { kind: "hugo" as const }, hugo: "0.165.0" }),
@@ -61,7 +61,7 @@ it.each([
   ],
   [`layout: 1\nbase: ${BASE}\nbuild: none\nremote: [a.lan]\n`, 4, "only allowed with `build: hugo`"],
   [`layout: 1\nlayout: 1\n`, 2, "unique"],
-])("names the line of a fault: %s", (text, line, message) => {
+])("an invalid lock is reported with the line of the error: %s", (text, line, message) => {
   const parsed = parseSiteLock(text);
   expect(parsed).toMatchObject({
     ok: false,
@@ -69,7 +69,7 @@ it.each([
   });
 });
 
-it("sees what kind of site lies in a folder, and keeps what a person wrote", async () => {
+it("a lock detects the kind of site in a folder, and keeps the user's settings", async () => {
   const digest = `sha256:${"cd".repeat(32)}`;
   const base = `castle.local/nginx-base@${digest}`;
   const wishes = { folder, chooseBase: async () => base, hugo: "0.165.0" };
@@ -92,7 +92,7 @@ it("sees what kind of site lies in a folder, and keeps what a person wrote", asy
 
 const digestOf = (hex: string) => `sha256:${hex.repeat(32)}`;
 
-it("pins this machine's base of today, and leaves alone one that a person chose", async () => {
+it("a lock pins the current default base, and keeps a base that the user chose", async () => {
   const pin = (hex: string) =>
     planSiteLock({ folder, chooseBase: async () => `castle.local/nginx-base@${digestOf(hex)}`, hugo: "" });
   const { path, text } = await pin("01");

@@ -106,7 +106,7 @@ async function listing(release: Packed, kind: string): Promise<string[]> {
 }
 
 describe("the image of a release", () => {
-  it("has four layers, each with what belongs into it", async () => {
+  it("has four layers, each with the expected files", async () => {
     const release = await pack(PAGES);
     expect(release.layers.map(({ kind }) => kind)).toEqual(["base", "config", "assets", "html"]);
     const names = async (kind: string) =>
@@ -132,7 +132,7 @@ describe("the image of a release", () => {
     expect(await names("config")).toContain("etc/nginx/conf.d/default.conf");
   });
 
-  it("is owned by root, readable by all, and unpacks to the very bytes", async () => {
+  it("is owned by root, is readable by all, and unpacks to the original bytes", async () => {
     const release = await pack(PAGES);
     for (const kind of ["config", "assets", "html"]) {
       for (const line of await listing(release, kind)) {
@@ -147,7 +147,7 @@ describe("the image of a release", () => {
     expect(gunzipSync(copy).toString()).toBe(PAGES["index.html"]);
   });
 
-  it("names digests that its blobs have", async () => {
+  it("has digests that match its blobs", async () => {
     const release = await pack(PAGES);
     const image = await readLayoutImage(release.layout);
     expect(image.manifest.descriptor.digest).toBe(release.digest);
@@ -162,7 +162,7 @@ describe("the image of a release", () => {
     }
   });
 
-  it("keeps the base's way to run, and says where it comes from", async () => {
+  it("keeps the base's runtime settings, and records its source", async () => {
     const release = await pack(PAGES);
     const image = await readLayoutImage(release.layout);
     const config = JSON.parse(await readFile(blobFile(release.layout, image.config.digest), "utf8"));
@@ -215,7 +215,7 @@ describe("the digest", () => {
     });
   });
 
-  it("does not hang on times, modes, order, path or cache", async () => {
+  it("does not depend on times, modes, order, path or cache", async () => {
     const first = await pack(PAGES);
     const folder = join(home, "elsewhere and with a blank");
     for (const [path, content] of Object.entries(PAGES).toReversed()) {
@@ -228,7 +228,7 @@ describe("the digest", () => {
     expect((await packFolder(folder, "cache")).digest).toBe(first.digest);
   });
 
-  it("is another for another commit, with the same layers of pages", async () => {
+  it("differs for another commit, while the page layers are reused", async () => {
     const [first, second] = [
       await pack(PAGES),
       await pack(PAGES, "cache", { ...source, commit: "a".repeat(40) }),
@@ -248,7 +248,7 @@ describe("the digest", () => {
     expect(layer(second, "html").digest).not.toBe(layer(first, "html").digest);
   });
 
-  it("follows from the pages: equal pages and nothing else give an equal digest (property)", async () => {
+  it("is equal for equal pages, and differs for different ones (property)", async () => {
     const name = fc.stringMatching(/^[a-z]{1,3}(?:\/[a-z]{1,3})?\.(?:html|css|png|txt)$/);
     const content = fc.oneof(fc.string({ maxLength: 3000 }), fc.uint8Array({ maxLength: 3000 }));
     await fc.assert(
@@ -269,8 +269,8 @@ describe("the digest", () => {
   });
 });
 
-describe("times of files", () => {
-  it("differ where content of the same size differs, and only there", async () => {
+describe("file modification times", () => {
+  it("differ only for files whose content differs, even at the same size", async () => {
     const [first, second] = [
       await pack({ "a.html": "<p>one</p>", "b.html": "<p>same</p>" }),
       await pack({ "a.html": "<p>two</p>", "b.html": "<p>same</p>" }),
@@ -281,8 +281,8 @@ describe("times of files", () => {
   });
 });
 
-describe("kept layers", () => {
-  it("that are damaged are made again", async () => {
+describe("cached layers", () => {
+  it("are rebuilt if they are damaged", async () => {
     const first = await pack(PAGES);
     const { digest } = layer(first, "html");
     await writeFile(join(home, "cache/layers/blobs", digest.slice(7)), "damaged");

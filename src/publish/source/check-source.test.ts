@@ -61,7 +61,7 @@ describe("a source that can be published", () => {
     expect((await checkSource(source.access)).branch).toBe("main");
   });
 
-  it("may be behind what others pushed and this repository has never seen", async () => {
+  it("may be behind commits on its remote that it has not fetched", async () => {
     const other = join(source.home, "other");
     await run("git", ["clone", "-q", source.remote, other]);
     await source.gitIn(other, "commit", "-q", "--allow-empty", "-m", "Others");
@@ -82,7 +82,7 @@ describe("a source that can be published", () => {
     expect((await checkSource(source.access)).subject).toBe("Theme");
   });
 
-  it("warns of files that Git ignores by its own flags (row: assume-unchanged, skip-worktree)", async () => {
+  it("warns of files that are marked assume-unchanged or skip-worktree", async () => {
     await source.git("update-index", "--assume-unchanged", "index.md");
     await source.git("update-index", "--skip-worktree", "posts/a.md");
     await source.write({ "index.md": "edited\n", "posts/a.md": "edited\n" });
@@ -91,15 +91,15 @@ describe("a source that can be published", () => {
     expect(warnings[0]).toContain("index.md, posts/a.md");
   });
 
-  it("keeps a password in the remote's address to itself", async () => {
+  it("does not expose a password in the remote's URL", async () => {
     await source.git("config", `url.${source.remote}.insteadOf`, "https://me:hunter2@git.example/site.git");
     await source.git("remote", "set-url", "origin", "https://me:hunter2@git.example/site.git");
     expect(JSON.stringify(await checkSource(source.access))).not.toContain("hunter2");
   });
 });
 
-describe("a source that cannot be published", () => {
-  it("names changed paths (row: dirty)", async () => {
+describe("a source is refused", () => {
+  it("if it has changed files, which are listed", async () => {
     await source.write({ "index.md": "edited\n" });
     await rm(join(source.folder, "posts/a.md"));
     const error = await refusal();
@@ -109,7 +109,7 @@ describe("a source that cannot be published", () => {
     expect(error.message).toContain("Nothing was built or pushed");
   });
 
-  it("is seen from a folder below it as from anywhere (row: dirty)", async () => {
+  it("if it has changed files, also when castle runs in a subfolder", async () => {
     const folder = join(source.folder, "posts");
     const before = cwd();
     chdir(folder);
@@ -124,7 +124,7 @@ describe("a source that cannot be published", () => {
     }
   });
 
-  it("names paths that Git does not know (row: untracked), but none that it ignores", async () => {
+  it("if it has untracked files, which are listed without the ignored ones", async () => {
     await source.commit({ ".gitignore": "/public/\n" });
     await source.git("push", "-q");
     await source.write({ "posts/neu ß.md": "x", "public/index.html": "x" });
@@ -134,12 +134,12 @@ describe("a source that cannot be published", () => {
     expect(error.message).not.toContain("public");
   });
 
-  it("names the old and the new path of a rename once", async () => {
+  it("if it has a renamed file, which is listed once", async () => {
     await source.git("mv", "index.md", "start.md");
     expect((await refusal()).details["faults"]).toEqual([expect.objectContaining({ paths: ["start.md"] })]);
   });
 
-  it("is in the middle of a merge (row: merge or rebase under way)", async () => {
+  it("during a merge", async () => {
     await source.git("switch", "-q", "-c", "other");
     await source.commit({ "index.md": "theirs\n" });
     await source.git("switch", "-q", "main");
@@ -150,7 +150,7 @@ describe("a source that cannot be published", () => {
     expect(error.hint).toContain("git merge --abort");
   });
 
-  it("is in the middle of a rebase (row: merge or rebase under way)", async () => {
+  it("during a rebase", async () => {
     await source.git("switch", "-q", "-c", "other");
     await source.commit({ "index.md": "theirs\n" });
     await source.git("switch", "-q", "main");
@@ -159,18 +159,18 @@ describe("a source that cannot be published", () => {
     expect((await refusal()).message).toContain("a rebase is in progress");
   });
 
-  it("is on no branch (row: detached HEAD)", async () => {
+  it("if HEAD is detached", async () => {
     await source.git("switch", "-q", "--detach");
     const error = await refusal();
     expect(error).toMatchObject({ code: "source/detached", hint: "git switch BRANCH" });
   });
 
-  it("has a commit that the remote has not (row: unpushed)", async () => {
+  it("if it has an unpushed commit", async () => {
     await source.commit({ "posts/b.md": "b\n" });
     expect(await refusal()).toMatchObject({ code: "source/unpushed", hint: "git push" });
   });
 
-  it("has a commit that was pushed and is gone from the remote since (row: unpushed)", async () => {
+  it("if a pushed commit has since been removed from the remote", async () => {
     await source.commit({ "posts/b.md": "b\n" });
     await source.git("push", "-q");
     await source.gitIn(source.remote, "update-ref", "refs/heads/main", "main~1");
@@ -178,7 +178,7 @@ describe("a source that cannot be published", () => {
     expect(await refusal()).toMatchObject({ code: "source/unpushed" });
   });
 
-  it("follows no branch (row: no upstream)", async () => {
+  it("if its branch has no upstream", async () => {
     await source.git("branch", "--unset-upstream");
     expect(await refusal()).toMatchObject({
       code: "source/no-upstream",
@@ -186,7 +186,7 @@ describe("a source that cannot be published", () => {
     });
   });
 
-  it("lacks its older commits (row: shallow)", async () => {
+  it("if it is a shallow clone", async () => {
     await source.commit({ "posts/b.md": "b\n" });
     await source.git("push", "-q");
     const shallow = join(source.home, "shallow");
@@ -194,7 +194,7 @@ describe("a source that cannot be published", () => {
     expect(await refusal(shallow)).toMatchObject({ code: "source/shallow" });
   });
 
-  it("lacks a submodule's commit (row: missing submodule)", async () => {
+  it("if a submodule's commit is missing", async () => {
     await theme();
     const clone = join(source.home, "clone");
     await run("git", ["clone", "-q", source.remote, clone]);
@@ -206,7 +206,7 @@ describe("a source that cannot be published", () => {
     expect(error.message).toContain("themes/plain");
   });
 
-  it("lacks a theme that was added as a plain folder, whose address Git does not know", async () => {
+  it("if it lacks a nested theme repository that has no URL in .gitmodules", async () => {
     await theme();
     const commit = (await source.git("rev-parse", "HEAD:themes/plain")).trim();
     await source.git("rm", "-q", "--cached", ".gitmodules");
@@ -222,7 +222,7 @@ describe("a source that cannot be published", () => {
     expect(await checkSource({ ...source.access, folder: clone })).toMatchObject({ warnings: [] });
   });
 
-  it("needs no submodule that the spec skips, there or not", async () => {
+  it("for a missing or changed submodule only if the spec does not skip it", async () => {
     await theme();
     const clone = join(source.home, "clone");
     await run("git", ["clone", "-q", source.remote, clone]);
@@ -238,7 +238,7 @@ describe("a source that cannot be published", () => {
     await expect(skipping(source.folder, "themes/other")).rejects.toMatchObject({ code: "source/dirty" });
   });
 
-  it("has a submodule's commit that only this machine has (row: unpushed)", async () => {
+  it("if a submodule has an unpushed commit", async () => {
     await theme();
     await source.gitIn(join(source.folder, "themes/plain"), "commit", "-q", "--allow-empty", "-m", "Here");
     await source.git("commit", "-q", "-a", "-m", "Theme of here");
@@ -246,7 +246,7 @@ describe("a source that cannot be published", () => {
     expect((await refusal()).message).toContain("submodule themes/plain has not been pushed");
   });
 
-  it("has only the pointer of a large file (row: LFS pointer)", async () => {
+  it("if it has only the pointer of an LFS file", async () => {
     const pointer = `version https://git-lfs.github.com/spec/v1\noid sha256:${"4d".repeat(32)}\nsize 12345\n`;
     await source.commit({ "static/film.mp4": pointer });
     await source.git("push", "-q");
@@ -255,22 +255,22 @@ describe("a source that cannot be published", () => {
     expect(error.message).toContain("static/film.mp4");
   });
 
-  it("cannot ask its remote", async () => {
+  it("if its remote is unreachable", async () => {
     await source.git("remote", "set-url", "origin", join(source.home, "gone.git"));
     expect(await refusal()).toMatchObject({ code: "source/remote", exitCode: 10 });
   });
 
-  it("has no commit", async () => {
+  it("if it has no commit", async () => {
     const empty = join(source.home, "empty");
     await run("git", ["init", "-q", empty]);
     expect(await refusal(empty)).toMatchObject({ code: "source/no-commit" });
   });
 
-  it("is no repository", async () => {
+  it("if it is not a repository", async () => {
     expect(await refusal(source.home)).toMatchObject({ code: "source/not-a-repository" });
   });
 
-  it("reports all its faults at once", async () => {
+  it("with all of its faults in one error", async () => {
     await source.commit({ "posts/b.md": "b\n" });
     await source.write({ "index.md": "edited\n", "new.md": "new\n" });
     const { message } = await refusal();

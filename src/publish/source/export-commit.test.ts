@@ -53,7 +53,7 @@ it("keeps bytes that attributes and settings would change", async () => {
   expect(await exported("c.no")).toBe("here\n");
 });
 
-it("gives modes that no umask changes, the commit's time, and links as they are", async () => {
+it("exports fixed modes regardless of the umask, the commit's time, and unchanged links", async () => {
   await run("chmod", ["+x", join(source.folder, "run.sh")]);
   await symlink("index.md", join(source.folder, "start.md"));
   await source.commit({ "deep/er/file.md": "x" });
@@ -72,7 +72,7 @@ it("gives modes that no umask changes, the commit's time, and links as they are"
   expect(await readlink(join(target, "start.md"))).toBe("index.md");
 });
 
-it("brings a theme that is a submodule, and the history for whoever asks for a page's last commit", async () => {
+it("exports a theme that is a submodule, and the history that gives a page's last commit", async () => {
   const theme = join(source.home, "theme");
   await run("git", ["init", "-q", "--template=", theme]);
   await writeFile(join(theme, "theme.toml"), "name = 'plain'\n");
@@ -86,7 +86,7 @@ it("brings a theme that is a submodule, and the history for whoever asks for a p
   expect(log).toBe("By hand");
 });
 
-it("brings a large file's content where Git LFS has it, if it is the right one", async () => {
+it("exports the content of an LFS file if it matches its hash", async () => {
   const content = "film".repeat(1000);
   const oid = createHash("sha256").update(content).digest("hex");
   const pointer = `version https://git-lfs.github.com/spec/v1\noid sha256:${oid}\nsize ${content.length}\n`;
@@ -103,7 +103,7 @@ it("brings a large file's content where Git LFS has it, if it is the right one",
   expect(await exported("film.mp4")).toBe(content);
 });
 
-it("takes a folder of a repository without its neighbours, and with the history of its files", async () => {
+it("exports only the selected folder of a repository, with the history of its files", async () => {
   await source.commit({ "blog/index.md": "blog\n", "blog/posts/a.md": "a\n" });
   const facts = { ...(await factsOfHead()), folder: join(source.folder, "blog") };
   const site = await exportCommit(facts, target, access);

@@ -68,7 +68,7 @@ test("a name for a new node renames no other, and must be free", () => {
   expect(() => scale(POOLS, { web: 2 }, ["oak"])).toThrow("would not be valid");
 });
 
-test("a former text comes back only if it keeps the names of the nodes", () => {
+test("an earlier text of the spec is restored only if it keeps the names of the nodes", () => {
   const grown = scale(POOLS, { web: 3 }, ["fir", "yew"]);
   expect(scale(grown, { web: 1 }, [], [POOLS])).toBe(POOLS);
   const unnamed = scale(POOLS, { web: 2 });

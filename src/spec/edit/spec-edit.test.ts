@@ -34,7 +34,7 @@ describe("scale", () => {
     expect(changed(text, scaled(text, { controlPlanes: 1 }))).toEqual(["-     count: 3", "+     count: 1"]);
   });
 
-  it("moves nobody who stands: control planes go round the workers", () => {
+  it("keeps the addresses of existing nodes, and new control planes skip those of the workers", () => {
     const after = castleOf(scaled(shortest, { controlPlanes: 5 }));
     expect(Object.fromEntries(layoutOf(after).nodes)).toMatchObject({
       controlPlanes: [211, 212, 213, 216, 217].map((last) => `192.168.1.${last}`),
@@ -42,7 +42,7 @@ describe("scale", () => {
     });
   });
 
-  it("leads back to what was written, also beside another change", () => {
+  it("restores the original text when it is reversed, also together with another change", () => {
     const written = `${shortest}nodes:\n  controlPlanes: { count: 3, cores: 2 } # odd\n  workers: { count: 2 }\n`;
     const five = scaled(written, { controlPlanes: 5 });
     const back = (counts: Counts) => {
@@ -58,16 +58,16 @@ describe("scale", () => {
     );
   });
 
-  it("goes round an address in quarantine", () => {
+  it("skips an address in quarantine", () => {
     const after = castleOf(scaled(shortest, { workers: 3 }, ["192.168.1.216"]));
     expect(layoutOf(after).nodes.get("workers")).toEqual(["192.168.1.214", "192.168.1.215", "192.168.1.217"]);
   });
 
-  it("does not make an even number of control planes", () => {
+  it("refuses an even number of control planes", () => {
     expect(() => scaled(shortest, { controlPlanes: 2 })).toThrow(/expected an odd number/);
   });
 
-  it("to no workers and back", () => {
+  it("removes all workers and adds them again", () => {
     const text = `${shortest}nodes: { workers: { addresses: [192.168.1.219] } }\n`;
     const none = scaled(text, { workers: 0 });
     expect(none).toBe(`${shortest}nodes: { workers: { count: 0 } }\n`);
@@ -107,7 +107,7 @@ describe("shift", () => {
   });
 });
 
-describe("any numbers", () => {
+describe("scaling to any node counts", () => {
   const specs = [
     shortest,
     renderTemplate("fortress", "lab"),
@@ -115,7 +115,7 @@ describe("any numbers", () => {
     `${shortest}gitops: {}\nnodes:\n  controlPlanes: { addresses: [192.168.1.3, 192.168.1.9, 192.168.1.20] }\n  workers: { count: 3 }\n`,
   ];
 
-  it("keep everybody's address, name, MAC and VM ID", () => {
+  it("keeps the address, name, MAC and VM ID of every remaining node", () => {
     const numbers = record({
       text: constantFrom(...specs),
       controlPlanes: constantFrom(1, 3, 5, 7),

@@ -13,14 +13,14 @@ it("changes a version and no other byte", () => {
   expect(edited.castle.kubernetes.version).toBe("v1.34.4");
 });
 
-it("adds a version that was a default, and leaves one that is said already", () => {
+it("adds a version that was a default, and changes nothing the second time", () => {
   const text = "castle: fortress\nhypervisor: lab\n";
   const edited = edit(text, { talos: "v1.12.6" });
   expect(lineDifference(text, edited.text)).toEqual(["+ talos: { version: v1.12.6 }"]);
   expect(edit(edited.text, { talos: "v1.12.6" }).text).toBe(edited.text);
 });
 
-it("refuses versions that do not go together", () => {
+it("refuses incompatible versions", () => {
   const text = "castle: fortress\nhypervisor: lab\n";
   expect(() => edit(text, { kubernetes: "v1.38.0" })).toThrow("kubernetes.version is v1.38.0");
 });

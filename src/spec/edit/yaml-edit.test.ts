@@ -5,7 +5,7 @@ const COUNT = ["nodes", "workers", "count"] as const;
 const FROM = ["nodes", "workers", "from"] as const;
 const LIST = ["nodes", "workers", "addresses"] as const;
 
-describe("a value that stands there", () => {
+describe("an existing value is replaced in place", () => {
   it.each([
     ["nodes:\n  workers:\n    count: 2 # two\n", "nodes:\n  workers:\n    count: 3 # two\n"],
     ["nodes: {workers: {count:  2,cores: 4}}\n", "nodes: {workers: {count:  3,cores: 4}}\n"],
@@ -14,13 +14,13 @@ describe("a value that stands there", () => {
     expect(editYaml(before, [{ path: COUNT, value: 3 }])).toBe(after);
   });
 
-  it("keeps its quotes", () => {
+  it("and keeps its quotes", () => {
     const text = `nodes:\n  workers: { from: '10.0.0.1' , count: 1 }`;
     expect(editYaml(text, [{ path: FROM, value: "10.0.0.9" }])).toBe(text.replace("10.0.0.1", "10.0.0.9"));
   });
 });
 
-describe("a value that is missing", () => {
+describe("a missing value is inserted", () => {
   it.each([
     ["castle: a\n", "castle: a\nnodes: { workers: { count: 3 } }\n"],
     ["castle: a", "castle: a\nnodes: { workers: { count: 3 } }"],
@@ -67,7 +67,7 @@ describe("a list", () => {
   });
 });
 
-it("takes a key away with its line, or with its comma", () => {
+it("a key is removed with its line or its comma", () => {
   const gone = [{ path: COUNT, value: undefined }];
   expect(editYaml("nodes:\n  workers:\n    count: 2 # two\n    cores: 4\n", gone)).toBe(
     "nodes:\n  workers:\n    cores: 4\n",

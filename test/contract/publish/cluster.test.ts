@@ -7,8 +7,7 @@ import { openRegistry, type TestRegistry } from "../../fixtures/registry.ts";
 import { ClusterWorld, SOURCE, untilCommitted } from "./cluster-world.ts";
 import { COMMITS, manifest, SITE, tagOf, World } from "./world.ts";
 
-/** publish.md's rows of the cluster, whose objects are put into the states: each test is called as its row. */
-describe.skipIf(!canRunLab)("a release and its cluster", () => {
+describe.skipIf(!canRunLab)("a release to a cluster", () => {
   let registry: TestRegistry;
   let cluster: ClusterWorld;
   let world: World;
@@ -44,7 +43,7 @@ describe.skipIf(!canRunLab)("a release and its cluster", () => {
       { spec: { ref: { branch: "main" } } },
       /follows the branch other, but castle commits to main/,
     ],
-  ])("Flux %s: 10 in preflight", async (_what, wrong, right, message) => {
+  ])("exits with code 10 in preflight for the Flux source: %s", async (_what, wrong, right, message) => {
     await cluster.patch(SOURCE, wrong);
     const failed = world.publish(COMMITS.first, cluster.cluster);
     await expect(failed).rejects.toMatchObject({
@@ -56,7 +55,7 @@ describe.skipIf(!canRunLab)("a release and its cluster", () => {
     await cluster.patch(SOURCE, right);
   });
 
-  it("PSS denial, quota: 50 at once with the text", async () => {
+  it("exits with code 50 immediately if its pods are denied, and quotes the reason", async () => {
     const denied = 'pods "web-1" is forbidden: exceeded quota: small, requested: pods=1';
     const conditions = [{ type: "ReplicaFailure", status: "True", reason: "FailedCreate", message: denied }];
     await expect(publishAnd(COMMITS.first, { conditions })).rejects.toMatchObject({
@@ -71,7 +70,7 @@ describe.skipIf(!canRunLab)("a release and its cluster", () => {
   it.each([
     ["ImagePullBackOff", "Back-off pulling image", "Failed to pull image: unauthorized"],
     ["CrashLoopBackOff", "back-off 10s restarting", "nginx: [emerg] no such file"],
-  ])("%s: 50 at once with the event's text", async (reason, message, event) => {
+  ])("exits with code 50 immediately on %s, and quotes the event", async (reason, message, event) => {
     const commit = reason === "ImagePullBackOff" ? COMMITS.second : COMMITS.third;
     const [publishing] = await untilCommitted(world, () => world.publish(commit, cluster.cluster));
     const owner = await cluster.settle(world, { conditions: [] });
@@ -118,7 +117,7 @@ describe.skipIf(!canRunLab)("a release and its cluster", () => {
     await cluster.server.api.call({ method: "DELETE", path: `${pods}/${name}?gracePeriodSeconds=0` });
   });
 
-  it("someone commits after us, without our digest: superseded", async () => {
+  it("is superseded if a later commit does not contain its digest", async () => {
     await world.remote.commit({
       "clusters/fortress/blog.yaml": manifest(`${SITE.image}:${tagOf(COMMITS.first)}`),
     });
@@ -132,7 +131,7 @@ describe.skipIf(!canRunLab)("a release and its cluster", () => {
     await expect(publishing).rejects.toMatchObject({ code: "publish/superseded", exitCode: 50 });
   });
 
-  it("cluster unreachable: 10 before anything is changed", async () => {
+  it("exits with code 10 before any change if the cluster is unreachable", async () => {
     const gone = new KubernetesApi(
       new Secret(cluster.server.kubeconfig.reveal().replace(/127\.0\.0\.1:\d+/, "127.0.0.1:1")),
     );

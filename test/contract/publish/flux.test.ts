@@ -18,7 +18,6 @@ const condition = (status: string, message: string) => ({
   lastTransitionTime: "2026-01-01T00:00:00Z",
 });
 
-/** publish.md's rows between the commit and the pods: each test is called as its row. */
 describe.skipIf(!canRunLab)("a release on its way into the cluster", () => {
   let registry: TestRegistry;
   let cluster: ClusterWorld;
@@ -42,7 +41,7 @@ describe.skipIf(!canRunLab)("a release on its way into the cluster", () => {
     await world.close();
   });
 
-  it("Flux not ready: 10 in preflight with the condition's text", async () => {
+  it("exits with code 10 in preflight if Flux is not ready, and quotes the condition", async () => {
     const conditions = [condition("False", "failed to checkout: authentication required")];
     await cluster.patch(`${SOURCE}/status`, { status: { conditions } });
     const before = await world.remote.commits();
@@ -56,7 +55,7 @@ describe.skipIf(!canRunLab)("a release on its way into the cluster", () => {
     expect(await world.remote.commits()).toBe(before);
   });
 
-  it("Flux not ready later: 50 with the condition's text", async () => {
+  it("exits with code 50 if Flux fails after the commit, and quotes the condition", async () => {
     const [publishing] = await untilCommitted(world, () => world.publish(COMMITS.second, cluster.cluster));
     const conditions = [condition("False", "failed to checkout: i/o timeout")];
     await cluster.patch(`${SOURCE}/status`, { status: { conditions } });
@@ -69,7 +68,7 @@ describe.skipIf(!canRunLab)("a release on its way into the cluster", () => {
     });
   });
 
-  it("quota with --auto-rollback: commits forward to the previous release", async () => {
+  it("commits the previous release with --auto-rollback if it exceeds a quota", async () => {
     const delivery = await world.delivery({ cluster: cluster.cluster, timeout: 8_000 });
     const options = world.options(COMMITS.second, { autoRollback: true });
     const [publishing] = await untilCommitted(world, () => publish(delivery, options));
@@ -87,7 +86,7 @@ describe.skipIf(!canRunLab)("a release on its way into the cluster", () => {
     expect(await world.remote.git("log", "-1", "--format=%s", "main")).toContain("blog: back to blog-");
   });
 
-  it('cluster unreachable after the push: 50 "committed, not verified"; --resume only proves', async () => {
+  it("exits with code 50 if the cluster is unreachable after the push; --resume only verifies", async () => {
     const kubeconfig = cluster.server.kubeconfig.reveal();
     const way = await TcpProxy.open(Number(/127\.0\.0\.1:(\d+)/.exec(kubeconfig)?.[1]));
     const api = new KubernetesApi(

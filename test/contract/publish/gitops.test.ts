@@ -6,8 +6,7 @@ import { canRunLab } from "../../fixtures/parts.ts";
 import { openRegistry, type TestRegistry } from "../../fixtures/registry.ts";
 import { COMMITS, MANIFEST, manifest, SITE, tagOf, World } from "./world.ts";
 
-/** publish.md's rows of the GitOps repository: each test is called as its row. */
-describe.skipIf(!canRunLab)("a release and its manifests", () => {
+describe.skipIf(!canRunLab)("a release to the GitOps repository", () => {
   let registry: TestRegistry;
   let world: World;
   const stays = "is not live and nothing was changed";
@@ -21,7 +20,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
   });
   afterEach(() => world.close());
 
-  it("no matching image: 40, nearest candidates with file:line", async () => {
+  it("exits with code 40 if no image matches, and lists the closest ones with file and line", async () => {
     await world.remote.commit({ [MANIFEST]: manifest("registry.lan/tazlab/wiki:wiki-1111111") });
     const failed = world.publish(COMMITS.first);
     await expect(failed).rejects.toMatchObject({
@@ -33,7 +32,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
     expect(await world.tags()).toEqual([]);
   });
 
-  it('two matches: 40; never "first wins"', async () => {
+  it("exits with code 40 if two images match", async () => {
     await world.remote.commit({ "clusters/fortress/other.yaml": manifest(`${SITE.image}:blog-0000000`) });
     await expect(world.publish(COMMITS.first)).rejects.toMatchObject({
       code: "gitops/image-ambiguous",
@@ -48,7 +47,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
     ["duplicate-key", `image: ${SITE.image}:blog-0000000\nimage: ${SITE.image}:blog-0000000\n`],
     ["template", `image: ${SITE.image}:\${TAG}\n`],
     ["sops", `image: ${SITE.image}:blog-0000000\nsops: { mac: x }\n`],
-  ])("alias, anchor, duplicate key, template, SOPS file: 40, which rule: %s", async (rule, text) => {
+  ])("exits with code 40 if the image is unsafe to edit, and names the rule: %s", async (rule, text) => {
     await world.remote.commit({ [MANIFEST]: text });
     await expect(world.publish(COMMITS.first)).rejects.toMatchObject({
       code: "gitops/image-unwritable",
@@ -57,7 +56,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
     });
   });
 
-  it("a line that Flux' image automation writes: 40, before anything is pushed", async () => {
+  it("exits with code 40 before any push if Flux's image automation writes the line", async () => {
     const marked = manifest(`${SITE.image}:blog-12-0a1b2c3`).replace(
       "# written by castle",
       '# {"$imagepolicy": "flux-system:blog"}',
@@ -72,7 +71,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
     expect(await world.tags()).toEqual([]);
   });
 
-  it("CRLF, BOM, no final newline, many documents: byte for byte", async () => {
+  it("preserves CRLF, a BOM, a missing final newline and other documents", async () => {
     const text =
       `\uFEFF${manifest(`${SITE.image}:blog-0000000`)}---\nkind: ConfigMap\nmetadata: { name: c }`.replaceAll(
         "\n",
@@ -86,7 +85,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
     );
   });
 
-  it("the commit carries source, digest and what stood there, and touches one file", async () => {
+  it("changes one file, in a commit that records the source, the digest and the previous tag", async () => {
     const receipt = await world.publish(COMMITS.first);
     expect(receipt).toMatchObject({
       outcome: "committed",
@@ -99,7 +98,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
     expect(log).toMatch(/ 1 file changed, 1 insertion\(\+\), 1 deletion\(-\)/);
   });
 
-  it("already at our digest: no empty commit", async () => {
+  it("creates no commit if the manifest already has its digest", async () => {
     const first = await world.publish(COMMITS.first);
     const again = await world.publish(COMMITS.first);
     expect(await world.remote.commits()).toBe(2);
@@ -108,7 +107,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
     expect(again.phases.find(({ step }) => step === "build")?.outcome).toBe("skipped");
   });
 
-  it("push race: fetch, re-plan on the new tip", async () => {
+  it("fetches and plans again on the new tip if another push comes first", async () => {
     let others = 0;
     const { manifests, ...delivery } = await world.delivery();
     const { repository } = manifests;
@@ -124,7 +123,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
     expect(await world.remote.git("show", "main:others/3.txt")).toBe("in between");
   });
 
-  it("same line changed: 40", async () => {
+  it("exits with code 40 if another push has changed the same line", async () => {
     const { manifests, ...delivery } = await world.delivery();
     const { repository } = manifests;
     const commit = repository.commit.bind(repository);
@@ -144,7 +143,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
     expect(await world.manifest()).toContain(tagOf(COMMITS.side));
   });
 
-  it("hook or protected branch declines: 40, no retry", async () => {
+  it("exits with code 40 without a retry if a hook or branch protection declines the push", async () => {
     await world.remote.hook(
       "pre-receive",
       'echo "protected: ask the owner" >&2; echo x >> "$GIT_DIR/asked"; exit 1',
@@ -160,7 +159,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
     expect(await readFile(`${world.remote.path}/asked`, "utf8")).toBe("x\n");
   });
 
-  it('commit is an ancestor of what is live: 10, "that is a rollback, use rollback"', async () => {
+  it("exits with code 10 and suggests a rollback if its commit is an ancestor of the live one", async () => {
     await world.publish(COMMITS.second);
     await expect(world.publish(COMMITS.first)).rejects.toMatchObject({
       code: "publish/ancestor",
@@ -170,7 +169,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
     });
   });
 
-  it("two publishes at once, same commit: both succeed, one commit", async () => {
+  it("succeeds twice with one commit if the same commit is published concurrently", async () => {
     const both = await Promise.all([world.publish(COMMITS.first), world.publish(COMMITS.first)]);
     expect(new Set(both.map(({ digest }) => digest)).size).toBe(1);
     // In one second both make the very same commit, and both get the answer that it is there.
@@ -178,7 +177,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
     expect(await world.remote.commits()).toBe(2);
   });
 
-  it("two publishes at once, different commits: the one that is not a descendant is refused", async () => {
+  it("is refused if a concurrent release of a commit that is not its ancestor comes first", async () => {
     await world.publish(COMMITS.first);
     const [second, side] = await Promise.allSettled([
       world.publish(COMMITS.second),
@@ -190,7 +189,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
     expect(await world.remote.commits()).toBe(3);
   });
 
-  it("Ctrl-C, network cut, kill -9: run again, converges from the registry and git, no local state needed", async () => {
+  it("converges from the registry and Git when it is run again after an interruption", async () => {
     const cuts = [/\/blobs\//, /\/manifests\/sha256:/, /\/manifests\/blog-/];
     for (const cut of cuts) {
       const controller = new AbortController();
@@ -209,7 +208,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
   });
 
   describe("rollback", () => {
-    it("by SHA, no rebuild, a forward commit, 0 blob bytes moved", async () => {
+    it("to a SHA creates a new commit, without a rebuild or an upload", async () => {
       const first = await world.publish(COMMITS.first);
       await world.publish(COMMITS.second);
       const before = world.front.uploaded();
@@ -226,7 +225,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
       expect([again.registry?.written, world.front.uploaded() - before]).toEqual([false, 0]);
     });
 
-    it("without a SHA: the release before the live one, and not to and fro", async () => {
+    it("without a SHA goes back one release each time", async () => {
       await world.publish(COMMITS.first);
       await world.publish(COMMITS.second);
       await world.publish(COMMITS.third);
@@ -234,7 +233,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
       expect((await rollback(await world.delivery(), undefined)).tag).toBe(tagOf(COMMITS.first));
     });
 
-    it("recognises seven-digit tags of earlier releases", async () => {
+    it("recognizes seven-digit tags of earlier releases", async () => {
       const packed = await world.packed(COMMITS.first);
       await world.publish(COMMITS.first);
       const { bytes, descriptor } = await registry.client.manifest(world.repository, packed.digest);
@@ -249,7 +248,7 @@ describe.skipIf(!canRunLab)("a release and its manifests", () => {
       ]);
     });
 
-    it("refuses an image that somebody wrote over, and a release that never was", async () => {
+    it("refuses an overwritten image and an unknown release", async () => {
       await world.publish(COMMITS.first);
       const second = await world.publish(COMMITS.second);
       const { bytes, descriptor } = await registry.client.manifest(world.repository, second.digest);

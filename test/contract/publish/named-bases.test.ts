@@ -126,7 +126,7 @@ describe.skipIf(!canRunLab)("a site on a named base", () => {
     });
   }
 
-  it.each(BASES)("%s: serves where a castle asks, and where the base did", async (name, runtime, port) => {
+  it.each(BASES)("%s: serves on castle's port and on the base's port", async (name, runtime, port) => {
     const base = await pulled(name, runtime, port);
     const release = await released(name, base);
     const { document } = await readBaseImage(release.layout);

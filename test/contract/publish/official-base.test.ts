@@ -66,7 +66,7 @@ describe.skipIf(!canRunLab)("the official base, from a mirror, on a machine with
     [["arm64"], "arm64"],
     [["arm64", "amd64"], "amd64"],
     [[], "amd64"],
-  ] as const)("without a castle, for the nodes %j, is %s", async (nodes, expected) => {
+  ] as const)("without a cluster spec, for the nodes %j, is %s", async (nodes, expected) => {
     const items = nodes.map((architecture) => ({ status: { nodeInfo: { architecture } } }));
     const cluster = await StubApi.open(() => ({ status: items.length === 0 ? 403 : 200, body: { items } }));
     onTestFinished(() => cluster.close());

@@ -130,7 +130,7 @@ describe.skipIf(!canRunLab)("a private image", () => {
     expect(kept).toMatchObject([{ scope: `registry.lan/${world.repository}`, username }]);
   });
 
-  it("and nothing of the login stands in Git, in what castle says or in the image", async () => {
+  it("does not leak its login into Git or castle's output", async () => {
     const failure = await published(isPrivate);
     expect(await world.manifest()).toMatch(/blog-[0-9a-f]{12}@sha256:/);
     const { password, username } = REGISTRY_LOGIN;
@@ -161,13 +161,13 @@ describe.skipIf(!canRunLab)("a private image", () => {
     expect(await read(`${ACCOUNTS}/default`)).toEqual(first);
   });
 
-  it("that everybody may pull needs none, and none is put", async () => {
+  it("gets no pull secret if anyone can pull it", async () => {
     await published(isPublic);
     expect(await listCastleSecrets(cluster.server.api)).toEqual([]);
     expect(kept).toEqual([]);
   });
 
-  it("whose registry is too busy to say whether it is private is published, and the push login stays here", async () => {
+  it("is published with a warning and no pull secret if the registry is too busy to check access", async () => {
     const busy = await openFront(isPrivate.endpoint);
     busy.fault = () => faultResponse(429, { "retry-after": "0" });
     const { username, password } = REGISTRY_LOGIN;
@@ -192,7 +192,7 @@ describe.skipIf(!canRunLab)("a private image", () => {
     expect(kept).toEqual([]);
   });
 
-  it("with an identity token, which no kubelet understands, warns", async () => {
+  it("causes a warning if its login is an identity token, which the kubelet does not support", async () => {
     await published(isPrivate, {
       pull: {
         login: async () => ({ credentials: { identityToken: new Secret("x") }, source: "a helper" }),
@@ -207,7 +207,7 @@ describe.skipIf(!canRunLab)("a private image", () => {
     expect(await listCastleSecrets(cluster.server.api)).toEqual([]);
   });
 
-  it("is pulled again in a castle that is raised again, from what the secret store kept", async () => {
+  it("gets its pull secret back from the secret store in a recreated cluster", async () => {
     await published(isPrivate);
     const store = encryptedFileStore({
       path: join(world.folder, "castle.secrets.age"),

@@ -5,8 +5,7 @@ import { faultResponse } from "../../fixtures/registry-front.ts";
 import { openRegistry, type TestRegistry } from "../../fixtures/registry.ts";
 import { COMMITS, tagOf, World } from "./world.ts";
 
-/** publish.md's row of a registry that is busy for a moment, or for good. */
-describe.skipIf(!canRunLab)("a release and a busy registry", () => {
+describe.skipIf(!canRunLab)("a release to a busy registry", () => {
   let registry: TestRegistry;
   let world: World;
   const stays = "is not live and nothing was changed: blog-0000000 stays live";
@@ -20,7 +19,7 @@ describe.skipIf(!canRunLab)("a release and a busy registry", () => {
   });
   afterEach(() => world.close());
 
-  describe("5xx, 429, digest invalid: bounded retry with jitter and Retry-After, that blob only", () => {
+  describe("retries a failed request a limited number of times", () => {
     it.each([
       ["503", faultResponse(503)],
       ["429 with Retry-After", faultResponse(429, { "retry-after": "0" })],
@@ -50,7 +49,7 @@ describe.skipIf(!canRunLab)("a release and a busy registry", () => {
       expect(await world.tags()).toContain(packed.tag);
     });
 
-    it("each question as well: each fails once, and the release comes through", async () => {
+    it("and succeeds if every kind of request fails once", async () => {
       await world.publish(COMMITS.first);
       const failed = new Set<string>();
       world.front.fault = ({ method, path }) => {
@@ -70,7 +69,7 @@ describe.skipIf(!canRunLab)("a release and a busy registry", () => {
       );
     });
 
-    it("a registry that stays too busy to say what is live is the registry's fault, not the build's", async () => {
+    it("and reports a registry error, not a build error, if the live image cannot be read", async () => {
       const { digest } = await world.publish(COMMITS.first);
       world.front.fault = ({ path }) =>
         path.endsWith(digest) ? faultResponse(429, { "retry-after": "0" }) : undefined;
@@ -80,7 +79,7 @@ describe.skipIf(!canRunLab)("a release and a busy registry", () => {
       });
     });
 
-    it("and not for ever", async () => {
+    it("and fails if the registry stays busy", async () => {
       let tries = 0;
       world.front.fault = ({ method, path }) => {
         if (method !== "PUT" || !path.includes("/blobs/uploads/")) return undefined;

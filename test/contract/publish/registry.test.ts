@@ -20,8 +20,7 @@ async function authFile(folder: string, content: object): Promise<string> {
   return path;
 }
 
-/** publish.md's rows of the registry: each test is called as its row. */
-describe.skipIf(!canRunLab)("a release and its registry", () => {
+describe.skipIf(!canRunLab)("a release to a registry", () => {
   let registry: TestRegistry;
   let world: World;
   const stays = "is not live and nothing was changed: blog-0000000 stays live";
@@ -46,8 +45,8 @@ describe.skipIf(!canRunLab)("a release and its registry", () => {
     return publish(await world.delivery({ registry: client }), world.options(COMMITS.first));
   }
 
-  describe("registry 401/403, credential helper missing or hanging: 30 in preflight, name the source tried", () => {
-    it.each([401, 403])("%i", async (status) => {
+  describe("exits with code 30 in preflight, and names the source of the credentials", () => {
+    it.each([401, 403])("if the registry returns %i", async (status) => {
       closed(status);
       const auths = { "registry.lan": { auth: btoa("me:wrong") } };
       const failed = publishedWith({ REGISTRY_AUTH_FILE: await authFile(world.folder, { auths }) });
@@ -63,7 +62,7 @@ describe.skipIf(!canRunLab)("a release and its registry", () => {
     it.each([
       ["missing", "", /docker-credential-gone \(configured in .*\) is not installed/],
       ["failing", "echo no keyring >&2; exit 1", /docker-credential-gone .*failed: no keyring/],
-    ])("helper %s", async (_what, script, message) => {
+    ])("if the credential helper is %s", async (_what, script, message) => {
       const path = join(world.folder, "bin");
       await mkdir(path);
       if (script !== "") {
@@ -84,7 +83,7 @@ describe.skipIf(!canRunLab)("a release and its registry", () => {
       await expect(failed).rejects.toThrow(stays);
     });
 
-    it("helper hanging", async () => {
+    it("if the credential helper hangs", async () => {
       const path = join(world.folder, "bin");
       await mkdir(path);
       await writeFile(join(path, "docker-credential-slow"), "#!/bin/sh\nexec sleep 60\n");
@@ -101,7 +100,7 @@ describe.skipIf(!canRunLab)("a release and its registry", () => {
     });
   });
 
-  it("token expires mid-push: re-authenticate, go on", async () => {
+  it("authenticates again and continues if its token expires during the push", async () => {
     let token = 0;
     const used = new Map<string, number>();
     world.front.fault = ({ path, authorization = "" }) => {
@@ -125,7 +124,7 @@ describe.skipIf(!canRunLab)("a release and its registry", () => {
     expect(await world.tags()).toContain(tagOf(COMMITS.first));
   });
 
-  it("tag exists, same digest: success, skip", async () => {
+  it("uploads nothing if the tag exists with the same digest", async () => {
     await world.publish(COMMITS.first);
     const before = world.front.uploaded();
     // The manifests forget it, as after a kill between registry and Git.
@@ -140,7 +139,7 @@ describe.skipIf(!canRunLab)("a release and its registry", () => {
     expect(world.front.uploaded()).toBe(before);
   });
 
-  it("static tag anywhere in ours or the target: refuse", async () => {
+  it("is refused if the manifest has a static tag or no tag", async () => {
     for (const tag of ["latest", "main", "v1", "blog"]) {
       await world.remote.commit({
         "clusters/fortress/blog.yaml": (await world.manifest()).replace(/blog:[^ ]+/, `blog:${tag}`),
@@ -159,7 +158,7 @@ describe.skipIf(!canRunLab)("a release and its registry", () => {
     expect(await world.tags()).toEqual([]);
   });
 
-  it("a large blob that a connection loses is sent again, and mounted elsewhere without a byte", async () => {
+  it("resends a large blob after a lost connection, and mounts it in another repository", async () => {
     const size = 20 * 1024 * 1024;
     const { createHash, randomBytes } = await import("node:crypto");
     const { Readable } = await import("node:stream");
@@ -188,7 +187,7 @@ describe.skipIf(!canRunLab)("a release and its registry", () => {
     expect([mounted, world.front.uploaded()]).toEqual(["mounted", before]);
   });
 
-  it("a name at Docker Hub: its registry, its token server, a tag of seven digits before", async () => {
+  it("uses Docker Hub's registry and token server, and replaces a seven-digit tag", async () => {
     const image = "tazzo/tazlab.net";
     const hub = await World.open(registry, `${image}:blog-${COMMITS.first.slice(0, 7)}`);
     const REALM = "https://auth.docker.io/token";
@@ -243,7 +242,7 @@ describe.skipIf(!canRunLab)("a release and its registry", () => {
     }
   });
 
-  it("only changed layers are uploaded, and the SBOM is found beside its image", async () => {
+  it("uploads only changed layers, and stores the SBOM beside its image", async () => {
     await world.publish(COMMITS.first);
     const first = world.front.uploaded();
     const receipt = await world.publish(COMMITS.second);

@@ -6,7 +6,7 @@ import { openRegistry, type TestRegistry } from "../../fixtures/registry.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 import { COMMITS, MANIFEST, manifest, SITE, tagOf, World } from "./world.ts";
 
-describe.skipIf(!canRunLab)("a release that is taken back", () => {
+describe.skipIf(!canRunLab)("the rollback of a release", () => {
   let registry: TestRegistry;
   let world: World;
   let cluster: SimulatedCluster;
@@ -30,7 +30,7 @@ describe.skipIf(!canRunLab)("a release that is taken back", () => {
     publish(await delivery(), world.options(commit, { autoRollback: true }));
   const [first, second, third] = [COMMITS.first, COMMITS.second, COMMITS.third].map(tagOf);
 
-  it("--auto-rollback commits forward to the previous release and proves it", async () => {
+  it("with --auto-rollback commits the previous release and verifies it", async () => {
     await attempt(COMMITS.first);
     cluster.refused.add(second ?? "");
     await expect(attempt(COMMITS.second)).rejects.toMatchObject({
@@ -43,14 +43,14 @@ describe.skipIf(!canRunLab)("a release that is taken back", () => {
     expect(await world.manifest()).toContain(`:${first}@sha256:`);
   });
 
-  it("--auto-rollback also after a kill behind the commit: Git knows what was live before", async () => {
+  it("with --auto-rollback finds the previous release in Git after an interrupted publication", async () => {
     await world.publish(COMMITS.first);
     await world.publish(COMMITS.second);
     cluster.refused.add(second ?? "");
     await expect(attempt(COMMITS.second)).rejects.toThrow(`Rolled back: ${first} is live again`);
   });
 
-  it("--auto-rollback to a release that only has a tag, and none where there is nothing before", async () => {
+  it("with --auto-rollback accepts a release with only a tag, and fails without an earlier one", async () => {
     cluster.refused.add(first ?? "").add(second ?? "");
     await expect(attempt(COMMITS.first)).rejects.toThrow("Cannot roll back");
     const { digest } = await world.packed(COMMITS.first);
@@ -61,7 +61,7 @@ describe.skipIf(!canRunLab)("a release that is taken back", () => {
     expect(await world.manifest()).toContain(`:blog-1111111@${digest}`);
   });
 
-  it("--auto-rollback leaves alone what somebody published meanwhile", async () => {
+  it("with --auto-rollback does not replace a release that was published in the meantime", async () => {
     await attempt(COMMITS.first);
     cluster.refused.add(second ?? "");
     cluster.onRefused = async () => void (await world.publish(COMMITS.third));
@@ -69,7 +69,7 @@ describe.skipIf(!canRunLab)("a release that is taken back", () => {
     expect(await world.manifest()).toContain(`:${third}@sha256:`);
   });
 
-  it("rollback: Flux suspended is 10 before the commit", async () => {
+  it("exits with code 10 before the commit if Flux is suspended", async () => {
     await world.publish(COMMITS.first);
     await world.publish(COMMITS.second);
     const before = await world.remote.commits();

@@ -57,7 +57,7 @@ describe("a site's repository on the lab's Git server", () => {
     return (await run("git", [...person, "-C", folder(), ...args], { env })).stdout;
   };
 
-  it("is made whole, pushed, and good to publish from", async () => {
+  it("is created, pushed, and ready to publish from", async () => {
     const made = await ensure();
     expect(made).toMatchObject({ made: true, pushed: true });
     expect((await git("ls-files")).split("\n")).toEqual(["castle.lock", "content/post.md"]);
@@ -66,7 +66,7 @@ describe("a site's repository on the lab's Git server", () => {
     expect((await readdir(home)).toSorted()).toEqual(["blog-src", "from", "git"]);
   });
 
-  it("is left alone from then on; its author's own Git pushes without being asked", async () => {
+  it("is not changed once it exists, and the author can push without a prompt", async () => {
     await ensure();
     await writeFile(join(folder(), "content/post.md"), "Other text\n");
     await git("commit", "-q", "-a", "-m", "Mine");
@@ -77,7 +77,7 @@ describe("a site's repository on the lab's Git server", () => {
     expect(await git("ls-remote", "origin", "main")).toContain((await git("rev-parse", "HEAD")).trim());
   });
 
-  it("is given again to a server that has lost it, at whatever port that is", async () => {
+  it("is pushed again to a server that has lost it, even on another port", async () => {
     const { commit } = await ensure();
     await server.close();
     await rm(join(home, "git/repositories"), { recursive: true });
@@ -86,13 +86,13 @@ describe("a site's repository on the lab's Git server", () => {
     expect(await git("ls-remote", "origin", "main")).toContain(commit);
   });
 
-  it("has a login that nobody else reads and that stands in no setting", async () => {
+  it("has a login that only its owner can read, and that is not in the Git configuration", async () => {
     await ensure();
     expect(await git("config", "--local", "--list")).not.toContain(logins.author.token);
     expect((await stat(join(folder(), ".git/castle-login"))).mode & 0o777).toBe(0o600);
   });
 
-  it("is not opened by the castle's login, nor the castle's repositories by the author's", async () => {
+  it("rejects the cluster's login, and the cluster's repositories reject the author's", async () => {
     await ensure();
     const { port } = server;
     expect(await statusOf(port, "sources/blog-src.git", logins.castle)).toBe(403);
@@ -102,7 +102,7 @@ describe("a site's repository on the lab's Git server", () => {
     expect(await readFile(join(home, "git/login"), "utf8")).toMatch(/^castle:\S+\nauthor:\S+\n$/);
   });
 
-  it("writes over nothing that is there", async () => {
+  it("is not created in a folder that has other content", async () => {
     await run("mkdir", ["-p", folder()]);
     await writeFile(join(folder(), "precious"), "mine\n");
     await expect(ensure()).rejects.toMatchObject({ code: "source/not-a-repository" });

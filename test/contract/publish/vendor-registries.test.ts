@@ -59,7 +59,7 @@ function listed(at: VendorRegistry, tag: string): unknown {
   return JSON.parse(at.manifests.get(tag)?.bytes.toString() ?? "null");
 }
 
-describe("a release goes whole into a registry as", () => {
+describe("a release is pushed completely to a registry like", () => {
   it.each(["ghcr", "ecr", "google", "hub"] as const)("%s", async (vendor) => {
     const to = await open(VENDORS[vendor]);
     await client(to).checkWritable(REPOSITORY);
@@ -71,7 +71,7 @@ describe("a release goes whole into a registry as", () => {
     expect(await push(to, packed)).toMatchObject({ written: false });
   });
 
-  it("one that takes images only, without its SBOM and with a warning", async () => {
+  it("one that accepts only images, without its SBOM and with a warning", async () => {
     const to = await open(VENDORS.google);
     const { warnings: refused } = await push(to, packed);
     expect(refused).toEqual([expect.stringMatching(/without the SBOM, .*MANIFEST_INVALID/)]);
@@ -80,7 +80,7 @@ describe("a release goes whole into a registry as", () => {
 });
 
 describe("the SBOM", () => {
-  it("is added to the list of what refers to the image, with its type", async () => {
+  it("is added to the image's referrers index, with its type", async () => {
     const to = await open(VENDORS.ghcr);
     const tag = packed.digest.replace(":", "-");
     const signature = {
@@ -100,7 +100,7 @@ describe("the SBOM", () => {
     expect(warnings).toEqual([]);
   });
 
-  it("needs no list where the registry keeps one", async () => {
+  it("needs no index tag if the registry has a referrers API", async () => {
     const to = await open(VENDORS.ecr);
     await push(to, packed);
     expect(to.manifests.has(packed.digest.replace(":", "-"))).toBe(false);
@@ -109,7 +109,7 @@ describe("the SBOM", () => {
 });
 
 describe("Docker Hub", () => {
-  it("counts no question for a tag, and a spent limit is reported once, with what lifts it", async () => {
+  it("does not count tag lookups as pulls, and an exhausted limit is reported once with a fix", async () => {
     const to = await open(VENDORS.hub);
     await push(to, packed);
     const asking = client(to);
@@ -124,7 +124,7 @@ describe("Docker Hub", () => {
     expect(to.requests.length - before).toBe(1);
   });
 
-  it("says why it refuses: a wrong password, and a login that may not push there", async () => {
+  it("reports why it refuses: a wrong password, or a login without push access", async () => {
     const to = await open(VENDORS.hub);
     await expect(client(to, "wrong").checkWritable(REPOSITORY)).rejects.toMatchObject({
       code: "image/registry-refused",
@@ -140,7 +140,7 @@ describe("Docker Hub", () => {
   });
 });
 
-it("a repository that has to be made first is reported as missing", async () => {
+it("a repository that must be created first is reported as missing", async () => {
   const to = await open(VENDORS.ecr);
   await expect(client(to).checkWritable("tazlab/other")).rejects.toMatchObject({
     code: "image/not-found",

@@ -131,7 +131,7 @@ export function testBrokenApps(getCastle: () => CastleCommand): void {
     expect(output).not.toContain("not healthy");
   });
 
-  it("status and health tell them from the platform", async () => {
+  it("status and health distinguish broken applications from the platform", async () => {
     expect(await castle.run("status")).toMatch(
       /is healthy[\s\S]*APPLICATION[\s\S]*broken-pods +not ready[\s\S]*castle doctor/,
     );
@@ -141,7 +141,7 @@ export function testBrokenApps(getCastle: () => CastleCommand): void {
     expect(stdout).toMatch(/\(application broken-chart\).*set a tag/);
   });
 
-  it("publish quotes Flux' error for a broken override of the sites", async () => {
+  it("publish quotes Flux's error for a broken override of the sites", async () => {
     await blog.write("Beside a broken override");
     await withBrokenOverride("sites", async () => {
       const { stderr } = await castle.try("publish");
@@ -150,7 +150,7 @@ export function testBrokenApps(getCastle: () => CastleCommand): void {
     });
   });
 
-  it("reconcile quotes it for the ingress, and a publication succeeds beside all that is broken", async () => {
+  it("reconcile quotes Flux's error for the ingress, and publish succeeds beside the failures", async () => {
     const commit = await blog.write("Beside broken applications");
     await withBrokenOverride("traefik", async () => {
       expect(await castle.try("reconcile")).toMatchObject({

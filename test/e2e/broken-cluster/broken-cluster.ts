@@ -86,12 +86,12 @@ async function settled(
 
 /** @param getCastle a running castle with its platform */
 export function testDoctorOnHealthy(getCastle: () => CastleCommand): void {
-  it("finds nothing in a healthy castle, and judges all of it", async () => {
+  it("finds nothing in a healthy cluster, and checks every disease", async () => {
     const found = await settled(getCastle(), []);
     expect(names(found)).toEqual([]);
   });
 
-  it("is healthy in one look of health", async () => {
+  it("castle health passes all checks in one run", async () => {
     let last: unknown[] = [];
     const health = await poll(
       async () => {
@@ -126,7 +126,7 @@ export function testDoctorOnFaults(getCastle: () => CastleCommand, folder: strin
     castle = getCastle();
   });
 
-  it("says what a kubeconfig without rights does not let it see, instead of calling it healthy", async () => {
+  it("reports what a kubeconfig without permissions cannot read, instead of a healthy cluster", async () => {
     await castle.kubectl("create", "serviceaccount", "visitor");
     const token = (await castle.kubectl("create", "token", "visitor")).trim();
     // Asks for credentials, so the output must bypass the secret scan.
@@ -151,7 +151,7 @@ export function testDoctorOnFaults(getCastle: () => CastleCommand, folder: strin
   const deafService = (found: Diagnoses) =>
     found.diagnoses.find(({ object }) => object === "Service ward/deaf");
   let sick: Diagnoses;
-  it("finds every fault of the broken cluster by its name, at the right object, and nothing else", async () => {
+  it("reports every fault of the broken cluster with its ID and object, and nothing else", async () => {
     await breakCluster(castle, folder);
     const expected = expectedDiagnoses(castle.name, `${castle.name}-worker-2`);
     // Until a Service's pods are ready, only the ports that they declare are known.
@@ -163,7 +163,7 @@ export function testDoctorOnFaults(getCastle: () => CastleCommand, folder: strin
     }
   });
 
-  it("walks a wrong port down to the socket that is open instead", () => {
+  it("traces a wrong port to the socket that is open instead", () => {
     expect(deafService(sick)?.evidence).toEqual([
       "Service ward/deaf: port 80, targetPort 8001",
       expect.stringMatching(/^→ EndpointSlice ward\/deaf-\S+: 10\.244\.\d+\.\d+:8001$/),
@@ -171,7 +171,7 @@ export function testDoctorOnFaults(getCastle: () => CastleCommand, folder: strin
     ]);
   });
 
-  it("names commands that mend", async () => {
+  it("suggests commands that fix the faults", async () => {
     const mended = ["Service ward/deaf", "Kustomization ward/asleep", `Node ${castle.name}-worker-2`];
     for (const { object, command = "" } of sick.diagnoses.filter((one) => mended.includes(one.object))) {
       expect(`${object}: ${command}`).toMatch(/: castle kubectl -- /);

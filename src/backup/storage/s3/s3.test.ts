@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { Secret } from "../../../support/secret.ts";
 import { createS3Storage } from "./s3.ts";
 
-it("ends where a server gives the same page again and again", async () => {
+it("a listing fails if the server keeps returning the same page", async () => {
   const page =
     "<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>x</NextContinuationToken></ListBucketResult>";
   const server = createServer((_request, response) => void response.end(page)).listen(0, "127.0.0.1");

@@ -43,7 +43,7 @@ describe("Signature Version 4", () => {
     expect(authorization).toContain(`,Signature=${signature}`);
   });
 
-  it("signs a session's token, and shows no secret key", () => {
+  it("signs a session token, and does not expose the secret key", () => {
     const headers = signHeaders(
       { method: "GET", url: at("/") },
       { ...credentials, sessionToken: new Secret("for-a-while") },

@@ -17,18 +17,18 @@ describe("parameters", () => {
     );
   });
 
-  it("are 1 and 0 where JSON says true and false, and absent where it says null", () => {
+  it("map JSON true and false to 1 and 0, and omit null", () => {
     expect([...parseJsonBody('{"a": true, "b": false, "c": null}')]).toEqual([
       ["a", "1"],
       ["b", "0"],
     ]);
   });
 
-  it.each(["", "[]", "1", "{", '{"a": {"b": 1}}'])("are not in the body %j", (body) => {
+  it.each(["", "[]", "1", "{", '{"a": {"b": 1}}'])("are rejected if the body is %j", (body) => {
     expect(() => parseJsonBody(body)).toThrow("Parameter verification failed.");
   });
 
-  it("are refused by name where they are missing or no number", () => {
+  it("are rejected by name if they are missing or not a number", () => {
     expect(() => requiredText(new Map(), "url")).toThrow(
       expect.objectContaining({ errors: { url: expect.stringContaining("not optional") } }),
     );

@@ -13,11 +13,11 @@ function values(...segments: string[]): Record<string, string> | string | undefi
 }
 
 describe("routes", () => {
-  it("takes the values out of a path", () => {
+  it("extract the parameters from a path", () => {
     expect(values("nodes", "pve1", "qemu", "100", "config")).toEqual({ host: "pve1", vmid: "100" });
   });
 
-  it("keeps a slash within a segment, and joins what is left", () => {
+  it("keep a slash within a segment, and join the remaining segments", () => {
     expect(values("nodes", "pve1", "content", "local:iso/x.iso")).toEqual({
       host: "pve1",
       volume: "local:iso/x.iso",
@@ -28,7 +28,7 @@ describe("routes", () => {
     });
   });
 
-  it("knows no path that is longer or shorter, and no other method", () => {
+  it("do not match a longer or shorter path, or another method", () => {
     expect(values("nodes", "pve1")).toBeUndefined();
     expect(values("nodes", "pve1", "qemu", "100", "config", "more")).toBeUndefined();
     expect(values("nodes", "pve1", "content")).toBeUndefined();

@@ -27,7 +27,7 @@ describe("disks", () => {
     expect(parseDisk("file=local-lvm:cloudinit")).toEqual({ kind: "cloud-init", storage: "local-lvm" });
   });
 
-  it("reads what it shows of a disk that is there", () => {
+  it("parses a formatted existing disk back to the same value", () => {
     const options = fc.uniqueArray(
       fc.tuple(fc.constantFrom("aio", "discard", "iothread", "ssd"), fc.constantFrom("on", "1", "io_uring")),
       { selector: ([name]) => name },
@@ -45,7 +45,7 @@ describe("disks", () => {
     expect(() => parseDisk(text)).toThrow(RangeError);
   });
 
-  it("knows the slots of each bus", () => {
+  it("recognizes the valid slots of each bus", () => {
     const slots = ["ide3", "sata5", "scsi30", "virtio15", "efidisk0"];
     const others = ["ide4", "sata6", "scsi31", "virtio16", "scsihw", "scsi", "net0"];
     expect(slots.filter(isDiskSlot)).toEqual(slots);

@@ -18,7 +18,7 @@ function vm(options: Readonly<Record<string, string>>) {
 }
 
 describe("the machine that a configuration describes", () => {
-  it("has the cards in the order of their numbers, each with the address of its own number", () => {
+  it("has its network cards in numeric order, each with the address from its ipconfigN", () => {
     const config = machineConfig(
       vm({
         net10: "virtio=BC:24:11:00:00:10,bridge=vmbr0",
@@ -58,7 +58,7 @@ describe("the machine that a configuration describes", () => {
     expect(() => machineConfig(vm({ boot: "order=net0" }), [disk])).toThrow("no bootable disk");
   });
 
-  it("is off the network only when every cable is out", () => {
+  it("is disconnected only when all of its links are down", () => {
     const net = "virtio=BC:24:11:00:00:01,bridge=vmbr0";
     expect(linkUp(vm({ net0: `${net},link_down=1` }))).toBe(false);
     expect(linkUp(vm({ net0: `${net},link_down=1`, net1: net }))).toBe(true);

@@ -18,7 +18,7 @@ const card = fc.record({
 });
 
 describe("netN", () => {
-  it("reads what it shows", () => {
+  it("parses a formatted card back to the same value", () => {
     fc.assert(
       fc.property(card, (settings) => {
         expect(parseCard(formatCard(settings), free)).toEqual(settings);
@@ -26,12 +26,12 @@ describe("netN", () => {
     );
   });
 
-  it("reads the form that clients send, and shows the form that Proxmox keeps", () => {
+  it("parses the form that clients send, and formats it as Proxmox stores it", () => {
     const sent = parseCard("model=virtio,bridge=vmbr0,firewall=0,macaddr=bc:24:11:00:00:01", free);
     expect(formatCard(sent)).toBe("virtio=BC:24:11:00:00:01,bridge=vmbr0,firewall=0");
   });
 
-  it("gives a card without an address a free one", () => {
+  it("assigns a free MAC address to a card that has none", () => {
     expect(parseCard("virtio,bridge=vmbr0", free).mac).toBe("BC:24:11:FF:FF:FF");
   });
 

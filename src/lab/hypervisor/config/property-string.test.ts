@@ -6,7 +6,7 @@ const key = fc.stringMatching(/^[a-z][a-z0-9_-]{0,8}$/);
 const value = fc.stringMatching(/^[A-Za-z0-9:./=;_-]{0,20}$/);
 
 describe("property strings", () => {
-  it("reads what it shows", () => {
+  it("are unchanged after formatting and parsing", () => {
     fc.assert(
       fc.property(
         fc.uniqueArray(fc.tuple(key, value), { minLength: 1, selector: ([name]) => name }),
@@ -17,7 +17,7 @@ describe("property strings", () => {
     );
   });
 
-  it("gives a first part without a key the default one, and shows it without", () => {
+  it("use the default key for a first value without a key, and omit that key when formatted", () => {
     const properties = parseProperties("local:iso/talos.iso,media=cdrom,", "file");
     expect([...properties]).toEqual([
       ["file", "local:iso/talos.iso"],

@@ -8,11 +8,11 @@ describe("sizes", () => {
     [1280 * 1024 ** 2, "1280M"],
     [1024 ** 4, "1T"],
     [1, "1"],
-  ])("shows %i bytes as %s", (bytes, text) => {
+  ])("formats %i bytes as %s", (bytes, text) => {
     expect(formatSize(bytes)).toBe(text);
   });
 
-  it("reads what it shows", () => {
+  it("parses a formatted size back to the same value", () => {
     fc.assert(
       fc.property(fc.nat(), fc.constantFrom(1, 1024, 1024 ** 2, 1024 ** 3), (count, unit) => {
         expect(parseSize(formatSize(count * unit))).toBe(count * unit);
@@ -20,7 +20,7 @@ describe("sizes", () => {
     );
   });
 
-  it.each(["", "G", "20g", "-1G", "1.G", "20 G"])("does not read %j", (text) => {
+  it.each(["", "G", "20g", "-1G", "1.G", "20 G"])("does not parse %j", (text) => {
     expect(parseSize(text)).toBeUndefined();
   });
 });

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { KeyedQueue } from "./keyed-queue.ts";
 
 describe("a queue for each machine", () => {
-  it("runs the works of one machine one after the other, also after a failure", async () => {
+  it("runs the jobs of one machine in sequence, even after a failure", async () => {
     const queue = new KeyedQueue();
     const seen: string[] = [];
     const first = queue.run(1, async () => {
@@ -28,7 +28,7 @@ describe("a queue for each machine", () => {
     await slow;
   });
 
-  it("drains after the last work", async () => {
+  it("drains only after the last job has finished", async () => {
     const queue = new KeyedQueue();
     let done = 0;
     for (const key of [1, 1, 2]) void queue.run(key, async () => done++);

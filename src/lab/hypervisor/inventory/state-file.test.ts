@@ -18,7 +18,7 @@ afterEach(async () => {
 });
 
 describe("the state file", () => {
-  it("gives back what was saved", async () => {
+  it("returns the saved state when it is reopened", async () => {
     const file = await StateFile.open(path);
     file.state.vms.set(100, { ...newRecord(100, "pve1"), options: { cores: "2" }, onWanted: true });
     await file.save();
@@ -26,7 +26,7 @@ describe("the state file", () => {
     expect((await stat(path)).mode & 0o777).toBe(0o600);
   });
 
-  it("holds every change that was made before a save, however many run at once", async () => {
+  it("contains every change made before a save, even with concurrent saves", async () => {
     const file = await StateFile.open(path);
     const numbers = Array.from({ length: 50 }, (_, index) => 100 + index);
     await Promise.all(

@@ -22,7 +22,7 @@ afterEach(async () => {
 });
 
 describe("tasks", () => {
-  it("end with OK or with what went wrong, in one line", async () => {
+  it("end with OK or with a one-line error message", async () => {
     const good = await tasks.begin(request, async (log) => log("one line"));
     const bad = await tasks.begin(request, async () => {
       throw new Error("no space\nleft");
@@ -35,12 +35,12 @@ describe("tasks", () => {
     });
   });
 
-  it("are distinct, also within one second", async () => {
+  it("have unique UPIDs, even within one second", async () => {
     const upids = await Promise.all(Array.from({ length: 50 }, () => tasks.begin(request, async () => {})));
     expect(new Set(upids).size).toBe(50);
   });
 
-  it("let those who ask wait for the end, and no longer than they want", async () => {
+  it("can be awaited until they end or the timeout expires", async () => {
     const work = new EventEmitter();
     const upid = await tasks.begin(request, async () => {
       await once(work, "over");
@@ -53,7 +53,7 @@ describe("tasks", () => {
     expect(tasks.find(upid)).toMatchObject({ exitStatus: "OK" });
   });
 
-  it("are still known, and over, after a kill in the middle of them", async () => {
+  it("that were running when the daemon was killed are kept and marked as interrupted", async () => {
     const work = new EventEmitter();
     const upid = await tasks.begin(request, async () => {
       await once(work, "over");

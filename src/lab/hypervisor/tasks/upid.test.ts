@@ -5,7 +5,7 @@ import { formatUpid, parseUpid } from "./upid.ts";
 const name = fc.stringMatching(/^[a-z][a-z0-9-]{0,10}$/);
 
 describe("UPID", () => {
-  it("reads what it shows, in eight parts", () => {
+  it("has eight fields and is unchanged after formatting and parsing", () => {
     const upid = fc.record({
       host: name,
       pid: fc.nat(0x3f_ff_ff),
@@ -28,7 +28,7 @@ describe("UPID", () => {
     "",
     "UPID:pve:1:2:3:qmstart:100:root@pam:",
     "UPID:pve:0000ABCD:00123456:66AABBCC:qmstart:100:root@pam",
-  ])("does not read %j", (text) => {
+  ])("does not parse %j", (text) => {
     expect(parseUpid(text)).toBeUndefined();
   });
 });

@@ -75,7 +75,7 @@ const data = (id: string, seconds = 60) => ({
 });
 
 describe("the discovery service over gRPC", () => {
-  it("returns to a client its address and sends it nowhere else", async () => {
+  it("returns the client's address without a redirect", async () => {
     const hello = await call<{ clientIp: Buffer }>("Hello", { clusterId: "c1", clientVersion: "v1.11.5" });
     expect([...hello.clientIp]).toEqual([127, 0, 0, 1]);
     expect(hello).not.toHaveProperty("redirect");
@@ -118,7 +118,7 @@ describe("the discovery service over gRPC", () => {
     stream.cancel();
   });
 
-  it("goes on when a watcher goes away, politely or not", async () => {
+  it("keeps serving after a watcher cancels or disconnects", async () => {
     const polite = watch("c1");
     const other = newClient();
     const rude = watch("c1", other);
@@ -153,7 +153,7 @@ describe("addressBytes", () => {
     ["192.168.1.211:4321", [192, 168, 1, 211]],
     ["[::ffff:10.0.0.1]:1", [10, 0, 0, 1]],
     ["[fe80::1]:80", [0xfe, 0x80, ...Array.from({ length: 13 }, () => 0), 1]],
-  ])("%s", (peer, expected) => {
+  ])("converts the peer address %s to bytes", (peer, expected) => {
     expect([...addressBytes(peer)]).toEqual(expected);
   });
 });

@@ -38,14 +38,14 @@ describe("affiliates", () => {
     expect(store.list("c2")).toEqual([]);
   });
 
-  it("keep their data when an update brings none, and gain its endpoints once", () => {
+  it("keep their data when an update has none, and add its endpoints without duplicates", () => {
     const { store } = storeAt();
     store.update(update("cp1", { data: bytes(7), endpoints: [bytes(1, 1)] }));
     store.update({ ...update("cp1"), data: undefined, endpoints: [bytes(1, 1), bytes(2, 2)] });
     expect(store.list("c1")).toEqual([{ id: "cp1", data: bytes(7), endpoints: [bytes(1, 1), bytes(2, 2)] }]);
   });
 
-  it("end with their time to live and not before", () => {
+  it("expire exactly at the end of their time to live", () => {
     const { clock, store } = storeAt();
     store.update(update("cp1", { ttl: 1000 }));
     clock.now = 999;
@@ -56,7 +56,7 @@ describe("affiliates", () => {
     expect(store.nextExpiry()).toBeUndefined();
   });
 
-  it("are not kept alive by what others say of them", () => {
+  it("are not kept alive by updates that contain only endpoints", () => {
     const { clock, store } = storeAt();
     store.update(update("cp1", { ttl: 1000 }));
     clock.now = 900;
@@ -65,7 +65,7 @@ describe("affiliates", () => {
     expect(store.list("c1")).toEqual([]);
   });
 
-  it("lose an endpoint when that runs out", () => {
+  it("lose an endpoint when it expires", () => {
     const { clock, store } = storeAt();
     store.update(update("cp1", { ttl: 5000 }));
     store.update({ ...update("cp1"), data: undefined, endpoints: [bytes(3)], ttl: 100 });
@@ -109,7 +109,7 @@ describe("refusals", () => {
 });
 
 describe("watchers", () => {
-  it("hear of changes, of nothing when nothing changed, and of deletions once", () => {
+  it("are notified once of each change and deletion, and not of updates that change nothing", () => {
     const { clock, store } = storeAt();
     const changes: Change[] = [];
     store.update(update("cp1"));
@@ -150,8 +150,8 @@ const commands = array(
   { maxLength: 40 },
 );
 
-describe("a watcher that applies what it hears", () => {
-  it("always sees what List shows, if sweeps come when they are due", () => {
+describe("a watcher that applies every change", () => {
+  it("always has the same affiliates as List", () => {
     assert(
       property(commands, (list) => {
         const { clock, store } = storeAt();
@@ -173,7 +173,7 @@ describe("a watcher that applies what it hears", () => {
     );
   });
 
-  it("sees everything gone when every time to live has passed", () => {
+  it("has no affiliates left after every time to live has passed", () => {
     assert(
       property(commands, (list) => {
         const { clock, store } = storeAt();

@@ -43,7 +43,7 @@ async function promotionOf(leaders: readonly (string | undefined)[], refusal?: s
   return { promotion, asked };
 }
 
-it("asks a voter to give a learner its vote", async () => {
+it("asks a voter to promote a learner", async () => {
   const { promotion, asked } = await promotionOf(["1", "1", "1"]);
   promotion.offer([member(1), member(2), member(3, { learner: true })]);
   await promotion.settled();
@@ -51,7 +51,7 @@ it("asks a voter to give a learner its vote", async () => {
   await promotion.end();
 });
 
-it("asks the next voter where one is off, and takes a refusal for an answer", async () => {
+it("asks the next voter if one is powered off, and does not retry a rejected promotion", async () => {
   const refusal = "etcdserver: can only promote a learner member which is in sync with leader";
   const { promotion, asked } = await promotionOf([undefined, "2", "2"], refusal);
   promotion.offer([member(1), member(2), member(3, { learner: true })]);
@@ -60,7 +60,7 @@ it("asks the next voter where one is off, and takes a refusal for an answer", as
   await promotion.end();
 });
 
-it("promotes no learner whose machine is off, that has no leader, has not started or belongs to another castle", async () => {
+it("skips learners that are powered off, leaderless, not started or from another cluster", async () => {
   const { promotion, asked } = await promotionOf(["1", undefined, "0"]);
   for (const learner of [
     member(2, { learner: true }),

@@ -42,7 +42,7 @@ async function member(number: number, memberAlarms: readonly Alarm[] = []): Prom
   return node.port;
 }
 
-test("the vote of a live member that is not in the spec counts, as for ghosts", async () => {
+test("a healthy member that is not in the spec counts as a voter", async () => {
   const ports = new Map([
     ["192.168.1.211", await member(1)],
     ["192.168.1.213", await member(3)],
@@ -65,7 +65,7 @@ test("the vote of a live member that is not in the spec counts, as for ghosts", 
   expect(assessed).toMatchObject({ verdict: "safe", before: { voters: 4, healthy: 3 } });
 });
 
-test("an alarm of one member does not affect the others' votes, and its own only if its data differs", async () => {
+test("only a CORRUPT alarm makes a voter unhealthy, and only the member that raised it", async () => {
   const alarms = [
     { memberId: "1", alarm: "NOSPACE" },
     { memberId: "2", alarm: "CORRUPT" },

@@ -58,7 +58,7 @@ test("an existing node keeps its address, also after a reset", async () => {
   await expect(claim(run)).rejects.toMatchObject(refusal);
 });
 
-test("a node that is gone may get another, and keeps it when its new machine has the VM ID of before", async () => {
+test("a node without a machine can change its address, and keeps it when its VM ID is reused", async () => {
   const others = all.filter((name) => name !== WORKER);
   const run = await edited(elsewhere, others);
   await expect(claim(run)).resolves.toBeUndefined();
@@ -68,7 +68,7 @@ test("a node that is gone may get another, and keeps it when its new machine has
   await expect(claim(later)).resolves.toBeUndefined();
 });
 
-test("the VIP stays while any node exists", async () => {
+test("the VIP cannot change while any node exists", async () => {
   await expect(claim(await edited(otherVip, [WORKER]))).rejects.toThrow("the VIP is at 192.168.1.210");
   await expect(claim(await edited(otherVip, []))).resolves.toBeUndefined();
 });

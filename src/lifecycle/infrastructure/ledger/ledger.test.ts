@@ -42,7 +42,7 @@ describe("the address of a removed control plane", () => {
   const leaving = five.nodes.filter(({ name }) => /cp-[45]/.test(name));
   const ledger = quarantineNodes(recordCompletion(EMPTY_LEDGER, five), leaving, SINCE);
 
-  it("goes into quarantine, with when", () => {
+  it("is quarantined with a timestamp", () => {
     expect(ledger.quarantine).toMatchObject([
       { name: "fortress-cp-4", address: "192.168.1.214", since: SINCE },
       { name: "fortress-cp-5", address: "192.168.1.215", since: SINCE },
@@ -58,12 +58,12 @@ describe("the address of a removed control plane", () => {
     expect(findQuarantined(ledger, castle(3, 1).nodes)).toEqual([]);
   });
 
-  it("is free once it is forgotten, and after a reset", () => {
+  it("is released when the quarantine is lifted or the cluster is reset", () => {
     expect(names(liftQuarantine(ledger, ledger.quarantine.slice(0, 1)))).toEqual(["fortress-cp-5"]);
     expect(names(clearLedger(ledger))).toEqual([]);
   });
 
-  it("is not kept for a worker, which is no etcd member", () => {
+  it("is quarantined, but the address of a removed worker is not", () => {
     expect(names(quarantineNodes(EMPTY_LEDGER, five.nodes.slice(-1), SINCE))).toEqual([]);
   });
 });
@@ -86,13 +86,13 @@ describe("an existing node", () => {
   const raised = recordCompletion(EMPTY_LEDGER, three);
   const [first, second, ...others] = three.nodes;
 
-  it("keeps its address, and the VIP its own", () => {
+  it("is not reported if its address is unchanged, but a changed VIP is", () => {
     expect(findChangedAddresses(raised, three)).toEqual([]);
     const vip = { ...three.network, vip: "192.168.1.99" };
     expect(findChangedAddresses(raised, { ...three, network: vip })).toMatchObject([{ who: "the VIP" }]);
   });
 
-  it("does not swap places", () => {
+  it("is reported if it swaps addresses with another node", () => {
     if (first === undefined || second === undefined) throw new Error("three control planes were asked for");
     const nodes = [{ ...first, address: second.address }, { ...second, address: first.address }, ...others];
     expect(findChangedAddresses(raised, { ...three, nodes })).toEqual([
@@ -101,7 +101,7 @@ describe("an existing node", () => {
     ]);
   });
 
-  it("keeps its address after a reset, but not without its machine, and not the VIP", () => {
+  it("keeps its address while its machine exists, even after a reset, which frees only the VIP", () => {
     const network = { ...three.network, vip: "192.168.1.99" };
     const nodes = three.nodes.map((node) => ({ ...node, address: "192.168.1.9" }));
     const moved = { ...three, network, nodes };
@@ -119,20 +119,20 @@ describe("an unfinished operation", () => {
   const [name = ""] = three.nodes.map((node) => node.name);
 
   it.each([
-    ["a node half gone", { verb: "replace", node: name }, true],
+    ["a half-removed node", { verb: "replace", node: name }, true],
     ["a control plane that is being wiped", { verb: "ghosts", node: name }, true],
-    ["nodes on their way out", { verb: "scale", controlPlanes: 1, workers: 1, leaving: [name] }, true],
+    ["nodes that are being removed", { verb: "scale", controlPlanes: 1, workers: 1, leaving: [name] }, true],
     [
-      "nodes that castle.yaml has no more",
+      "nodes that are no longer in castle.yaml",
       { verb: "scale", controlPlanes: 3, workers: 1, leaving: ["x"] },
       false,
     ],
-  ] as const)("%s: %j keeps others out: %s", (_, unfinished, keeps) => {
+  ] as const)("for %s (%j) blocks other operations: %s", (_, unfinished, keeps) => {
     const ledger = setUnfinished(EMPTY_LEDGER, unfinished);
     expect(findInterrupted(ledger, three)).toEqual(keeps ? unfinished : undefined);
   });
 
-  it("is over once the castle is up, and once all nodes are empty", () => {
+  it("is cleared when the cluster is up or all nodes are wiped", () => {
     const ledger = setUnfinished(markRemoved(EMPTY_LEDGER, "fortress-w-1"), { verb: "replace", node: name });
     for (const over of [recordCompletion(ledger, three), clearLedger(ledger)]) {
       expect(over).toMatchObject({ missing: [] });
@@ -140,7 +140,7 @@ describe("an unfinished operation", () => {
     }
   });
 
-  it("leaves a node that is gone and comes back, and that is not forgotten over another's cure", () => {
+  it("ends when its node is removed, and the node stays marked as missing through another cure", () => {
     const ledger = markRemoved(setUnfinished(EMPTY_LEDGER, { verb: "replace", node: name }), name);
     expect(findInterrupted(ledger, three)).toBeUndefined();
     const cured = setUnfinished(setUnfinished(ledger, { verb: "ghosts", node: "fortress-cp-2" }), undefined);
@@ -149,43 +149,43 @@ describe("an unfinished operation", () => {
   });
 });
 
-describe("the edits of castle.yaml", () => {
+describe("the recorded edits of castle.yaml", () => {
   const [three, five, seven] = ["count: 3\n", "addresses: [five]\n", "addresses: [seven]\n"];
   const there = recordEdit(recordEdit(EMPTY_LEDGER, { before: three, after: five }), {
     before: five,
     after: seven,
   });
 
-  it("lead back to what was written, over as many of them as there were", () => {
+  it("yield all earlier texts, newest first", () => {
     expect(previousTexts(there, seven)).toEqual([five, three]);
     expect(previousTexts(there, five)).toEqual([three]);
   });
 
-  it("lead nowhere from a text that was edited by hand", () => {
+  it("yield nothing for a text that was edited by hand", () => {
     expect(previousTexts(there, `${seven}# mine\n`)).toEqual([]);
   });
 
-  it("lead back again after a way back and forth", () => {
+  it("still yield the earlier texts after an edit is reverted and made again", () => {
     const back = recordEdit(there, { before: seven, after: three });
     expect(previousTexts(back, seven)).toEqual([five, three]);
     expect(previousTexts(recordEdit(back, { before: three, after: five }), five)).toContain(three);
   });
 
-  it("are few", () => {
+  it("are limited to eight", () => {
     const many = Array.from({ length: 20 }, (_, index) => ({ before: `${index}`, after: `${index + 1}` }));
     expect(previousTexts(many.reduce(recordEdit, EMPTY_LEDGER), "20")).toHaveLength(8);
   });
 
-  it("are noted once where the same edit is made again after a kill", () => {
+  it("have no duplicate when an interrupted edit is repeated", () => {
     expect(recordEdit(there, { before: five, after: seven })).toEqual(there);
   });
 
-  it("outlive a reset", () => {
+  it("survive a reset", () => {
     expect(previousTexts(clearLedger(there), seven)).toEqual([five, three]);
   });
 });
 
-it("never has an address leased and in quarantine at once, and never one twice", () => {
+it("the ledger never lists an address twice across leases and quarantine", () => {
   const moves = array(record({ planes: constantFrom(1, 3, 5, 7), workers: integer({ min: 0, max: 3 }) }), {
     maxLength: 8,
   });
@@ -212,7 +212,7 @@ async function emptyHome() {
   return { ledger: join(folder, "ledger.json") };
 }
 
-test("what broke off is half done, and what etcd's quorum refused never began", async () => {
+test("a failed operation is recorded as unfinished, unless the quorum check refused it", async () => {
   const home = await emptyHome();
   const fails = (code: "lifecycle/quorum" | "lifecycle/timed-out") =>
     trackOperation(home, NOTE, () => Promise.reject(new CastleError(code, { message: "no" })));
@@ -232,7 +232,7 @@ test("a missing node stays missing, whatever operation follows", async () => {
   expect(await readLedger(home)).toEqual({ ...EMPTY_LEDGER, missing: ["fortress-w-1"] });
 });
 
-test("the record exists during the operation, and until it is cleared", async () => {
+test("an operation is recorded as unfinished from its start until the record is cleared", async () => {
   const home = await emptyHome();
   await trackOperation(home, NOTE, async () => {
     expect((await readLedger(home)).unfinished).toEqual(NOTE);

@@ -9,7 +9,7 @@ const order = (name: string, state?: string) => ({
   ...(state === undefined ? {} : { status: { state } }),
 });
 
-it("an order that no authority knows is looked at again, once, when its issuer is ready", async () => {
+it("an order that was never sent to the CA is retried once when its issuer is ready", async () => {
   let status = "False";
   const changed: string[] = [];
   const stub = await StubApi.open((method, path) => {

@@ -57,7 +57,7 @@ function move(repository: Repository): Promise<void> {
   return prepareCertManager(own, repository, { repository: { inside: "", outside: "" } });
 }
 
-it("an override of the former controller is not thrown away with it; the one that castle wrote may go", async () => {
+it("a user's override of the old controller blocks the move, but castle's scaffold does not", async () => {
   await move(await repositoryWith("untouched", renderScaffold("certificates")));
   const own = "kind: Component\nresources: [mine.yaml]\n";
   await expect(move(await repositoryWith("own", own))).rejects.toMatchObject({

@@ -50,18 +50,18 @@ async function restored(today: string | undefined, kept?: string): Promise<reado
   });
 }
 
-it("a kept certificate comes back where its root is believed: today's, the one kept with it, or a public one", async () => {
+it("a saved certificate is restored if its root is the current, the saved or a public one", async () => {
   expect(await restored(certificate)).toEqual([SITE.host]);
   expect(await restored(stranger, certificate)).toEqual([SITE.host]);
   expect(await restored(undefined)).toEqual([SITE.host]);
 });
 
-it("one under a root that the authority has lost stays away, so that another is ordered", async () => {
+it("a saved certificate with an untrusted root is not restored", async () => {
   expect(await restored(stranger)).toEqual([]);
   expect(await restored(stranger, stranger)).toEqual([]);
 });
 
-it("a chart's certificate is saved beside a stuck one, and a terminating namespace is no error", async () => {
+it("a stuck certificate does not block saving, nor a terminating namespace restoring", async () => {
   const items = ["issued", "stuck"].map((secretName) => ({
     metadata: { namespace: "shop", labels: { "helm.toolkit.fluxcd.io/name": "shop" } },
     spec: { secretName, issuerRef: { kind: "ClusterIssuer", name: "ca.lan" } },

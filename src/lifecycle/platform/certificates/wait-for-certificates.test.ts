@@ -65,7 +65,7 @@ function clusterWith(looks: readonly Statuses[], repeated: readonly Statuses[] =
 
 const nothing = async () => {};
 
-it("each certificate is kept as soon as it is valid, not when the last one is", async () => {
+it("each certificate is saved as soon as it is valid, without waiting for the others", async () => {
   const { watcher, seen } = clusterWith([
     [pending, pending],
     [valid, pending],
@@ -78,7 +78,7 @@ it("each certificate is kept as soon as it is valid, not when the last one is", 
   expect(seen.orders).toBe(0);
 });
 
-it("after a failure it is ordered again at once, and the result of that counts", async () => {
+it("a failed certificate is ordered again immediately, and the new result is reported", async () => {
   const old = [failed("yesterday's", "2026-01-02T03:03:00Z"), valid] as const;
   const mended = clusterWith([old], [old, [pending, valid], [valid, valid]]);
   await waitForCertificates(run, mended.watcher, nothing);
@@ -90,7 +90,7 @@ it("after a failure it is ordered again at once, and the result of that counts",
   });
 });
 
-it("the certificates of the spec before do not count", async () => {
+it("certificates are checked only after Flux has applied the current spec", async () => {
   const { watcher, seen } = clusterWith([[valid, valid]]);
   const applied = [false, false, true];
   const verdict = { kind: "true", words: "" } as const;
@@ -114,7 +114,7 @@ it("the certificates of the spec before do not count", async () => {
 const unresolved = (time: string) =>
   [failed("DNS problem: NXDOMAIN looking up A for a.lan", time), valid] as const;
 
-it("a name without an address is called that, in the authority's words", async () => {
+it("a host name that does not resolve is reported with the DNS record to create", async () => {
   const { watcher } = clusterWith([unresolved("2026-01-02T03:03:00Z")], [unresolved("2026-01-02T03:04:00Z")]);
   await expect(waitForCertificates(run, watcher, nothing)).rejects.toMatchObject({
     code: "platform/host-unreachable",
@@ -125,7 +125,7 @@ it("a name without an address is called that, in the authority's words", async (
 it.each([
   ["", /router's public address and forward port 80 to 192\.168\.1\.230/],
   [", dns: { provider: cloudflare }", /^castle certs/],
-])("Let's Encrypt is not offered a private address%s", async (dns, hint) => {
+])("the hint for an unresolved host suggests no private A record with Let's Encrypt%s", async (dns, hint) => {
   const rack = parseCastle(`${RACK_SPEC}ingress: { tls: { acme: letsencrypt${dns} } }
 sites: [{ name: a, host: a.tazlab.net, source: a, image: registry.lan/a }]`);
   const { watcher } = clusterWith([unresolved("2026-01-02T03:03:00Z")], [unresolved("2026-01-02T03:04:00Z")]);
@@ -134,7 +134,7 @@ sites: [{ name: a, host: a.tazlab.net, source: a, image: registry.lan/a }]`);
   });
 });
 
-it("an authority that limits orders is not asked again before its time", async () => {
+it("a rate-limited order is not retried, and the hint suggests the staging CA", async () => {
   const limited = failed("429 urn:ietf:params:acme:error:rateLimited", "2026-01-02T03:04:05Z");
   const { watcher, seen } = clusterWith([[limited, valid]]);
   await expect(waitForCertificates(run, watcher, nothing)).rejects.toMatchObject({

@@ -22,7 +22,7 @@ it.each([
   ["lacks the tip and is suspended", { ...behind, isSuspended: true }, false, []],
   ["lacks what this run pushed", behind, true, ["sites", "traefik-crds"]],
   ["has failed", failed, false, ["sites", "traefik-crds"]],
-])("the sources that castle up makes fetch, where one %s", (_, source, pushed, due) => {
+])("castle up selects the sources to fetch when one %s", (_, source, pushed, due) => {
   const sources = new Map(Object.entries({ sites: atTip, "traefik-crds": source }));
   expect(findDueSources({ sources }, [...sources.keys()], { commit: TIP, pushed })).toEqual(due);
 });

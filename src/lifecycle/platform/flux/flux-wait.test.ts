@@ -36,7 +36,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-it("a late name server is waited for, and a refusal is reported in seconds", async () => {
+it("a source waits for a late DNS server, but reports an authentication failure within seconds", async () => {
   const advance = useManualClock();
   const began = performance.now();
   condition = (name) => {
@@ -59,7 +59,7 @@ it("a late name server is waited for, and a refusal is reported in seconds", asy
 });
 
 it.each(["GET", "PATCH"])(
-  "a fetch is asked for and waited for, though a %s meets no API server",
+  "a fetch is requested and awaited even if a %s request loses its connection",
   async (lost) => {
     condition = () => ({ status: "True", message: "" });
     let lastHandledReconcileAt: string | undefined;
@@ -93,7 +93,7 @@ it.each([
   ["traefik", REVISION, "platform/stalled"],
   ["certificates", REVISION, "waited for"],
   ["flux-system", "main@sha1:old", "platform/stalled"],
-])("a pod of %s that no node takes, while Flux applies %s: %s", async (name, attempted, outcome) => {
+])("an unschedulable pod of %s while Flux applies %s gives: %s", async (name, attempted, outcome) => {
   condition = () => ({ status: "True", message: "" });
   const items = {
     gitrepositories: source("flux-system"),
@@ -130,7 +130,7 @@ it.each([
   { awaited: ["flux-system", "sites"], isMended: true, outcome: "ready", defined: true },
   { awaited: ["flux-system", "sites"], isMended: false, outcome: "kubernetes/not-ready", defined: true },
   { awaited: ["sites"], isMended: false, outcome: "kubernetes/not-ready", defined: false },
-])("a component fails while Flux takes minutes to apply its definition: %j", async (expected) => {
+])("a failing component is judged only after Flux applies its awaited definition: %j", async (expected) => {
   condition = () => ({ status: "True", message: "" });
   const advance = useManualClock();
   let queries = 0;
@@ -179,7 +179,7 @@ it.each([
   ["a missing volume", { event: "FailedMount" }, "kubernetes/not-ready"],
   ["a pull of another component", { component: "traefik" }, "kubernetes/not-ready"],
   ["a broken manifest during a pull", { reason: "BuildFailed" }, "kubernetes/not-ready"],
-])("Flux reports a failure with %s", async (_name, change, outcome) => {
+])("a Flux failure with %s is tolerated only if a pull explains it", async (_name, change, outcome) => {
   const { reason, message, component, event, pulledAt, readyAt } = { ...slowPull, ...change };
   condition = () => ({ status: "True", message: "" });
   const advance = useManualClock();
@@ -218,7 +218,7 @@ it.each([
 it.each([
   ["Pulling", REVISION],
   ["FailedScheduling", "kubernetes/not-ready"],
-])("a source finds no name for minutes while CoreDNS has the event %s", async (reason, outcome) => {
+])("a DNS failure is tolerated only while CoreDNS is being pulled: %s", async (reason, outcome) => {
   const advance = useManualClock();
   let queries = 0;
   condition = () => {
@@ -240,7 +240,7 @@ it.each([
 it.each([
   [false, "platform/stalled"],
   [true, "ready"],
-])("an earlier attempt left a failed pull and a missed deadline; retried: %s", async (isRetried, outcome) => {
+])("an earlier failed pull stalls the wait unless it is retried: %s", async (isRetried, outcome) => {
   condition = () => ({ status: "True", message: "" });
   const advance = useManualClock();
   let [isDeleted, queries] = [false, 0];

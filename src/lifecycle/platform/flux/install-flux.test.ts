@@ -21,7 +21,7 @@ const withDefaults = ({ spec, ...object }: ReturnType<typeof source> | ReturnTyp
   status: {},
 });
 
-it("Flux gets a new address only when the repository or the folder in it has changed", () => {
+it("a Flux object counts as moved only when its repository URL or path has changed", () => {
   expect(isMoved(source("https://git.lan/a.git"), withDefaults(source("https://git.lan/a.git")))).toBe(false);
   expect(isMoved(source("https://git.lan/b.git"), withDefaults(source("https://git.lan/a.git")))).toBe(true);
   expect(isMoved(order("./a/castle/sites"), withDefaults(order("./a/castle/sites")))).toBe(false);
@@ -34,7 +34,7 @@ const sync = (path: string) => ({
   metadata: { name: "flux-system", namespace: "flux-system" },
 });
 
-it("Flux gets its new folder again where it wrote the former one back", async () => {
+it("the new Flux path is applied again if Flux reverts it to the old one", async () => {
   const group = "/apis/kustomize.toolkit.fluxcd.io/v1";
   const end = new AbortController();
   let current = sync("./b/castle/flux-system");
@@ -56,7 +56,7 @@ it("Flux gets its new folder again where it wrote the former one back", async ()
   expect(looks).toBe(2);
 });
 
-it("Flux comes under its own name, its programs after the pod network, and its sources after the name server", async () => {
+it("Flux installs its controllers after the pod network, and its sources after CoreDNS", async () => {
   const applied: string[] = [];
   const kinds = new Map([
     ["/api/v1", "Namespace"],
@@ -106,7 +106,7 @@ it("Flux comes under its own name, its programs after the pod network, and its s
   ]);
 });
 
-it("missing Kustomizations are held back until they are asked for, and present ones stay as they are", async () => {
+it("missing Kustomizations wait for startComponents, and existing ones are not changed", async () => {
   const group = "/apis/kustomize.toolkit.fluxcd.io/v1";
   const present = sync("./a/castle/flux-system");
   const applied: string[] = [];
@@ -140,7 +140,7 @@ it.each([
   ["flux:old", false, 0],
   ["flux:new", true, 0],
 ])(
-  "a controller with %s, whose image may be gone: %s, is applied %i times",
+  "a controller that runs %s (images may be missing: %s) is applied %i times",
   async (image, mayLackImages, count) => {
     const applied: string[] = [];
     const stub = await StubApi.open((method, path, body) => {

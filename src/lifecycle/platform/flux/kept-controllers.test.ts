@@ -45,7 +45,7 @@ function running(deployments: readonly object[], owner = "castle-helm"): State {
 const castles = deployment(USUAL, {}, { [COMPONENT_LABEL]: "castle-helm" });
 
 it.each<[string, State, (string | undefined)[]]>([
-  ["a new castle has none", {}, []],
+  ["a new cluster has none", {}, []],
   ["castle's does not count", running([castles]), []],
   ["one from kubectl is kept", running([deployment(USUAL, { image: "registry.lan/mine" })]), [USUAL]],
   ["one that castle's has overwritten is kept", running([castles], "flux-system"), [USUAL]],
@@ -68,9 +68,9 @@ it.each<[string, State, (string | undefined)[]]>([
   ["a patch of castle's does not count", { files: { "c/overrides/castle-helm/image.yaml": MANIFEST } }, []],
   ["a rebuild keeps the earlier decision", { files: RECORD }, ["tools/helm"]],
   ["a rebuild keeps castle's", { files: { "c/castle/castle-helm/helm-controller.yaml": MANIFEST } }, []],
-  ["an older castle that cannot be asked may have one", { files: { "c/castle/.castle.json": "" } }, [USUAL]],
+  ["an unreachable older cluster may have one", { files: { "c/castle/.castle.json": "" } }, [USUAL]],
   ["one that was removed is replaced", { ...running([]), files: RECORD }, [undefined]],
-])("%s", async (_, given, expected) => {
+])("detection of the user's own helm-controller: %s", async (_, given, expected) => {
   state = given;
   const files = Object.entries(given.files ?? {});
   const infrastructure: Pick<Infrastructure, "api"> = {

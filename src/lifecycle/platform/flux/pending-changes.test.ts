@@ -41,13 +41,13 @@ afterEach(() => remote.remove());
 const pushed = async (all: readonly (readonly [string, FluxComponent])[], repository = remote.open()) =>
   (await findPendingChanges(castle, repository, state(new Map(all)), Promise.resolve([]))).affected;
 
-it("affects the component whose folder it changed", async () => {
+it("a commit affects only the component whose folder it changed", async () => {
   await remote.commit({ "clusters/fortress/castle/sites/site-blog.yaml": "two" });
   const all = ["sites", "traefik", "mine"].map((name) => component(name, first));
   expect(await pushed(all)).toEqual(["sites"]);
 });
 
-it("affects no component at the tip, and all that failed or run an unknown revision", async () => {
+it("an up-to-date component is not affected, but one that failed or has an unknown revision is", async () => {
   expect(await pushed([component("sites", first)])).toEqual([]);
   const [name, failed] = component("sites", first);
   const condition = { type: "Ready", status: "False" } as const;
@@ -56,7 +56,7 @@ it("affects no component at the tip, and all that failed or run an unknown revis
   expect(await pushed([component("sites", "f".repeat(40))])).toEqual(["sites"]);
 });
 
-it("affects all components if the repository cannot be read from here", async () => {
+it("all components are affected if the repository is unreachable", async () => {
   const away = Promise.reject<Repository>(
     new CastleError("gitops/unreachable", { message: "no answer", hint: "look at the server" }),
   );

@@ -55,13 +55,13 @@ it("a kubelet that has not read the Services yet is waited for", async () => {
   await expect(stalls.assertProgress(30_000)).resolves.toBeUndefined();
 });
 
-it("Grafana's pod is not among those that are looked at", async () => {
+it("Grafana's pod is excluded from the check for stalled workloads", async () => {
   const { cluster, stalls } = waiting("ContainerCreating");
   await stalls.assertProgress(2_000);
   expect([...cluster.asked].join("\n")).toContain("app.kubernetes.io/name!=grafana");
 });
 
-it("a pod that no node takes is reported once all nodes are ready, with what to change", async () => {
+it("an unschedulable pod is reported with a hint once all nodes are ready", async () => {
   const condition = {
     type: "PodScheduled",
     status: "False",

@@ -14,7 +14,7 @@ it.each([
   ["absent beside an older castle", WRITTEN, false],
   ["restored in a new lab", [...WRITTEN.slice(1), WIKI, "home/apps/Chart.yaml"], false],
   ["active, with its Chart.yaml deleted", [...ACTIVE, WIKI], false],
-])("a folder apps that is %s", (_, paths, isTaken) => {
+])("isAppsFolderTaken classifies an apps folder that is %s", (_, paths, isTaken) => {
   expect(isAppsFolderTaken(gitops, paths)).toBe(isTaken);
   expect(isAppsFolderTaken({ ...gitops, apps: ["home/apps/*"] }, paths)).toBe(false);
 });

@@ -26,7 +26,7 @@ describe("access to the GitOps repository", () => {
     expect(await run.store.get("gitops-credentials")).toBeUndefined();
   });
 
-  it("is a token that was given once, kept for the next run, until another is given", async () => {
+  it("uses a stored token in later runs until a new token is given", async () => {
     const run = runOn(memoryStore());
     expect((await ensureGitAccess(run, https, {})).credentials).toBeUndefined();
     await ensureGitAccess(run, https, { token: new Secret("bot:one:1") });
@@ -36,7 +36,7 @@ describe("access to the GitOps repository", () => {
     expect((await readGitAccess(run, https)).secret).toEqual({ username: "git", password: "two" });
   });
 
-  it("gives Flux only the token that reads, also in later runs", async () => {
+  it("gives Flux only the read token, also in later runs", async () => {
     const run = runOn(memoryStore());
     await ensureGitAccess(run, https, { token: new Secret("bot:write"), readToken: new Secret("flux:read") });
     const { credentials, secret } = await ensureGitAccess(run, https, {});
@@ -44,7 +44,7 @@ describe("access to the GitOps repository", () => {
     expect(credentials).toMatchObject({ username: "bot" });
   });
 
-  it("gives Flux a private authority, with or without a login", async () => {
+  it("gives Flux the private CA, with or without a login", async () => {
     const run = runOn(memoryStore());
     const repository = { ...https.repository, authority: "PEM" };
     expect((await ensureGitAccess(run, { repository }, {})).secret).toEqual({ "ca.crt": "PEM" });
@@ -53,7 +53,7 @@ describe("access to the GitOps repository", () => {
     expect((await readGitAccess(run, { repository })).secret).toEqual(secret);
   });
 
-  it("is refused for an SSH server that the user does not know", async () => {
+  it("is refused for an SSH server whose host key is unknown", async () => {
     const ssh = on("ssh://git@nobody-knows.invalid:2222/k8s.git");
     await expect(ensureGitAccess(runOn(memoryStore()), ssh, {})).rejects.toMatchObject({
       code: "gitops/untrusted",
@@ -61,7 +61,7 @@ describe("access to the GitOps repository", () => {
     });
   });
 
-  it("never takes a token to another server, and takes it along to another repository of the same", async () => {
+  it("reuses a token for another repository on the same server, but never for another server", async () => {
     const run = runOn(memoryStore());
     await ensureGitAccess(run, https, { token: new Secret("bot:one") });
     expect((await readGitAccess(run, on("https://git.lan/moved/k8s.git"))).secret).toBeDefined();
@@ -94,10 +94,10 @@ describe("access to the GitOps repository", () => {
   });
 });
 
-describe("the host keys that a user knows, in a run", () => {
+describe("the user's known host keys during a run", () => {
   afterEach(() => vi.unstubAllEnvs());
 
-  it("are read each time: a server with a new key is trusted as soon as the user trusts it", async () => {
+  it("are read each time, so a server's new key is trusted as soon as the user trusts it", async () => {
     const folder = await mkdtemp(join(tmpdir(), "castle-known-"));
     onTestFinished(() => rm(folder, { recursive: true, force: true }));
     const known = join(folder, "known");
@@ -118,14 +118,14 @@ describe("the host keys that a user knows, in a run", () => {
   });
 });
 
-describe("the host keys that a user knows", () => {
+describe("the user's known host keys", () => {
   const known = `# Host git.lan found: line 1
 |1|c2FsdA==|aGFzaA== ssh-ed25519 AAAA
 # Host git.lan found: line 7
 git.lan,192.168.1.5 ssh-rsa BBBB somebody's words
 `;
 
-  it("read the same however the file names the server", () => {
+  it("are parsed the same way whether the host is hashed, listed or a wildcard", () => {
     const text = "git.lan ssh-ed25519 AAAA\ngit.lan ssh-rsa BBBB\n";
     expect(parseHostKeys(known, "git.lan")).toBe(text);
     expect(parseHostKeys(text, "git.lan")).toBe(text);
@@ -134,7 +134,7 @@ git.lan,192.168.1.5 ssh-rsa BBBB somebody's words
     );
   });
 
-  it("are none where nothing was found", () => {
+  it("are undefined if there is no entry", () => {
     expect(parseHostKeys("", "git.lan")).toBeUndefined();
   });
 });

@@ -12,16 +12,16 @@ const digest = `sha256:${"ab".repeat(32)}`;
 const PLACEHOLDER = "image: castle.local/placeholder:v1\nreplicas: 3\n";
 const live = `image: registry.lan/fortress/blog:blog-0123456789ab@${digest}\n`;
 
-it("a new rendering keeps the release that the manifests name, and nothing else of them", () => {
+it("a new rendering keeps only the released image from the existing manifests", () => {
   expect(put(PLACEHOLDER, `${live}replicas: 2\n`)).toBe(`${live}replicas: 3\n`);
 });
 
-it("before the first release the placeholder stays", () => {
+it("the placeholder image stays until the first release", () => {
   expect(put(PLACEHOLDER, "image: castle.local/placeholder:v1\nreplicas: 2\n")).toBe(PLACEHOLDER);
   expect(put(PLACEHOLDER, "image: somebody.else/blog:blog-0123456\n")).toBe(PLACEHOLDER);
 });
 
-it("only the sites' files have releases", () => {
+it("releases are preserved only in the sites' manifests", () => {
   expect(
     ["sites/site-blog.yaml", "traefik/deployment.yaml", "sites/kustomization.yaml"].map(kept.isIn),
   ).toEqual([true, false, true]);

@@ -57,7 +57,7 @@ async function runOn(repository: string, overwrite = false) {
   };
 }
 
-it("an operation that wipes nodes stops before that at manual changes in castle's folder, unless it may overwrite them", async () => {
+it("manual edits in castle's folder block wiping nodes, unless --overwrite is set", async () => {
   const run = await runOn(remote.url);
   const { castle, platform } = run;
   const infrastructure = await run.infrastructure.platform();
@@ -76,12 +76,12 @@ it("an operation that wipes nodes stops before that at manual changes in castle'
   await expect(assertNoHandEdits(await runOn(remote.url, true))).resolves.toBeUndefined();
 });
 
-it("a repository that does not answer is a warning, and prevents no rescue", async () => {
+it("an unreachable repository causes only a warning in the check for manual edits", async () => {
   await assertNoHandEdits(await runOn("http://127.0.0.1:9/k8s.git"));
   expect(events).toContainEqual(expect.objectContaining({ type: "warning" }));
 });
 
-it("a Kustomize tree in the folder apps is neither deployed nor changed", async () => {
+it("a Kustomize tree in the apps folder is neither deployed nor changed", async () => {
   const run = await runOn(remote.url);
   const listPaths = async () =>
     (await planPlatform(run, run.platform)).changes.map(({ path }) => path).join();

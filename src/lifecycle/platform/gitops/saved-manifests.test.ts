@@ -67,7 +67,7 @@ async function publish(run: Awaited<ReturnType<typeof labRun>>) {
   );
 }
 
-it("what its owner pushed comes back after the lab is gone, and nothing of castle's own folder", async () => {
+it("a recreated lab gets the user's commits back, and castle's folder is rendered again", async () => {
   const run = await labRun();
   await publish(run);
   await remote.commit({
@@ -86,13 +86,13 @@ it("what its owner pushed comes back after the lab is gone, and nothing of castl
   expect(await remote.git("show", `main:${CASTLE}/sites/blog.yaml`)).toBe("image: placeholder");
 });
 
-it("a castle that never had a repository has lost none", async () => {
+it("a cluster that never had a repository gets no warning about a lost one", async () => {
   const run = await labRun();
   await publish(run);
   expect(events).toEqual([]);
 });
 
-it("a copy that is damaged is no failure", async () => {
+it("a damaged copy of the repository does not fail the publication", async () => {
   const run = await labRun();
   await publish(run);
   await saveManifests(run, gitEnvironment);
@@ -101,7 +101,7 @@ it("a copy that is damaged is no failure", async () => {
   await expect(publish(run)).resolves.toMatchObject({ pushed: true });
 });
 
-it("a Git server that does not answer is a warning, and prevents no castle down", async () => {
+it("an unreachable Git server causes only a warning when the manifests are saved", async () => {
   const run = await labRun();
   await publish(run);
   await rm(remote.path, { recursive: true });

@@ -14,7 +14,7 @@ test.each([
   ["cluster: {}\n---\nkind: KubeNetworkConfig", ["none"]],
   [`${NONE}\nmachine: { nodeAnnotations: { castle.dev/cni: cilium } }`, ["cilium"]],
   ["", CNIS],
-])("a control plane with %j accepts %j", (config, accepted) => {
+])("a control plane with the configuration %j accepts the CNIs %j", (config, accepted) => {
   expect(CNIS.filter((cni) => findCniChange(withCni(cni), [config]) === undefined)).toEqual(accepted);
 });
 
@@ -22,7 +22,7 @@ test.each<[string, Record<string, string>]>([
   ["flannel", { "daemonsets/kube-system/kube-flannel": "", "pods/kube-system/kube-flannel-abcde": "" }],
   ["cilium", { "daemonsets/kube-system/cilium": "", "minions/cp": "castle.dev/cni" }],
   ["none", { "daemonsets/kube-system/cilium": "", "minions/cp": "" }],
-])("a backup with %s fits no other CNI", (saved, objects) => {
+])("a backup of a cluster with %s is rejected for any other CNI", (saved, objects) => {
   const keys = new Map(
     Object.entries(objects).map(([key, text]) => [
       `/registry/${key}`,
