@@ -1,5 +1,5 @@
 import { longSuites } from "./long-suites.ts";
-import { PLATFORM, type Suite } from "./suite.ts";
+import { BARE, CHROMIUM, PLATFORM, STORAGE, type Suite } from "./suite.ts";
 
 const FLUX = ["source-controller", "kustomize-controller", "helm-controller"];
 const API_SERVER = ["etcd", "kube-apiserver"];
