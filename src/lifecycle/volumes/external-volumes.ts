@@ -3,22 +3,22 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { Namespaces } from "../../kubernetes/model/core.ts";
-import { listPath } from "../../kubernetes/model/kind.ts";
-import { get } from "../../kubernetes/model/read.ts";
-import { PersistentVolumes } from "../../kubernetes/model/storage.ts";
-import { unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+import { listPath, objectPath } from "../../kubernetes/model/kind.ts";
+import { get, list } from "../../kubernetes/model/read.ts";
+import { PersistentVolumes, VolumeAttachments } from "../../kubernetes/model/storage.ts";
+import { changeIfExists, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
 import {
   formatClaimRef,
   listForeignVolumes,
+  PROXMOX_DRIVER,
   selectExternal,
   type VolumeObject,
   volumeShape,
 } from "../../volumes/foreign.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { queryRunningCluster, withApiRetry } from "../infrastructure/cluster-access.ts";
-import { deleteCsiAttachments } from "./proxmox-csi.ts";
 
 const savedShape = z.object({
   /** The UID of the cluster that has these volumes. Only there does a missing volume mean that it was deleted. */
@@ -146,4 +146,12 @@ async function writeSaved({ store }: StoreRun, saved: Saved): Promise<boolean> {
   if ((await store.get("external-volumes"))?.reveal() === text) return false;
   await store.put({ "external-volumes": new Secret(text) });
   return true;
+}
+
+/** A restored etcd lists disks as attached that no longer are. Without these objects, Kubernetes attaches them again. */
+async function deleteCsiAttachments(api: KubernetesApi, signal: AbortSignal): Promise<void> {
+  const items = await list(api, VolumeAttachments, { signal });
+  for (const { metadata } of items.filter(({ spec }) => spec.attacher === PROXMOX_DRIVER)) {
+    await changeIfExists(api, { method: "DELETE", path: objectPath(VolumeAttachments, metadata), signal });
+  }
 }
