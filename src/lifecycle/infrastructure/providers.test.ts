@@ -48,7 +48,7 @@ describe("a pool whose provider only finds machines", () => {
     const running: string[] = [];
     const result = await ensureMachines(run, Promise.resolve(), (nodes) => running.push(...nodes));
     expect(result.detail).toBe("no changes");
-    expect(running).toEqual(["fortress-worker-1", "fortress-worker-2"]);
+    expect(running).toEqual(["fortress-w-1", "fortress-w-2"]);
     expect(manager.apply.mock.calls.map(([{ castle }]) => castle.nodes.map(({ role }) => role))).toEqual([
       Array(3).fill("controlplane"),
     ]);
@@ -58,8 +58,8 @@ describe("a pool whose provider only finds machines", () => {
   });
 
   it("stops plan and up if a machine is missing", async () => {
-    const { run } = await openMixedCluster("fortress-worker-2");
-    const message = expect.stringContaining("cannot create fortress-worker-2");
+    const { run } = await openMixedCluster("fortress-w-2");
+    const message = expect.stringContaining("cannot create fortress-w-2");
     expect(await planMachines(run)).toMatchObject({ machines: { clean: false }, faults: [{ message }] });
     await expect(ensureMachines(run, Promise.resolve())).rejects.toMatchObject({ ...UNMANAGED, message });
   });
