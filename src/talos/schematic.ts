@@ -47,6 +47,9 @@ export function digestSchematics(castle: Castle): string {
   return others.length === 0 ? common : sha256([common, ...others.sort()].join());
 }
 
+/** Proxmox infers the format from the file extension, and does not decompress imports. */
+export const IMAGE_FORMAT = "qcow2";
+
 type ImageNode = Pick<CastleNode, "extensions" | "secureBoot">;
 
 /** The factory's disk image for a node. */
@@ -60,7 +63,7 @@ export function locateDiskImage(castle: Pick<Castle, "name" | "talos">, node: Im
     id,
     /** The node has neither extensions of its own nor secure boot. */
     isCommon: fullId === nodeSchematicId(castle, talos),
-    url: `${TALOS_FACTORY}/image/${schematic}/${talos.version}/nocloud-amd64${variant}.qcow2`,
+    url: `${TALOS_FACTORY}/image/${schematic}/${talos.version}/nocloud-amd64${variant}.${IMAGE_FORMAT}`,
     /** Includes the cluster name, so deleting one cluster never deletes another cluster's image. */
     baseName: `talos-${talos.version}-${id}-${name}`,
   };

@@ -22,8 +22,7 @@ export interface Rollout {
  */
 export function assessRollout(workload: Workload): Rollout {
   const { wanted, ready, ...pods } = countPods(workload);
-  const isObserved = workload.status.observedGeneration >= workload.metadata.generation;
-  const hasFailed = isObserved && findMissedDeadline(workload) !== undefined;
+  const hasFailed = isObserved(workload) && findMissedDeadline(workload) !== undefined;
   const result = (state: Rollout["state"], message: string): Rollout => ({
     state: hasFailed ? "failed" : state,
     message,
@@ -31,7 +30,7 @@ export function assessRollout(workload: Workload): Rollout {
     ready,
   });
   if (ready < wanted) return result("unready", `${ready} of ${wanted} pods ready`);
-  if (!isObserved) return result("progressing", "its controller has not seen the change yet");
+  if (!isObserved(workload)) return result("progressing", "its controller has not seen the change yet");
   if (workload.spec.paused && pods.updated < pods.existing)
     return result("progressing", "its rollout is paused");
   // A StatefulSet that scales down counts a stopping pod as existing, but not as updated.
@@ -45,6 +44,11 @@ export function assessRollout(workload: Workload): Rollout {
   if (pods.kept === 0 && workload.status.currentRevision !== workload.status.updateRevision)
     return result("progressing", "its new revision is not current yet");
   return result("complete", "");
+}
+
+/** Whether the status describes the current spec. */
+export function isObserved({ metadata, status }: Workload): boolean {
+  return status.observedGeneration >= metadata.generation;
 }
 
 export function isRolledOut(workload: Workload): boolean {

@@ -24,7 +24,6 @@ const workloadFields = {
       updatedReplicas: count,
       readyReplicas: count,
       availableReplicas: count,
-      unavailableReplicas: count,
       currentRevision: text,
       updateRevision: text,
       desiredNumberScheduled: count,

@@ -4,9 +4,7 @@ import { isFailure } from "../../errors/failure.ts";
 import { asSubsteps } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { Nodes } from "../../kubernetes/model/core.ts";
-import { objectPath } from "../../kubernetes/model/kind.ts";
 import { Pods } from "../../kubernetes/model/pod.ts";
-import { changeIfExists } from "../../kubernetes/read-resource.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { type Consumer, listConsumers } from "../../volumes/consumers.ts";
 import { readDisks } from "../../volumes/inventory.ts";
@@ -16,6 +14,7 @@ import { planRestore, type VolumeRestore } from "../../volumes/restore-plan.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { restoreAllVolumes } from "../volumes/restore-volumes.ts";
+import { remove } from "../../kubernetes/model/read.ts";
 
 export interface VolumesToRestore {
   readonly held: readonly HeldVolume[];
@@ -59,13 +58,12 @@ async function deleteObstacles(
   plan: readonly VolumeRestore[],
   consumers: readonly Consumer[],
 ): Promise<void> {
-  const remove = (path: string) => changeIfExists(api, { method: "DELETE", path, signal });
   // A StatefulSet does not replace its pod while that pod's node exists.
   for (const node of new Set(plan.map(({ source }) => source.node)))
-    if (!castle.nodes.some(({ name }) => name === node)) await remove(objectPath(Nodes, { name: node }));
+    if (!castle.nodes.some(({ name }) => name === node)) await remove(api, Nodes, { name: node, signal });
   for (const { claim, pod, isManaged } of consumers) {
     if (isManaged || selectByClaim(plan, claim)[0]?.action !== "replaced") continue;
-    await remove(objectPath(Pods, { namespace: claim.namespace, name: pod }));
+    await remove(api, Pods, { namespace: claim.namespace, name: pod, signal });
     report({
       type: "warning",
       message: `The pod ${claim.namespace}/${pod} was deleted to replace its volume ${claim.name}`,

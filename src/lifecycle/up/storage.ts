@@ -3,9 +3,8 @@ import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { applyObjects } from "../../kubernetes/apply.ts";
-import { Namespaces } from "../../kubernetes/model/core.ts";
 import { get, list } from "../../kubernetes/model/read.ts";
-import { countPods, isRolledOut } from "../../kubernetes/model/rollout.ts";
+import { countPods, isObserved, isRolledOut } from "../../kubernetes/model/rollout.ts";
 import { StorageClasses } from "../../kubernetes/model/storage.ts";
 import { DaemonSets, Deployments } from "../../kubernetes/model/workload.ts";
 import { changeIfExists } from "../../kubernetes/read-resource.ts";
@@ -38,6 +37,7 @@ import { bindVolume, listPersistentVolumes } from "../../volumes/persistent-volu
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { requireAgreement } from "../agreement.ts";
+import { readClusterUid } from "../volumes/external-volumes.ts";
 
 type StorageRun = Pick<
   CastleRun,
@@ -63,9 +63,9 @@ export async function reconcileStorage(run: StorageRun, api: KubernetesApi): Pro
 async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ detail: string }> {
   const { castle, report, signal } = run;
   const nodes = listStorageNodes(castle).map(({ name }) => name);
-  const { metadata } = await withApiRetry(run, () => get(api, Namespaces, { name: "kube-system", signal }));
-  const marker = adoptedMarker(metadata.uid);
-  const objects = buildStorageObjects(listStorageNodes(castle), await loadAgent("binder"), metadata.uid);
+  const uid = await withApiRetry(run, () => readClusterUid(api, signal));
+  const marker = adoptedMarker(uid);
+  const objects = buildStorageObjects(listStorageNodes(castle), await loadAgent("binder"), uid);
   await withApiRetry(run, async () => {
     await applyObjects(api, [NAMESPACE_OBJECT, ...objects], { force: true, signal });
     await retryFailedPulls(api, await listUnreadyPods(api, signal, STORAGE_NAMESPACE), signal);
@@ -153,7 +153,7 @@ async function reserveBackedUpVolumes(
 async function areMoversUpdated(api: KubernetesApi, signal: AbortSignal): Promise<boolean> {
   const movers = await get(api, DaemonSets, { namespace: STORAGE_NAMESPACE, name: MOVER, signal });
   const { updated, wanted } = countPods(movers);
-  return movers.status.observedGeneration >= movers.metadata.generation && updated >= wanted;
+  return isObserved(movers) && updated >= wanted;
 }
 
 function waitForWorkload<T>(

@@ -3,10 +3,10 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { Namespaces } from "../../kubernetes/model/core.ts";
-import { listPath, objectPath } from "../../kubernetes/model/kind.ts";
-import { get, list } from "../../kubernetes/model/read.ts";
+import { listPath } from "../../kubernetes/model/kind.ts";
+import { get, list, remove } from "../../kubernetes/model/read.ts";
 import { PersistentVolumes, VolumeAttachments } from "../../kubernetes/model/storage.ts";
-import { changeIfExists, unexpectedResponseError } from "../../kubernetes/read-resource.ts";
+import { unexpectedResponseError } from "../../kubernetes/read-resource.ts";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
 import {
@@ -126,7 +126,7 @@ function describeVolumes(volumes: readonly VolumeObject[]): string {
   return volumes.map((volume) => formatClaimRef(volume) ?? volume.metadata.name).join(", ");
 }
 
-async function readClusterUid(api: KubernetesApi, signal: AbortSignal): Promise<string> {
+export async function readClusterUid(api: KubernetesApi, signal: AbortSignal): Promise<string> {
   return (await get(api, Namespaces, { name: "kube-system", signal })).metadata.uid;
 }
 
@@ -152,6 +152,6 @@ async function writeSaved({ store }: StoreRun, saved: Saved): Promise<boolean> {
 async function deleteCsiAttachments(api: KubernetesApi, signal: AbortSignal): Promise<void> {
   const items = await list(api, VolumeAttachments, { signal });
   for (const { metadata } of items.filter(({ spec }) => spec.attacher === PROXMOX_DRIVER)) {
-    await changeIfExists(api, { method: "DELETE", path: objectPath(VolumeAttachments, metadata), signal });
+    await remove(api, VolumeAttachments, { name: metadata.name, signal });
   }
 }

@@ -1,5 +1,5 @@
 import type { Castle, CastleNode } from "../../spec/castle.ts";
-import { locateDiskImage } from "../../talos/schematic.ts";
+import { IMAGE_FORMAT, locateDiskImage } from "../../talos/schematic.ts";
 import { IMAGE_TYPE, imageKey } from "../address.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 
@@ -17,8 +17,6 @@ export interface TalosImage {
 /** Long enough for three hosts to download 400 MB each over a shared 1 Mbit/s link. */
 export const IMAGE_DOWNLOAD_TIMEOUT_S = 3 * 3600;
 
-/** Proxmox infers the format from the file extension, and does not decompress imports. */
-const FORMAT = "qcow2";
 /** The file extension that earlier versions of castle used. */
 const EARLIER_FORMAT = "raw";
 
@@ -40,7 +38,7 @@ export function listImages(castle: Castle): readonly TalosImage[] {
 /** The possible volume IDs of the image, with the current format first. */
 export function imageVolumes({ baseName }: TalosImage, imageDatastore: string): readonly [string, string] {
   const volume = `${imageDatastore}:import/${baseName}`;
-  return [`${volume}.${FORMAT}`, `${volume}.${EARLIER_FORMAT}`];
+  return [`${volume}.${IMAGE_FORMAT}`, `${volume}.${EARLIER_FORMAT}`];
 }
 
 /** The images that their hosts still have to download. */

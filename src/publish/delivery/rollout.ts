@@ -14,7 +14,7 @@ import { splitReference } from "../../gitops/edit/reference-parts.ts";
 import { isReady, type Metadata } from "../../kubernetes/model/meta.ts";
 import type { Pod, PodSpec } from "../../kubernetes/model/pod.ts";
 import { find, get } from "../../kubernetes/model/read.ts";
-import { assessRollout, findMissedDeadline } from "../../kubernetes/model/rollout.ts";
+import { assessRollout, findMissedDeadline, isObserved } from "../../kubernetes/model/rollout.ts";
 import { type Deployment, Deployments } from "../../kubernetes/model/workload.ts";
 import { pollCluster } from "./cluster-poll.ts";
 import type { Delivery, DeliveryCluster, ReleaseName } from "./delivery.ts";
@@ -145,8 +145,7 @@ class RolloutWatcher {
     const { signal } = this.#delivery;
     const pods = await listPods(api, workload, signal);
     const ours = pods.filter(({ spec }) => this.#isCurrent(spec));
-    const isObserved = workload.status.observedGeneration >= workload.metadata.generation;
-    const fault = isObserved ? await this.#fault(workload, ours) : undefined;
+    const fault = isObserved(workload) ? await this.#fault(workload, ours) : undefined;
     if (fault !== undefined) throw await rolloutError(api, workload, fault, signal);
     const ready = ours.filter(isReady);
     const { state, wanted } = assessRollout(workload);

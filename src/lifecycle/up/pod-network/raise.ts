@@ -3,7 +3,7 @@ import { ignoreSilentApi } from "../../../errors/failure.ts";
 import { runStep } from "../../../journal/step.ts";
 import { KubernetesApi } from "../../../kubernetes/api.ts";
 import { find } from "../../../kubernetes/model/read.ts";
-import { countPods } from "../../../kubernetes/model/rollout.ts";
+import { countPods, isObserved } from "../../../kubernetes/model/rollout.ts";
 import { DaemonSets, Deployments } from "../../../kubernetes/model/workload.ts";
 import { COREDNS, listReadyNodes } from "../../../kubernetes/pod-network.ts";
 import { listUnreadyPods } from "../../../kubernetes/unready-pods.ts";
@@ -77,11 +77,7 @@ async function areAgentsReady({ castle, signal }: NetworkRun, api: KubernetesApi
   // Kubernetes may still list a node that is gone.
   const wanted = Math.min(agents.status.desiredNumberScheduled, castle.nodes.length);
   const { updated, kept, ready } = countPods(agents);
-  return (
-    agents.status.observedGeneration >= agents.metadata.generation &&
-    updated + kept >= wanted &&
-    ready >= wanted
-  );
+  return isObserved(agents) && updated + kept >= wanted && ready >= wanted;
 }
 
 /** CoreDNS is ready once its pod has an address and has reached the API through a Service. */
