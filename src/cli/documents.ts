@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { ADD_ONS } from "../platform/component.ts";
+import { adoptDocuments } from "./documents/adopt.ts";
 import { appDocuments } from "./documents/apps.ts";
 import { backupDocuments } from "./documents/backup.ts";
 import { dashboardDocuments } from "./documents/dashboard.ts";
@@ -69,6 +70,7 @@ const nodeStatus = z.object({
 });
 
 export const documents = {
+  ...adoptDocuments,
   ...appDocuments,
   ...backupDocuments,
   ...dashboardDocuments,

@@ -2,6 +2,7 @@ import { hasKvm } from "../lab/machine/qemu/host.ts";
 import type { CastleRun } from "../lifecycle/castle-run.ts";
 import { castleHome, type CastleHome, withScratchHome } from "../lifecycle/home.ts";
 import type { Infrastructure } from "../lifecycle/infrastructure.ts";
+import { resolveReplaced } from "../lifecycle/infrastructure/adopted-machines.ts";
 import { createLabInfrastructure } from "../lifecycle/infrastructure/lab.ts";
 import { assertMachinesListed } from "../lifecycle/infrastructure/ledger/unlisted-machines.ts";
 import { createRackInfrastructure } from "../lifecycle/infrastructure/rack.ts";
@@ -79,7 +80,8 @@ export async function changeCastle<T>(
         listBackedUpVolumes: backedUp,
         timeout: timeout ?? fallback,
       };
-      return withCastleLock({ run, verb, environment: env }, async (locked) => {
+      return withCastleLock({ run, verb, environment: env }, async (held) => {
+        const locked = await resolveReplaced(held);
         if (NAME_DEPENDENT.has(verb)) await assertMachinesListed(locked, { allowsDeleted: !isRaising });
         await saveOwnKeys(locked, keys);
         if (verb === "up" || verb === "rebuild") await warnOfLostDisks(recorded, locked);
@@ -113,7 +115,7 @@ export async function inspectCastle<T>(
       },
       store: openSecretStore(context, context.report),
     });
-    return operation({ ...run, platform });
+    return operation(await resolveReplaced({ ...run, platform }));
   });
 }
 

@@ -1,4 +1,5 @@
-import type { Castle, LabHypervisor } from "../spec/castle.ts";
+import type { Castle } from "../spec/castle.ts";
+import type { LabHypervisor } from "../spec/hypervisor.ts";
 import { getLab } from "../spec/lab.ts";
 
 /** A lab's name is used in kernel names that have a length limit. */

@@ -123,6 +123,12 @@ export interface MachineManager {
   reset(query: MachineQuery, node: CastleNode): Promise<void>;
   /** The machines that `remove` deletes without a list of nodes: not their copies. */
   listOwn(query: MachineQuery, home: StateFolder): Promise<readonly Machine[]>;
+  /** The names of the adopted nodes whose machines are gone, or were created by castle since. */
+  listReplaced(query: MachineQuery): Promise<readonly string[]>;
+  /** Marks the existing machines of these nodes as adopted by the cluster. @throws CastleError infra/foreign-machine */
+  adopt(query: MachineQuery, nodes: readonly CastleNode[]): Promise<void>;
+  /** Removes castle's marks, and forgets the machines. @returns their names */
+  release(query: MachineQuery, home: StateFolder): Promise<readonly string[]>;
   /** The names of the nodes for which machines were created, by VM ID, even if a machine was renamed. */
   readNodeNames(home: StateFolder): Promise<ReadonlyMap<number, string>>;
   /** The address with which a machine was created. @throws CastleError infra/plan-refused */

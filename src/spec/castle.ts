@@ -1,5 +1,7 @@
 import type { Path } from "./fault.ts";
 import type { ReferencedFile } from "./references.ts";
+import type { Hypervisor } from "./hypervisor.ts";
+import type { MetalSettings } from "./metal.ts";
 
 /**
  * The cluster that a castle.yaml describes, with every default applied and every derived name, address, MAC and VM ID
@@ -165,8 +167,10 @@ export interface Network {
   readonly cidr: string;
   readonly prefix: number;
   readonly gateway: string;
-  /** Absent: there is one control plane, and the API is at its address. See `apiAddress`. */
+  /** Absent: castle reaches the API at the control planes' own addresses. See `apiAddress`. */
   readonly vip?: string;
+  /** The URL of the API for nodes and tokens, such as https://k8s.lan:6443. Absent: that of `apiAddress`. */
+  readonly endpoint?: string;
   /** The vip-warden image. Without it, VIP failover takes up to a minute instead of seconds. */
   readonly vipWarden?: string;
   /** Name servers; the gateway by default. */
@@ -214,6 +218,8 @@ export type Role = "controlplane" | "worker";
 export interface CastleNode {
   /** Host name in Talos and Kubernetes, and the machine's name in Proxmox, for example fortress-cp-1. */
   readonly name: string;
+  /** The name with its domain, if it has one. */
+  readonly hostname?: string;
   readonly role: Role;
   /** controlPlanes, workers, or a key of nodes.pools. */
   readonly pool: string;
@@ -223,6 +229,8 @@ export interface CastleNode {
   /** Upper case, the Proxmox prefix: BC:24:11:xx:xx:xx. Derived from castle and node name. */
   readonly mac: string;
   readonly vmid: number;
+  /** castle.yaml sets the VM ID for this node alone, so the IDs next to it may be taken. */
+  readonly hasOwnVmId?: true;
   /** The Proxmox node that carries this machine. */
   readonly host: string;
   readonly cores: number;
@@ -256,6 +264,24 @@ export interface CastleNode {
   /** talos.extensions and the node's own. */
   readonly extensions: readonly string[];
   /** Talos machine config patches for only this node. */
+  readonly patches: readonly UserPatch[];
+  /** Further options of the machine, by their Proxmox names: a whole value, or some parts of it. */
+  readonly proxmox?: Readonly<Record<string, string | Readonly<Record<string, string>>>>;
+  readonly metal?: MetalSettings;
+  /** Set while the node runs on a machine that castle did not create. It then gets none of castle's defaults. */
+  readonly adopted?: Adoption;
+}
+
+export interface Adoption {
+  /** The Talos version whose defaults the machine configuration starts from, such as v1.12. */
+  readonly contract: string;
+  /** For example metal or nocloud. */
+  readonly platform: string;
+  /** Takes precedence over the schematic of the node's extensions. */
+  readonly schematic?: string | undefined;
+  /** The repository of an installer that is not from the public Image Factory. */
+  readonly installer?: string | undefined;
+  /** Applied before all other patches. */
   readonly patches: readonly UserPatch[];
 }
 
@@ -316,36 +342,6 @@ export interface UserPatch {
   };
   /** SOPS encrypted it: its values must stay out of all output. */
   readonly encrypted?: true;
-}
-
-export type Hypervisor = ProxmoxHypervisor | LabHypervisor;
-
-export interface ProxmoxHypervisor {
-  readonly kind: "proxmox";
-  /** https://host:8006, without a path. */
-  readonly endpoint: string;
-  readonly hosts: readonly string[];
-  readonly datastore: string;
-  /** Where the Talos image is downloaded to; its content types must include `import`. */
-  readonly imageDatastore: string;
-  readonly bridge: string;
-  /** PEM of the authority that signed the endpoint's certificate; absent: the authorities that this machine trusts. */
-  readonly ca?: string;
-  readonly insecure: boolean;
-}
-
-export interface LabHypervisor {
-  readonly kind: "lab";
-  /** The lab's name: namespaces, cgroups and state are named after it. The cluster's name by default. */
-  readonly lab: string;
-  /** What the lab reaches through the host: everything public, only images, or nothing. Absent: true. */
-  readonly internet?: boolean | "images";
-  /** For a throwaway lab: the lab whose loaded images and upstreams it uses. */
-  readonly twinOf?: string;
-  readonly hosts: readonly string[];
-  readonly datastore: string;
-  readonly imageDatastore: string;
-  readonly bridge: string;
 }
 
 export interface TalosSettings {

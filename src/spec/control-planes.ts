@@ -8,11 +8,16 @@ export function controlPlanes({ nodes }: Pick<Castle, "nodes">): readonly Castle
   return nodes.filter(({ role }) => role === "controlplane");
 }
 
-/** The address of the Kubernetes API: the VIP or, without one, the only control plane's. */
+/** The address of the Kubernetes API: the VIP or, without one, the first control plane's. */
 export function apiAddress(castle: Pick<Castle, "network" | "nodes">): string {
   const address = castle.network.vip ?? controlPlanes(castle)[0]?.address;
   if (address === undefined) throw new Error("the cluster has no control plane");
   return address;
+}
+
+/** The URL of the API in machine configurations and in tokens. */
+export function apiEndpoint(castle: Pick<Castle, "network" | "nodes">): string {
+  return castle.network.endpoint ?? `https://${apiAddress(castle)}:${API_PORT}`;
 }
 
 /** Every address at which the API answers, the VIP first. */

@@ -74,3 +74,8 @@ function hash(text: string): Buffer {
 
 /** udev's name for scsi0 of a Proxmox machine. Unlike /dev/sda, it is the same disk in every boot. */
 export const SYSTEM_DISK_LINK = "/dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_drive-scsi0";
+
+/** Talos registers a node under the first label of its host name. */
+export function dropDomain(hostname: string): string {
+  return hostname.replace(/\..*/, "");
+}

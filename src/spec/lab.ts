@@ -1,4 +1,5 @@
-import type { Castle, LabHypervisor } from "./castle.ts";
+import type { Castle } from "./castle.ts";
+import type { LabHypervisor } from "./hypervisor.ts";
 
 /** The lab that runs the cluster's machines on this computer; undefined: they are elsewhere. */
 export function getLab({ hypervisor }: Pick<Castle, "hypervisor">): LabHypervisor | undefined {

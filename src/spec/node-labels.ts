@@ -17,3 +17,7 @@ const OPEN_TO_KUBELETS = [
 export function canTalosSetLabel({ role }: Pick<CastleNode, "role">, key: string): boolean {
   return role === "controlplane" || !RESERVED.test(key) || OPEN_TO_KUBELETS.some((open) => open.test(key));
 }
+
+export function buildTopologyLabels(castle: string, host: string): Readonly<Record<string, string>> {
+  return { "topology.kubernetes.io/region": castle, [ZONE_LABEL]: host };
+}

@@ -9,7 +9,7 @@ export function notes(castle: Castle): readonly string[] {
 function vipFailover(castle: Castle): string | undefined {
   const { vip, vipWarden } = castle.network;
   const planes = controlPlanes(castle).length;
-  if (planes < 2) return undefined;
+  if (planes < 2 || vip === undefined) return undefined;
   if (vipWarden !== undefined) {
     return `the static pod vip-warden (${vipWarden}) runs on each of ${planes} control planes, so the VIP ${vip} fails over within 5 s (with network.vipWarden: off, Talos takes up to 60 s)`;
   }

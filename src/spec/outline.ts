@@ -4,7 +4,7 @@ import { LAB_CIDR, LAB_COUNT, type HypervisorKind } from "./defaults.ts";
 import { labControlPlanes, labGateway, labPool, labVip, labWorkers } from "./defaults.ts";
 import type { Draft } from "./draft.ts";
 import type { Path } from "./fault.ts";
-import { derivePoolOffset, nodeName } from "./identity.ts";
+import { derivePoolOffset, dropDomain, nodeName } from "./identity.ts";
 
 export const POOLS: Path = ["nodes", "pools"];
 
@@ -105,7 +105,7 @@ function group(draft: Draft, section: Path, defaults: GroupDefaults): Group {
   const role = section[1] === "controlPlanes" ? "controlplane" : "worker";
   const written = [...section, "names"];
   const hasNames = draft.has(written) || !draft.isIntact(written);
-  const given = draft.texts(written);
+  const given = draft.texts(written)?.map(dropDomain);
   const { addresses, placeOf } = readAddresses(
     draft,
     section,

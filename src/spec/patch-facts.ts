@@ -77,6 +77,17 @@ export function findPatchedDomain(castle: Castle): string | undefined {
   return typeof domain === "string" && domain !== "cluster.local" ? domain : undefined;
 }
 
+/** The URL of the API, if a patch sets it. */
+export function findPatchedEndpoint(castle: Castle): string | undefined {
+  const endpoint = findLast(
+    listClusterPatches(castle),
+    (patch) =>
+      readChange(patch, ["endpoint"], "KubeClusterConfig") ??
+      readChange(patch, ["cluster", "controlPlane", "endpoint"]),
+  )?.fact.value;
+  return typeof endpoint === "string" ? endpoint : undefined;
+}
+
 /** The cluster's name server, for manifests in Git: encrypted patches are not read. Talos gives it the tenth service address. */
 export function findClusterDns(castle: Castle): { readonly address: string; readonly domain: string } {
   const patches = listClusterPatches(castle).filter(({ encrypted }) => encrypted !== true);

@@ -103,9 +103,34 @@ export function translatePatch<Patch>(patch: Patch): readonly (Patch | MachinePa
   return [translated, rest].filter((part) => Object.keys(part).some((key) => !header.has(key)));
 }
 
+/**
+ * The reverse of `translatePatch`, for a configuration that has newer documents.
+ * @param kinds of the documents that it has
+ */
+export function splitPatch(patch: MachinePatch, kinds: ReadonlySet<unknown>): readonly MachinePatch[] {
+  let rest = patch;
+  const documents = new Map<string, MachinePatch>();
+  const move = (from: string, kind: string, convert: (value: unknown) => MachinePatch) => {
+    const value = getAt(rest, from);
+    if (value === undefined || !kinds.has(kind)) return;
+    rest = omitAt(rest, from);
+    documents.set(kind, mergeTrees(documents.get(kind) ?? { apiVersion: "v1alpha1", kind }, convert(value)));
+  };
+  for (const [kind, targets] of Object.entries(TARGETS))
+    for (const [field, target] of Object.entries(targets))
+      if (typeof target === "string") move(target, kind, (value) => nestAt(field, value));
+  move("cluster.allowSchedulingOnControlPlanes", "KubeNodeConfig", () => ({
+    taints: { "node-role.kubernetes.io/control-plane": { $patch: "delete" } },
+  }));
+  move("machine.features.kubernetesTalosAPIAccess", "KubeTalosAPIAccessConfig", (access) =>
+    isMapping(access) ? omitAt(access, "enabled") : {},
+  );
+  return [rest, ...documents.values()].filter((part) => Object.keys(part).length > 0);
+}
+
 /** In the order in which they apply. */
 export function listUserPatches({ talos }: Castle, node: CastleNode): readonly UserPatch[] {
-  return [...talos.patches, ...node.patches];
+  return [...(node.adopted?.patches ?? []), ...talos.patches, ...node.patches];
 }
 
 /** Keeps the order, except that deleting a v1alpha1 section does not delete what an earlier document has set. */

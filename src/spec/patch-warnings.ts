@@ -196,11 +196,14 @@ const RULES: readonly Rule[] = [
 
 /** Patches that Talos accepts, but that do not have the effect that they suggest. The first of each sort. */
 export function findPatchWarnings(castle: Castle): readonly SpecWarning[] {
-  const patches = castle.nodes.flatMap((node) =>
-    listUserPatches(castle, node).flatMap(({ content, origin }) =>
-      listSettings(content).map((patch) => ({ node, patch, origin })),
-    ),
-  );
+  // The rules describe the machines that castle creates.
+  const patches = castle.nodes
+    .filter(({ adopted }) => adopted === undefined)
+    .flatMap((node) =>
+      listUserPatches(castle, node).flatMap(({ content, origin }) =>
+        listSettings(content).map((patch) => ({ node, patch, origin })),
+      ),
+    );
   return RULES.flatMap(({ id, hint, check }) => {
     for (const { node, patch, origin } of patches) {
       const message = check(patch, node, castle);

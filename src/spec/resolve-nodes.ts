@@ -1,13 +1,16 @@
 import { formatAddress } from "./address.ts";
-import type { CastleNode, Hypervisor, NetworkCard } from "./castle.ts";
+import { resolveAdoption } from "./adoption.ts";
+import type { CastleNode, NetworkCard } from "./castle.ts";
 import { DEFAULT_SIZE, LAB_VM_SIZE, LAB_WORKLOADS_MEMORY, type NodeSize } from "./defaults.ts";
 import type { Draft } from "./draft.ts";
 import { listPoolSections } from "./edit/pool-section.ts";
+import type { Hypervisor } from "./hypervisor.ts";
 import { deriveMac, derivePoolVmId, hostOf, macAddresses, vmId } from "./identity.ts";
 import { known } from "./known.ts";
 import { resolveTaints } from "./labels.ts";
-import { ZONE_LABEL } from "./node-labels.ts";
+import { buildTopologyLabels } from "./node-labels.ts";
 import type { Group, Outline } from "./outline.ts";
+import { resolveProxmoxOptions } from "./proxmox-options.ts";
 import type { NodeSpec, PoolSpec } from "./schema-nodes.ts";
 import type { Spec } from "./schema.ts";
 import { parseSize } from "./size.ts";
@@ -50,20 +53,25 @@ export function resolveNodes(
       ...(isLabVm ? LAB_VM_SIZE : DEFAULT_SIZE[hypervisor.kind][group.role]),
       ...(sharesControlPlane && hypervisor.kind === "lab" && { memory: LAB_WORKLOADS_MEMORY }),
     };
+    const adopted = resolveAdoption(spec, draft, name);
+    const hostname = pool.names?.[index] ?? name;
     const labels = {
-      "topology.kubernetes.io/region": spec.castle,
-      [ZONE_LABEL]: host,
+      ...(adopted === undefined && buildTopologyLabels(spec.castle, host)),
       ...pool.labels,
       ...own.labels,
     };
     return {
       name,
+      ...(hostname !== name && { hostname }),
       role: group.role,
       pool: group.name,
       workloads: group.role === "worker" || sharesControlPlane,
       address: formatAddress(known(group.addresses?.[index])),
       mac: own.mac?.toUpperCase() ?? macs.get(name) ?? deriveMac(spec.castle, name),
-      vmid: resolveVmId(spec, member),
+      vmid: own.vmid ?? resolveVmId(spec, member),
+      ...(own.vmid !== undefined && { hasOwnVmId: true as const }),
+      ...(adopted && { adopted }),
+      ...resolveProxmoxOptions(pool.proxmox, own.proxmox),
       host,
       ...resolveHardware({ ...pool, ...own }, usual),
       ...(isLabVm && { driver: "qemu" as const }),

@@ -23,6 +23,7 @@ export function addSecureBoot(castle: Castle, draft: Draft): Castle {
     const cause = draft.is(locate("secureBoot"), true) ? locate("secureBoot") : findTpmKey(castle, node);
     if (cause === undefined || isContainer(castle, node)) return node;
     const reason = `${formatPath(cause)} needs secure boot on ${node.name}`;
+    if (node.adopted !== undefined && node.machine === "i440fx") return { ...node, secureBoot: true };
     const conflicts = [
       node.firmware === "bios" && { key: "firmware", value: "uefi" },
       node.machine === "i440fx" && { key: "machine", value: "q35" },
@@ -35,7 +36,7 @@ export function addSecureBoot(castle: Castle, draft: Draft): Castle {
         hint: `remove it, or set it to ${value}`,
       });
     }
-    if (minorOf(castle.talos.version) < SECURE_BOOT_MINOR && draft.isIntact(cause)) {
+    if (minorOf(castle.talos.version) < SECURE_BOOT_MINOR && draft.isIntact(cause) && !node.adopted) {
       draft.faultUnquoted(cause, {
         message: `${reason}, which the disk image of Talos ${castle.talos.version} cannot turn on`,
         hint: `use Talos 1.${SECURE_BOOT_MINOR} or later`,

@@ -1,7 +1,9 @@
 import { formatAddress } from "./address.ts";
-import type { Castle, Hypervisor, Network } from "./castle.ts";
+import type { Castle, Network } from "./castle.ts";
 import { checkIdentities } from "./checks/identities.ts";
+import { API_PORT } from "./control-planes.ts";
 import { LAB_HOSTS, ownImage } from "./defaults.ts";
+import type { Hypervisor } from "./hypervisor.ts";
 import { known } from "./known.ts";
 import type { Outline } from "./outline.ts";
 import { resolvePlatform } from "./resolve-platform.ts";
@@ -40,13 +42,14 @@ export function resolve(spec: Spec, outline: Outline, draft: Draft): Castle {
 function resolveNetwork(spec: Spec, outline: Outline): Network {
   const cidr = known(outline.cidr);
   const gateway = formatAddress(known(outline.gateway));
-  const { dns, ntp, vlan, mtu } = spec.network ?? {};
+  const { dns, ntp, vlan, mtu, endpoint } = spec.network ?? {};
   const vipWarden = resolveWarden(spec, outline);
   return {
     cidr: `${formatAddress(cidr.base)}/${cidr.prefix}`,
     prefix: cidr.prefix,
     gateway,
     ...(outline.vip === undefined ? {} : { vip: formatAddress(outline.vip) }),
+    ...(endpoint === undefined ? {} : { endpoint: resolveEndpoint(endpoint) }),
     ...(vipWarden === undefined ? {} : { vipWarden }),
     dns: dns ?? [gateway],
     ntp: ntp ?? [],
@@ -58,9 +61,20 @@ function resolveNetwork(spec: Spec, outline: Outline): Network {
   };
 }
 
+/** A URL without a port stays as it is, because tokens name it literally. */
+function resolveEndpoint(written: string): string {
+  if (written.startsWith("https://")) return written;
+  const address = written.replace(/\/$/, "");
+  return `https://${address}${address.includes(":") ? "" : `:${API_PORT}`}`;
+}
+
 /** A VIP needs a second control plane to move to. */
-function resolveWarden({ network, registry }: Spec, { kind, controlPlanes }: Outline): string | undefined {
-  if (network?.vipWarden === "off" || known(controlPlanes.addresses).length < 2) return undefined;
+function resolveWarden(
+  { network, registry }: Spec,
+  { kind, vip, controlPlanes }: Outline,
+): string | undefined {
+  if (network?.vipWarden === "off" || vip === undefined || known(controlPlanes.addresses).length < 2)
+    return undefined;
   const own = kind === "lab" || registry !== undefined;
   return network?.vipWarden ?? (own ? ownImage(registry, "vip-warden", versions.vipWarden) : undefined);
 }

@@ -2,10 +2,12 @@ import { z } from "zod";
 import type { Role } from "./castle.ts";
 import { DEFAULT_SIZE, LAB_COUNT, type NodeSize } from "./defaults.ts";
 import { labels, taints } from "./labels.ts";
+import { proxmoxOptions } from "./proxmox-options.ts";
 import { deviceKeys, macAddress } from "./schema-devices.ts";
 import { hostLabel } from "./schema-hypervisor.ts";
 import {
   address,
+  label,
   labelPattern,
   list,
   listUpTo,
@@ -29,6 +31,11 @@ const name = text(
   "at most 63 lower-case letters, digits and dashes, with no dash at either end",
 );
 
+const hostname = text(
+  new RegExp(`^(?=.{1,253}$)${label}(?:\\.${label})*$`),
+  "at most 63 lower-case letters, digits and dashes, with no dash at either end, and optionally a domain",
+);
+
 /** What a pool sets for all its nodes, and an override for one. */
 function buildNodeKeys(role?: Role) {
   const formatDefault = (key: keyof NodeSize) =>
@@ -43,6 +50,9 @@ function buildNodeKeys(role?: Role) {
     disk: size.describe(`The system disk of each node, in whole GiB. ${formatDefault("disk")}`),
     host: hostLabel.describe("The Proxmox node to run on. Default: round-robin across all hosts."),
     ...deviceKeys,
+    proxmox: proxmoxOptions.describe(
+      "Further options of the machine by their Proxmox names, such as { scsihw: virtio-scsi-single, scsi0: { iothread: 1 } }.",
+    ),
     labels: labels.describe("Kubernetes labels, in addition to the topology labels."),
     taints: taints.describe('Kubernetes taints, such as ["pool=db:NoSchedule"].'),
     extensions: listUpTo(100, extensionName, "names of official system extensions").describe(
@@ -67,8 +77,8 @@ function buildPoolKeys(role: Role, lab: { readonly count: number; readonly from:
     addresses: list(address, "a list of IPv4 addresses")
       .max(MAX_WORKERS, { error: `at most ${MAX_WORKERS} addresses` })
       .describe("One address for each node, instead of `count` and `from`."),
-    names: listUpTo(MAX_WORKERS, name, "node names").describe(
-      "The nodes' names, in order; spare names are used when the pool grows. Default: CASTLE-cp-N, CASTLE-worker-N or CASTLE-POOL-N.",
+    names: listUpTo(MAX_WORKERS, hostname, "node names").describe(
+      "The nodes' names, in order; spare names are used when the pool grows. A domain is only part of the host name. Default: CASTLE-cp-N, CASTLE-worker-N or CASTLE-POOL-N.",
     ),
     hosts: list(hostLabel, "a list of Proxmox node names").describe(
       "The Proxmox nodes to place the machines on, round-robin, instead of `host`.",
@@ -88,6 +98,9 @@ const pool = section({
 
 const override = section({
   ...buildNodeKeys(),
+  vmid: wholeNumber(100, 999_999_999, "a VM ID").describe(
+    "The VM ID. Default: the next one in the node's pool.",
+  ),
   mac: macAddress.describe("The first card's MAC address. Default: derived from the node's name."),
 }).partial();
 
@@ -100,7 +113,7 @@ export const nodesSection = section({
   })
     .partial()
     .describe(
-      "The control plane nodes. They run etcd, so their number must be odd; three tolerate the loss of one.",
+      "The control plane nodes. They run etcd, so their number should be odd; three tolerate the loss of one.",
     ),
   workers: section(
     buildPoolKeys("worker", { count: LAB_COUNT.worker, from: ".214, or after the control planes" }),

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { adoptedSection } from "./adoption.ts";
 import { gitopsSection } from "./schema-gitops.ts";
 import { backupSection } from "./schema-backup.ts";
 import { upgradeSection } from "./schema-upgrade.ts";
@@ -67,7 +68,15 @@ const networkSection = section({
     new RegExp(`^off$|${addressPattern.source}`),
     "an IPv4 address such as 192.168.1.210, or off",
   ).describe(
-    "The address of the Kubernetes API, held by one control plane at a time, or off to use the address of the only control plane. Proxmox default with one control plane: off. Lab default: .210.",
+    "The address of the Kubernetes API, held by one control plane at a time, or off to use `endpoint` or the address of the first control plane. Proxmox default with one control plane: off. Lab default: .210.",
+  ),
+  endpoint: text(
+    new RegExp(
+      `^(?:https://)?${hostNamePattern.source.slice(1, -1).replace("(?=.{1,253}$)", "")}(?::[0-9]{1,5})?/?$`,
+    ),
+    "a name or an IPv4 address with an optional port, such as k8s.lan or https://k8s.lan:6443",
+  ).describe(
+    "The name or address under which the nodes reach the Kubernetes API, such as your own load balancer. It cannot be changed in a running cluster. Default: the VIP, or the first control plane.",
   ),
   vipWarden: z
     .union([z.literal("off"), text(taggedImagePattern, wardenExpected)], { error: wardenExpected })
@@ -82,7 +91,7 @@ const networkSection = section({
     "a list of time servers",
   ).describe("The nodes' time servers. Default: the server that Talos uses."),
   dhcp: text(rangePattern, "FIRST-LAST, such as 192.168.1.100-192.168.1.199").describe(
-    "The router's DHCP range, as FIRST-LAST; castle uses no address in it.",
+    "The router's DHCP range, as FIRST-LAST. Only a node with a `mac`, for which the router has a reservation, may have an address in it.",
   ),
   vlan: vlanTag.describe("The VLAN tag of the machines' ports. Default: untagged."),
   mtu: mtu.describe(
@@ -212,6 +221,11 @@ export const specSchema = section({
     .optional(),
   nodes: nodesSection
     .describe("The machines of the cluster. On Proxmox, their addresses have no default.")
+    .optional(),
+  adopted: adoptedSection
+    .describe(
+      "Written by castle adopt: the nodes whose machines castle did not create. An entry has no effect once its machine is replaced.",
+    )
     .optional(),
   hypervisor: hypervisorSection,
   talos: talosSection.describe("The nodes' operating system.").optional(),

@@ -28,6 +28,8 @@ export function checkPatchLists(draft: Draft): void {
     ["nodes", "workers"],
     ...below("nodes", "pools"),
     ...below("nodes", "overrides"),
+    ["adopted"],
+    ...below("adopted", "nodes"),
   ];
   for (const list of [...owners.map((owner) => [...owner, "patches"]), ...below("nodes", "patches")]) {
     resolvePatches(draft, list);

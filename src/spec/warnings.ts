@@ -1,7 +1,8 @@
 import { hasPublicAuthority, isPrivateName } from "./authority.ts";
 import { findBootstrapWarnings } from "./bootstrap-warnings.ts";
-import { controlPlanes } from "./control-planes.ts";
+import { apiEndpoint, controlPlanes } from "./control-planes.ts";
 import { findExtensionsInLab, findHardwareInLab, findQuorumOnOneHost } from "./node-warnings.ts";
+import { findPatchedEndpoint } from "./patch-facts.ts";
 import { findPatchWarnings } from "./patch-warnings.ts";
 import type { Castle } from "./castle.ts";
 import { findDecimalPermissions, findLeftPlaceholders } from "./patch-leftovers.ts";
@@ -21,6 +22,8 @@ export function warnings(castle: Castle): readonly SpecWarning[] {
   return [
     findQuorumOnOneHost,
     noRedundancy,
+    findEvenQuorum,
+    findSingleEndpoint,
     noWorkers,
     noDiscovery,
     findExtensionsInLab,
@@ -79,6 +82,31 @@ function noRedundancy(castle: Castle): SpecWarning | undefined {
     id: "single-control-plane",
     message: "one control plane: the cluster goes down if it fails",
     hint: "use three to tolerate the loss of one",
+  };
+}
+
+function findEvenQuorum(castle: Castle): SpecWarning | undefined {
+  const { length } = controlPlanes(castle);
+  if (length % 2 === 1) return undefined;
+  return {
+    id: "even-control-planes",
+    message:
+      length === 2
+        ? "two control planes: etcd stops if either of them fails"
+        : `${length} control planes tolerate no more failures than ${length - 1}`,
+    hint: `castle scale --control-planes ${length + 1}`,
+  };
+}
+
+function findSingleEndpoint(castle: Castle): SpecWarning | undefined {
+  const [first, second] = controlPlanes(castle);
+  if (first === undefined || second === undefined || castle.network.vip !== undefined) return undefined;
+  const endpoint = findPatchedEndpoint(castle) ?? apiEndpoint(castle);
+  if (!endpoint.startsWith(`https://${first.address}:`)) return undefined;
+  return {
+    id: "api-without-vip",
+    message: `network.vip is off: clients that use ${endpoint} lose the Kubernetes API while ${first.name} is down`,
+    hint: "a running cluster must keep this address, because its tokens contain it; for a new one, set network.vip or network.endpoint",
   };
 }
 

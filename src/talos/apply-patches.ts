@@ -1,9 +1,10 @@
-import { mkdtemp, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
-import type { Role, UserPatch } from "../spec/castle.ts";
-import { getAt, isMapping } from "../spec/config-tree.ts";
-import { joinDocuments } from "./config-text.ts";
+import type { CastleNode, Role, UserPatch } from "../spec/castle.ts";
+import { getAt, isDeletion, isMapping } from "../spec/config-tree.ts";
+import { splitPatch } from "../spec/patch-translation.ts";
+import { joinDocuments, splitDocuments } from "./config-text.ts";
 import { moveSections, needsMove } from "./move-sections.ts";
 import { type Talosctl, type TalosctlAnswer, tryTalosctl } from "./talosctl.ts";
 
@@ -17,7 +18,7 @@ const EMPTY_PATCH = { machine: {} };
 export async function patchRole(
   tool: Talosctl,
   folder: string,
-  role: Role,
+  node: Pick<CastleNode, "role" | "adopted">,
   patches: readonly UserPatch["content"][],
 ): Promise<TalosctlAnswer> {
   const own = await mkdtemp(join(folder, "patches-"));
@@ -30,7 +31,8 @@ export async function patchRole(
     const files = await Promise.all(list.map((patch, index) => write(`${index}.yaml`, stringify(patch))));
     return tryTalosctl(tool, ["machineconfig", "patch", config, ...files.map((file) => `--patch=@${file}`)]);
   };
-  const generated = join(folder, "roles", `${role}.yaml`);
+  const generated = locateRole(folder, node.role, node.adopted?.contract);
+  if (node.adopted !== undefined) return apply(generated, await fitToContract(generated, patches));
   const ofDocuments = patches.filter((patch) => getAt(patch, "kind") !== undefined);
   const ofV1alpha1 = [...patches.filter((patch) => !ofDocuments.includes(patch)), EMPTY_PATCH];
   const moving = ofDocuments.filter(needsMove);
@@ -42,4 +44,22 @@ export async function patchRole(
     await write("moved.yaml", joinDocuments(moveSections(v1alpha1, moving)).reveal()),
     ofDocuments,
   );
+}
+
+/** @param contract undefined: the one for the machines that castle creates */
+export function locateRole(folder: string, role: Role, contract?: string): string {
+  return join(folder, contract ?? "roles", `${role}.yaml`);
+}
+
+/** Moves the settings of the first patch, which is castle's own, to the documents that the configuration will have. */
+async function fitToContract(
+  generated: string,
+  [own, ...others]: readonly UserPatch["content"][],
+): Promise<readonly unknown[]> {
+  const kinds = new Set<unknown>();
+  for (const document of [...splitDocuments(await readFile(generated, "utf8")), ...others]) {
+    if (isDeletion(document)) kinds.delete(getAt(document, "kind"));
+    else kinds.add(getAt(document, "kind"));
+  }
+  return [...splitPatch(isMapping(own) ? own : {}, kinds), ...others, EMPTY_PATCH];
 }

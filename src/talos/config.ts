@@ -1,13 +1,15 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { stringify } from "yaml";
 import { CastleError } from "../errors/castle-error.ts";
-import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
+import type { Castle, CastleNode } from "../spec/castle.ts";
+import { apiEndpoint } from "../spec/control-planes.ts";
 import { mapLimit } from "../support/map-limit.ts";
 import { Secret } from "../support/secret.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
-import { patchRole } from "./apply-patches.ts";
+import { setVersions } from "./adopted-config.ts";
+import { locateRole, patchRole } from "./apply-patches.ts";
 import { splitDocuments } from "./config-text.ts";
 import { encryptSeparateVolume } from "./disk-encryption.ts";
 import { pinInstallDisk, selectImageArgs } from "./install-config.ts";
@@ -15,7 +17,6 @@ import type { NodeEnvironment } from "./node-environment.ts";
 import { buildPatches } from "./patches.ts";
 import { hidePatchValues } from "./rejections.ts";
 import { type Talosctl, runTalosctl, withScratchFolder } from "./talosctl.ts";
-import { API_PORT, apiAddress } from "../spec/control-planes.ts";
 import { minorOf } from "../spec/versions.ts";
 import { assertUnlocked } from "../spec/locked-files.ts";
 import { isContainer } from "../spec/driver.ts";
@@ -48,7 +49,7 @@ export async function renderConfigs(
 ): Promise<CastleConfigs> {
   assertUnlocked(castle);
   return await withScratchFolder(tool, async (folder) => {
-    await generateRoles(tool, castle, bundle, folder);
+    await generateRoles(tool, castle, { bundle }, folder);
     const rendered = await mapLimit(
       castle.nodes,
       availableParallelism(),
@@ -62,26 +63,35 @@ export async function renderConfigs(
   });
 }
 
-/** Generates the configuration of each role in a scratch folder, for `patchRole`. */
+/**
+ * Generates the configuration of each role in a scratch folder, for `patchRole`.
+ * @param contracts in addition to the one for the machines that castle creates
+ */
 export async function generateRoles(
   tool: Talosctl,
   castle: Castle,
-  bundle: Secret,
+  { bundle, contracts = listContracts(castle) }: { bundle: Secret; contracts?: readonly string[] },
   folder: string,
 ): Promise<void> {
   await writeFile(join(folder, "secrets.yaml"), bundle.reveal(), { mode: 0o600 });
-  await runTalosctl(tool, [
-    "gen",
-    "config",
-    castle.name,
-    `https://${apiAddress(castle)}:${API_PORT}`,
-    `--with-secrets=${join(folder, "secrets.yaml")}`,
-    `--output=${join(folder, "roles")}`,
-    `--talos-version=${configContract(castle.talos.version)}`,
-    `--kubernetes-version=${castle.kubernetes.version.replace(/^v/, "")}`,
-    "--with-docs=false",
-    "--with-examples=false",
-  ]);
+  await mapLimit([undefined, ...contracts], availableParallelism(), (contract) =>
+    runTalosctl(tool, [
+      "gen",
+      "config",
+      castle.name,
+      apiEndpoint(castle),
+      `--with-secrets=${join(folder, "secrets.yaml")}`,
+      `--output=${dirname(locateRole(folder, "worker", contract))}`,
+      `--talos-version=${contract ?? configContract(castle.talos.version)}`,
+      `--kubernetes-version=${castle.kubernetes.version.replace(/^v/, "")}`,
+      "--with-docs=false",
+      "--with-examples=false",
+    ]),
+  );
+}
+
+function listContracts({ nodes }: Castle): readonly string[] {
+  return [...new Set(nodes.flatMap(({ adopted }) => adopted?.contract ?? []))];
 }
 
 /** The last that generates only the v1alpha1 document. Patches of newer documents are translated: `translatePatch`. */
@@ -120,13 +130,19 @@ async function renderNode(
   node: CastleNode,
 ): Promise<Secret> {
   const patches = buildPatches(castle, node, environment, diskKey);
-  const { stdout, rejections } = await patchRole(tool, folder, node.role, patches);
+  const { stdout, rejections } = await patchRole(tool, folder, node, patches);
   if (rejections.length === 0) {
-    if (isContainer(castle, node)) return new Secret(`${stdout}\n`);
+    if (isContainer(castle, node) && node.adopted === undefined) return new Secret(`${stdout}\n`);
     // After the user's patches, because it depends on their result.
-    const complete = (document: MachinePatch) =>
-      encryptSeparateVolume(selectImageArgs(pinInstallDisk(document), castle.talos.version), castle, diskKey);
-    const documents = splitDocuments(stdout).map(complete);
+    const { version, kernelArgs } = castle.talos;
+    const documents =
+      node.adopted === undefined
+        ? splitDocuments(stdout).map((document) =>
+            encryptSeparateVolume(selectImageArgs(pinInstallDisk(document), version), castle, diskKey),
+          )
+        : splitDocuments(setVersions(stdout, castle, node).reveal()).map((document) =>
+            kernelArgs.length === 0 ? document : selectImageArgs(document, version),
+          );
     return new Secret(documents.map((document) => stringify(document, YAML_OPTIONS)).join("---\n"));
   }
   const reasons = rejections.map((reason) => hidePatchValues(reason, patches));

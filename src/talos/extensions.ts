@@ -31,6 +31,17 @@ export async function hasExtension(
   return extensions.some(({ spec }) => spec.metadata.name === name);
 }
 
+/** The running system's extensions without their vendor, except those that the Image Factory and the imager add. */
+export async function listExtensions(
+  client: TalosClient,
+  settings: CallSettings,
+): Promise<readonly string[]> {
+  const extensions = await listResources(client, extensionStatuses, settings);
+  return extensions
+    .map(({ spec }) => spec.metadata.name)
+    .filter((name) => !/^(schematic|modules\.dep)$/.test(name));
+}
+
 /** Undefined: the image is not from the factory. */
 export function schematicOfImage(image: string): string | undefined {
   return /\/([0-9a-f]{64})[:@]/.exec(image)?.[1];

@@ -6,6 +6,7 @@ import { canTalosSetLabel } from "../spec/node-labels.ts";
 import { translatePatches } from "../spec/patch-translation.ts";
 import { choosesKubeletAddress, KUBELET_SUBNETS } from "../spec/patched-subnets.ts";
 import type { Secret } from "../support/secret.ts";
+import { buildStatedSettings } from "./adopted-config.ts";
 import { buildVolumePatches } from "./disk-encryption.ts";
 import { isForControlPlanes } from "./document-kinds.ts";
 import { buildInstall } from "./install-config.ts";
@@ -29,6 +30,14 @@ export function buildPatches(
   const shared = castle.talos.patches.filter(
     ({ content }) => node.role === "controlplane" || !isForControlPlanes(content),
   );
+  const ofDisks = [
+    ...buildVolumePatches(castle, node, diskKey),
+    ...buildStoragePatches(castle, node, diskKey),
+  ];
+  if (node.adopted !== undefined) {
+    const written = [...node.adopted.patches, ...shared, ...node.patches];
+    return [buildStatedSettings(castle, node), ...ofDisks, ...written.map(({ content }) => content)];
+  }
   const ofUser = translatePatches([...shared, ...node.patches]);
   const own = mergeTrees(
     { machine: machine(castle, node, environment), cluster: cluster(castle, node, environment) },
@@ -42,8 +51,7 @@ export function buildPatches(
   if (ofUser.some((patch) => choosesKubeletAddress(patch, node))) replaced.push(KUBELET_SUBNETS);
   return [
     replaced.reduce((patch, path) => setAt(patch, path, undefined), own),
-    ...buildVolumePatches(castle, node, diskKey),
-    ...buildStoragePatches(castle, node, diskKey),
+    ...ofDisks,
     ...ofUser,
     ...restoreLabels(node, ofUser),
     ...(node.role === "controlplane" && castle.network.cni === "cilium"
@@ -100,7 +108,7 @@ function ownSubnet({ address }: CastleNode): string {
 
 function network({ network: { prefix, gateway, vip, dns, mtu } }: Castle, node: CastleNode): MachinePatch {
   return {
-    hostname: node.name,
+    hostname: node.hostname ?? node.name,
     nameservers: dns,
     interfaces: [
       {

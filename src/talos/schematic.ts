@@ -32,9 +32,9 @@ export function schematicId(extensions: readonly string[], kernelArgs: readonly 
 
 export function nodeSchematicId(
   { talos }: Pick<Castle, "talos">,
-  { extensions }: Pick<CastleNode, "extensions">,
+  { extensions, adopted }: Pick<CastleNode, "extensions" | "adopted">,
 ): string {
-  return schematicId(extensions, talos.kernelArgs);
+  return adopted?.schematic ?? schematicId(extensions, talos.kernelArgs);
 }
 
 /** Changes whenever a node's schematic does. If no node has extensions of its own, it is the id of their schematic. */
@@ -50,7 +50,7 @@ export function digestSchematics(castle: Castle): string {
 /** Proxmox infers the format from the file extension, and does not decompress imports. */
 export const IMAGE_FORMAT = "qcow2";
 
-type ImageNode = Pick<CastleNode, "extensions" | "secureBoot">;
+type ImageNode = Pick<CastleNode, "extensions" | "secureBoot" | "adopted">;
 
 /** The factory's disk image for a node. */
 export function locateDiskImage(castle: Pick<Castle, "name" | "talos">, node: ImageNode) {
@@ -71,7 +71,9 @@ export function locateDiskImage(castle: Pick<Castle, "name" | "talos">, node: Im
 
 /** The installers for the same image, whose tags are the Talos versions. */
 export function installerRepository(castle: Pick<Castle, "talos">, node: ImageNode): string {
-  return `${new URL(TALOS_FACTORY).host}/nocloud-installer${nameVariant(node)}/${nodeSchematicId(castle, node)}`;
+  const { installer, platform = "nocloud" } = node.adopted ?? {};
+  const kind = `${platform}-installer${nameVariant(node)}`;
+  return installer ?? `${new URL(TALOS_FACTORY).host}/${kind}/${nodeSchematicId(castle, node)}`;
 }
 
 function nameVariant({ secureBoot }: ImageNode): string {

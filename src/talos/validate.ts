@@ -43,7 +43,7 @@ export function listDistinctConfigs(castle: Castle, environment: NodeEnvironment
     const mentioned = [node.name, node.mac, ...node.nics.map(({ mac }) => mac)].filter((word) =>
       text.includes(word.toLowerCase()),
     );
-    return [node.role, node.driver, node.taints.length, ...mentioned, text].join();
+    return [node.role, node.driver, node.adopted?.contract, node.taints.length, ...mentioned, text].join();
   });
   return castle.nodes
     .filter((_, index) => keys.indexOf(keys[index] ?? "") === index)
@@ -57,7 +57,12 @@ export function findConfigFaults(
   environment: NodeEnvironment,
 ): Promise<readonly ConfigFault[]> {
   return withScratchFolder(tool, async (folder) => {
-    await generateRoles(tool, castle, await generateSecrets(tool, QUICK_SECRETS_CONTRACT), folder);
+    await generateRoles(
+      tool,
+      castle,
+      { bundle: await generateSecrets(tool, QUICK_SECRETS_CONTRACT) },
+      folder,
+    );
     const validation = { tool, folder, castle, environment };
     const rejected = await mapLimit(
       listDistinctConfigs(castle, environment),
@@ -93,11 +98,12 @@ async function validateNode(
   const patched = await patchRole(
     tool,
     folder,
-    node.role,
+    node,
     buildPatches(castle, node, environment, UNUSED_DISK_KEY),
   );
   if (patched.rejections.length > 0) return patched.rejections;
-  const conflicts = findConflicts(castle, node, patched.stdout);
+  // castle sets nothing on an adopted node that a patch could conflict with.
+  const conflicts = node.adopted === undefined ? findConflicts(castle, node, patched.stdout) : [];
   if (conflicts.length > 0) return conflicts;
   const file = join(await mkdtemp(join(folder, "config-")), "config.yaml");
   await writeFile(file, patched.stdout, { mode: 0o600 });
@@ -114,17 +120,19 @@ async function locateFault(
   const { castle } = validation;
   const patches = listUserPatches(castle, node);
   const contents = patches.map(({ content }) => content);
-  const shared = castle.talos.patches.length;
+  const first = node.adopted?.patches.length ?? 0;
+  const shared = first + castle.talos.patches.length;
   const [index, ...keys] = await locateCause(contents, async (kept) => {
     const parts = [kept]
       .flat()
       .flatMap((content): UserPatch[] =>
         Array.isArray(content) || isMapping(content) ? [{ content, origin: { path: [] } }] : [],
       );
-    const talos = { ...castle.talos, patches: parts.slice(0, shared) };
+    const talos = { ...castle.talos, patches: parts.slice(first, shared) };
+    const adopted = node.adopted && { adopted: { ...node.adopted, patches: parts.slice(0, first) } };
     const found = await validateNode(
       { ...validation, castle: { ...castle, talos } },
-      { ...node, patches: parts.slice(shared) },
+      { ...node, ...adopted, patches: parts.slice(shared) },
     );
     return found.some((other) => isDeepStrictEqual(other, rejection));
   });

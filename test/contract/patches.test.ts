@@ -50,7 +50,7 @@ function withPatches(text: string): Castle {
 }
 
 async function render(castle: Castle, node = plane): Promise<string> {
-  const { stdout, rejections } = await patchRole(tool, folder, node.role, buildPatches(castle, node, rack));
+  const { stdout, rejections } = await patchRole(tool, folder, node, buildPatches(castle, node, rack));
   expect(rejections).toEqual([]);
   return stdout;
 }

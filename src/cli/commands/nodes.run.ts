@@ -35,6 +35,7 @@ import type { UpResult } from "../../lifecycle/up/up.ts";
 import { forgetRemovedSpare } from "../../lifecycle/upgrade/spare-worker.ts";
 import { describeExtraDisk, type ExtraDisk } from "../../machines/disks.ts";
 import { formatQuorum } from "../../quorum/quorum-status.ts";
+import { listAdopted, withNewMachines } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { confirmDeletion } from "../confirm-deletion.ts";
@@ -169,6 +170,9 @@ async function changeNodes<Target extends CastleNode | SpecEdit>(
     // These commands delete every existing machine that their plan names.
     const known = [...castle.nodes, ...("pruned" in target ? (target.pruned ?? []) : [])];
     const deleted = known.filter((node) => planned.machines.some(({ name }) => name === node.name));
+    const renewed = listAdopted({ nodes: deleted }).map(({ name }) => name);
+    if (renewed.length > 0 && verb !== "scale")
+      await assertConfigsValid({ ...castleContext, castle: withNewMachines(castle, renewed) });
     if (verb === "replace" || verb === "shift")
       await askProviders(run, ({ manager }, own) => manager?.warnOfDroppedJobs(own, deleted, run.report));
     return { target, plan: { ...planned, extraDisks: await findExtraDisks(run, deleted) } };

@@ -6,6 +6,7 @@ import { formatQuorum } from "../../quorum/quorum-status.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { queryOwnership } from "../../talos/node-ownership.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { assertAddressesSurviveWipe } from "../infrastructure/adopted-machines.ts";
 import { assertNoExtraDisks } from "../infrastructure/data-disks.ts";
 import { assertQuorumSafe } from "../infrastructure/etcd/quorum-guard.ts";
 import { resolveZones } from "../infrastructure/zones.ts";
@@ -157,7 +158,10 @@ async function wipe(
   const endpoint = await clients.endpoint(node);
   const { credentials } = clients;
   const found = await queryOwnership({ endpoint, name: node.name, credentials, signal: run.signal });
-  if (found.kind === "ours") await wipeNode({ run, clients, power }, node);
+  if (found.kind === "ours") {
+    await assertAddressesSurviveWipe(run, [node]);
+    await wipeNode({ run, clients, power }, node);
+  }
   await waitUntilWiped({ run, clients, power }, node);
   return { detail: "maintenance mode, no configuration" };
 }

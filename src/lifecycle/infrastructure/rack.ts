@@ -1,7 +1,8 @@
 import { selectProviders } from "../../machines/providers.ts";
 import type { EndpointTrust } from "../../machines/providers.ts";
 import { API_PORT, listApiAddresses } from "../../spec/control-planes.ts";
-import type { Castle, ProxmoxHypervisor } from "../../spec/castle.ts";
+import type { Castle } from "../../spec/castle.ts";
+import type { ProxmoxHypervisor } from "../../spec/hypervisor.ts";
 import type { Secret } from "../../support/secret.ts";
 import { dial } from "../../support/dial.ts";
 import { connectFirst } from "../../support/connect-first.ts";

@@ -1,9 +1,10 @@
 import { readFile, stat } from "node:fs/promises";
 import { CastleError } from "../../errors/castle-error.ts";
-import { type Counts, type Layout, scaleLayout, shiftLayout } from "../../spec/edit/layout.ts";
+import { countNodes, type Counts, type Layout, scaleLayout, shiftLayout } from "../../spec/edit/layout.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { listPoolSections } from "../../spec/edit/pool-section.ts";
 import { parseOrThrow, smallestEdit, type EditedSpec } from "../../spec/edit/spec-edit.ts";
+import { dropDomain } from "../../spec/identity.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { previousTexts, readLedger, recordEdit, changeLedger } from "../infrastructure/ledger/ledger.ts";
 import { listQuarantinedAddresses } from "../infrastructure/ledger/address-guard.ts";
@@ -42,6 +43,14 @@ export async function planScaleEdit(
       hint: `to add it, define nodes.pools.${unknown} in castle.yaml, then: castle up`,
     });
   }
+  const planes = counts["controlPlanes"] ?? 1;
+  if (planes > 0 && planes % 2 === 0 && planes !== countNodes(castle, "controlPlanes")) {
+    throw new CastleError("spec/invalid", {
+      message: `${planes} control planes tolerate no more failures than ${planes - 1}, expected an odd number`,
+      hint: "use an odd number: 1, 3 or 5",
+      details: { faults: [] },
+    });
+  }
   const current = new Set(castle.nodes.map(({ address }) => address));
   const avoid = [...(await listQuarantinedAddresses(run))];
   for (;;) {
@@ -68,7 +77,7 @@ export async function planScaleEdit(
 }
 
 function assertNamesUsed({ castle }: SpecEdit, names: readonly string[]): void {
-  const unused = names.filter((name) => castle.nodes.every((node) => node.name !== name));
+  const unused = names.filter((name) => castle.nodes.every((node) => node.name !== dropDomain(name)));
   if (unused.length === 0) return;
   throw new CastleError("command/usage", {
     message: `No new node would be named ${unused.join(", ")}: a pool uses its spare names first`,

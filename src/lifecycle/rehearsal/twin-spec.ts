@@ -11,10 +11,11 @@ import { selectPortable } from "./portable-patches.ts";
  * backup fits. The pod network and what Flux installs are in the backup, and are not installed again.
  */
 export function createTwinSpec(castle: Castle, running: Versions): Castle {
-  const { name, network, hypervisor, nodes, talos } = castle;
+  const { name, network, hypervisor, talos } = castle;
+  const nodes = castle.nodes.map(({ adopted: _adopted, proxmox: _proxmox, ...node }) => node);
   // The copy consists of containers.
   const isPortable = listContainers(castle).length === nodes.length;
-  const { cidr, prefix, gateway, vip, vipWarden, cni, kubeProxy, coreDns } = network;
+  const { cidr, prefix, gateway, vip, endpoint, vipWarden, cni, kubeProxy, coreDns } = network;
   return {
     name,
     network: {
@@ -22,6 +23,7 @@ export function createTwinSpec(castle: Castle, running: Versions): Castle {
       prefix,
       gateway,
       ...(vip === undefined ? {} : { vip }),
+      ...(endpoint === undefined ? {} : { endpoint }),
       ...(vipWarden === undefined
         ? {}
         : { vipWarden: ownImage(undefined, "vip-warden", versions.vipWarden) }),

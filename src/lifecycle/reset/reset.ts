@@ -1,4 +1,5 @@
 import { runStep } from "../../journal/step.ts";
+import { assertAddressesSurviveWipe } from "../infrastructure/adopted-machines.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { askProviders } from "../infrastructure/providers.ts";
 import { failFast } from "../up/fail-fast.ts";
@@ -31,6 +32,7 @@ export async function reset(original: CastleRun): Promise<ResetOutcome> {
       hint: "restore the secret store's file if it was lost; otherwise castle down deletes the machines with their system disks",
     });
   }
+  await assertAddressesSurviveWipe(original, original.castle.nodes);
   const { run, all } = failFast(original);
   const { castle, report } = run;
   const clients = new NodeClients(run, readCredentials(talosconfig));

@@ -6,6 +6,7 @@ import { hasGuestAgent } from "../../spec/driver.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
 import type { Secret } from "../../support/secret.ts";
 import { activeConfig, savedConfig } from "../../talos/active-config.ts";
+import { keepInstaller, normalizeConfig } from "../../talos/adopted-config.ts";
 import { keepComponentVersions } from "../../talos/component-images.ts";
 import { joinDocuments, splitDocuments } from "../../talos/config-text.ts";
 import { keepPlainVolumes } from "../../talos/disk-encryption.ts";
@@ -60,15 +61,19 @@ export async function planNodeChange(
   // A Talos with the extension does not finish booting without the device.
   const guestAgent = forceGuestAgent || runsAgent || hasGuestAgent(node);
   const machine = await planMachineChange(run, node, { guestAgent });
-  const { wanted, plainVolumes = [] } = config === undefined ? {} : adaptConfig(config, active);
+  const { wanted, plainVolumes = [] } = config === undefined ? {} : adaptConfig(node, config, active);
   const encrypted = listUserPatches(run.castle, node).filter((patch) => patch.encrypted);
   const secrets = listPatchValues(encrypted.map(({ content }) => content));
-  const compare = (text: string) =>
-    wanted === undefined ? [] : compareConfigs(text, wanted.reveal(), secrets);
-  const inactive = compare(active);
+  const compare = async (text: string) => {
+    const found = wanted === undefined ? [] : compareConfigs(text, wanted.reveal(), secrets);
+    if (wanted === undefined || found.length === 0 || node.adopted === undefined) return found;
+    const tool = { path: run.programs.talosctl, folder: run.home.talos, signal };
+    return compareConfigs(await normalizeConfig(tool, text), wanted.reveal(), secrets);
+  };
+  const inactive = await compare(active);
   // An interrupted run may have left a change that is only tried, or only staged.
   const isActive = wanted !== undefined && inactive.length === 0;
-  const differences = isActive ? compare((await savedConfig(client, { signal })) ?? active) : inactive;
+  const differences = isActive ? await compare((await savedConfig(client, { signal })) ?? active) : inactive;
   const deferred = differences.some(({ path }) => path.startsWith("VolumeConfig"))
     ? "Talos partitions and encrypts a system volume only when creating it"
     : undefined;
@@ -91,8 +96,8 @@ export async function planNodeChange(
 }
 
 /** Leaves out what `up` must not change on a running node. */
-function adaptConfig(config: Secret, active: string) {
-  const wanted = keepComponentVersions(config, active);
+function adaptConfig({ adopted }: CastleNode, config: Secret, active: string) {
+  const wanted = keepComponentVersions(adopted ? keepInstaller(config, active) : config, active);
   if (wanted.reveal() === active) return { wanted };
   const { documents, names } = keepPlainVolumes(splitDocuments(wanted.reveal()), splitDocuments(active));
   return { wanted: names.length === 0 ? wanted : joinDocuments(documents), plainVolumes: names };

@@ -4,6 +4,7 @@ import { objectPath } from "../../kubernetes/model/kind.ts";
 import { find, tryFind } from "../../kubernetes/model/read.ts";
 import { DaemonSets, Deployments } from "../../kubernetes/model/workload.ts";
 import { COREDNS, isConnected, listReadyNodes } from "../../kubernetes/pod-network.ts";
+import { listAdopted } from "../../spec/adoption.ts";
 import { tryPoll } from "../../support/poll.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { isUntainted } from "../../spec/workload-nodes.ts";
@@ -27,6 +28,8 @@ export async function spreadNameServers(
   api: KubernetesApi,
   nodesReady: Promise<unknown>,
 ): Promise<void> {
+  // Its name servers are in use, and as their owner wants them.
+  if (listAdopted(castle).length > 0) return;
   let isLate = false;
   const late = () => {
     isLate = true;

@@ -1,4 +1,5 @@
 import type { CastleRun } from "../castle-run.ts";
+import { resolveReplaced } from "../infrastructure/adopted-machines.ts";
 import { type PlatformResult, installPlatform } from "../platform/install-platform.ts";
 import { omitMissingImages } from "../platform/missing-images.ts";
 import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
@@ -45,7 +46,7 @@ export function up(run: CastleRun): Promise<UpResult> {
 async function raise(original: CastleRun): Promise<UpResult> {
   const start = performance.now();
   const elapsed = () => Math.round(performance.now() - start);
-  const { run, after, all } = failFast(await omitMissingImages(original));
+  const { run, after, all } = failFast(await omitMissingImages(await resolveReplaced(original)));
   await assertUpMayResume(run);
   await assertSecretsExist(run);
   await assertAddressesAvailable(run, run.castle.nodes);

@@ -1,5 +1,5 @@
-import { type Hypervisor } from "../../spec/castle.ts";
 import { talosReleases } from "../../parts/releases.ts";
+import type { Hypervisor } from "../../spec/hypervisor.ts";
 import { minorOf, type Versions } from "../../spec/versions.ts";
 import { kubernetesReleases } from "../../versions.ts";
 

@@ -7,6 +7,7 @@ import {
 } from "../../talos/component-images.ts";
 import { Secret } from "../../support/secret.ts";
 import { type CastleConfigs, renderConfigs } from "../../talos/config.ts";
+import { installerImage } from "../../talos/install-config.ts";
 import { nodeSchematicId, schematicId } from "../../talos/schematic.ts";
 import { GUEST_AGENT_SCHEMATIC } from "../../lab/machine/guest-agent.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -56,6 +57,7 @@ export async function renderInstallers(run: CastleRun, talos: string): Promise<R
     castle.nodes.map((node) => {
       const { name } = node;
       if (configs === undefined || isContainer(castle, node)) return [name, nameSystem(node)];
+      if (node.adopted !== undefined) return [name, installerImage(castle, node, talos)];
       const image = readInstallerImage(getNodeConfig({ configs }, { name }).reveal()) ?? "none";
       if (versionOfImage(image) === talos) return [name, image];
       throw new CastleError("lifecycle/upgrade-blocked", {

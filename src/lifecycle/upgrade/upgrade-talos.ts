@@ -92,10 +92,13 @@ async function upgradeNode(
   const hadGuestAgent = await runsGuestAgent(await clients.trusted(node), { signal });
   const needsGuestAgent = hasGuestAgent(node);
   if (hadGuestAgent || needsGuestAgent) await context.syncGuestAgent(node);
+  const { kernelArgs } = run.castle.talos;
+  const passArgs = (document: MachinePatch, talos: string) =>
+    node.adopted !== undefined && kernelArgs.length === 0
+      ? document
+      : passKernelArgs(document, talos, kernelArgs);
   // Before the restart, because a pod keeps the mount flags that it started with.
-  await editConfig(context, node, (document) =>
-    passKernelArgs(keepVolumesExecutable(document, to), from, run.castle.talos.kernelArgs),
-  );
+  await editConfig(context, node, (document) => passArgs(keepVolumesExecutable(document, to), from));
   const begin = async (api: KubernetesApi, bootId: string) => {
     const wanted = digestSchematics(run.castle);
     // Recorded first: wherever this run is killed, `resumeNodes` prevents a second installation in this boot.
@@ -117,7 +120,7 @@ async function upgradeNode(
   await assertSchematic(context, node, image);
   await assertKernelArgs(context, node);
   // A version that did not know the setting has been replaced.
-  await editConfig(context, node, (document) => passKernelArgs(document, to, run.castle.talos.kernelArgs));
+  await editConfig(context, node, (document) => passArgs(document, to));
   if (hadGuestAgent && !needsGuestAgent) await context.syncGuestAgent(node);
 }
 
@@ -177,7 +180,9 @@ export async function recordInstallers(
     const client = await clients.trusted(node);
     const config = await activeConfig(client, { signal });
     const image = isContainer(castle, node) ? installerImage(castle, node, talos) : images.get(node.name);
-    if (config === undefined || image === undefined || readInstallerImage(config) === image) continue;
+    if (config === undefined || image === undefined) continue;
+    const current = readInstallerImage(config);
+    if (current === image || (current === undefined && node.adopted !== undefined)) continue;
     await applyConfig(client, withInstallerImage(config, image), { mode: "NO_REBOOT", signal });
   }
 }

@@ -1,10 +1,12 @@
 import { asSubsteps, runStep } from "../../journal/step.ts";
+import { withNewMachines } from "../../spec/adoption.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { registerSchematics, waitForImage } from "../../talos/image-factory.ts";
 import { TALOS_FACTORY } from "../../talos/schematic.ts";
 import { IMAGE_TYPE, machineAddress } from "../address.ts";
 import type { PlanSummary } from "../plan.ts";
 import type { ApplyHooks, MachinePlan, MachineRun } from "../provider.ts";
+import { listReplaced } from "./handover.ts";
 import { findMissingImages, listImages, type TalosImage } from "./image.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { assertNoFaults, preflight } from "./preflight.ts";
@@ -12,6 +14,7 @@ import type { ProxmoxQuery } from "./proxmox-client.ts";
 import { readState } from "./state-file.ts";
 import { ensureDataDisks, planDataDisks } from "./storage/data-disks.ts";
 import { Terraform } from "./terraform.ts";
+import { startsLater } from "./virtual-machine.ts";
 
 export type ProxmoxRun = MachineRun & Omit<ProxmoxQuery, "signal">;
 
@@ -58,8 +61,7 @@ export async function applyMachines(
   const { castle, connection, client, report, signal } = run;
   const terraform = createTerraform(run, "machines", (address) => {
     const node = castle.nodes.find(({ name }) => machineAddress(name) === address);
-    // A machine with a data disk starts only after Terraform has ended.
-    if (node !== undefined && node.storage === undefined) onRunning([node.name]);
+    if (node !== undefined && !startsLater(node)) onRunning([node.name]);
   });
   const onWait = (message: string) => report({ type: "progress", id: "machines", message });
   // The preflight comes first, because it waits for machines that Proxmox is still creating for an earlier run.
@@ -85,11 +87,15 @@ export async function applyMachines(
 
 /** @throws CastleError infra/host-offline, infra/preflight, infra/image-factory */
 export async function assertReady(run: ProxmoxRun, leaving: readonly CastleNode[]): Promise<void> {
-  const { castle, connection, client, signal } = run;
-  await assertHostsOnline(client, castle, { leaving, signal });
+  const { connection, client, signal } = run;
+  await assertHostsOnline(client, run.castle, { leaving, signal });
+  const castle = withNewMachines(run.castle, [
+    ...leaving.map(({ name }) => name),
+    ...(await listReplaced(run)),
+  ]);
   assertNoFaults(await preflight(castle, connection, { client, signal, leaving }));
   await waitForImages(
-    run,
+    { ...run, castle },
     await findMissingImages(client, listImages(castle), connection.imageDatastore, signal),
   );
 }
@@ -101,6 +107,7 @@ export async function downloadImages(run: ProxmoxRun): Promise<void> {
     ({ address }) => address,
   );
   const targets = [...new Set(addresses)].filter((address) => address.startsWith(`${IMAGE_TYPE}.`));
+  if (targets.length === 0) return;
   const terraform = createTerraform(run);
   await prepareImage(run, await terraform.plan({ targets, signal }));
   await terraform.apply(signal);

@@ -1,6 +1,7 @@
 import type { CastleNode } from "../../spec/castle.ts";
-import { defineCloudInitDrive } from "./cloud-init.ts";
+import { defineCloudInitDrive, isCloudInitDrive } from "./cloud-init.ts";
 import { parseParts, readDiskSize, readStorage } from "./option-parts.ts";
+import { ADOPTED_TAG, parseTags } from "./ownership.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import { defineOption, definePart, type MachineSpec, setOption, type Setting } from "./setting.ts";
 import { DATA_SERIAL, type Disk, EFI_DISK, listDisks, SYSTEM_DISK, TPM_DISK } from "./virtual-machine.ts";
@@ -13,17 +14,18 @@ const DATA_SLOTS = Array.from({ length: 30 }, (_, index) => `scsi${index + 1}`);
 export function defineDisks({ node, connection }: MachineSpec, options: MachineOptions): readonly Setting[] {
   const [system, ...data] = listDisks(node, connection);
   const free = DATA_SLOTS.filter((slot) => options[slot] === undefined);
-  const attached = findDataDisks(options);
+  const attached = findDataDisks(options, node);
+  const slot = findSystemDisk(options);
   const settings = [
-    ...defineCloudInitDrive(system.datastore, options),
-    ...(options[SYSTEM_DISK] === undefined ? [] : defineSystemDisk(system, options)),
-    ...(node.firmware === "uefi" && EFI_DISK in options ? [defineStorage("EFI disk", EFI_DISK, system)] : []),
-    ...(node.secureBoot && TPM_DISK in options ? [defineStorage("TPM", TPM_DISK, system)] : []),
+    ...(node.adopted === undefined ? defineBootDisks(node, system, options) : []),
+    ...(slot in options
+      ? [defineStorage("disk", slot, system), defineSize("disk", slot, system, options)]
+      : []),
     ...data.flatMap((disk, index) => {
       const name = `data disk ${index + 1}`;
       const key = attached.get(index + 1);
       if (key !== undefined) return [defineStorage(name, key, disk), defineSize(name, key, disk, options)];
-      return free.splice(0, 1).map((slot) => defineNewDisk(name, slot, disk));
+      return free.splice(0, 1).map((next) => defineNewDisk(name, next, disk));
     }),
   ];
   const needsHost = [system, ...data].some(({ datastore }) => datastore !== connection.datastore);
@@ -45,18 +47,17 @@ export function defineStorageDisk(
 }
 
 /** The reasons why the machine's disks cannot be changed to match castle.yaml. */
-export function findDiskConflicts(
-  { name, disk, disks, storage }: CastleNode,
-  options: MachineOptions,
-): readonly string[] {
-  if (options[SYSTEM_DISK] === undefined) return [`${name} has no system disk at ${SYSTEM_DISK}`];
-  const attached = findDataDisks(options);
+export function findDiskConflicts(node: CastleNode, options: MachineOptions): readonly string[] {
+  const { name, disk, disks, storage } = node;
+  const system = findSystemDisk(options);
+  if (options[system] === undefined) return [`${name} has no system disk at ${system}`];
+  const attached = findDataDisks(options, node);
   const isFull = DATA_SLOTS.every((slot) => slot in options);
   if (isFull && storage !== undefined && findStorageSlot(options) === undefined)
     return [`${name} has no free SCSI slot for its data disk`];
   return [disk, ...disks.map(({ size }) => size)].flatMap((wanted, position) => {
     const [title, key] =
-      position === 0 ? ["the system disk", SYSTEM_DISK] : [`data disk ${position}`, attached.get(position)];
+      position === 0 ? ["the system disk", system] : [`data disk ${position}`, attached.get(position)];
     if (key === undefined) return isFull ? [`${name} has no free SCSI slot for ${title}`] : [];
     const size = readDiskSize(options[key] ?? "");
     return size <= wanted ? [] : [`${title} of ${name} cannot shrink from ${size}G to ${wanted}G`];
@@ -65,9 +66,58 @@ export function findDiskConflicts(
 
 /**
  * The slots of castle's data disks, by their position in the spec, from 1. The serial number identifies them, because a
- * CSI driver may take any slot.
+ * CSI driver may take any slot. The disks of an adopted machine count in the order of their slots.
  */
-export function findDataDisks(options: MachineOptions): ReadonlyMap<number, string> {
+export function findDataDisks(
+  options: MachineOptions,
+  { adopted, vmid }: Pick<CastleNode, "adopted" | "vmid">,
+): ReadonlyMap<number, string> {
+  const marked = findMarkedDisks(options);
+  if (adopted === undefined) return marked;
+  const taken = new Set([findSystemDisk(options), ...marked.values()]);
+  const found = listOwnDisks(options, vmid).filter((slot) => !taken.has(slot));
+  return new Map([...found.map((slot, index) => [index + 1, slot] as const), ...marked]);
+}
+
+/** The slots of the disks that are attached, in order: neither a CD nor a cloud-init drive. */
+export function listDiskSlots(options: MachineOptions): readonly string[] {
+  return Object.entries(options)
+    .filter(
+      ([key, value]) =>
+        /^(scsi|virtio|sata|ide)\d+$/.test(key) && !/media=cdrom/.test(value) && !isCloudInitDrive(value),
+    )
+    .map(([key]) => key)
+    .sort((one, other) => one.localeCompare(other, "en", { numeric: true }));
+}
+
+/** Without disks of the host, of a CSI driver and of `storage`, whose names lack the machine's ID. */
+export function listOwnDisks(options: MachineOptions, vmid: number): readonly string[] {
+  const owned = new RegExp(`^[^/][^,]*[:/]vm-${vmid}-`);
+  return listDiskSlots(options).filter((slot) =>
+    owned.test(parseParts(options[slot] ?? "").get("file") ?? ""),
+  );
+}
+
+/** The system disk of an adopted machine is the first that it boots from. */
+export function findSystemDisk(options: MachineOptions): string {
+  return parseTags(options["tags"]).includes(ADOPTED_TAG) ? findBootDisk(options) : SYSTEM_DISK;
+}
+
+export function findBootDisk(options: MachineOptions): string {
+  const slots = listDiskSlots(options);
+  const order = [...readBootOrder(options), options["bootdisk"] ?? ""];
+  return order.find((slot) => slots.includes(slot)) ?? slots[0] ?? SYSTEM_DISK;
+}
+
+function readBootOrder(options: MachineOptions): readonly string[] {
+  return (
+    parseParts(options["boot"] ?? "", "legacy")
+      .get("order")
+      ?.split(";") ?? []
+  );
+}
+
+function findMarkedDisks(options: MachineOptions): ReadonlyMap<number, string> {
   return new Map(
     DATA_SLOTS.toReversed().flatMap((slot) => {
       const serial = parseParts(options[slot] ?? "").get("serial") ?? "";
@@ -78,12 +128,17 @@ export function findDataDisks(options: MachineOptions): ReadonlyMap<number, stri
   );
 }
 
-function defineSystemDisk(system: Disk, options: MachineOptions): readonly Setting[] {
-  const disk = SYSTEM_DISK;
-  const order =
-    parseParts(options["boot"] ?? "", "legacy")
-      .get("order")
-      ?.split(";") ?? [];
+function defineBootDisks(node: CastleNode, system: Disk, options: MachineOptions): readonly Setting[] {
+  return [
+    ...defineCloudInitDrive(system.datastore, options),
+    ...(SYSTEM_DISK in options ? defineSystemDisk(options) : []),
+    ...(node.firmware === "uefi" && EFI_DISK in options ? [defineStorage("EFI disk", EFI_DISK, system)] : []),
+    ...(node.secureBoot && TPM_DISK in options ? [defineStorage("TPM", TPM_DISK, system)] : []),
+  ];
+}
+
+function defineSystemDisk(options: MachineOptions): readonly Setting[] {
+  const [disk, order] = [SYSTEM_DISK, readBootOrder(options)];
   return [
     {
       ...defineOption("boot_order", "boot", `order=${[...new Set([disk, ...order])].join(";")}`),
@@ -93,8 +148,6 @@ function defineSystemDisk(system: Disk, options: MachineOptions): readonly Setti
     },
     definePart("disk", disk, "discard", "on"),
     definePart("disk", disk, "ssd", "1"),
-    defineStorage("disk", disk, system),
-    defineSize("disk", disk, system, options),
   ];
 }
 
@@ -120,13 +173,19 @@ function defineStorage(name: string, disk: string, { datastore }: Disk): Setting
 
 /** Proxmox could grow a disk while the machine runs, but Talos uses the new space only after a boot. */
 function defineSize(name: string, disk: string, wanted: Disk, options: MachineOptions): Setting {
-  const size = `${Math.max(wanted.size, readDiskSize(options[disk] ?? ""))}G`;
+  const size = `${Math.max(wanted.size, readWholeSize(options[disk] ?? "", options))}G`;
   return {
     name: `${name} size`,
     key: disk,
     attribute: "disk",
     wanted: size,
-    read: (option) => `${readDiskSize(option)}G`,
+    read: (option) => `${readWholeSize(option, options)}G`,
     write: () => [{ action: "resize", form: { disk, size } }],
   };
+}
+
+/** castle.yaml has whole GiB, which an adopted disk may not. */
+function readWholeSize(option: string, options: MachineOptions): number {
+  const size = readDiskSize(option);
+  return parseTags(options["tags"]).includes(ADOPTED_TAG) ? Math.ceil(size) : size;
 }

@@ -4,14 +4,14 @@ import type { ExtraDisk } from "../disks.ts";
 import type { ForeignDevice } from "../plan.ts";
 import type { Machine } from "../provider.ts";
 import { isCloudInitDrive } from "./cloud-init.ts";
-import { findDataDisks } from "./disk-settings.ts";
+import { findDataDisks, findSystemDisk } from "./disk-settings.ts";
 import { listSettings } from "./machine-settings.ts";
-import { parseParts } from "./option-parts.ts";
+import { findCard, parseParts } from "./option-parts.ts";
 import { ownershipTag } from "./ownership.ts";
 import type { MachineOptions, ProxmoxClient, ProxmoxQuery } from "./proxmox-client.ts";
 import type { MachineSpec } from "./setting.ts";
 import { findStorageSlot } from "./storage/disk.ts";
-import { EFI_DISK, SYSTEM_DISK, TPM_DISK } from "./virtual-machine.ts";
+import { EFI_DISK, TPM_DISK } from "./virtual-machine.ts";
 
 const DISK = /^(ide|sata|scsi|virtio|efidisk|tpmstate|unused)\d+$/;
 const OTHER_DEVICE = /^(net|hostpci|usb|serial|parallel|audio|rng|virtiofs)\d+$/;
@@ -24,8 +24,9 @@ interface ListContext {
 export function listForeignDevices(spec: MachineSpec, options: MachineOptions): readonly ForeignDevice[] {
   const own = new Set([
     ...listSettings(spec, options).map(({ key }) => key),
-    ...findDataDisks(options).values(),
+    ...findDataDisks(options, spec.node).values(),
     findStorageSlot(options),
+    findCard(options, spec.node.mac),
   ]);
   return Object.entries(options)
     .filter(([key]) => (DISK.test(key) || OTHER_DEVICE.test(key)) && !own.has(key))
@@ -76,7 +77,7 @@ export async function listExtraDisks(
   const volumes = new Set([...stored, ...[...keys.keys()].filter((volume) => owned.test(volume))]);
   return [...volumes].sort().flatMap((volume) => {
     const key = keys.get(volume);
-    if ([SYSTEM_DISK, EFI_DISK, TPM_DISK].includes(key ?? "") || isCloudInitDrive(volume)) return [];
+    if ([findSystemDisk(next), EFI_DISK, TPM_DISK].includes(key ?? "") || isCloudInitDrive(volume)) return [];
     return [{ node: machine.name, volume, ...(key === undefined ? {} : { key }) }];
   });
 }

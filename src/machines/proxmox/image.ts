@@ -29,9 +29,9 @@ export function talosImage(
   return { ...image, host: node.host, key, address: `${IMAGE_TYPE}.${key}` };
 }
 
-/** One for each host and each schematic of the nodes there. */
+/** One for each host and each schematic of the nodes there. Adopted machines need none. */
 export function listImages(castle: Castle): readonly TalosImage[] {
-  const images = castle.nodes.map((node) => talosImage(castle, node));
+  const images = castle.nodes.filter(({ adopted }) => !adopted).map((node) => talosImage(castle, node));
   return [...new Map(images.map((image) => [image.key, image])).values()];
 }
 

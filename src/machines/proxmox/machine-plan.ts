@@ -23,7 +23,10 @@ export async function addMachineChanges(
   const found = await Promise.all(
     specs.map(async (spec) => {
       const address = machineAddress(spec.node.name);
-      const known = state.find((resource) => resource.address === address)?.machine;
+      // Terraform does not know adopted machines.
+      const known = spec.node.adopted
+        ? spec.node
+        : state.find((resource) => resource.address === address)?.machine;
       if (known === undefined || created.has(address)) return [];
       const machine = await readMachine(client, known.vmid, signal);
       return machine === undefined ? [] : [{ spec, machine }];
@@ -60,7 +63,7 @@ export async function addMachineChanges(
 function listNotes({ node }: MachineSpec, { host, vmid, next }: LiveMachine): readonly string[] {
   const { name } = node;
   const moved = `${name} stays on ${host}, although castle.yaml places it on ${node.host}; changes that need that host's hardware are postponed. To move it, migrate VM ${vmid} in Proxmox; castle replace ${name} recreates it there with an empty system disk`;
-  const unlisted = [...findDataDisks(next)]
+  const unlisted = [...findDataDisks(next, node)]
     .filter(([position]) => position > node.disks.length)
     .map(
       ([position, slot]) =>

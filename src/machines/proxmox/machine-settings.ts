@@ -2,24 +2,47 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { defineCloudInitNetwork } from "./cloud-init.ts";
 import { defineDevices, dropStaleTags } from "./device-settings.ts";
 import { defineDisks, defineStorageDisk, findDiskConflicts } from "./disk-settings.ts";
-import { machineTags, parseTags } from "./ownership.ts";
+import { joinTags, machineTags, parseTags } from "./ownership.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import { defineOption, definePart, type MachineSpec, setOption, type Setting } from "./setting.ts";
 import { CPU_TYPE, MACHINE_TYPES, QEMU_TAG, SCSI_CONTROLLER, TPM_DISK } from "./virtual-machine.ts";
 
 /** Everything that castle keeps in line with the spec after `virtualMachine` has created the machine. */
 export function listSettings(spec: MachineSpec, options: MachineOptions): readonly Setting[] {
+  const stated = defineFurtherOptions(spec.node, options);
+  const own = spec.node.adopted === undefined ? listForCreated(spec, options) : listForAdopted(spec, options);
+  return [...own.filter(({ name }) => stated.every((other) => other.name !== name)), ...stated];
+}
+
+/** Only what castle.yaml states. */
+function listForAdopted(spec: MachineSpec, options: MachineOptions): readonly Setting[] {
+  const { node, guestAgent } = spec;
+  const sockets = Number(options["sockets"] ?? 1);
+  const perSocket = node.cores % sockets === 0 ? node.cores / sockets : undefined;
+  return [
+    { ...defineTags(node, options, []), isHarmless: true },
+    ...defineProcessors(perSocket ?? node.cores, perSocket === undefined ? 1 : sockets),
+    ...(node.cpuType === undefined ? [] : [defineCpuType(node.cpuType)]),
+    ...(node.machine === undefined ? [] : [defineMachineType(node.machine)]),
+    defineMemory(node),
+    ...(guestAgent === true ? [defineAgent(true)] : []),
+    ...defineDisks(spec, options),
+    ...defineStorageDisk(spec, options),
+    ...defineDevices(node, options),
+  ];
+}
+
+function listForCreated(spec: MachineSpec, options: MachineOptions): readonly Setting[] {
   const { castle, node, connection, guestAgent } = spec;
   const { network } = castle;
   return [
     { ...defineOption("name", "name", node.name), isHarmless: true },
     { ...defineOption("on_boot", "onboot", "1"), isHarmless: true },
-    { ...defineTags(spec, options), isHarmless: true },
-    { ...defineOption("cpu", "cores", String(node.cores)), read: (option) => option || "1" },
-    { ...defineOption("cpu", "sockets", "1"), read: (option) => option || "1" },
-    { ...definePart("cpu", "cpu", "cputype", node.cpuType ?? CPU_TYPE), name: "CPU type" },
+    { ...defineTags(node, options, machineTags(castle.name, node)), isHarmless: true },
+    ...defineProcessors(node.cores, 1),
+    defineCpuType(node.cpuType ?? CPU_TYPE),
     ...(node.machine === undefined ? [] : [defineMachineType(node.machine)]),
-    { ...defineOption("memory", "memory", String(node.memory)), read: (option) => /\d+/.exec(option)?.[0] },
+    defineMemory(node),
     defineOption("memory", "balloon", "0"),
     defineOption("operating_system", "ostype", "l26"),
     defineOption("scsi_hardware", "scsihw", SCSI_CONTROLLER),
@@ -63,13 +86,45 @@ function defineMachineType(wanted: keyof typeof MACHINE_TYPES): Setting {
   };
 }
 
-function defineTags({ castle, node }: MachineSpec, options: MachineOptions): Setting {
-  const wanted = joinTags([...dropStaleTags(options), ...machineTags(castle.name, node)]);
-  return { ...defineOption("tags", "tags", wanted), read: (option) => joinTags(parseTags(option)) };
+function defineProcessors(cores: number, sockets: number): readonly Setting[] {
+  return Object.entries({ cores, sockets }).map(([key, count]) => ({
+    ...defineOption("cpu", key, String(count)),
+    read: (option) => option || "1",
+  }));
 }
 
-function joinTags(tags: readonly string[]): string {
-  return [...new Set(tags)].sort().join(";");
+function defineCpuType(type: string): Setting {
+  return { ...definePart("cpu", "cpu", "cputype", type), name: "CPU type" };
+}
+
+function defineMemory({ memory }: CastleNode): Setting {
+  return { ...defineOption("memory", "memory", String(memory)), read: (option) => /\d+/.exec(option)?.[0] };
+}
+
+/** Proxmox applies them without involving the guest. */
+const HARMLESS = new Set(["description", "onboot", "protection", "startup"]);
+
+/** The key `proxmox`. A part of a disk or a card applies once the machine has that device. */
+function defineFurtherOptions({ proxmox = {} }: CastleNode, options: MachineOptions): readonly Setting[] {
+  return Object.entries(proxmox).flatMap(([key, value]): readonly Setting[] => {
+    if (key === "tags" || (/^(scsi|virtio|sata|ide|net)\d+$/.test(key) && !(key in options))) return [];
+    const harmless = HARMLESS.has(key) && { isHarmless: true as const };
+    if (typeof value !== "string")
+      return Object.entries(value).map(([part, wanted]) => ({
+        ...definePart(key, key, part, wanted),
+        ...harmless,
+      }));
+    // Proxmox may reorder the parts, and ends a description with a line break.
+    const sort = (option: string) => option.trim().split(",").sort().join();
+    const read = (option: string) => (sort(option) === sort(value) ? value : option || undefined);
+    return [{ ...defineOption(key, key, value), read, ...harmless }];
+  });
+}
+
+function defineTags({ proxmox }: CastleNode, options: MachineOptions, own: readonly string[]): Setting {
+  const stated = typeof proxmox?.["tags"] === "string" ? parseTags(proxmox["tags"]) : [];
+  const wanted = joinTags([...dropStaleTags(options), ...own, ...stated]);
+  return { ...defineOption("tags", "tags", wanted), read: (option) => joinTags(parseTags(option)) };
 }
 
 function defineAgent(isEnabled: boolean): Setting {

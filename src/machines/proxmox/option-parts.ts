@@ -21,3 +21,10 @@ export function readDiskSize(option: string): number {
 export function readStorage(option: string): string | undefined {
   return /^([^:,]+):/.exec(option)?.[1];
 }
+
+/** The option of the network card with this MAC address, such as net0. */
+export function findCard(options: Readonly<Record<string, string>>, mac: string): string | undefined {
+  const isCard = ([key, value]: [string, string]) =>
+    /^net\d+$/.test(key) && value.toUpperCase().includes(mac.toUpperCase());
+  return Object.entries(options).find(isCard)?.[0];
+}

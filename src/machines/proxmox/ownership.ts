@@ -2,6 +2,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { deriveMac, derivePoolVmId, vmId } from "../../spec/identity.ts";
 import type { Machine } from "../provider.ts";
+import { findCard } from "./option-parts.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 import type { StateResource } from "./state-file.ts";
 
@@ -9,6 +10,9 @@ import type { StateResource } from "./state-file.ts";
 export function ownershipTag(castle: string): string {
   return `castle-${castle}`;
 }
+
+/** Marks a machine that castle did not create. */
+export const ADOPTED_TAG = "castle.adopted";
 
 /** Sorted, because Proxmox sorts them and Terraform would see a difference otherwise. */
 export function machineTags(castle: string, node: CastleNode): readonly string[] {
@@ -64,8 +68,8 @@ export async function sortTaggedMachines(
     if (node?.name === name || state.some((resource) => resource.machine?.vmid === vmid)) return true;
     // A node that castle.yaml no longer lists still has the ID that its name stands for.
     if (node === undefined && !hasDerivedId(castle, machine)) return false;
-    const { net0 = "" } = await client.options(machine, "next", signal);
-    return net0.toUpperCase().includes((node?.mac ?? deriveMac(castle.name, name)).toUpperCase());
+    const options = await client.options(machine, "next", signal);
+    return findCard(options, node?.mac ?? deriveMac(castle.name, name)) !== undefined;
   };
   const verdicts = await Promise.all(tagged.map(isOwn));
   return {
@@ -84,4 +88,8 @@ function hasDerivedId({ name: castle, nodes }: Castle, { name, vmid }: Machine):
 
 export function describeCopy(castle: string, { vmid, name, host }: Machine): string {
   return `VM ${vmid} (${name}) on ${host} has the tag ${ownershipTag(castle)}, but its ID, name, and MAC address are not those of a node`;
+}
+
+export function joinTags(tags: readonly string[]): string {
+  return [...new Set(tags)].sort().join(";");
 }

@@ -6,6 +6,7 @@ import type { ProxmoxConnection } from "./connection.ts";
 import { diskFaults, type HostCheck, imageFaults } from "./datastore-faults.ts";
 import { findCardFaults, findMappingFaults } from "./device-faults.ts";
 import { type WaitListener, guestsAtRest } from "./guests-at-rest.ts";
+import { findDeletionFaults, findOwnershipFaults, findSecureBootFaults } from "./machine-faults.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { ownershipTag } from "./ownership.ts";
 import {
@@ -16,7 +17,7 @@ import {
   type Requirement,
   requirements,
 } from "./privileges.ts";
-import type { Guest, ProxmoxClient } from "./proxmox-client.ts";
+import type { ProxmoxClient } from "./proxmox-client.ts";
 import type { Permissions } from "./proxmox-responses.ts";
 import { specifyStorageDisk } from "./storage/disk.ts";
 import { findStorageFaults } from "./storage/faults.ts";
@@ -75,20 +76,22 @@ export async function preflight(
       newDisk: needsDisk ? specifyStorageDisk(node, connection) : undefined,
     };
   });
+  // An adopted machine has its disks and cards, and needs no image.
+  const created = nodes.filter(({ adopted }) => adopted === undefined);
   const places = await Promise.all(
     hosts
-      .filter((host) => members.get(host) === "online")
+      .filter((host) => members.get(host) === "online" && created.some((node) => node.host === host))
       .map(async (host) => ({
         host,
         faults: await checkHost(
           check,
           host,
-          nodes.filter((node) => node.host === host),
+          created.filter((node) => node.host === host),
         ),
       })),
   );
   return [
-    ...versionFaults(version),
+    ...(created.length === 0 ? [] : versionFaults(version)),
     ...hosts.filter((host) => !known.includes(host)).map((host) => hostFault(host, known)),
     ...privilegeFaults(castle, connection, permissions),
     ...mergeHostFaults(places),
@@ -98,8 +101,13 @@ export async function preflight(
       nodes.filter(({ isNew, vmid }) => isNew || isLeaving(vmid)),
       signal,
     )),
-    ...ownershipFaults(castle, machines),
-    ...machines.filter(({ vmid, lock }) => lock === "backup" && isLeaving(vmid)).map(lockFault),
+    ...findOwnershipFaults(castle, machines, isLeaving),
+    ...(await findDeletionFaults(
+      client,
+      machines.filter(({ vmid }) => isLeaving(vmid)),
+      signal,
+    )),
+    ...findSecureBootFaults(castle),
     ...(await findStorageFaults(check, inventory, leaving)),
   ];
 }
@@ -179,11 +187,6 @@ function versionFaults(version: string): readonly PreflightFault[] {
   return [{ message, hint: "upgrade the hosts: apt update && apt full-upgrade" }];
 }
 
-function lockFault({ name, vmid, host }: Guest): PreflightFault {
-  const message = `${name} cannot be deleted while Proxmox backs up VM ${vmid} on ${host}`;
-  return { message, hint: "wait until that task has ended" };
-}
-
 function hostFault(host: string, known: readonly string[]): PreflightFault {
   const message = `there is no Proxmox node ${host}, found ${known.join(", ")}`;
   return { message, hint: "correct hypervisor.proxmox.node or nodes in castle.yaml" };
@@ -233,24 +236,4 @@ function mergeHostFaults(
     message: message.replace(` on ${hosts[0]}`, ` on ${hosts.join(", ")}`),
     hint,
   }));
-}
-
-function ownershipFaults(castle: Castle, machines: readonly Guest[]): readonly PreflightFault[] {
-  const tag = ownershipTag(castle.name);
-  const foreign = machines.filter(({ kind, tags }) => kind === "container" || !tags.includes(tag));
-  return castle.nodes.flatMap((node) => {
-    const rival = foreign.find(({ vmid, name }) => vmid === node.vmid || name === node.name);
-    if (rival === undefined) return [];
-    const what = rival.vmid === node.vmid ? `VM ID ${node.vmid}` : `the name ${node.name}`;
-    const isContainer = rival.kind === "container";
-    // A new guest's name appears after a few seconds.
-    const named = rival.name === "" ? "" : ` (${rival.name})`;
-    const who = `${isContainer ? "the container" : "VM"} ${rival.vmid}${named} on ${rival.host}`;
-    const message = `${what} is used by ${who}${isContainer ? "" : `, which lacks the tag ${tag}`}`;
-    const hint =
-      rival.vmid === node.vmid
-        ? "choose other IDs with hypervisor.proxmox.vmIds.from in castle.yaml, or rename the cluster"
-        : "rename the cluster or that guest";
-    return [{ message, hint }];
-  });
 }

@@ -12,12 +12,13 @@ import {
   planMachines,
 } from "./create-machines.ts";
 import { findExtraDisks } from "./foreign-devices.ts";
+import { listReplaced, listTagged, releaseMachines, tagAdopted } from "./handover.ts";
 import { compareMachine, readMachine } from "./machine-changes.ts";
 import { describeDroppedJobs } from "./machine-jobs.ts";
 import { machinePower, powerOn, shutDown } from "./machine-power.ts";
 import { assertRestartable, resetMachine, restartMachine } from "./machine-restart.ts";
 import { findConflicts } from "./machine-settings.ts";
-import { ownershipTag, sortTaggedMachines } from "./ownership.ts";
+import { sortTaggedMachines } from "./ownership.ts";
 import { createPoolLock } from "./pool-lock.ts";
 import { assertPrivileges } from "./preflight.ts";
 import { ProxmoxClient, type ProxmoxQuery } from "./proxmox-client.ts";
@@ -36,8 +37,7 @@ export function createProxmoxProvider(connection: ProxmoxConnection): MachinePro
   const connect: Connect = (query) => ({ ...query, connection, client });
   return {
     location: connection.hosts.join(", "),
-    list: async ({ castle, signal }) =>
-      (await client.machines(signal)).filter(({ tags }) => tags.includes(ownershipTag(castle.name))),
+    list: (query) => listTagged(connect(query)),
     readPower: (machine, signal) => machinePower(client, machine, signal),
     readUsage: async ({ host, vmid }, signal) => {
       const found = await client.load(host, vmid, signal);
@@ -110,6 +110,9 @@ function createManager(
       const [state, machines] = await Promise.all([readState(home.terraform), client.machines(signal)]);
       return (await sortTaggedMachines(castle, machines, { client, state, signal })).own;
     },
+    listReplaced: (query) => listReplaced(connect(query)),
+    adopt: (query, nodes) => tagAdopted(connect(query), nodes),
+    release: (query, home) => releaseMachines(connect(query), home),
     readNodeNames: async (home) => {
       const names = new Map<number, string>();
       for (const { address, machine } of await readState(home.terraform)) {

@@ -26,19 +26,22 @@ export function render(
   connection: ProxmoxConnection,
   storedImages: ReadonlySet<string> = new Set(),
 ): string {
+  const nodes = castle.nodes.filter(({ adopted }) => adopted === undefined);
   return sortedJson({
     terraform: REQUIREMENTS,
     provider: {
       proxmox: { endpoint: connection.endpoint, insecure: connection.trust.kind === "insecure" },
     },
-    resource: {
-      [IMAGE_TYPE]: Object.fromEntries(
-        listImages(castle).map((image) => [image.key, renderImage(image, { connection, storedImages })]),
-      ),
-      [MACHINE_TYPE]: Object.fromEntries(
-        castle.nodes.map((node) => [machineKey(node.name), virtualMachine(castle, node, connection)]),
-      ),
-    },
+    ...(nodes.length > 0 && {
+      resource: {
+        [IMAGE_TYPE]: Object.fromEntries(
+          listImages(castle).map((image) => [image.key, renderImage(image, { connection, storedImages })]),
+        ),
+        [MACHINE_TYPE]: Object.fromEntries(
+          nodes.map((node) => [machineKey(node.name), virtualMachine(castle, node, connection)]),
+        ),
+      },
+    }),
   });
 }
 

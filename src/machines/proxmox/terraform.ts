@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { rm } from "node:fs/promises";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
+import { listAdopted } from "../../spec/adoption.ts";
 import { hasGuestAgent } from "../../spec/driver.ts";
 import { IMAGE_TYPE, isMachine, machineAddress } from "../address.ts";
 import {
@@ -24,6 +25,7 @@ import type { MachineSpec } from "./setting.ts";
 import { prepareState, readState, type StateMachine, type StateResource } from "./state-file.ts";
 import { findTakeover, isTaken, removeTakeover, writeTakeover } from "./takeover.ts";
 import { type TerraformOptions, TerraformSession } from "./terraform-session.ts";
+import { startsLater } from "./virtual-machine.ts";
 
 const PLAN_FILE = "castle.tfplan";
 /** Milliseconds. An apply downloads the Talos image, creates the machines and waits until they are running. */
@@ -146,14 +148,14 @@ export class Terraform {
     });
     await rm(join(directory, PLAN_FILE), { force: true });
     await writeImports(directory, []);
-    await this.#startWithDataDisks(planned, signal);
+    await this.#startRemaining(planned, signal);
     return planned;
   }
 
-  async #startWithDataDisks({ creates }: PlanSummary, signal: AbortSignal | undefined): Promise<void> {
+  async #startRemaining({ creates }: PlanSummary, signal: AbortSignal | undefined): Promise<void> {
     const created = new Set(creates.map(({ address }) => address));
     const starting = this.#listSpecs()
-      .filter(({ node }) => node.storage !== undefined && created.has(machineAddress(node.name)))
+      .filter(({ node }) => startsLater(node) && created.has(machineAddress(node.name)))
       .map((spec) => withProxmox(spec.connection, (client) => updateMachine(client, spec, signal)));
     await Promise.allSettled(starting);
     await Promise.all(starting);
@@ -184,7 +186,13 @@ export class Terraform {
    */
   async #adopt(signal?: AbortSignal): Promise<readonly string[]> {
     const { directory, report } = this.#options;
-    const orphans = await this.#findOrphans(signal);
+    const adopted = listAdopted(this.#options.castle).map(({ name }) => machineAddress(name));
+    // They enter the state only to be deleted.
+    await this.#forget(
+      (await readState(directory)).filter(({ address }) => adopted.includes(address)),
+      signal,
+    );
+    const orphans = (await this.#findOrphans(signal)).filter(({ address }) => !adopted.includes(address));
     await writeImports(directory, orphans);
     for (const { title } of orphans) {
       report({ type: "warning", message: `${title} exists but is not in Terraform's state: importing it` });

@@ -51,8 +51,7 @@ export function virtualMachine(
     ].sort(),
     description: `${node.role} of the castle ${castle.name}, managed by castle`,
     on_boot: true,
-    // castle attaches the data disk of `storage` itself, and then starts the machine.
-    started: node.storage === undefined,
+    started: !startsLater(node),
     // No graceful shutdown is needed, because the node has already left etcd.
     stop_on_destroy: true,
     operating_system: { type: "l26" },
@@ -74,6 +73,11 @@ export function virtualMachine(
     reboot_after_update: false,
     lifecycle: { ignore_changes: "all" },
   };
+}
+
+/** castle itself attaches the data disk of `storage` and sets further options, and then starts the machine. */
+export function startsLater({ storage, proxmox }: CastleNode): boolean {
+  return storage !== undefined || proxmox !== undefined;
 }
 
 /** The system disk, then the data disks. */

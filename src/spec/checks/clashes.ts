@@ -3,6 +3,7 @@ import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
 import { type Group, type Outline, outline } from "../outline.ts";
 import { checkCardAddresses } from "./devices.ts";
+import { OVERRIDES } from "./members.ts";
 
 /**
  * Checks for duplicate addresses. The error is reported on whichever is easier to move, in this order: the pool, the
@@ -103,7 +104,9 @@ function checkDhcp(draft: Draft): void {
     ...(isInside(vip) ? ["the VIP"] : []),
     ...groups.flatMap((group) =>
       (group.addresses ?? []).flatMap((address, index) =>
-        isInside(address) ? [nodeLabel(group, index)] : [],
+        isInside(address) && !draft.has([...OVERRIDES, group.names?.[index] ?? "", "mac"])
+          ? [nodeLabel(group, index)]
+          : [],
       ),
     ),
     ...(pool !== undefined && pool.first <= range.last && range.first <= pool.last
@@ -114,7 +117,7 @@ function checkDhcp(draft: Draft): void {
   const message = `network.dhcp is ${text}, which the router may assign to other devices, but it includes ${met.join(", ")}`;
   draft.fault(path, {
     message,
-    hint: "shrink the range in the router and here, or move these addresses out of it",
+    hint: "shrink the range in the router and here, or move these addresses out of it; for a node with a reservation, set its mac in nodes.overrides",
   });
 }
 

@@ -7,8 +7,12 @@ import { listMembers, OVERRIDES } from "./members.ts";
 /** A collision is a fault: resolving it silently would make one node's id or MAC depend on another pool. */
 export function checkIdentities(draft: Draft, nodes: readonly CastleNode[]): void {
   const cardLists = new Map(listMembers(draft).map(({ name, locate }) => [name, locate("nics").path]));
-  const claims = nodes.flatMap(({ name, pool, vmid, mac, nics }) => [
-    { name, what: `VM ID ${vmid}`, path: [...POOLS, pool, "vmIds", "from"] },
+  const claims = nodes.flatMap(({ name, pool, vmid, hasOwnVmId, mac, nics }) => [
+    {
+      name,
+      what: `VM ID ${vmid}`,
+      path: hasOwnVmId ? [...OVERRIDES, name, "vmid"] : [...POOLS, pool, "vmIds", "from"],
+    },
     { name, what: `MAC address ${mac}`, path: [...OVERRIDES, name, "mac"] },
     ...nics.map((card, slot) => ({
       name,

@@ -1,5 +1,7 @@
+import { ADOPTED_NODES } from "../adoption.ts";
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
+import { dropDomain } from "../identity.ts";
 import { nearest } from "../nearest.ts";
 import { type Group, outline, POOLS } from "../outline.ts";
 import { listItems, OVERRIDES } from "./members.ts";
@@ -19,7 +21,7 @@ export function checkNames(draft: Draft): void {
   }
   for (const group of outline(draft).groups) checkGroup(draft, group);
   checkUnique(draft);
-  for (const section of [["nodes", "patches"], OVERRIDES]) checkReferences(draft, section);
+  for (const section of [["nodes", "patches"], OVERRIDES, ADOPTED_NODES]) checkReferences(draft, section);
 }
 
 function checkGroup(draft: Draft, { section, names, addresses }: Group): void {
@@ -50,8 +52,9 @@ function checkUnique(draft: Draft): void {
       ),
   );
   for (const path of groups.flatMap(({ section }) => listItems(draft, [...section, "names"]))) {
-    const name = draft.text(path);
-    if (name === undefined) continue;
+    const hostname = draft.text(path);
+    if (hostname === undefined) continue;
+    const name = dropDomain(hostname);
     const owner = owners.get(name);
     if (owner === undefined) owners.set(name, `the same as ${formatPath(path)}`);
     else
@@ -65,11 +68,13 @@ function checkUnique(draft: Draft): void {
 function checkReferences(draft: Draft, section: Path): void {
   const { groups } = outline(draft);
   if (groups.some(({ names }) => names === undefined) || !draft.isIntact(POOLS)) return;
-  const names = groups.flatMap((group) => draft.texts([...group.section, "names"]) ?? group.names ?? []);
+  const names = groups.flatMap(
+    (group) => draft.texts([...group.section, "names"])?.map(dropDomain) ?? group.names ?? [],
+  );
   for (const name of draft.keys(section)) {
     const path = [...section, name];
     if (!draft.isIntact(path) || names.includes(name)) continue;
-    const meant = nearest(name, names);
+    const meant = nearest(dropDomain(name), names);
     const hint = meant === undefined ? `nodes: ${names.join(", ")}` : `did you mean ${meant}?`;
     draft.fault(path, {
       message: `${name} in ${formatPath(section)} is not a node of this cluster`,

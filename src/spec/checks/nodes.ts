@@ -4,6 +4,7 @@ import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
 import { resolveTaints, taints } from "../labels.ts";
 import { hypervisorKind, outline, POOLS } from "../outline.ts";
+import { checkProxmoxOptions } from "../proxmox-options.ts";
 import { formatSize, parseSize } from "../size.ts";
 import { checkDevices } from "./devices.ts";
 import { listItems, listMembers, OVERRIDES } from "./members.ts";
@@ -32,6 +33,7 @@ export function checkNodes(draft: Draft): void {
     checkSizes(draft, { section, role }, sizesOfVms);
     checkHosts(draft, section);
     checkTaints(draft, [...section, "taints"]);
+    checkProxmoxOptions(draft, [...section, "proxmox"]);
   }
   checkDataDisk(draft, ["storage"]);
   checkDevices(draft);
@@ -107,7 +109,8 @@ function checkQuorum(draft: Draft, section: Path): void {
   if (count === undefined || !draft.isIntact(path)) return;
   const hint = "use an odd number: 1, 3 or 5";
   const name = formatPath(path);
-  if (count % 2 === 0) {
+  // A running cluster may have two on its way to three, and an adopted one any number.
+  if (count % 2 === 0 && count !== 2 && (count === 0 || !draft.has(["adopted"]))) {
     const why = count === 0 ? "etcd needs a member" : `${count} tolerate no more failures than ${count - 1}`;
     const description = listed ? `lists ${count} control planes` : `is ${count}`;
     draft.fault(path, { message: `${name} ${description}, expected an odd number: ${why}`, hint });
@@ -133,16 +136,18 @@ function checkSizes(
   const kindOf = (path: Path): HypervisorKind =>
     sizesOfVms.has(formatPath(path)) ? "proxmox" : (hypervisorKind(draft) ?? "lab");
   const what = role === "controlplane" ? "a control plane" : "a worker";
+  // Machines that already run have enough.
+  const isAdopted = draft.has(["adopted"]);
   const memory = [...section, "memory"];
   checkLimits(draft, memory, {
-    least: MIN_MEMORY_MIB[kindOf(memory)][role],
+    least: isAdopted ? 1 : MIN_MEMORY_MIB[kindOf(memory)][role],
     most: MAX_MEMORY_MIB,
     what,
     usual: DEFAULT_SIZE[kindOf(memory)][role].memory,
   });
   const disk = [...section, "disk"];
   checkLimits(draft, disk, {
-    least: MIN_DISK_GIB[kindOf(disk)] * 1024,
+    least: isAdopted ? 1 : MIN_DISK_GIB[kindOf(disk)] * 1024,
     most: MAX_DISK_MIB,
     what,
     usual: DEFAULT_SIZE[kindOf(disk)][role].disk,

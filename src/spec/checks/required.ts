@@ -31,12 +31,11 @@ function checkVip(draft: Draft): void {
   const path = ["network", "vip"];
   const { kind, controlPlanes } = outline(draft);
   const count = controlPlanes.addresses?.length ?? 0;
-  const isOff = draft.text(path) === "off";
-  const isMissing = kind === "proxmox" && draft.has(["network"]) && isAbsent(draft, path);
-  if (count < 2 || !(isOff || isMissing)) return;
+  if (count < 2 || kind !== "proxmox" || !draft.has(["network"])) return;
+  if (!isAbsent(draft, path) || !isAbsent(draft, ["network", "endpoint"])) return;
   draft.fault(path, {
-    message: `network.vip is ${isOff ? "off" : "missing"}, expected a free address for the Kubernetes API`,
-    hint: "set network.vip to a free address, or to the one that a running cluster has; only a cluster with one control plane works without it",
+    message: "network.vip is missing, expected a free address for the Kubernetes API",
+    hint: "set network.vip to a free address, or to the one that a running cluster has; or set network.endpoint to your own load balancer",
   });
 }
 

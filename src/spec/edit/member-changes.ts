@@ -1,5 +1,6 @@
 import { formatAddress, parseAddress, parseCidr } from "../address.ts";
 import type { Castle } from "../castle.ts";
+import { dropDomain } from "../identity.ts";
 import type { Spec } from "../schema.ts";
 import { type Layout, listNodeAddresses, listTakenAddresses, nextFree } from "./layout.ts";
 import { listPoolSections, locatePool } from "./pool-section.ts";
@@ -24,7 +25,7 @@ function extendNames(spec: Spec, castle: Castle, wanted: Layout): readonly YamlC
   const sections = [...listPoolSections(spec)];
   const taken = new Set([
     ...castle.nodes.map(({ name }) => name),
-    ...sections.flatMap(([, { names = [] }]) => names),
+    ...sections.flatMap(([, { names = [] }]) => [...names, ...names.map(dropDomain)]),
   ]);
   return sections.flatMap(([pool, section]) => {
     const given = wanted.names?.get(pool) ?? [];

@@ -70,7 +70,7 @@ async function assertAddressesUnchanged(run: CastleRun): Promise<void> {
       .join("\n"),
     hint: changed.some(({ who }) => castle.nodes.some(({ name }) => name === who))
       ? "restore the addresses in castle.yaml: castle scale adds nodes without moving any, castle shift moves all nodes and the VIP"
-      : "revert network.vip, because the cluster's tokens contain this address; or keep it and run castle rebuild, which wipes the nodes and recreates the cluster from Git; castle shift moves all addresses",
+      : "revert network.vip or network.endpoint, because the cluster's tokens contain this address; or keep it and run castle rebuild, which wipes the nodes and recreates the cluster from Git; castle shift moves all addresses",
     details: { changed },
   });
 }

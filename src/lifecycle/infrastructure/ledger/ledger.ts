@@ -4,7 +4,7 @@ import type { Castle, CastleNode, Role } from "../../../spec/castle.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import { parseJson } from "../../../support/json.ts";
 import type { CastleHome } from "../../home.ts";
-import { apiAddress } from "../../../spec/control-planes.ts";
+import { API_PORT, apiAddress, apiEndpoint } from "../../../spec/control-planes.ts";
 
 /** The identifiers that are exclusive to one node. */
 export interface Lease {
@@ -49,6 +49,8 @@ export interface Ledger {
   readonly quarantine: readonly QuarantinedLease[];
   /** The address of the API; undefined: the cluster is not created. */
   readonly vip?: string | undefined;
+  /** network.endpoint, if the cluster has one. */
+  readonly endpoint?: string | undefined;
   readonly unfinished?: UnfinishedOperation | undefined;
   /** Names of removed nodes whose new machines are not created yet. */
   readonly missing: readonly string[];
@@ -101,6 +103,7 @@ export function recordCompletion(
     leases,
     missing: [],
     vip: apiAddress({ network, nodes }),
+    endpoint: network.endpoint,
     quarantine: quarantine.filter(({ address }) => !held.has(address)),
   };
 }
@@ -148,12 +151,18 @@ export interface ChangedAddress {
 
 /** The addresses that differ between the cluster and castle.yaml. */
 export function findChangedAddresses(
-  { leases, vip }: Ledger,
+  { leases, vip, endpoint }: Ledger,
   { network, nodes }: Pick<Castle, "network" | "nodes">,
 ): readonly ChangedAddress[] {
   const hasVip = network.vip !== undefined && !leases.some(({ address }) => address === vip);
   const places = [
-    { who: hasVip ? "the VIP" : "the Kubernetes API", from: vip, to: apiAddress({ network, nodes }) },
+    (endpoint ?? network.endpoint) === undefined
+      ? { who: hasVip ? "the VIP" : "the Kubernetes API", from: vip, to: apiAddress({ network, nodes }) }
+      : {
+          who: "the Kubernetes API",
+          from: vip && (endpoint ?? `https://${vip}:${API_PORT}`),
+          to: apiEndpoint({ network, nodes }),
+        },
     ...nodes.map(({ name, address }) => ({
       who: name,
       from: leases.find((lease) => lease.name === name)?.address,
@@ -222,6 +231,7 @@ const fileShape = z.object({
   leases: z.array(lease),
   quarantine: z.array(lease.extend({ since: z.string() })),
   vip: z.string().optional(),
+  endpoint: z.string().optional(),
   unfinished: z
     .discriminatedUnion("verb", [
       z.object({ verb: z.literal("replace"), node: z.string() }),

@@ -1,7 +1,7 @@
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { encryptsDisk } from "../../../spec/driver.ts";
 import { known } from "../../../spec/known.ts";
-import { STORAGE_WWN } from "../../../spec/identity.ts";
+import { STORAGE_WWN, vmId } from "../../../spec/identity.ts";
 import type { ProxmoxConnection } from "../connection.ts";
 import { parseParts } from "../option-parts.ts";
 import type { MachineOptions } from "../proxmox-client.ts";
@@ -15,8 +15,9 @@ const HOLDER_OFFSET = 99;
  * a protected VM that never starts and lacks the cluster's tag.
  */
 export function specifyHolder({ name, nodes }: Castle) {
-  const { vmid, host } = known(nodes[0]);
-  return { vmid: vmid + HOLDER_OFFSET, host, name: `${name}.storage`, tags: [`storage.${name}`] as const };
+  const { vmid, hasOwnVmId, host } = known(nodes[0]);
+  const first = hasOwnVmId ? vmId(name, { role: "controlplane", index: 0 }) : vmid;
+  return { vmid: first + HOLDER_OFFSET, host, name: `${name}.storage`, tags: [`storage.${name}`] as const };
 }
 
 export function specifyStorageDisk(

@@ -1,0 +1,39 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import { listAdopted, withNewMachines } from "../../spec/adoption.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { askProviders, getShare, type MachineSources } from "./providers.ts";
+
+/**
+ * The run in which a node counts as adopted only while it has the machine that was adopted. The machines decide this, so
+ * that neither an interrupted replacement nor an old checkout gives a new machine the settings of the old one.
+ */
+export async function resolveReplaced<Run extends MachineSources>(run: Run): Promise<Run> {
+  if (listAdopted(run.castle).length === 0) return run;
+  const names = await askProviders(run, ({ manager }, own) => manager?.listReplaced(own));
+  return { ...run, castle: withNewMachines(run.castle, names) };
+}
+
+/**
+ * A wiped node has its address only from DHCP or cloud-init.
+ * @throws CastleError infra/plan-refused
+ */
+export async function assertAddressesSurviveWipe(
+  run: MachineSources,
+  nodes: readonly CastleNode[],
+): Promise<void> {
+  for (const node of nodes) {
+    const { name, address, adopted } = node;
+    if (adopted === undefined || !JSON.stringify(adopted.patches).includes(`"${address}/`)) continue;
+    const { provider, run: own } = await getShare(run, node);
+    if (provider.manager === undefined) continue;
+    const machine = (await provider.list(own)).find(({ vmid }) => vmid === node.vmid);
+    if (machine === undefined) continue;
+    const fromCloudInit = await provider.manager.readAddress(own, machine).catch(ignoreFailure);
+    if (adopted.platform !== "metal" && fromCloudInit === address) continue;
+    throw new CastleError("infra/plan-refused", {
+      message: `${name} has the address ${address} only from its machine configuration, so castle would not find it after a wipe`,
+      hint: `nothing was wiped. castle replace ${name} recreates its machine with cloud-init and an empty system disk`,
+    });
+  }
+}

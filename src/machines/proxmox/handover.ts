@@ -1,0 +1,81 @@
+import { rm } from "node:fs/promises";
+import { CastleError } from "../../errors/castle-error.ts";
+import { listAdopted } from "../../spec/adoption.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import type { Machine, StateFolder } from "../provider.ts";
+import { readMachine } from "./machine-changes.ts";
+import { assertHostsOnline } from "./offline-hosts.ts";
+import { findCard } from "./option-parts.ts";
+import { ADOPTED_TAG, joinTags, ownershipTag } from "./ownership.ts";
+import type { ProxmoxQuery } from "./proxmox-client.ts";
+import { QEMU_TAG } from "./virtual-machine.ts";
+
+/* A machine is taken over and handed back by its tags alone, which a running guest does not notice. */
+
+/** The cluster's machines. An adopted one keeps its name in Proxmox, and is listed under that of its node. */
+export async function listTagged({ castle, client, signal }: ProxmoxQuery): Promise<readonly Machine[]> {
+  const tagged = (await client.machines(signal)).filter(({ tags }) =>
+    tags.includes(ownershipTag(castle.name)),
+  );
+  return tagged.map((machine) => {
+    const node = castle.nodes.find(({ vmid }) => vmid === machine.vmid);
+    return node !== undefined && machine.tags.includes(ADOPTED_TAG)
+      ? { ...machine, name: node.name }
+      : machine;
+  });
+}
+
+/** A machine without any tag is not replaced: its host may be offline, or another tool has removed the tags. */
+export async function listReplaced({ castle, client, signal }: ProxmoxQuery): Promise<readonly string[]> {
+  const machines = await client.machines(signal);
+  return listAdopted(castle)
+    .filter((node) => {
+      const tags = machines.find(({ vmid }) => vmid === node.vmid)?.tags;
+      return tags === undefined || (tags.includes(ownershipTag(castle.name)) && !tags.includes(ADOPTED_TAG));
+    })
+    .map(({ name }) => name);
+}
+
+/** @throws CastleError infra/foreign-machine */
+export async function tagAdopted(query: ProxmoxQuery, nodes: readonly CastleNode[]): Promise<void> {
+  const { castle, client, signal } = query;
+  for (const { name, vmid, mac } of nodes) {
+    const machine = await readMachine(client, vmid, signal);
+    if (machine === undefined || findCard(machine.current, mac) === undefined) {
+      throw new CastleError("infra/foreign-machine", {
+        message: `VM ${vmid} is not the machine of ${name}: it has no network card with the address ${mac}`,
+        hint: `correct vmid and mac in nodes.overrides.${name}`,
+      });
+    }
+    await writeTags(query, machine, [...machine.tags, ownershipTag(castle.name), ADOPTED_TAG]);
+  }
+}
+
+/** @throws CastleError infra/host-offline */
+export async function releaseMachines(query: ProxmoxQuery, home: StateFolder): Promise<readonly string[]> {
+  const { castle, client, signal } = query;
+  await assertHostsOnline(client, castle, { leaving: castle.nodes, signal });
+  const own = (await listTagged(query)).filter(({ vmid }) => castle.nodes.some((node) => node.vmid === vmid));
+  await rm(home.terraform, { recursive: true, force: true });
+  const isCastles = (tag: string) =>
+    tag === ownershipTag(castle.name) || (/^castle(\.|$)/.test(tag) && tag !== QEMU_TAG);
+  for (const { vmid } of own) {
+    const machine = await readMachine(client, vmid, signal);
+    if (machine !== undefined)
+      await writeTags(
+        query,
+        machine,
+        machine.tags.filter((tag) => !isCastles(tag)),
+      );
+  }
+  return own.map(({ name }) => name);
+}
+
+function writeTags(
+  { client, signal }: ProxmoxQuery,
+  machine: Machine,
+  tags: readonly string[],
+): Promise<void> {
+  const form = tags.length === 0 ? { delete: "tags" } : { tags: joinTags(tags) };
+  return client.changeMachine(machine, { action: "config", form }, signal);
+}

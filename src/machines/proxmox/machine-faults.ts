@@ -1,0 +1,84 @@
+import { ignoreFailure } from "../../errors/failure.ts";
+import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { SECURE_BOOT_MINOR } from "../../spec/resolve-secure-boot.ts";
+import { minorOf } from "../../spec/versions.ts";
+import type { PreflightFault } from "../plan.ts";
+import { ADOPTED_TAG, ownershipTag } from "./ownership.ts";
+import { type Guest, ProxmoxClient } from "./proxmox-client.ts";
+
+/** The guests that have the ID or the name of a node, and that castle must not treat as the node's machine. */
+export function findOwnershipFaults(
+  castle: Castle,
+  guests: readonly Guest[],
+  isLeaving: (vmid: number) => boolean,
+): readonly PreflightFault[] {
+  const tag = ownershipTag(castle.name);
+  const foreign = guests.filter(({ kind, tags }) => kind === "container" || !tags.includes(tag));
+  return castle.nodes.flatMap((node) => {
+    const rival = foreign.find(
+      ({ vmid, name }) => vmid === node.vmid || (name === node.name && !node.adopted),
+    );
+    if (rival !== undefined) return describeRival(tag, node, rival);
+    const isAdopted = guests.some(({ vmid, tags }) => vmid === node.vmid && tags.includes(ADOPTED_TAG));
+    if (!isAdopted || node.adopted !== undefined || isLeaving(node.vmid)) return [];
+    return {
+      message: `VM ${node.vmid} was adopted, but castle.yaml has no adopted.nodes.${node.name}`,
+      hint: "put that entry back: without it, the node would get another configuration and restart",
+    };
+  });
+}
+
+function describeRival(tag: string, node: CastleNode, rival: Guest): PreflightFault {
+  const what = rival.vmid === node.vmid ? `VM ID ${node.vmid}` : `the name ${node.name}`;
+  const isContainer = rival.kind === "container";
+  // A new guest's name appears after a few seconds.
+  const named = rival.name === "" ? "" : ` (${rival.name})`;
+  const who = `${isContainer ? "the container" : "VM"} ${rival.vmid}${named} on ${rival.host}`;
+  const message = `${what} is used by ${who}${isContainer ? "" : `, which lacks the tag ${tag}`}`;
+  if (node.adopted !== undefined)
+    return {
+      message,
+      hint: "castle adopt adds the tag again; if another tool removed it, make that tool forget the machine",
+    };
+  const remedy =
+    rival.vmid === node.vmid
+      ? `choose another ID with nodes.overrides.${node.name}.vmid or hypervisor.proxmox.vmIds.from in castle.yaml`
+      : `rename the node or that guest; a node's own ID is nodes.overrides.${node.name}.vmid`;
+  return {
+    message,
+    hint: isContainer
+      ? remedy
+      : `if it is a running Talos node, take over its cluster with castle adopt; otherwise ${remedy}`,
+  };
+}
+
+/** What would stop the deletion of these machines after their nodes have left the cluster. */
+export async function findDeletionFaults(
+  client: ProxmoxClient,
+  leaving: readonly Guest[],
+  signal: AbortSignal | undefined,
+): Promise<readonly PreflightFault[]> {
+  const faults = leaving.map(async ({ name, vmid, host, lock }) => {
+    if (lock === "backup") {
+      const message = `${name} cannot be deleted while Proxmox backs up VM ${vmid} on ${host}`;
+      return { message, hint: "wait until that task has ended" };
+    }
+    // Other checks report a host that does not respond.
+    const options = await client.options({ host, vmid }, "next", signal).catch(ignoreFailure);
+    if (options?.["protection"] !== "1") return [];
+    const message = `${name} cannot be deleted: VM ${vmid} on ${host} is protected`;
+    return { message, hint: `to allow it, run on ${host}: qm set ${vmid} --protection 0` };
+  });
+  return (await Promise.all(faults)).flat();
+}
+
+/** castle.yaml accepts this for an adopted machine, which has its keys already. */
+export function findSecureBootFaults({ nodes, talos: { version } }: Castle): readonly PreflightFault[] {
+  if (minorOf(version) >= SECURE_BOOT_MINOR) return [];
+  return nodes
+    .filter(({ secureBoot, adopted }) => secureBoot && !adopted)
+    .map(({ name }) => ({
+      message: `a new machine for ${name} needs secure boot, which the disk image of Talos ${version} cannot turn on`,
+      hint: `first upgrade to Talos 1.${SECURE_BOOT_MINOR} or later`,
+    }));
+}

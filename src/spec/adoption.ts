@@ -1,0 +1,63 @@
+import { z } from "zod";
+import type { Adoption, Castle, CastleNode } from "./castle.ts";
+import { Draft } from "./draft.ts";
+import type { Path } from "./fault.ts";
+import { known } from "./known.ts";
+import { buildTopologyLabels } from "./node-labels.ts";
+import { section, text } from "./schema-parts.ts";
+import type { Spec } from "./schema.ts";
+import { patches, resolvePatches } from "./user-patches.ts";
+
+export const ADOPTED_NODES: Path = ["adopted", "nodes"];
+
+const adoptedNode = section({
+  contract: text(/^v1\.\d{1,2}$/, "a minor version of Talos, such as v1.12").describe(
+    "The Talos version whose defaults the node's configuration starts from.",
+  ),
+  platform: text(/^[a-z][-a-zA-Z0-9]{0,31}$/, "a Talos platform, such as metal or nocloud").describe(
+    "The platform of the installer for upgrades.",
+  ),
+  schematic: text(/^[0-9a-f]{64}$/, "the 64 hexadecimal digits of a schematic")
+    .describe(
+      "The Image Factory schematic for upgrades. Default: that of `extensions` and `talos.kernelArgs`.",
+    )
+    .optional(),
+  installer: text(/^[a-z0-9][-\w.]*(?::\d+)?(?:\/[-\w.]+)+$/, "an image without a tag")
+    .describe("The installer image for upgrades, without a tag. Default: the Image Factory's.")
+    .optional(),
+  patches: patches
+    .describe("Patches for this machine alone, such as its network and install disk.")
+    .optional(),
+});
+
+export const adoptedSection = section({
+  patches: patches.describe("Patches for all adopted machines, applied before any other.").optional(),
+  nodes: z
+    .record(z.string(), adoptedNode, { error: "a mapping from node name to its settings" })
+    .describe("The adopted nodes, by name."),
+});
+
+export function resolveAdoption({ adopted }: Spec, draft: Draft, name: string): Adoption | undefined {
+  if (adopted === undefined || !Object.hasOwn(adopted.nodes, name)) return undefined;
+  const lists = [
+    ["adopted", "patches"],
+    [...ADOPTED_NODES, name, "patches"],
+  ];
+  return { ...known(adopted.nodes[name]), patches: lists.flatMap((path) => resolvePatches(draft, path)) };
+}
+
+/** The node on a machine that castle creates. */
+export function dropAdoption(castle: Pick<Castle, "name">, { adopted, ...node }: CastleNode): CastleNode {
+  if (adopted === undefined) return node;
+  return { ...node, labels: { ...buildTopologyLabels(castle.name, node.host), ...node.labels } };
+}
+
+/** The cluster after these nodes got new machines. */
+export function withNewMachines(castle: Castle, names: readonly string[]): Castle {
+  const nodes = castle.nodes.map((node) => (names.includes(node.name) ? dropAdoption(castle, node) : node));
+  return { ...castle, nodes };
+}
+
+export function listAdopted({ nodes }: Pick<Castle, "nodes">): readonly CastleNode[] {
+  return nodes.filter(({ adopted }) => adopted !== undefined);
+}

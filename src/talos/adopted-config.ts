@@ -1,0 +1,91 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { CastleError } from "../errors/castle-error.ts";
+import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
+import { setAt } from "../spec/config-tree.ts";
+import { canTalosSetLabel } from "../spec/node-labels.ts";
+import { readWorkloads } from "../spec/patch-facts.ts";
+import { listUserPatches } from "../spec/patch-translation.ts";
+import { Secret } from "../support/secret.ts";
+import {
+  readComponentImages,
+  readInstallerImage,
+  versionOfImage,
+  withComponentImages,
+  withInstallerImage,
+} from "./component-images.ts";
+import { installerImage } from "./install-config.ts";
+import { monitoringAccess, monitoringArgs } from "./monitoring.ts";
+import { type Talosctl, tryTalosctl, withScratchFolder } from "./talosctl.ts";
+import { vipWarden } from "./vip-warden.ts";
+/*
+ * The configuration of an adopted node is what talosctl generates for its contract, with the patches as they are written.
+ * castle adds only what a key of castle.yaml asks for.
+ */
+
+/** Those of castle's settings that follow from keys of castle.yaml, as a patch of the v1alpha1 document. */
+export function buildStatedSettings(castle: Castle, node: CastleNode): MachinePatch {
+  const isPlane = node.role === "controlplane";
+  const { etcd, components } = monitoringArgs(castle, node);
+  const isOpenedByPatch = listUserPatches(castle, node).some((patch) => readWorkloads(patch) === true);
+  const labels = Object.entries(node.labels).filter(([key]) => canTalosSetLabel(node, key));
+  const settings = {
+    "machine.nodeLabels": Object.fromEntries(labels),
+    "machine.kubelet.extraConfig.registerWithTaints": node.taints,
+    "machine.features": monitoringAccess(castle, node)["features"],
+    "machine.pods": isPlane ? vipWarden(castle) : [],
+    "cluster.etcd.extraArgs": etcd,
+    "cluster.controllerManager.extraArgs": components,
+    "cluster.scheduler.extraArgs": components,
+    "cluster.allowSchedulingOnControlPlanes": isPlane && node.workloads && !isOpenedByPatch,
+  };
+  return Object.entries(settings)
+    .filter(([, value]) => value === true || Object.keys(value ?? {}).length > 0)
+    .reduce((tree, [path, value]) => setAt(tree, path, value), {});
+}
+
+/** Sets the versions of castle.yaml, also in images that the patches name. */
+export function setVersions(config: string, castle: Castle, node: CastleNode): Secret {
+  const retagged = retagComponents(config, castle.kubernetes.version).reveal();
+  const hasInstaller = readInstallerImage(config) !== undefined;
+  return hasInstaller ? withInstallerImage(retagged, installerImage(castle, node)) : new Secret(retagged);
+}
+
+export function retagComponents(config: string, kubernetes: string): Secret {
+  const images = Object.entries(readComponentImages(config)).flatMap(([name, image]) => {
+    const version = versionOfImage(image) ?? kubernetes;
+    if (version === kubernetes) return [];
+    return [[name, image.replace(/@.*/, "").replace(`:${version}`, `:${kubernetes}`)] as const];
+  });
+  return withComponentImages(config, Object.fromEntries(images));
+}
+
+/** `talosctl upgrade` leaves the image in the configuration as it is, so it often differs from the running system. */
+export function keepInstaller(wanted: Secret, active: string): Secret {
+  const image = readInstallerImage(active);
+  const isDue = image !== undefined && readInstallerImage(wanted.reveal()) !== undefined;
+  return isDue ? withInstallerImage(wanted.reveal(), image) : wanted;
+}
+
+/**
+ * A configuration as talosctl writes it. Other tools and editors write the same values differently.
+ * @throws CastleError talos/render-failed
+ */
+export function normalizeConfig(tool: Talosctl, config: string): Promise<string> {
+  return withScratchFolder(tool, async (folder) => {
+    const file = join(folder, "config.yaml");
+    await writeFile(file, config, { mode: 0o600 });
+    const { stdout, rejections } = await tryTalosctl(tool, [
+      "machineconfig",
+      "patch",
+      file,
+      "--patch=machine: {}",
+    ]);
+    if (rejections.length === 0) return stdout;
+    throw new CastleError("talos/render-failed", {
+      // The reasons may quote the configuration.
+      message: "talosctl cannot read the machine configuration of a node",
+      hint: "set talos.version in castle.yaml to the newest version that a node runs",
+    });
+  });
+}
