@@ -38,7 +38,7 @@ const base: Castle = {
 const plane = fortressNode("controlplane", 1);
 const worker = fortressNode("worker", 1);
 const EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers";
-await generateRoles(tool, base, await generateSecrets(tool, "v1.6"), folder);
+await generateRoles(tool, base, { bundle: await generateSecrets(tool, "v1.6") }, folder);
 
 /** One patch a line, without its braces; `KIND, …` is a document. */
 function withPatches(text: string): Castle {
