@@ -3,13 +3,14 @@ import type { Castle } from "../spec/castle.ts";
 
 export const originShape = z.object({
   cluster: z.string().meta({ description: "The Talos cluster ID" }),
-  hypervisor: z.string().meta({ description: "lab:NAME, or proxmox:HOST" }),
+  hypervisor: z.string().meta({ description: "lab:NAME, proxmox:HOST, or none" }),
 });
 
 /** Who wrote a backup. Clusters with the same name can share a location, and a restored lab even has the same ID. */
 export type Origin = Readonly<z.infer<typeof originShape>>;
 
 export function nameHypervisor({ hypervisor }: Pick<Castle, "hypervisor">): string {
+  if (hypervisor.kind === "none") return "none";
   return hypervisor.kind === "lab" ? `lab:${hypervisor.lab}` : nameRack(hypervisor.endpoint);
 }
 

@@ -17,7 +17,7 @@ import { listLabVms } from "../spec/driver.ts";
 import { getLab } from "../spec/lab.ts";
 import { addScheduleUpdate } from "./backup-schedule.ts";
 import type { CastleContext } from "./context.ts";
-import { findInfrastructure } from "./infrastructure.ts";
+import { findInfrastructure, requireInfrastructure } from "./infrastructure.ts";
 import { openLab } from "./lab.ts";
 import { listBackedUpVolumes, warnOfLostDisks } from "./lost-disks.ts";
 import { openCastleParts, provideManifests, provideProgram, provideVmImages } from "./parts.ts";
@@ -27,7 +27,7 @@ import {
   resolveCastleImages,
   resolveLabPlatformParts,
 } from "./platform-inputs.ts";
-import { findHelm, findTalosctl, findTerraform, writeTerraformConfig } from "./programs.ts";
+import { findHelm, findTalosctl, findTerraform, needsTerraform, writeTerraformConfig } from "./programs.ts";
 import { recordRun } from "./record-run.ts";
 import { openSecretStore } from "./secret-store.ts";
 import { assertConfigsValid } from "./validate-configs.ts";
@@ -149,9 +149,12 @@ function createRun(
   };
 }
 
+/** Without a hypervisor, no provider runs it. */
+const UNUSED_TERRAFORM: TerraformProgram = { command: "terraform", version: "" };
+
 async function findPrograms(context: CastleContext): Promise<CastleRun["programs"]> {
   const [terraform, talosctl] = await Promise.all([
-    findTerraform(context),
+    needsTerraform(context.castle) ? findTerraform(context) : UNUSED_TERRAFORM,
     findTalosctl(context, context.castle),
   ]);
   return { terraform, talosctl };
@@ -234,6 +237,8 @@ async function openInfrastructure(
       const token = readProxmoxToken(context);
       return createRackInfrastructure(castle, hypervisor, () => token);
     }
+    case "none":
+      return requireInfrastructure(context);
     default:
       return hypervisor satisfies never;
   }

@@ -26,7 +26,7 @@ export function openDashboardSources(first: CastleContext): DashboardSources {
   const readMachines = async (signal: AbortSignal) => {
     const { provider } = await (infrastructure ??= requireInfrastructure(context));
     const readings = context.castle.nodes.map(async (node) => {
-      const own = await provider(node.pool);
+      const own = await provider(node);
       return [
         node.name,
         (await own.readUsage?.(node, signal)) ?? { power: await own.readPower(node, signal) },

@@ -8,7 +8,7 @@ import { type CastleContext, labFoldersFor } from "./context.ts";
 export async function findInfrastructure(context: CastleContext): Promise<Infrastructure | undefined> {
   const { castle } = context;
   const { hypervisor } = castle;
-  if (hypervisor.kind === "proxmox") {
+  if (hypervisor.kind !== "lab") {
     // Loaded on demand, because commands for a lab do not need it.
     const { createRackInfrastructure } = await import("../lifecycle/infrastructure/rack.ts");
     return createRackInfrastructure(castle, hypervisor, () => readProxmoxToken(context));

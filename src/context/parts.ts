@@ -123,7 +123,8 @@ export function listRequiredParts(
 
 /** For a rack, Terraform gets the provider from its own registry, unless downloads go through a mirror. */
 export function needsProviderPart({ env }: Pick<HostContext, "env">, castle: Castle): boolean {
-  return getLab(castle) !== undefined || (env["CASTLE_MIRROR"] ?? "") !== "";
+  const { kind } = castle.hypervisor;
+  return kind === "lab" || (kind === "proxmox" && (env["CASTLE_MIRROR"] ?? "") !== "");
 }
 
 /** The folder for Go's caches from CASTLE_GO_CACHES; castle never deletes it. */

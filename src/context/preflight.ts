@@ -29,6 +29,7 @@ const MEMORY = {
 /** Why this machine cannot create the cluster, apart from tools and parts. */
 export async function findHostProblems(context: CastleContext): Promise<readonly CastleError[]> {
   const { castle } = context;
+  if (castle.hypervisor.kind === "none") return [];
   const lab = getLab(castle)?.lab;
   if (lab === undefined) return collectProblems(() => readProxmoxToken(context));
   const folders = labFoldersFor(context, lab);

@@ -8,7 +8,7 @@ import {
   provideParts,
   readPartsSource,
 } from "./parts.ts";
-import { findTerraform, hasHelm, hasTalosctl } from "./programs.ts";
+import { findTerraform, hasHelm, hasTalosctl, needsTerraform } from "./programs.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { assertSpace } from "../parts/build-space.ts";
 import { startPlan } from "../parts/builder.ts";
@@ -54,7 +54,7 @@ export async function ensurePrerequisites(
     names: listRequiredParts(context, castle, programs),
     tools: isLab ? [...labTools, ...diskTools, ...listVmTools(listLabVms(castle))] : rackTools,
     problems: await findHostProblems(context),
-    needsTerraform: true,
+    runsTerraform: needsTerraform(castle),
     installTools,
   });
 }
@@ -75,7 +75,7 @@ export async function ensureLabParts(
     names: store.defaultParts(),
     tools: labTools,
     problems: await checkKernel(store.part("node-rootfs").version),
-    needsTerraform: false,
+    runsTerraform: false,
     installTools,
   });
   await platform;
@@ -95,18 +95,18 @@ interface Prerequisites {
   readonly tools: readonly ToolRequirement[];
   /** Found by earlier checks. */
   readonly problems: readonly CastleError[];
-  readonly needsTerraform: boolean;
+  readonly runsTerraform: boolean;
   readonly installTools: boolean;
 }
 
 async function prepareMachine(
   context: HostContext,
-  { store, names, problems, needsTerraform, installTools, ...rest }: Prerequisites,
+  { store, names, problems, runsTerraform, installTools, ...rest }: Prerequisites,
 ): Promise<{ readonly platform: Promise<void> }> {
   const { report, signal, env } = context;
   const [plan, terraform] = await Promise.all([
     omitUnbuildable(store, names).then((possible) => planRequiredParts(context, store, possible)),
-    collectProblems(() => needsTerraform && findTerraform(context)),
+    collectProblems(() => runsTerraform && findTerraform(context)),
   ]);
   const caches = goCacheOptions(context);
   const unobtainable = [...plan.unavailable].flatMap(([name, error]) =>

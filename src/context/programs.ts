@@ -71,6 +71,10 @@ export async function* listKustomizeCommands(context: HostContext): AsyncIterabl
   }
 }
 
+export function needsTerraform({ hypervisor }: Pick<Castle, "hypervisor">): boolean {
+  return hypervisor.kind !== "none";
+}
+
 /** Terraform or OpenTofu from PATH, or the OpenTofu that castle has downloaded. @throws CastleError infra/terraform-missing */
 export async function findTerraform(context: HostContext): Promise<TerraformProgram> {
   try {

@@ -54,7 +54,7 @@ export interface ShutdownOptions {
 }
 
 /**
- * Who manages the machines of a pool. A provider has to find its machines, and every other ability is optional. How
+ * Who manages a node's machine. A provider lists its machines and reports their power; the rest is optional. How
  * Talos runs on a machine, and who provides DNS, Git and a registry, is not its concern.
  */
 export interface MachineProvider {
@@ -158,5 +158,5 @@ export interface DiskManager {
   detachCsi(query: MachineQuery, report: Report): Promise<void>;
 }
 
-/** @param pool undefined, or not in the spec: the provider of the cluster's hypervisor */
-export type SelectProvider = (pool?: string) => Promise<MachineProvider>;
+/** @param node undefined: the provider of the cluster's hypervisor */
+export type SelectProvider = (node?: Pick<CastleNode, "metal">) => Promise<MachineProvider>;

@@ -1,5 +1,6 @@
 import type { Castle } from "../spec/castle.ts";
 import { machineAddress } from "./address.ts";
+import { physicalProvider } from "./physical.ts";
 import { addNewDisks, type PlanSummary, summarizeCreation } from "./plan.ts";
 import type { MachineProvider, SelectProvider } from "./provider.ts";
 import type { ProxmoxConnection } from "./proxmox/connection.ts";
@@ -16,17 +17,19 @@ import { listImages } from "./proxmox/image.ts";
 export type { EndpointTrust, ProxmoxConnection } from "./proxmox/connection.ts";
 export { readProxmoxToken } from "./proxmox/token.ts";
 
-/** Chooses the provider for each pool. castle.yaml has one hypervisor, which manages all of them. */
-export function selectProviders(connection: ProxmoxConnection): SelectProvider {
+/** Chooses the provider for each node. @param connection undefined: the cluster has no hypervisor */
+export function selectProviders(connection: ProxmoxConnection | undefined): SelectProvider {
+  if (connection === undefined) return () => Promise.resolve(physicalProvider);
   let proxmox: Promise<MachineProvider> | undefined;
   const load = async () => (await import("./proxmox/provider.ts")).createProxmoxProvider(connection);
-  return () => (proxmox ??= load());
+  return (node) => (node?.metal ? Promise.resolve(physicalProvider) : (proxmox ??= load()));
 }
 
 /** The plan for a hypervisor that does not run yet: everything is created but the data disks that a lab has kept. */
 export function planNewMachines(castle: Castle, disks: readonly { readonly node: string }[]): PlanSummary {
-  const images = listImages(castle).map(({ address }) => address);
-  const machines = castle.nodes.map(({ name }) => machineAddress(name));
+  const nodes = castle.nodes.filter(({ metal }) => metal === undefined);
+  const images = listImages({ ...castle, nodes }).map(({ address }) => address);
+  const machines = nodes.map(({ name }) => machineAddress(name));
   return addNewDisks(castle, summarizeCreation([...images, ...machines]), disks);
 }
 

@@ -226,12 +226,13 @@ export interface CastleNode {
   /** Whether pods run here: true for workers, and for control planes without the Kubernetes taint. */
   readonly workloads: boolean;
   readonly address: string;
-  /** Upper case, the Proxmox prefix: BC:24:11:xx:xx:xx. Derived from castle and node name. */
+  /** Upper case, the Proxmox prefix: BC:24:11:xx:xx:xx. Derived from castle and node name. Empty for a physical machine, unless castle.yaml states it. */
   readonly mac: string;
+  /** `NO_VM_ID` for a physical machine. */
   readonly vmid: number;
   /** castle.yaml sets the VM ID for this node alone, so the IDs next to it may be taken. */
   readonly hasOwnVmId?: true;
-  /** The Proxmox node that carries this machine. */
+  /** The Proxmox node that carries this machine. A physical machine is its own host. */
   readonly host: string;
   readonly cores: number;
   /** MiB */

@@ -3,9 +3,9 @@ import type { Castle, CastleNode } from "./castle.ts";
 /** Whether Talos runs in container mode on this node, without its own kernel, disks and installer. */
 export function isContainer(
   { hypervisor }: Pick<Castle, "hypervisor">,
-  node: Pick<CastleNode, "driver">,
+  node: Pick<CastleNode, "driver" | "metal">,
 ): boolean {
-  return hypervisor.kind === "lab" && node.driver !== "qemu";
+  return hypervisor.kind === "lab" && node.driver !== "qemu" && node.metal === undefined;
 }
 
 export function listContainers(castle: Pick<Castle, "hypervisor" | "nodes">): readonly CastleNode[] {
@@ -17,8 +17,10 @@ export function listLabVms({ nodes }: Pick<Castle, "nodes">): readonly CastleNod
   return nodes.filter(({ driver }) => driver === "qemu");
 }
 
+export const GUEST_AGENT = "siderolabs/qemu-guest-agent";
+
 export function hasGuestAgent(node: CastleNode): boolean {
-  return node.extensions.includes("siderolabs/qemu-guest-agent");
+  return node.extensions.includes(GUEST_AGENT);
 }
 
 /** @param name of a node */

@@ -1,4 +1,13 @@
-export type Hypervisor = ProxmoxHypervisor | LabHypervisor;
+export type Hypervisor = ProxmoxHypervisor | LabHypervisor | NoHypervisor;
+
+/** All nodes are physical machines, so there are no hosts, datastores or bridges. */
+interface NoHypervisor {
+  readonly kind: "none";
+  readonly hosts: readonly never[];
+  readonly datastore: "";
+  readonly imageDatastore: "";
+  readonly bridge: "";
+}
 
 export interface ProxmoxHypervisor {
   readonly kind: "proxmox";

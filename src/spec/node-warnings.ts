@@ -1,6 +1,6 @@
 import type { Castle, CastleNode } from "./castle.ts";
 import { controlPlanes } from "./control-planes.ts";
-import { listContainers } from "./driver.ts";
+import { GUEST_AGENT, listContainers } from "./driver.ts";
 import type { SpecWarning } from "./warnings.ts";
 
 export function findQuorumOnOneHost(castle: Castle): SpecWarning | undefined {
@@ -25,7 +25,7 @@ export function findQuorumOnOneHost(castle: Castle): SpecWarning | undefined {
 export function findExtensionsInLab(castle: Castle): SpecWarning | undefined {
   // A lab simulates the guest agent if it is a node's only extension.
   const missing = listContainers(castle).flatMap(({ extensions }) =>
-    extensions.join() === "siderolabs/qemu-guest-agent" ? [] : extensions,
+    extensions.join() === GUEST_AGENT ? [] : extensions,
   );
   if (missing.length === 0) return undefined;
   return {

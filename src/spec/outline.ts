@@ -1,16 +1,17 @@
 import { type AddressRange, type Cidr, parseAddress, parseCidr, parseRange } from "./address.ts";
 import type { Role } from "./castle.ts";
-import { LAB_CIDR, LAB_COUNT, type HypervisorKind } from "./defaults.ts";
+import { LAB_CIDR, LAB_COUNT } from "./defaults.ts";
 import { labControlPlanes, labGateway, labPool, labVip, labWorkers } from "./defaults.ts";
 import type { Draft } from "./draft.ts";
 import type { Path } from "./fault.ts";
+import type { Hypervisor } from "./hypervisor.ts";
 import { derivePoolOffset, dropDomain, nodeName } from "./identity.ts";
 
 export const POOLS: Path = ["nodes", "pools"];
 
 /** A cluster's addresses, as far as they are known. Invalid or missing ones are undefined. */
 export interface Outline {
-  readonly kind: HypervisorKind | undefined;
+  readonly kind: Hypervisor["kind"] | undefined;
   readonly cidr: Cidr | undefined;
   readonly gateway: number | undefined;
   readonly vip: number | undefined;
@@ -47,7 +48,7 @@ export function outline(draft: Draft): Outline {
     from: labNetwork && labControlPlanes(labNetwork),
   });
   const planes = controlPlanes.addresses;
-  const needsNoWorkers = kind === "proxmox" || draft.is([...controlPlanes.section, "workloads"], true);
+  const needsNoWorkers = isOutsideLab(draft) || draft.is([...controlPlanes.section, "workloads"], true);
   const workers = group(draft, ["nodes", "workers"], {
     count: needsNoWorkers && !draft.has(["nodes", "workers"]) ? 0 : lab ? LAB_COUNT.worker : undefined,
     from: labNetwork && planes && labWorkers(labNetwork, planes),
@@ -86,12 +87,18 @@ function pool(draft: Draft, labNetwork: Cidr | undefined): AddressRange | undefi
 }
 
 /** Undefined when it is unknown: then nothing is missing and nothing has a default. */
-export function hypervisorKind(draft: Draft): HypervisorKind | undefined {
-  if (draft.text(["hypervisor"]) === "lab") return "lab";
+export function hypervisorKind(draft: Draft): Hypervisor["kind"] | undefined {
+  const word = draft.text(["hypervisor"]);
+  if (word === "lab" || word === "none") return word;
   const lab = draft.has(["hypervisor", "lab"]);
   const proxmox = draft.has(["hypervisor", "proxmox"]);
   if (lab === proxmox) return undefined;
   return lab ? "lab" : "proxmox";
+}
+
+/** Whether the machines are known to be on the user's own network, where addresses have no defaults. */
+export function isOutsideLab(draft: Draft): boolean {
+  return (hypervisorKind(draft) ?? "lab") !== "lab";
 }
 
 interface GroupDefaults {

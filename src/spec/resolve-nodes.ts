@@ -3,11 +3,13 @@ import { resolveAdoption } from "./adoption.ts";
 import type { CastleNode, NetworkCard } from "./castle.ts";
 import { DEFAULT_SIZE, LAB_VM_SIZE, LAB_WORKLOADS_MEMORY, type NodeSize } from "./defaults.ts";
 import type { Draft } from "./draft.ts";
+import { GUEST_AGENT } from "./driver.ts";
 import { listPoolSections } from "./edit/pool-section.ts";
 import type { Hypervisor } from "./hypervisor.ts";
 import { deriveMac, derivePoolVmId, hostOf, macAddresses, vmId } from "./identity.ts";
 import { known } from "./known.ts";
 import { resolveTaints } from "./labels.ts";
+import { NO_VM_ID } from "./metal.ts";
 import { buildTopologyLabels } from "./node-labels.ts";
 import type { Group, Outline } from "./outline.ts";
 import { resolveProxmoxOptions } from "./proxmox-options.ts";
@@ -38,19 +40,16 @@ export function resolveNodes(
     ...known(outline.controlPlanes.names),
     ...known(outline.workers.names),
   ]);
-  const labDriver = spec.hypervisor === "lab" ? undefined : spec.hypervisor.lab?.driver;
+  const labDriver = typeof spec.hypervisor === "string" ? undefined : spec.hypervisor.lab?.driver;
   const runsInQemu = (driver = labDriver) => hypervisor.kind === "lab" && driver === "qemu";
   return listMembers(spec, outline).map((member) => {
     const { group, index, name, pool, own } = member;
-    const host =
-      own.host ??
-      pool.host ??
-      pool.hosts?.[index % pool.hosts.length] ??
-      hostOf(hypervisor.hosts, group.role, index);
+    const metal = (own.metal ?? pool.metal) && { ...pool.metal, ...own.metal };
+    const host = metal ? name : resolveHost(member, hypervisor);
     const sharesControlPlane = group.role === "controlplane" && spec.nodes?.controlPlanes?.workloads === true;
-    const isLabVm = runsInQemu(own.driver ?? pool.driver);
+    const isLabVm = !metal && runsInQemu(own.driver ?? pool.driver);
     const usual = {
-      ...(isLabVm ? LAB_VM_SIZE : DEFAULT_SIZE[hypervisor.kind][group.role]),
+      ...(isLabVm ? LAB_VM_SIZE : DEFAULT_SIZE[hypervisor.kind === "lab" ? "lab" : "proxmox"][group.role]),
       ...(sharesControlPlane && hypervisor.kind === "lab" && { memory: LAB_WORKLOADS_MEMORY }),
     };
     const adopted = resolveAdoption(spec, draft, name);
@@ -67,20 +66,18 @@ export function resolveNodes(
       pool: group.name,
       workloads: group.role === "worker" || sharesControlPlane,
       address: formatAddress(known(group.addresses?.[index])),
-      mac: own.mac?.toUpperCase() ?? macs.get(name) ?? deriveMac(spec.castle, name),
-      vmid: own.vmid ?? resolveVmId(spec, member),
-      ...(own.vmid !== undefined && { hasOwnVmId: true as const }),
+      mac: own.mac?.toUpperCase() ?? (metal ? "" : (macs.get(name) ?? deriveMac(spec.castle, name))),
       ...(adopted && { adopted }),
-      ...resolveProxmoxOptions(pool.proxmox, own.proxmox),
       host,
-      ...resolveHardware({ ...pool, ...own }, usual),
+      ...(metal
+        ? { metal, vmid: NO_VM_ID, nics: [], ...resolveHardware({}, usual) }
+        : resolveVm(spec, member, hypervisor, usual)),
       ...(isLabVm && { driver: "qemu" as const }),
-      nics: resolveCards(spec.castle, member, hypervisor.bridge),
       labels: Object.fromEntries(
         Object.entries(labels).map(([key, value]: [string, unknown]) => [key, String(value)]),
       ),
       taints: resolveTaints(own.taints ?? pool.taints),
-      extensions: [...new Set([spec.talos, pool, own].flatMap((owner) => owner?.extensions ?? []))],
+      extensions: resolveExtensions(spec, member, metal !== undefined && adopted === undefined),
       patches: [
         [...group.section, "patches"],
         ["nodes", "patches", name],
@@ -88,6 +85,28 @@ export function resolveNodes(
       ].flatMap((path) => resolvePatches(draft, path)),
     };
   });
+}
+
+function resolveHost({ group, index, pool, own }: Member, { hosts }: Hypervisor): string {
+  return own.host ?? pool.host ?? pool.hosts?.[index % pool.hosts.length] ?? hostOf(hosts, group.role, index);
+}
+
+function resolveVm(spec: Spec, member: Member, hypervisor: Hypervisor, usual: NodeSize) {
+  const { pool, own } = member;
+  return {
+    vmid: own.vmid ?? resolveVmId(spec, member),
+    ...(own.vmid !== undefined && { hasOwnVmId: true as const }),
+    ...resolveProxmoxOptions(pool.proxmox, own.proxmox),
+    ...resolveHardware({ ...pool, ...own }, usual),
+    nics: resolveCards(spec.castle, member, hypervisor.bridge),
+  };
+}
+
+/** A physical machine does not inherit QEMU's guest agent, with which it would never finish booting. */
+function resolveExtensions({ talos }: Spec, { pool, own }: Member, isPhysical: boolean): readonly string[] {
+  const inherited = [talos, ...(pool.metal ? [] : [pool])].flatMap((owner) => owner?.extensions ?? []);
+  const kept = inherited.filter((name) => !isPhysical || name !== GUEST_AGENT);
+  return [...new Set([...kept, ...((pool.metal && pool.extensions) ?? []), ...(own.extensions ?? [])])];
 }
 
 function listMembers(spec: Spec, { groups }: Outline): readonly Member[] {
@@ -105,7 +124,7 @@ function listMembers(spec: Spec, { groups }: Outline): readonly Member[] {
 
 function resolveVmId({ castle, hypervisor }: Spec, { group, index, pool }: Member): number {
   if (group.isNamed) return (pool.vmIds?.from ?? derivePoolVmId(castle, group.name)) + index;
-  const from = hypervisor === "lab" ? undefined : hypervisor.proxmox?.vmIds?.from;
+  const from = typeof hypervisor === "string" ? undefined : hypervisor.proxmox?.vmIds?.from;
   return vmId(castle, { role: group.role, index }, from);
 }
 

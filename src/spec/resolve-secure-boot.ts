@@ -23,7 +23,8 @@ export function addSecureBoot(castle: Castle, draft: Draft): Castle {
     const cause = draft.is(locate("secureBoot"), true) ? locate("secureBoot") : findTpmKey(castle, node);
     if (cause === undefined || isContainer(castle, node)) return node;
     const reason = `${formatPath(cause)} needs secure boot on ${node.name}`;
-    if (node.adopted !== undefined && node.machine === "i440fx") return { ...node, secureBoot: true };
+    if (node.metal !== undefined || (node.adopted !== undefined && node.machine === "i440fx"))
+      return { ...node, secureBoot: true };
     const conflicts = [
       node.firmware === "bios" && { key: "firmware", value: "uefi" },
       node.machine === "i440fx" && { key: "machine", value: "q35" },

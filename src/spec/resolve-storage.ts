@@ -15,7 +15,7 @@ export function addStorage(castle: Castle, spec: Spec, draft: Draft): Castle {
   } else if (spec.storage !== undefined) {
     draft.fault(["storage"], {
       message: "storage is set, but no node gets a data disk",
-      hint: "add a worker whose storage is not off, or set nodes.controlPlanes.workloads: true",
+      hint: "add a virtual machine as a worker whose storage is not off, or set nodes.controlPlanes.workloads: true",
       part: "key",
     });
   }
@@ -23,6 +23,7 @@ export function addStorage(castle: Castle, spec: Spec, draft: Draft): Castle {
 }
 
 function addDisk(node: CastleNode, spec: Spec): CastleNode {
+  if (node.metal !== undefined) return node;
   const pool = listPoolSections(spec).get(node.pool)?.storage;
   const disk = spec.nodes?.overrides?.[node.name]?.storage ?? pool ?? (node.workloads ? spec.storage : "off");
   if (disk === undefined || disk === "off") return node;

@@ -75,14 +75,17 @@ const labSection = section({
 export const hypervisorSection = z
   .union(
     [
-      z.literal("lab"),
+      z.enum(["lab", "none"]),
       section({
         lab: labSection.describe("A lab with settings other than the defaults.").optional(),
         proxmox: proxmoxSection.describe("Your own Proxmox VE hosts.").optional(),
       }),
     ],
     {
-      error: "lab, or a section with the key lab or proxmox",
+      error: "lab, none, or a section with the key lab or proxmox",
     },
   )
-  .meta({ description: "Where the machines run: a lab on this machine, or Proxmox VE hosts." });
+  .meta({
+    description:
+      "Where the machines run: a lab on this machine, Proxmox VE hosts, or none if all are physical machines.",
+  });

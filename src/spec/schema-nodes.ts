@@ -2,6 +2,7 @@ import { z } from "zod";
 import type { Role } from "./castle.ts";
 import { DEFAULT_SIZE, LAB_COUNT, type NodeSize } from "./defaults.ts";
 import { labels, taints } from "./labels.ts";
+import { metalSection } from "./metal.ts";
 import { proxmoxOptions } from "./proxmox-options.ts";
 import { deviceKeys, macAddress } from "./schema-devices.ts";
 import { hostLabel } from "./schema-hypervisor.ts";
@@ -50,6 +51,9 @@ function buildNodeKeys(role?: Role) {
     disk: size.describe(`The system disk of each node, in whole GiB. ${formatDefault("disk")}`),
     host: hostLabel.describe("The Proxmox node to run on. Default: round-robin across all hosts."),
     ...deviceKeys,
+    metal: metalSection.describe(
+      "Use physical machines, which you boot into Talos maintenance mode at their addresses. An override adds to the pool's settings.",
+    ),
     proxmox: proxmoxOptions.describe(
       "Further options of the machine by their Proxmox names, such as { scsihw: virtio-scsi-single, scsi0: { iothread: 1 } }.",
     ),
@@ -101,7 +105,9 @@ const override = section({
   vmid: wholeNumber(100, 999_999_999, "a VM ID").describe(
     "The VM ID. Default: the next one in the node's pool.",
   ),
-  mac: macAddress.describe("The first card's MAC address. Default: derived from the node's name."),
+  mac: macAddress.describe(
+    "The first card's MAC address. Default: derived from the node's name; on a physical machine, that of the card with the node's address.",
+  ),
 }).partial();
 
 export const nodesSection = section({

@@ -12,7 +12,7 @@ import { setVersions } from "./adopted-config.ts";
 import { locateRole, patchRole } from "./apply-patches.ts";
 import { splitDocuments } from "./config-text.ts";
 import { encryptSeparateVolume } from "./disk-encryption.ts";
-import { pinInstallDisk, selectImageArgs } from "./install-config.ts";
+import { getInstallDisk, pinInstallDisk, selectImageArgs } from "./install-config.ts";
 import type { NodeEnvironment } from "./node-environment.ts";
 import { buildPatches } from "./patches.ts";
 import { hidePatchValues } from "./rejections.ts";
@@ -138,7 +138,11 @@ async function renderNode(
     const documents =
       node.adopted === undefined
         ? splitDocuments(stdout).map((document) =>
-            encryptSeparateVolume(selectImageArgs(pinInstallDisk(document), version), castle, diskKey),
+            encryptSeparateVolume(
+              selectImageArgs(pinInstallDisk(document, getInstallDisk(node)), version),
+              castle,
+              diskKey,
+            ),
           )
         : splitDocuments(setVersions(stdout, castle, node).reveal()).map((document) =>
             kernelArgs.length === 0 ? document : selectImageArgs(document, version),

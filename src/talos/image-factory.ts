@@ -2,6 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fetch, type Response } from "undici";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
+import type { MetalSettings } from "../spec/metal.ts";
 import { abortAfter } from "../support/abort-after.ts";
 import type { Castle, TalosSettings } from "../spec/castle.ts";
 import { schematic, schematicId, TALOS_FACTORY } from "./schematic.ts";
@@ -14,13 +15,17 @@ interface FactoryOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-type Customization = Pick<TalosSettings, "extensions" | "kernelArgs">;
+type Customization = Pick<TalosSettings, "extensions" | "kernelArgs"> & Pick<MetalSettings, "overlay">;
 
 /** Registers each schematic that a node has, once. */
 export async function registerSchematics(castle: Castle, options: FactoryOptions): Promise<void> {
-  const distinct = new Map(castle.nodes.map(({ extensions }) => [schematicId(extensions), extensions]));
-  for (const extensions of distinct.values())
-    await registerSchematic({ ...castle.talos, extensions }, options);
+  const customizations = castle.nodes.map(({ extensions, metal }) => ({
+    ...castle.talos,
+    extensions,
+    overlay: metal?.overlay,
+  }));
+  const distinct = new Map(customizations.map((one) => [schematicId(one.extensions, [], one.overlay), one]));
+  for (const customization of distinct.values()) await registerSchematic(customization, options);
 }
 
 /**
@@ -28,17 +33,17 @@ export async function registerSchematics(castle: Castle, options: FactoryOptions
  * @throws CastleError infra/image-factory
  */
 export async function registerSchematic(
-  { extensions, kernelArgs }: Customization,
+  { extensions, kernelArgs, overlay }: Customization,
   { factory = TALOS_FACTORY, signal }: FactoryOptions = {},
 ): Promise<void> {
-  if (extensions.length + kernelArgs.length === 0) return;
-  const expected = schematicId(extensions, kernelArgs);
+  if (extensions.length + kernelArgs.length === 0 && overlay === undefined) return;
+  const expected = schematicId(extensions, kernelArgs, overlay);
   const hint =
     "check the extensions and talos.kernelArgs in castle.yaml, and that this machine can reach the factory";
   try {
     const answer = await fetch(`${factory}/schematics`, {
       method: "POST",
-      body: schematic(extensions, kernelArgs),
+      body: schematic(extensions, kernelArgs, overlay),
       signal: abortAfter(signal, 20_000),
     });
     if (!answer.ok) {

@@ -18,18 +18,28 @@ export function installerImage(castle: Castle, node: CastleNode, talos = castle.
 
 export function buildInstall(castle: Castle, node: CastleNode): MachinePatch {
   const image = installerImage(castle, node);
-  return isContainer(castle, node) ? { image } : { disk: SYSTEM_DISK_LINK, image, wipe: false };
+  return isContainer(castle, node) ? { image } : { disk: getInstallDisk(node), image, wipe: false };
+}
+
+/** No disk has this path, so Talos installs nothing until castle has put the selected disk in its place. */
+export const UNSELECTED_DISK = "/dev/disk/by-id/SELECT-A-DISK";
+
+export function getInstallDisk({ metal }: Pick<CastleNode, "metal">): string {
+  if (metal === undefined) return SYSTEM_DISK_LINK;
+  return typeof metal.disk === "string" ? metal.disk : UNSELECTED_DISK;
 }
 
 /**
  * Replaces the disk that patches select. Names such as /dev/sda change between boots, and Talos overwrites the disk if
  * it finds no installation.
  */
-export function pinInstallDisk(document: MachinePatch): MachinePatch {
+export function pinInstallDisk(document: MachinePatch, disk = SYSTEM_DISK_LINK): MachinePatch {
+  const path = JSON.stringify(disk);
+  const match = disk.startsWith("/dev/disk/") ? `${path} in disk.symlinks` : `disk.dev_path == ${path}`;
   if (document["kind"] === "UnattendedInstallConfig")
-    return setAt(document, "provisioning.diskSelector.match", `"${SYSTEM_DISK_LINK}" in disk.symlinks`);
+    return setAt(document, "provisioning.diskSelector.match", match);
   if (getAt(document, "machine.install") === undefined) return document;
-  return omitAt(setAt(document, DISK, SYSTEM_DISK_LINK), "machine.install.diskSelector");
+  return omitAt(setAt(document, DISK, disk), "machine.install.diskSelector");
 }
 
 /**

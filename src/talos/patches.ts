@@ -112,8 +112,8 @@ function network({ network: { prefix, gateway, vip, dns, mtu } }: Castle, node: 
     nameservers: dns,
     interfaces: [
       {
-        // Talos compares MAC addresses as lowercase strings.
-        deviceSelector: { hardwareAddr: node.mac.toLowerCase() },
+        // Talos compares MAC addresses as lowercase strings. A physical machine's card is pinned when it is configured.
+        deviceSelector: node.mac === "" ? { physical: true } : { hardwareAddr: node.mac.toLowerCase() },
         dhcp: false,
         addresses: [`${node.address}/${prefix}`],
         routes: [{ network: "0.0.0.0/0", gateway }],

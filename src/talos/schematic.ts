@@ -1,5 +1,6 @@
 import { stringify } from "yaml";
 import type { Castle, CastleNode } from "../spec/castle.ts";
+import { getArchitecture, type MetalSettings } from "../spec/metal.ts";
 import { sha256 } from "../support/sha256.ts";
 
 export const TALOS_FACTORY = "https://factory.talos.dev";
@@ -8,7 +9,11 @@ export const TALOS_FACTORY = "https://factory.talos.dev";
  * The customization of a Talos image in the factory's canonical form. The factory names a schematic by the digest of
  * this very text, so indentation and order matter. Extensions are sorted; kernel arguments keep their order.
  */
-export function schematic(extensions: readonly string[], kernelArgs: readonly string[] = []): string {
+export function schematic(
+  extensions: readonly string[],
+  kernelArgs: readonly string[] = [],
+  overlay?: MetalSettings["overlay"],
+): string {
   const args = kernelArgs.map((argument) => `        - ${formatScalar(argument)}`).join("");
   const items = [...new Set(extensions)]
     .sort()
@@ -17,7 +22,8 @@ export function schematic(extensions: readonly string[], kernelArgs: readonly st
   const body =
     (args && `    extraKernelArgs:\n${args}`) +
     (items && `    systemExtensions:\n        officialExtensions:\n${items}`);
-  return body === "" ? "customization: {}\n" : `customization:\n${body}`;
+  const board = overlay ? `overlay:\n    image: ${overlay.image}\n    name: ${overlay.name}\n` : "";
+  return board + (body === "" ? "customization: {}\n" : `customization:\n${body}`);
 }
 
 /** Go's YAML library uses double quotes for words that look like another type, and single quotes for syntax. */
@@ -26,15 +32,15 @@ function formatScalar(text: string): string {
 }
 
 /** The id that the factory gives the schematic: 64 hexadecimal digits. */
-export function schematicId(extensions: readonly string[], kernelArgs: readonly string[] = []): string {
-  return sha256(schematic(extensions, kernelArgs));
+export function schematicId(...customization: Parameters<typeof schematic>): string {
+  return sha256(schematic(...customization));
 }
 
 export function nodeSchematicId(
   { talos }: Pick<Castle, "talos">,
-  { extensions, adopted }: Pick<CastleNode, "extensions" | "adopted">,
+  { extensions, adopted, metal }: Pick<CastleNode, "extensions" | "adopted" | "metal">,
 ): string {
-  return adopted?.schematic ?? schematicId(extensions, talos.kernelArgs);
+  return adopted?.schematic ?? schematicId(extensions, talos.kernelArgs, metal?.overlay);
 }
 
 /** Changes whenever a node's schematic does. If no node has extensions of its own, it is the id of their schematic. */
@@ -50,7 +56,7 @@ export function digestSchematics(castle: Castle): string {
 /** Proxmox infers the format from the file extension, and does not decompress imports. */
 export const IMAGE_FORMAT = "qcow2";
 
-type ImageNode = Pick<CastleNode, "extensions" | "secureBoot" | "adopted">;
+type ImageNode = Pick<CastleNode, "extensions" | "secureBoot" | "adopted" | "metal">;
 
 /** The factory's disk image for a node. */
 export function locateDiskImage(castle: Pick<Castle, "name" | "talos">, node: ImageNode) {
@@ -69,9 +75,15 @@ export function locateDiskImage(castle: Pick<Castle, "name" | "talos">, node: Im
   };
 }
 
+/** What a physical machine boots into maintenance mode: an ISO, or the disk image of a single-board computer. */
+export function locateBootImage(castle: Pick<Castle, "talos">, node: ImageNode): string {
+  const file = `metal-${getArchitecture(node)}${nameVariant(node)}.${node.metal?.overlay ? "raw.xz" : "iso"}`;
+  return `${TALOS_FACTORY}/image/${nodeSchematicId(castle, node)}/${castle.talos.version}/${file}`;
+}
+
 /** The installers for the same image, whose tags are the Talos versions. */
 export function installerRepository(castle: Pick<Castle, "talos">, node: ImageNode): string {
-  const { installer, platform = "nocloud" } = node.adopted ?? {};
+  const { installer, platform = node.metal ? "metal" : "nocloud" } = node.adopted ?? {};
   const kind = `${platform}-installer${nameVariant(node)}`;
   return installer ?? `${new URL(TALOS_FACTORY).host}/${kind}/${nodeSchematicId(castle, node)}`;
 }

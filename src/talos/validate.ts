@@ -40,10 +40,17 @@ const MAX_FAULTS = 5;
 export function listDistinctConfigs(castle: Castle, environment: NodeEnvironment) {
   const keys = castle.nodes.map((node) => {
     const text = JSON.stringify(listUserPatches(castle, node).map(({ content }) => content));
-    const mentioned = [node.name, node.mac, ...node.nics.map(({ mac }) => mac)].filter((word) =>
-      text.includes(word.toLowerCase()),
+    const mentioned = [node.name, node.mac, ...node.nics.map(({ mac }) => mac)].filter(
+      (word) => word !== "" && text.includes(word.toLowerCase()),
     );
-    return [node.role, node.driver, node.adopted?.contract, node.taints.length, ...mentioned, text].join();
+    return [
+      node.role,
+      node.metal ? "metal" : node.driver,
+      node.adopted?.contract,
+      node.taints.length,
+      ...mentioned,
+      text,
+    ].join();
   });
   return castle.nodes
     .filter((_, index) => keys.indexOf(keys[index] ?? "") === index)
@@ -108,7 +115,8 @@ async function validateNode(
   const file = join(await mkdtemp(join(folder, "config-")), "config.yaml");
   await writeFile(file, patched.stdout, { mode: 0o600 });
   // Virtual machines boot the nocloud image, which runs in cloud mode.
-  const mode = isContainer(castle, node) ? "container" : "cloud";
+  const installed = node.metal === undefined || node.adopted !== undefined ? "cloud" : "metal";
+  const mode = isContainer(castle, node) ? "container" : installed;
   return (await tryTalosctl(tool, ["validate", `--mode=${mode}`, `--config=${file}`])).rejections;
 }
 

@@ -131,7 +131,7 @@ async function renderPlatformFiles(
 async function findRenderInfrastructure(context: CastleContext): Promise<Infrastructure> {
   const { castle } = context;
   const { hypervisor } = castle;
-  if (hypervisor.kind === "proxmox") {
+  if (hypervisor.kind !== "lab") {
     return createRackInfrastructure(castle, hypervisor, () => new Secret(""));
   }
   const infrastructure = await findInfrastructure(context);

@@ -17,8 +17,8 @@ export class PowerControl {
     this.#run = run;
   }
 
-  async state(machine: MachinePlace & { readonly pool?: string | undefined }): Promise<MachinePower> {
-    return (await this.#run.infrastructure.provider(machine.pool)).readPower(machine, this.#run.signal);
+  async state(machine: MachinePlace & Pick<CastleNode, "metal">): Promise<MachinePower> {
+    return (await this.#run.infrastructure.provider(machine)).readPower(machine, this.#run.signal);
   }
 
   /** Powers a machine on, if it is off. */
@@ -32,7 +32,7 @@ export class PowerControl {
   }
 
   async #getSwitch(action: string, node: CastleNode): Promise<PowerSwitch> {
-    const { power } = await this.#run.infrastructure.provider(node.pool);
+    const { power } = await this.#run.infrastructure.provider(node);
     if (power === undefined) throw unmanagedError(action, node);
     return power;
   }
@@ -47,7 +47,7 @@ export async function readPowers(
   nodes: readonly CastleNode[],
 ): Promise<ReadonlyMap<string, MachinePower> | undefined> {
   const pairs = await Promise.all(
-    nodes.map(async (node) => [node, await infrastructure.provider(node.pool)] as const),
+    nodes.map(async (node) => [node, await infrastructure.provider(node)] as const),
   );
   const powers = pairs.map(
     async ([node, provider]) => [node.name, await provider.readPower(node, signal)] as const,

@@ -38,7 +38,8 @@ async function openMixedCluster(absent?: string) {
     manager: { ...known(proxmox.manager), ...manager },
   };
   const [plane, worker] = [known(run.castle.nodes[0]), known(run.castle.nodes.at(-1))];
-  const provider = async (pool?: string) => (pool === worker.pool ? finder : hypervisor);
+  const provider = async (node?: object) =>
+    node && "role" in node && node.role === "worker" ? finder : hypervisor;
   return { run: { ...run, infrastructure: { ...run.infrastructure, provider } }, manager, plane, worker };
 }
 

@@ -11,17 +11,16 @@ interface Share<Run> {
   readonly run: Run & Pick<MachineRun, "provideImages">;
 }
 
-/** The providers of the cluster's pools. */
+/** The providers of the cluster's nodes, and its hypervisor even if that has none of them. */
 export async function listShares<Run extends MachineSources>(run: Run): Promise<readonly Share<Run>[]> {
-  const providers = await Promise.all(run.castle.nodes.map(({ pool }) => run.infrastructure.provider(pool)));
+  const providers = await Promise.all(
+    [undefined, ...run.castle.nodes].map((node) => run.infrastructure.provider(node)),
+  );
   return Promise.all([...new Set(providers)].map((provider) => createShare(run, provider)));
 }
 
-export async function getShare<Run extends MachineSources>(
-  run: Run,
-  { pool }: CastleNode,
-): Promise<Share<Run>> {
-  return createShare(run, await run.infrastructure.provider(pool));
+export async function getShare<Run extends MachineSources>(run: Run, node: CastleNode): Promise<Share<Run>> {
+  return createShare(run, await run.infrastructure.provider(node));
 }
 
 async function createShare<Run extends MachineSources>(
@@ -38,7 +37,7 @@ export async function selectNodes(
   provider: MachineProvider,
   nodes: readonly CastleNode[],
 ): Promise<readonly CastleNode[]> {
-  const providers = await Promise.all(nodes.map(({ pool }) => infrastructure.provider(pool)));
+  const providers = await Promise.all(nodes.map((node) => infrastructure.provider(node)));
   return nodes.filter((_, index) => providers[index] === provider);
 }
 

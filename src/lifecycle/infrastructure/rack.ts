@@ -1,8 +1,8 @@
-import { selectProviders } from "../../machines/providers.ts";
+import { type ProxmoxConnection, selectProviders } from "../../machines/providers.ts";
 import type { EndpointTrust } from "../../machines/providers.ts";
 import { API_PORT, listApiAddresses } from "../../spec/control-planes.ts";
 import type { Castle } from "../../spec/castle.ts";
-import type { ProxmoxHypervisor } from "../../spec/hypervisor.ts";
+import type { Hypervisor, LabHypervisor, ProxmoxHypervisor } from "../../spec/hypervisor.ts";
 import type { Secret } from "../../support/secret.ts";
 import { dial } from "../../support/dial.ts";
 import { connectFirst } from "../../support/connect-first.ts";
@@ -17,27 +17,16 @@ const API_TIMEOUT_MS = 700;
 const ATTEMPT_DELAY_MS = 200;
 
 /**
- * The infrastructure of a cluster on real Proxmox hosts, in the network of this machine.
+ * The infrastructure of a cluster on real Proxmox hosts or physical machines, in the network of this machine.
  * @param token is called only for requests to the hypervisor: commands that talk to the cluster alone need none
  */
 export function createRackInfrastructure(
   castle: Castle,
-  hypervisor: ProxmoxHypervisor,
+  hypervisor: Exclude<Hypervisor, LabHypervisor>,
   token: () => Secret,
 ): Infrastructure {
-  const { endpoint, hosts, datastore, imageDatastore, bridge } = hypervisor;
   return {
-    provider: selectProviders({
-      endpoint,
-      get token() {
-        return token();
-      },
-      trust: trustOf(hypervisor),
-      hosts,
-      datastore,
-      imageDatastore,
-      bridge,
-    }),
+    provider: selectProviders(hypervisor.kind === "none" ? undefined : connectTo(hypervisor, token)),
     nodes: RACK_ENVIRONMENT,
     reach: (host, port) => Promise.resolve({ host, port }),
     dial,
@@ -69,6 +58,21 @@ export function createRackInfrastructure(
       return Promise.resolve(sites.map(({ host }) => `${scheme}://${host}/`));
     },
     of: (edited) => createRackInfrastructure(edited, hypervisor, token),
+  };
+}
+
+function connectTo(hypervisor: ProxmoxHypervisor, token: () => Secret): ProxmoxConnection {
+  const { endpoint, hosts, datastore, imageDatastore, bridge } = hypervisor;
+  return {
+    endpoint,
+    get token() {
+      return token();
+    },
+    trust: trustOf(hypervisor),
+    hosts,
+    datastore,
+    imageDatastore,
+    bridge,
   };
 }
 

@@ -1,6 +1,7 @@
 import type { CastleNode } from "../castle.ts";
 import type { Draft } from "../draft.ts";
 import { formatPath } from "../fault.ts";
+import { NO_VM_ID } from "../metal.ts";
 import { POOLS } from "../outline.ts";
 import { listMembers, OVERRIDES } from "./members.ts";
 
@@ -8,12 +9,16 @@ import { listMembers, OVERRIDES } from "./members.ts";
 export function checkIdentities(draft: Draft, nodes: readonly CastleNode[]): void {
   const cardLists = new Map(listMembers(draft).map(({ name, locate }) => [name, locate("nics").path]));
   const claims = nodes.flatMap(({ name, pool, vmid, hasOwnVmId, mac, nics }) => [
-    {
-      name,
-      what: `VM ID ${vmid}`,
-      path: hasOwnVmId ? [...OVERRIDES, name, "vmid"] : [...POOLS, pool, "vmIds", "from"],
-    },
-    { name, what: `MAC address ${mac}`, path: [...OVERRIDES, name, "mac"] },
+    ...(vmid === NO_VM_ID
+      ? []
+      : [
+          {
+            name,
+            what: `VM ID ${vmid}`,
+            path: hasOwnVmId ? [...OVERRIDES, name, "vmid"] : [...POOLS, pool, "vmIds", "from"],
+          },
+        ]),
+    ...(mac === "" ? [] : [{ name, what: `MAC address ${mac}`, path: [...OVERRIDES, name, "mac"] }]),
     ...nics.map((card, slot) => ({
       name,
       what: `MAC address ${card.mac}`,

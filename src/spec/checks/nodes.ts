@@ -3,11 +3,12 @@ import { DEFAULT_SIZE, type HypervisorKind, LAB_HOSTS, MIN_DISK_GIB, MIN_MEMORY_
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
 import { resolveTaints, taints } from "../labels.ts";
-import { hypervisorKind, outline, POOLS } from "../outline.ts";
+import { hypervisorKind, isOutsideLab, outline, POOLS } from "../outline.ts";
 import { checkProxmoxOptions } from "../proxmox-options.ts";
 import { formatSize, parseSize } from "../size.ts";
 import { checkDevices } from "./devices.ts";
 import { listItems, listMembers, OVERRIDES } from "./members.ts";
+import { checkMetal } from "./metal.ts";
 import { checkNames } from "./names.ts";
 
 /** As etcd recommends, because more members only slow down writes. */
@@ -24,6 +25,7 @@ export function checkNodes(draft: Draft): void {
   for (const { section } of groups) checkOneWay(draft, section);
   checkQuorum(draft, ["nodes", "controlPlanes"]);
   checkNames(draft);
+  checkMetal(draft);
   const overrides = listMembers(draft).map(({ name, group }) => ({
     section: [...OVERRIDES, name],
     role: group.role,
@@ -134,7 +136,7 @@ function checkSizes(
 ): void {
   // If the hypervisor is invalid, use the more lenient limits to avoid follow-on errors.
   const kindOf = (path: Path): HypervisorKind =>
-    sizesOfVms.has(formatPath(path)) ? "proxmox" : (hypervisorKind(draft) ?? "lab");
+    sizesOfVms.has(formatPath(path)) || isOutsideLab(draft) ? "proxmox" : "lab";
   const what = role === "controlplane" ? "a control plane" : "a worker";
   // Machines that already run have enough.
   const isAdopted = draft.has(["adopted"]);

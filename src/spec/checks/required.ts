@@ -1,11 +1,11 @@
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
-import { hypervisorKind, outline } from "../outline.ts";
+import { hypervisorKind, isOutsideLab, outline } from "../outline.ts";
 
-/** Checks the keys that are required on Proxmox. A lab has a default for each. */
+/** Checks the keys that are required outside a lab, which has a default for each. */
 export function checkRequired(draft: Draft): void {
   checkVip(draft);
-  if (hypervisorKind(draft) !== "proxmox") return;
+  if (!isOutsideLab(draft)) return;
   if (isAbsent(draft, ["network"])) {
     reportMissing(draft, ["network"], "a section with the keys cidr, gateway and vip");
   } else {
@@ -29,9 +29,9 @@ export function checkRequired(draft: Draft): void {
 /** Several control planes need an address in common. */
 function checkVip(draft: Draft): void {
   const path = ["network", "vip"];
-  const { kind, controlPlanes } = outline(draft);
+  const { controlPlanes } = outline(draft);
   const count = controlPlanes.addresses?.length ?? 0;
-  if (count < 2 || kind !== "proxmox" || !draft.has(["network"])) return;
+  if (count < 2 || !isOutsideLab(draft) || !draft.has(["network"])) return;
   if (!isAbsent(draft, path) || !isAbsent(draft, ["network", "endpoint"])) return;
   draft.fault(path, {
     message: "network.vip is missing, expected a free address for the Kubernetes API",
@@ -75,7 +75,9 @@ function checkRegistry(draft: Draft): void {
   );
 }
 
-const NO_DEFAULT = "it has no default on Proxmox";
+function explainNoDefault(draft: Draft): string {
+  return `it has no default ${hypervisorKind(draft) === "none" ? "for physical machines" : "on Proxmox"}`;
+}
 
 const networkKeys = {
   cidr: "the nodes' network, such as 192.168.1.0/24",
@@ -87,7 +89,7 @@ function checkAddresses(draft: Draft, section: Path): void {
   if (!count || !from || !addresses || !isAbsent(draft, addresses)) return;
   if (isAbsent(draft, count) && isAbsent(draft, from)) {
     const message = `${formatPath(section)} has no addresses, expected count and from, or addresses`;
-    draft.fault(addresses, { message, hint: NO_DEFAULT });
+    draft.fault(addresses, { message, hint: explainNoDefault(draft) });
   } else if (isAbsent(draft, from)) {
     reportMissing(draft, from, "the first node's address");
   } else if (isAbsent(draft, count) && isAbsent(draft, [...section, "names"])) {
@@ -100,5 +102,8 @@ function isAbsent(draft: Draft, path: Path): boolean {
 }
 
 function reportMissing(draft: Draft, path: Path, expected: string): void {
-  draft.fault(path, { message: `${formatPath(path)} is missing, expected ${expected}`, hint: NO_DEFAULT });
+  draft.fault(path, {
+    message: `${formatPath(path)} is missing, expected ${expected}`,
+    hint: explainNoDefault(draft),
+  });
 }

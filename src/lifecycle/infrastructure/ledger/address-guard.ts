@@ -2,6 +2,7 @@ import { CastleError } from "../../../errors/castle-error.ts";
 import { type Cluster, createClusterReader } from "../../../kubernetes/cluster.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { ignoreFailure } from "../../../errors/failure.ts";
+import { NO_VM_ID } from "../../../spec/metal.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { withClusterAccess } from "../cluster-access.ts";
 import { NodeClients } from "../node-clients.ts";
@@ -77,8 +78,9 @@ async function assertAddressesUnchanged(run: CastleRun): Promise<void> {
 
 async function findLeasesWithoutMachine(run: CastleRun, { leases }: Ledger): Promise<readonly Lease[]> {
   const power = new PowerControl(run);
-  const findPool = (lease: Lease) => run.castle.nodes.find(({ name }) => name === lease.name)?.pool;
-  const states = await Promise.all(leases.map((lease) => power.state({ ...lease, pool: findPool(lease) })));
+  const states = await Promise.all(
+    leases.map(async (lease) => (lease.vmid === NO_VM_ID ? "unknown" : power.state(lease))),
+  );
   return leases.filter((_, index) => states[index] === "missing");
 }
 
