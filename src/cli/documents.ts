@@ -11,6 +11,7 @@ import { downDocuments } from "./documents/down.ts";
 import { nodeChangeDocuments } from "./documents/moves.ts";
 import { platformDocuments, platformPlan, platformRaised, platformStatus } from "./documents/platform.ts";
 import { publishDocuments } from "./documents/publish.ts";
+import { secretDocuments } from "./documents/secrets.ts";
 import { upgradeDocuments } from "./documents/upgrade.ts";
 import { volumeDocuments } from "./documents/volumes.ts";
 
@@ -234,32 +235,7 @@ export const documents = {
       answers: z.boolean().meta({ description: "The Kubernetes API accepted them" }),
     })
     .meta({ description: "castle login: the files (mode 0600), not their content" }),
-  CastleSecrets: z
-    .object({
-      castle: z.string(),
-      store: z.string(),
-      secrets: z.array(
-        z.object({
-          name: z.string(),
-          kept: z.string().meta({ description: "ISO 8601, UTC" }),
-          pending: z.boolean().meta({ description: "Not in the store yet: castle secrets sync" }),
-        }),
-      ),
-      sopsRecipient: z.string().optional().meta({
-        description: "The public age key for encrypting your own Secrets in Git with sops",
-      }),
-      ownSopsRecipients: z.array(z.string()).optional().meta({
-        description: "The public keys of your own age keys, which Flux also uses to decrypt",
-      }),
-      cluster: z
-        .array(z.object({ namespace: z.string(), name: z.string(), created: z.string() }))
-        .meta({ description: "Secrets labeled app.kubernetes.io/managed-by: castle" }),
-      silent: z.string().optional().meta({ description: "Why the cluster was not queried" }),
-    })
-    .meta({ description: "castle secrets: names and times, never values; exit code 3 if one is pending" }),
-  SecretsSynced: z
-    .object({ castle: z.string(), store: z.string(), written: z.array(z.string()) })
-    .meta({ description: "castle secrets sync: the names of the secrets that were written" }),
+  ...secretDocuments,
   CastleEvents: z
     .object({
       castle: z.string(),

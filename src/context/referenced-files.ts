@@ -1,10 +1,13 @@
 import { readFile, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
+import { CastleError } from "../errors/castle-error.ts";
 import { readGivenKeys, readSopsKeys } from "../secrets/own-keys.ts";
 import { decryptSopsFile, detectSopsFormat } from "../secrets/sops-file.ts";
+import type { SecretStore } from "../secrets/store.ts";
 import type { Castle } from "../spec/castle.ts";
 import { type ParsedSpec, parseSpec } from "../spec/parse.ts";
 import { NOT_READ, type ReferencedFile, type SpecFiles, type UnreadableFile } from "../spec/references.ts";
+import { parsePlaceholder, toValueFile } from "../spec/values.ts";
 import { decodeText } from "../support/decode-text.ts";
 import { Secret } from "../support/secret.ts";
 import type { HostContext } from "./context.ts";
@@ -19,9 +22,11 @@ export interface FileFallback {
   /** The content of a file that does not exist. */
   readonly read: (name: string) => Uint8Array | undefined;
   readonly keys: readonly Secret[];
+  /** For values that the secret store lacks. */
+  readonly secrets: ReadonlyMap<string, Secret>;
 }
 
-/** Parses a spec with the files that it names. A file that cannot be decrypted stays locked; with "skip", all do. */
+/** Parses a spec with its files and values. What cannot be decrypted or found stays locked; with "skip", everything does. */
 export async function parseWithFiles(
   context: HostContext,
   { file, text }: { readonly file: string; readonly text: string },
@@ -32,10 +37,16 @@ export async function parseWithFiles(
   const folder = dirname(path);
   const files = new Map<string, ReferencedFile | UnreadableFile>();
   let total = 0;
+  let store: SecretStore | undefined;
   const parse = async (keys: readonly Secret[]): Promise<ParsedSpec> => {
     const parsed = parseSpec(text, file, files);
     if (!("faults" in parsed) || parsed.unread.length === 0) return parsed;
     for (const name of parsed.unread) {
+      const value = await openValue(context, name, store, fallback?.secrets);
+      if (value !== undefined) {
+        files.set(name, value);
+        continue;
+      }
       const read = await readBytes(resolve(folder, name), fallback?.read(name), total);
       total += "problem" in read ? 0 : read.length;
       files.set(name, "problem" in read ? read : await openFile(context, read, keys));
@@ -47,12 +58,46 @@ export async function parseWithFiles(
   if ("faults" in parsed || listLocked(parsed.castle).length === 0) return parsed;
   // Only the parsed spec says where the secret store is. Without the store, the files stay locked.
   const { openSecretStore } = await import("./secret-store.ts");
-  const store = openSecretStore({ ...context, castle: parsed.castle, path, text, folder });
-  const keys = await readSopsKeys(store).catch(() => []);
-  if (keys.length === 0) return parsed;
-  for (const { name, bytes } of listLocked(parsed.castle))
+  store = openSecretStore({ ...context, castle: parsed.castle, path, text, folder });
+  const locked = listLocked(parsed.castle);
+  const lockedFiles = locked.filter(({ name }) => parsePlaceholder(name) === undefined);
+  const keys = lockedFiles.length === 0 ? [] : await readSopsKeys(store).catch(() => []);
+  for (const { name } of locked) if (parsePlaceholder(name) !== undefined) files.delete(name);
+  for (const { name, bytes } of keys.length === 0 ? [] : lockedFiles)
     files.set(name, await openFile(context, bytes, keys));
   return parse(keys);
+}
+
+/**
+ * The value of a placeholder: from the environment, the store, or a backup, in this order.
+ * @param store undefined while it is not known
+ * @returns undefined for the name of a file
+ */
+async function openValue(
+  { env }: HostContext,
+  placeholder: string,
+  store: SecretStore | undefined,
+  backup: FileFallback["secrets"] | undefined,
+): Promise<ReferencedFile | undefined> {
+  const { name, isVariable } = parsePlaceholder(placeholder) ?? {};
+  if (name === undefined) return undefined;
+  const given = isVariable && Object.hasOwn(env, name) ? (env[name] ?? "") : "";
+  if (given !== "") return { ...toValueFile(new Secret(given)), isFromEnvironment: true };
+  const unknown = toValueFile(new Secret(""));
+  if (store === undefined) return { ...unknown, locked: NOT_READ };
+  const stored = await store.get(`value-${name}`).catch((error: unknown) => {
+    if (error instanceof CastleError) return error;
+    throw error;
+  });
+  const value = stored instanceof Secret ? stored : backup?.get(`value-${name}`);
+  if (value !== undefined) return toValueFile(value);
+  if (stored instanceof CastleError) {
+    const problem = `cannot be read from the secret store: ${stored.message}`;
+    return { ...unknown, locked: { problem, hint: stored.hint ?? "castle secrets list" } };
+  }
+  const problem = `has no value in ${isVariable ? "the environment or " : ""}the secret store`;
+  const hint = `${isVariable ? `export ${name}=…, or ` : ""}run castle secrets set ${name} < FILE; to keep the text as it is, write $${placeholder}`;
+  return { ...unknown, locked: { problem, hint, isMissing: true } };
 }
 
 function parseWithoutFiles(text: string, file: string, files: SpecFiles = new Map()): ParsedSpec {
@@ -62,7 +107,10 @@ function parseWithoutFiles(text: string, file: string, files: SpecFiles = new Ma
   return parseWithoutFiles(
     text,
     file,
-    new Map([...files, ...parsed.unread.map((name) => [name, skipped] as const)]),
+    new Map<string, ReferencedFile | UnreadableFile>([
+      ...files,
+      ...parsed.unread.map((name) => [name, skipped] as const),
+    ]),
   );
 }
 

@@ -6,11 +6,14 @@ import { CastleError } from "../errors/castle-error.ts";
 import { readSopsKeys } from "../secrets/own-keys.ts";
 import { editVersions } from "../spec/edit/versions-edit.ts";
 import { assertUnlocked } from "../spec/locked-files.ts";
+import { listFileBytes } from "../spec/values.ts";
 import { exists } from "../support/exists.ts";
 import { findBackup, findBackupFile, readBackup } from "./backups.ts";
 import type { HostContext, SpecFile } from "./context.ts";
 import { loadUserIdentity } from "./secret-store.ts";
-import { parseSpecFile, readSpecText } from "./spec-file.ts";
+import { parseSpecFile, readBareSpec, readSpecText } from "./spec-file.ts";
+
+const NO_SPEC_HINT = "without a castle.yaml, specify the backup file: castle restore FILE";
 
 /**
  * Opens a backup and reads the spec. The backup stands in for the spec and its files where they do not exist. Writes
@@ -25,12 +28,12 @@ export async function openRestore(
   const hasSpec = await exists(resolve(context.cwd, file));
   const location =
     (await findBackupFile(context, backup)) ??
-    (await findBackup({ ...context, ...(await readWithoutFiles(context, file)) }, backup, from));
+    (await findBackup({ ...context, ...(await readBareSpec(context, file, NO_SPEC_HINT)) }, backup, from));
   const { name } = location;
   const contents = await openBackup(await readBackup(location), await loadUserIdentity(context, name), name);
   const text = hasSpec ? await readSpecText(context, file) : contents.spec;
   const keys = await readSopsKeys({ get: (secret) => Promise.resolve(contents.secrets.get(secret)) });
-  const saved = { read: (one: string) => contents.files.get(one), keys };
+  const saved = { read: (one: string) => contents.files.get(one), keys, secrets: contents.secrets };
   const read = await parseSpecFile(context, { file, text }, saved, hasSpec ? contents.manifest : undefined);
   assertUnlocked(read.castle);
   const spec = hasSpec ? read : pinVersions(read, contents);
@@ -42,16 +45,6 @@ export async function openRestore(
   return { spec, location, contents, missing };
 }
 
-/** Enough of the spec to find its backups. */
-async function readWithoutFiles(context: HostContext, file: string): Promise<SpecFile> {
-  const text = await readSpecText(
-    context,
-    file,
-    "without a castle.yaml, specify the backup file: castle restore FILE",
-  );
-  return parseSpecFile(context, { file, text }, "skip");
-}
-
 /** The saved spec may leave its versions to defaults that have changed since. */
 function pinVersions(spec: SpecFile, { manifest: { talos, kubernetes } }: BackupContents): SpecFile {
   const { castle, text, path } = spec;
@@ -61,7 +54,7 @@ function pinVersions(spec: SpecFile, { manifest: { talos, kubernetes } }: Backup
 
 async function findMissing({ report }: HostContext, { castle, folder }: SpecFile, backup: BackupContents) {
   const missing = new Map<string, Uint8Array>();
-  for (const [name, { bytes }] of castle.files ?? []) {
+  for (const [name, bytes] of listFileBytes(castle)) {
     const path = resolve(folder, name);
     if (!(await exists(path))) missing.set(path, bytes);
     else if (Buffer.compare(bytes, backup.files.get(name) ?? bytes) !== 0) {

@@ -26,6 +26,11 @@ export async function readSpecFile(context: HostContext, file: string): Promise<
   return spec;
 }
 
+/** Enough of the spec to find its secret store and backups, whatever its files and values contain. */
+export async function readBareSpec(context: HostContext, file: string, hint?: string): Promise<SpecFile> {
+  return parseSpecFile(context, { file, text: await readSpecText(context, file, hint) }, "skip");
+}
+
 /** @throws CastleError spec/not-found */
 export async function readSpecText(
   { cwd }: HostContext,

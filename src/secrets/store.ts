@@ -13,6 +13,8 @@ export type SecretName =
   | `issuer-${string}`
   /** The credentials for pulling a site's image. */
   | `pull-${string}`
+  /** The user's value for ${NAME} and ${secret:NAME} in castle.yaml. */
+  | `value-${string}`
   /** The cluster's identity before `rebuild --new-identity`, by the start of a hash. */
   | `${typeof FORMER_PREFIX}${string}`;
 
@@ -38,7 +40,7 @@ const SINGLE_NAMES = [
 /** A store may also contain other secrets, from a newer castle or from the user. */
 export function isSecretName(name: string): name is SecretName {
   return (
-    ["certificate-", "issuer-", "pull-", FORMER_PREFIX].some((start) => name.startsWith(start)) ||
+    ["certificate-", "issuer-", "pull-", "value-", FORMER_PREFIX].some((start) => name.startsWith(start)) ||
     SINGLE_NAMES.some((single) => single === name)
   );
 }

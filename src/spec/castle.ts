@@ -41,7 +41,7 @@ export interface Castle {
   readonly upgrade?: { readonly checks: readonly UpgradeCheck[] };
   readonly disks?: { readonly encryption?: DiskEncryption };
   readonly sites?: readonly Site[];
-  /** The files that the spec names with "@path", by their paths from its folder. */
+  /** The files that the spec names with "@path", by their paths from its folder, and its values by their placeholders. */
   readonly files?: ReadonlyMap<string, ReferencedFile>;
 }
 
@@ -192,7 +192,7 @@ export interface Network {
 
 export interface HelmValues {
   readonly values: Readonly<Record<string, unknown>>;
-  /** They are from an encrypted file, and must stay out of output and Git. */
+  /** They are from an encrypted file or have placeholders, and must stay out of output and Git. */
   readonly encrypted: boolean;
 }
 
@@ -341,7 +341,7 @@ export interface UserPatch {
     /** Where the document begins in that file. */
     readonly line?: number;
   };
-  /** SOPS encrypted it: its values must stay out of all output. */
+  /** SOPS encrypted it, or it has placeholders: its values must stay out of all output. */
   readonly encrypted?: true;
 }
 

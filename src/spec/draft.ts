@@ -21,6 +21,7 @@ export class Draft {
   readonly #broken: Path[] = [];
   readonly #faults: Fault[] = [];
   readonly #files: SpecFiles;
+  #lacksPatch = false;
   /** The names of the files that were asked for. */
   readonly references = new Set<string>();
 
@@ -75,9 +76,16 @@ export class Draft {
     return this.#files.get(name);
   }
 
-  /** Whether some patches or values are unknown. */
+  /** Whether some patches or Helm values are unknown. */
   get hasLockedFiles(): boolean {
-    return [...this.#files.values()].some((file) => "locked" in file);
+    return (
+      this.#lacksPatch || [...this.#files].some(([name, file]) => "locked" in file && !name.startsWith("${"))
+    );
+  }
+
+  /** A whole patch is a value that is not available. */
+  markPatchUnknown(): void {
+    this.#lacksPatch = true;
   }
 
   value(path: Path): unknown {

@@ -1,10 +1,8 @@
 import type { Castle, UserPatch } from "./castle.ts";
 import { formatPath, type Path, withoutCredentials } from "./fault.ts";
+import { isInScript } from "./values.ts";
 import type { SpecWarning } from "./warnings.ts";
 import { findPlaceholder, PLACEHOLDER_HINT } from "./yaml-documents.ts";
-
-/** Files, manifests and pods have variables of their own. */
-const SCRIPT_KEY = /^(?:contents?|manifest|pods?|command|args)$/;
 
 /** The single values of all patches that are not encrypted. */
 function listValues({ talos, nodes }: Castle) {
@@ -26,7 +24,7 @@ function describePlace({ file, path }: UserPatch["origin"], keys: Path): string 
 
 function listPlaceholders(castle: Castle) {
   return listValues(castle).flatMap(({ value, keys, origin }) => {
-    if (typeof value !== "string" || keys.some((key) => SCRIPT_KEY.test(String(key)))) return [];
+    if (typeof value !== "string" || isInScript(keys)) return [];
     const name = findPlaceholder(value);
     return name === undefined ? [] : [{ name, place: describePlace(origin, keys), keys, origin }];
   });

@@ -12,7 +12,9 @@ export interface ReferencedFile {
   /** Whether SOPS encrypted it. Its values must then stay out of output and Git. */
   readonly encrypted: boolean;
   /** Why it could not be decrypted. It is left out then, which is enough for commands that configure nothing. */
-  readonly locked?: UnreadableFile;
+  readonly locked?: UnreadableFile & { readonly isMissing?: true };
+  /** A value that `castle up` saves in the secret store. */
+  readonly isFromEnvironment?: true;
 }
 
 export interface UnreadableFile {
@@ -21,7 +23,7 @@ export interface UnreadableFile {
   readonly hint: string;
 }
 
-/** The files that castle.yaml names with "@path", by their paths from its folder. */
+/** The files that castle.yaml names with "@path", by their paths from its folder, and its values by their placeholders. */
 export type SpecFiles = ReadonlyMap<string, ReferencedFile | UnreadableFile>;
 
 export const NOT_READ: UnreadableFile = { problem: "was not read", hint: "run the command again" };

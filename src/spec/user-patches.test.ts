@@ -60,7 +60,7 @@ describe("a patch file", () => {
   });
 
   test.each([
-    ["machine:\n  env:\n    KEY: ${TOKEN}", ["machine.env.KEY in p.yaml contains ${TOKEN}"]],
+    ["machine:\n  env:\n    KEY: ${var.token}", ["machine.env.KEY in p.yaml contains ${var.token}"]],
     ["machine: { files: [{ permissions: 644 }] }", ["is read as a decimal number"]],
     ['machine: { files: [{ permissions: 0644, content: "${HOME}" }] }', []],
   ])("gets warnings for likely mistakes only: %s", (text, messages) => {

@@ -4,6 +4,7 @@ import { getList, isMapping } from "./config-tree.ts";
 import type { Draft, FaultText } from "./draft.ts";
 import { formatPath, type Path } from "./fault.ts";
 import { readReference, readReferencedDocuments } from "./references.ts";
+import { fillValues, isInScript, parsePlaceholder, readValue } from "./values.ts";
 import { readYamlDocuments } from "./yaml-documents.ts";
 
 const EXPECTED = "a mapping in the shape of a Talos machine config, or a list of JSON patch operations";
@@ -46,12 +47,16 @@ export function resolvePatches(draft: Draft, list: Path): readonly UserPatch[] {
     lists.get(key) ??
     Array.from({ length: draft.count(list) }, (_, index) => readEntry(draft, [...list, index]))
       .flat()
-      .flatMap((document) => toPatch(draft, document) ?? []);
+      .flatMap(({ isValue, ...document }) => {
+        const patch = toPatch(draft, document);
+        if (patch === undefined) return [];
+        return isValue ? patch : fillPatch(draft, patch, document.encrypted !== true);
+      });
   resolved.set(draft, lists.set(key, found));
   return found;
 }
 
-type Unchecked = Omit<UserPatch, "content"> & { readonly content: unknown };
+type Unchecked = Omit<UserPatch, "content"> & { readonly content: unknown; readonly isValue?: true };
 
 function readEntry(draft: Draft, path: Path): readonly Unchecked[] {
   const entry = draft.value(path);
@@ -65,12 +70,21 @@ function readEntry(draft: Draft, path: Path): readonly Unchecked[] {
       ...(file.encrypted ? { encrypted: true } : {}),
     }));
   }
+  if (parsePlaceholder(entry) !== undefined) {
+    const text = readValue(draft, path, entry);
+    if (text === undefined) draft.markPatchUnknown();
+    return readText(draft, path, text ?? "").map((one) => ({ ...one, encrypted: true, isValue: true }));
+  }
   if (/^[^\n:{[#]*[./][^\n:]*$/.test(entry)) {
     const hint = `to read a file, write "@${entry}"`;
     draft.fault(path, { message: `${formatPath(path)} is a path without @`, hint });
     return [];
   }
-  const read = readYamlDocuments(entry, "talos");
+  return readText(draft, path, entry);
+}
+
+function readText(draft: Draft, path: Path, text: string): readonly Unchecked[] {
+  const read = readYamlDocuments(text, "talos");
   if ("documents" in read) return read.documents.map(({ value }) => ({ content: value, origin: { path } }));
   reportPatch(
     draft,
@@ -106,6 +120,19 @@ function toPatch(draft: Draft, patch: Unchecked): UserPatch | undefined {
     hint: "an operation looks like { op: add, path: /machine/nodeLabels/site, value: attic }; separate other patches with ---",
   });
   return undefined;
+}
+
+/** @param takesVariables false for a file that SOPS encrypted, where ${NAME} may be part of a password */
+function fillPatch(draft: Draft, patch: UserPatch, takesVariables: boolean): UserPatch {
+  const target = ([index]: Path) =>
+    isJsonPatch(patch.content) ? (patch.content[Number(index)]?.path.split("/") ?? []) : [];
+  const { content, hasValues } = fillValues(
+    draft,
+    patch.origin.path,
+    patch.content,
+    (keys) => takesVariables && !isInScript([...target(keys), ...keys]),
+  );
+  return { ...patch, content, ...(hasValues && { encrypted: true }) };
 }
 
 /** Replaces "@path" as the text of an inline manifest with that file. */

@@ -11,8 +11,7 @@ export interface YamlDocument {
 
 type Problem = FaultText & { readonly offset: number };
 
-export const PLACEHOLDER_HINT =
-  "castle does not fill in templates: write the value, or render the file first; encrypt a secret value with SOPS";
+export const PLACEHOLDER_HINT = `castle fills in only "\${NAME}" and "\${secret:NAME}" in strings: add quotes, write the value, or render the file first`;
 
 /** The documents of a text without the empty ones, or its first fault. A fault quotes no value: it may be a secret. */
 export function readYamlDocuments(

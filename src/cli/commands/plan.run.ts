@@ -17,6 +17,7 @@ import {
 import { describeChange, type PlanSummary, type ResourceChange } from "../../machines/plan.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
+import { assertValuesSet } from "../../spec/locked-files.ts";
 import { notes } from "../../spec/notes.ts";
 import { type SpecWarning, warnings } from "../../spec/warnings.ts";
 import type { FileFlags, OutputFlags, RegistryFlags } from "../flags.ts";
@@ -36,6 +37,7 @@ export async function describePlan(
 ): Promise<ResultOf<"CastlePlan">> {
   const castleContext = await loadCastle(context, file);
   const { castle, report } = castleContext;
+  assertValuesSet(castle);
   const lab = getLab(castle)?.lab;
   // A lab that is not up is planned without Terraform.
   if (installTools || lab === undefined) await ensureTerraform(context, installTools);

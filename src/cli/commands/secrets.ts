@@ -22,8 +22,39 @@ const syncCommand = buildCommand({
   loader: async () => (await import("./secrets.run.ts")).syncSecrets,
 });
 
+const nameParameter = { brief: "The name in the placeholder", placeholder: "NAME", parse: String };
+
+const setCommand = buildCommand({
+  docs: {
+    brief: "Store the value of a placeholder in castle.yaml",
+    fullDescription: `Reads the value of \${NAME} and \${secret:NAME} from standard input, and replaces the stored one. A single line loses its line break. Run castle up to apply it.`,
+  },
+  parameters: {
+    positional: { kind: "tuple", parameters: [nameParameter] },
+    flags: { ...fileFlag, ...outputFlag },
+    aliases,
+  },
+  loader: async () => (await import("./secrets-values.run.ts")).setValue,
+});
+
+const getCommand = buildCommand({
+  docs: {
+    brief: "Write the value of a placeholder to a new file",
+    fullDescription: "Only you can read the file. Edit it, store it with castle secrets set, and delete it.",
+  },
+  parameters: {
+    positional: {
+      kind: "tuple",
+      parameters: [nameParameter, { brief: "The file to create", placeholder: "DESTINATION", parse: String }],
+    },
+    flags: { ...fileFlag, ...outputFlag },
+    aliases,
+  },
+  loader: async () => (await import("./secrets-values.run.ts")).getValue,
+});
+
 export const secretsRoutes = buildRouteMap<string, CommandLine>({
-  docs: { brief: "List secrets and sync them to the secret store" },
-  routes: { list: listCommand, sync: syncCommand },
+  docs: { brief: "List and sync secrets, and set the values of placeholders" },
+  routes: { list: listCommand, sync: syncCommand, set: setCommand, get: getCommand },
   defaultCommand: "list",
 });

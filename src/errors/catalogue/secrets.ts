@@ -13,6 +13,11 @@ export const secretsErrors = {
     exit: 1,
     meaning: "The cluster's secrets are on this machine, but not in the secret store.",
   },
+  "secrets/no-value": { exit: 2, meaning: "A placeholder in castle.yaml has no value." },
+  "secrets/invalid-value": {
+    exit: 2,
+    meaning: "The name, content or destination of a value cannot be used.",
+  },
   "secrets/conflict": {
     exit: 1,
     meaning: "The secret store holds another cluster's secrets under this cluster's name.",

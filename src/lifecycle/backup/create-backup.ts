@@ -1,5 +1,6 @@
 import type { BackupStorage } from "../../backup/storage/storage.ts";
 import { type Retention, keepsAll, planRetention } from "../../backup/retention.ts";
+import { listFileBytes } from "../../spec/values.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { type BackupDraft, deriveRecipient } from "../../backup/archive.ts";
@@ -209,6 +210,5 @@ function buildDraft(
     kubernetes,
     etcd: { revision: String(history.revision), objects: history.objects },
   } as const;
-  const files = new Map([...(castle.files ?? [])].map(([name, { bytes }]) => [name, bytes]));
-  return { manifest, snapshot, configuration: { spec, files, secrets } };
+  return { manifest, snapshot, configuration: { spec, files: listFileBytes(castle), secrets } };
 }

@@ -1,6 +1,7 @@
 import { sealConfiguration } from "../../backup/archive.ts";
 import { Nodes, Secrets } from "../../kubernetes/model/core.ts";
 import { find, list } from "../../kubernetes/model/read.ts";
+import { listFileBytes } from "../../spec/values.ts";
 import { buildMetrics, buildSchedule } from "../../volumes/schedule/manifests.ts";
 import { FILES, type S3Access, type ScheduleSettings } from "../../volumes/schedule/settings.ts";
 import { CRON_JOB_PATH } from "../../volumes/schedule/status.ts";
@@ -130,7 +131,7 @@ async function buildSecret(
   installed: string | undefined,
 ): Promise<readonly KubernetesObject[]> {
   const secrets = [...(await readSecrets(store))];
-  const files = [...(castle.files ?? [])].map(([name, { bytes }]) => [name, bytes] as const);
+  const files = [...listFileBytes(castle)];
   const digest = sha256(
     JSON.stringify([
       settings,

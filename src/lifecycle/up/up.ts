@@ -1,3 +1,4 @@
+import { saveValues } from "../../secrets/values.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { resolveReplaced } from "../infrastructure/adopted-machines.ts";
 import { type PlatformResult, installPlatform } from "../platform/install-platform.ts";
@@ -50,6 +51,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
   await assertUpMayResume(run);
   await assertSecretsExist(run);
   await assertAddressesAvailable(run, run.castle.nodes);
+  await saveValues(run.castle, run.store);
   const startup = new MachineStartup(run.castle.nodes, run.report);
 
   // Machines and Talos. Machines are planned at once, but created only after the secrets are saved.

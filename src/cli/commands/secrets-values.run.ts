@@ -1,0 +1,93 @@
+import { isUtf8 } from "node:buffer";
+import { writeFile } from "node:fs/promises";
+import { resolve } from "node:path";
+import { openSecretStore } from "../../context/secret-store.ts";
+import { readBareSpec } from "../../context/spec-file.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { castleHome } from "../../lifecycle/home.ts";
+import { withLocalLock } from "../../lifecycle/lock/local-lock.ts";
+import { isValueName } from "../../spec/values.ts";
+import { Secret } from "../../support/secret.ts";
+import type { CastleProcess } from "../context.ts";
+import type { FileFlags, OutputFlags } from "../flags.ts";
+import { createCommand } from "../output.ts";
+
+const MAX_VALUE_MIB = 8;
+
+export const setValue = createCommand(async (context, { file }: FileFlags & OutputFlags, name: string) => {
+  assertValueName(name);
+  const castleContext = { ...context, ...(await readBareSpec(context, file)) };
+  const { castle, folder } = castleContext;
+  const value = await readInput(context.process.stdin, name);
+  const { lock } = await castleHome(folder, castle.name);
+  const store = openSecretStore(castleContext, context.report);
+  await withLocalLock(lock, "secrets set", () => store.put({ [`value-${name}`]: value }));
+  if (castle.files?.has(`\${${name}}`) === true && (context.env[name] ?? "") !== "") {
+    const message = `${name} is also set in the environment, so castle up would replace the stored value`;
+    context.report({ type: "warning", message, hint: `unset ${name}` });
+  }
+  return {
+    kind: "SecretValue",
+    data: { castle: castle.name, store: store.description, name },
+    text: `Stored ${name} in ${store.description}`,
+  };
+});
+
+export const getValue = createCommand(
+  async (context, { file }: FileFlags & OutputFlags, name: string, destination: string) => {
+    assertValueName(name);
+    const castleContext = { ...context, ...(await readBareSpec(context, file)) };
+    const store = openSecretStore(castleContext);
+    const value = await store.get(`value-${name}`);
+    if (value === undefined) {
+      throw new CastleError("secrets/no-value", {
+        message: `${store.description} has no value ${name}`,
+        hint: "castle secrets list shows each stored value as value-NAME",
+      });
+    }
+    const path = resolve(context.cwd, destination);
+    await writeFile(path, value.reveal(), { flag: "wx", mode: 0o600 }).catch(
+      (cause: NodeJS.ErrnoException) => {
+        const problem = cause.code === "EEXIST" ? "already exists" : `cannot be created (${cause.code})`;
+        throw invalid(`${destination} ${problem}`, "specify a new file in a folder that you can write to");
+      },
+    );
+    return {
+      kind: "SecretValue",
+      data: { castle: castleContext.castle.name, store: store.description, name, file: path },
+      text: `Wrote ${name} to ${destination}. To store your changes: castle secrets set ${name} < ${destination}`,
+    };
+  },
+);
+
+function invalid(message: string, hint: string): CastleError {
+  return new CastleError("secrets/invalid-value", { message, hint });
+}
+
+/** The argument is not quoted: it may be NAME=VALUE. */
+function assertValueName(name: string): void {
+  if (isValueName(name)) return;
+  throw invalid(
+    "The name of a value consists of letters, digits, _, - and ., does not begin with -, and is not a number",
+    "pass the value itself on standard input: castle secrets set NAME < FILE",
+  );
+}
+
+async function readInput(stdin: CastleProcess["stdin"], name: string): Promise<Secret> {
+  const hint = `castle secrets set ${name} < FILE`;
+  if (stdin.isTTY === true) throw invalid("The value must come from a file or a pipe", hint);
+  const chunks: Buffer[] = [];
+  let size = 0;
+  for await (const chunk of stdin) {
+    const bytes = Buffer.from(chunk);
+    size += bytes.length;
+    if (size > MAX_VALUE_MIB * 2 ** 20)
+      throw invalid(`The value is larger than ${MAX_VALUE_MIB} MiB`, "let Flux apply large manifests");
+    chunks.push(bytes);
+  }
+  const input = Buffer.concat(chunks);
+  if (!isUtf8(input)) throw invalid("The value is not UTF-8 text", "encode binary data with base64");
+  const text = input.toString().replace(/^([^\r\n]*)\r?\n$/, "$1");
+  if (text === "") throw invalid("The value is empty", hint);
+  return new Secret(text);
+}

@@ -1,0 +1,33 @@
+import { z } from "zod";
+
+export const secretDocuments = {
+  CastleSecrets: z
+    .object({
+      castle: z.string(),
+      store: z.string(),
+      secrets: z.array(
+        z.object({
+          name: z.string(),
+          kept: z.string().meta({ description: "ISO 8601, UTC" }),
+          pending: z.boolean().meta({ description: "Not in the store yet: castle secrets sync" }),
+        }),
+      ),
+      sopsRecipient: z.string().optional().meta({
+        description: "The public age key for encrypting your own Secrets in Git with sops",
+      }),
+      ownSopsRecipients: z.array(z.string()).optional().meta({
+        description: "The public keys of your own age keys, which Flux also uses to decrypt",
+      }),
+      cluster: z
+        .array(z.object({ namespace: z.string(), name: z.string(), created: z.string() }))
+        .meta({ description: "Secrets labeled app.kubernetes.io/managed-by: castle" }),
+      silent: z.string().optional().meta({ description: "Why the cluster was not queried" }),
+    })
+    .meta({ description: "castle secrets: names and times, never values; exit code 3 if one is pending" }),
+  SecretsSynced: z
+    .object({ castle: z.string(), store: z.string(), written: z.array(z.string()) })
+    .meta({ description: "castle secrets sync: the names of the secrets that were written" }),
+  SecretValue: z
+    .object({ castle: z.string(), store: z.string(), name: z.string(), file: z.string().optional() })
+    .meta({ description: "castle secrets set and get: the value that was stored, or written to a file" }),
+};
