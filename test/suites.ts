@@ -203,6 +203,18 @@ const regularSuites: readonly Suite[] = [
     parts: ["restic"],
   },
   {
+    name: "adopt",
+    tests: ["test/contract/adopt*", "test/e2e/adopt"],
+    covers: [
+      "src/**/{adopt,leave,handover}*",
+      "src/lifecycle/adopt/**",
+      "src/talos/{config-edits,links}.ts",
+      "src/lifecycle/platform/flux/**",
+    ],
+    sets: PLATFORM,
+    parts: ["talosctl"],
+  },
+  {
     name: "upgrade",
     tests: ["test/contract/lab-*", "test/e2e/upgrade*"],
     covers: [

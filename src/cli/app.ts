@@ -1,6 +1,7 @@
 import { buildApplication } from "@stricli/core";
 import manifest from "../../package.json" with { type: "json" };
 import { kubeconfigCommand, talosconfigCommand } from "./commands/access.ts";
+import { adoptCommand, leaveCommand } from "./commands/adopt.ts";
 import { appRoutes, appsCommand } from "./commands/apps.ts";
 import { backupCommand, backupsCommand } from "./commands/backup.ts";
 import { certsCommand } from "./commands/certs.ts";
@@ -61,12 +62,14 @@ export const COMMAND_GROUPS: CommandGroups = {
     certs: certsCommand,
   },
   "Cluster management": {
+    adopt: adoptCommand,
     scale: scaleCommand,
     upgrade: upgradeCommand,
     replace: replaceCommand,
     shift: shiftCommand,
     reset: resetCommand,
     rebuild: rebuildCommand,
+    leave: leaveCommand,
   },
   "Backups and storage": {
     backup: backupCommand,

@@ -1,6 +1,7 @@
 import type { Castle } from "../spec/castle.ts";
 import { machineAddress } from "./address.ts";
 import { physicalProvider } from "./physical.ts";
+import type { MachineSurvey } from "./adoption.ts";
 import { addNewDisks, type PlanSummary, summarizeCreation } from "./plan.ts";
 import type { MachineProvider, SelectProvider } from "./provider.ts";
 import type { ProxmoxConnection } from "./proxmox/connection.ts";
@@ -8,6 +9,7 @@ import type { DraftOptions } from "./proxmox/fit/draft-spec.ts";
 import type { ApiAccess } from "./proxmox/proxmox-client.ts";
 import type { prefetchProvider } from "./proxmox/provider-install.ts";
 import { listImages } from "./proxmox/image.ts";
+import type { surveyMachines } from "./proxmox/adopt-survey.ts";
 
 /*
  * The only file outside of a provider's folder that imports it. Providers are loaded on demand, because most commands
@@ -41,4 +43,9 @@ export async function prefetchTerraform(...args: Parameters<typeof prefetchProvi
 /** Reads a Proxmox cluster, and returns a spec that fits it. */
 export async function draftSpec(access: ApiAccess, options: DraftOptions) {
   return (await import("./proxmox/fit/draft-spec.ts")).draftRackSpec(access, options);
+}
+
+/** Finds the machines of a running cluster on Proxmox. */
+export async function findMachines(...args: Parameters<typeof surveyMachines>): Promise<MachineSurvey> {
+  return (await import("./proxmox/adopt-survey.ts")).surveyMachines(...args);
 }

@@ -150,7 +150,7 @@ const mutations: Readonly<Record<string, Mutation>> = {
   "gateway written twice": again("gateway"),
   "dns no list": set("dns", "1.1.1.1"),
   "dns twice": set("dns", "[1.1.1.1, 1.1.1.1]"),
-  "control planes even": set("count", "2"),
+  "control planes even": set("count", "4"),
   "control planes even and into the workers": set("count", "14"),
   "no control planes": set("count", "0"),
   "half a control plane": set("count", "1.5"),

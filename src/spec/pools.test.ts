@@ -188,7 +188,7 @@ describe("one mistake causes one error", () => {
   });
 
   it.each([
-    ["an odd number", "controlPlanes: { names: [a, b] }"],
+    ["an odd number", "controlPlanes: { names: [a, b, c, d] }"],
     ["at most 1000", "pools: { a: { count: 800 }, b: { count: 800 } }"],
     ["at most 50", `pools: { ${Array.from({ length: 51 }, (_, index) => `p${index}: {}`).join()} }`],
   ])("%s", (expected, nodes) => {

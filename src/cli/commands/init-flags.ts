@@ -44,7 +44,10 @@ export function parseGateway(typed: string): Cidr {
   });
 }
 
-export async function readTrust(cwd: string, { ca, insecure }: InitFlags): Promise<EndpointTrust> {
+export async function readTrust(
+  cwd: string,
+  { ca, insecure }: Pick<InitFlags, "ca" | "insecure">,
+): Promise<EndpointTrust> {
   if (ca === undefined) return { kind: insecure ? "insecure" : "system" };
   if (insecure) {
     throw new CastleError("command/usage", {

@@ -1,6 +1,6 @@
 import { readFile, stat } from "node:fs/promises";
 import { CastleError } from "../../errors/castle-error.ts";
-import { countNodes, type Counts, type Layout, scaleLayout, shiftLayout } from "../../spec/edit/layout.ts";
+import { type Counts, type Layout, scaleLayout, shiftLayout } from "../../spec/edit/layout.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { listPoolSections } from "../../spec/edit/pool-section.ts";
 import { parseOrThrow, smallestEdit, type EditedSpec } from "../../spec/edit/spec-edit.ts";
@@ -41,14 +41,6 @@ export async function planScaleEdit(
     throw new CastleError("command/usage", {
       message: `Cluster ${castle.name} has no pool ${unknown}, only ${pools.join(", ")}`,
       hint: `to add it, define nodes.pools.${unknown} in castle.yaml, then: castle up`,
-    });
-  }
-  const planes = counts["controlPlanes"] ?? 1;
-  if (planes > 0 && planes % 2 === 0 && planes !== countNodes(castle, "controlPlanes")) {
-    throw new CastleError("spec/invalid", {
-      message: `${planes} control planes tolerate no more failures than ${planes - 1}, expected an odd number`,
-      hint: "use an odd number: 1, 3 or 5",
-      details: { faults: [] },
     });
   }
   const current = new Set(castle.nodes.map(({ address }) => address));

@@ -67,7 +67,7 @@ export function findConflicts(node: CastleNode, options: MachineOptions): readon
     // Talos may have only the boot loader for the firmware that it has run on.
     (node.firmware ?? firmware) !== firmware &&
       `changing the firmware of ${name} from ${firmware} to ${node.firmware}`,
-    secureBoot === true && !(TPM_DISK in options) && `turning on secure boot for ${name}`,
+    secureBoot === true && !node.adopted && !(TPM_DISK in options) && `turning on secure boot for ${name}`,
     driver !== running && `changing the driver of ${name} from ${running} to ${driver}`,
   ].filter((change) => change !== false);
   return [

@@ -6,7 +6,7 @@ import { formatFaults } from "../fault-text.ts";
 import { parseSpec } from "../parse.ts";
 import type { PoolSpec } from "../schema-nodes.ts";
 import type { Spec } from "../schema.ts";
-import { type Layout, layoutOf, listNodeAddresses } from "./layout.ts";
+import { countNodes, type Layout, layoutOf, listNodeAddresses } from "./layout.ts";
 import { planMemberChanges } from "./member-changes.ts";
 import { BUILT_IN_POOLS, listPoolSections, locatePool } from "./pool-section.ts";
 import { lineDifference } from "./line-difference.ts";
@@ -27,6 +27,14 @@ export interface EditedSpec {
 export function editLayout(text: string, file: string, wanted: Layout, files?: SpecFiles): EditedSpec {
   const { castle, spec } = parseOrThrow(text, file, files);
   const { names: _names, ...addresses } = wanted;
+  // castle.yaml accepts two only because running clusters have them.
+  if (listNodeAddresses(wanted, "controlPlanes").length === 2 && countNodes(castle, "controlPlanes") !== 2) {
+    throw new CastleError("spec/invalid", {
+      message: `${file} would have 2 control planes, expected an odd number: 2 tolerate no more failures than 1`,
+      hint: "nothing was changed; use an odd number: 1, 3 or 5",
+      details: { faults: [] },
+    });
+  }
   for (const pinned of [[], ["workers"], BUILT_IN_POOLS]) {
     const edited = editYaml(text, changesFor(spec, castle, wanted, pinned));
     const after = parseSpec(edited, file, files);

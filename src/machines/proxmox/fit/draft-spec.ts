@@ -86,7 +86,7 @@ function summarize({
 }
 
 /** The client's hints name keys of castle.yaml, which does not exist yet. */
-function adaptHint(error: unknown, { endpoint }: ApiAccess): unknown {
+export function adaptHint(error: unknown, { endpoint }: ApiAccess): unknown {
   if (!(error instanceof CastleError) || error.code === "infra/token-rejected") return error;
   const { code, message, details } = error;
   const { hostname } = new URL(endpoint);

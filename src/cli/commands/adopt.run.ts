@@ -1,0 +1,155 @@
+import { createReadStream } from "node:fs";
+import { homedir } from "node:os";
+import { buffer } from "node:stream/consumers";
+import { parseDocument } from "yaml";
+import { dirname, join, resolve } from "node:path";
+import { type AdoptionPlan, isAdoptionOf, planAdoption, writeAdoption } from "../../context/adopt.ts";
+import { changeCastle } from "../../context/change-castle.ts";
+import { ensureTerraform } from "../../context/prerequisites.ts";
+import { loadCastle } from "../../context/spec-file.ts";
+import { decodeText } from "../../support/decode-text.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { takeOver } from "../../lifecycle/adopt/take-over.ts";
+import type { Castle } from "../../spec/castle.ts";
+import { getAt, getMapping } from "../../spec/config-tree.ts";
+import { exists } from "../../support/exists.ts";
+import { Secret } from "../../support/secret.ts";
+import { readCredentials, readTargets } from "../../talos/talosconfig.ts";
+import type { Context } from "../context.ts";
+import { createCommand, type ResultOf } from "../output.ts";
+import { type InitFlags, parseEndpoint, readTrust } from "./init-flags.ts";
+
+const MAX_TALOSCONFIG_BYTES = 1024 ** 2;
+
+interface AdoptFlags extends Pick<InitFlags, "file" | "output" | "endpoint" | "ca" | "insecure"> {
+  readonly dryRun: boolean;
+  readonly installTools: boolean;
+  readonly talosconfig?: string;
+  readonly context?: string;
+  readonly node?: string;
+  readonly name?: string;
+}
+
+/** @throws CastleError lifecycle/not-adoptable, spec/exists, command/usage, infra/… */
+export const adoptCluster = createCommand(async (context, flags: AdoptFlags) => {
+  const { file, name, endpoint, dryRun } = flags;
+  const { credentials, endpoints } = await readTalosconfig(context, flags);
+  const proxmox =
+    endpoint === undefined
+      ? undefined
+      : { endpoint: parseEndpoint(endpoint), trust: await readTrust(context.cwd, flags) };
+  const draft = () => planAdoption(context, { file, name, credentials, endpoints, proxmox });
+  if (dryRun) {
+    const plan = await draft();
+    return formatAdoption(plan.castle, { file, done: false }, plan);
+  }
+  const plan = (await exists(resolve(context.cwd, file))) ? undefined : await draft();
+  if (plan !== undefined && plan.obstacles.length > 0) {
+    throw new CastleError("lifecycle/not-adoptable", {
+      message: `The cluster cannot be adopted as it is:\n${plan.obstacles.map((one) => `- ${one}`).join("\n")}`,
+      hint: "nothing was changed; castle adopt --dry-run shows the files",
+      details: { obstacles: plan.obstacles },
+    });
+  }
+  if (proxmox !== undefined) await ensureTerraform(context, flags.installTools);
+  if (plan !== undefined) await writeAdoption(context, file, plan);
+  const castleContext = await loadCastle(context, file);
+  if (plan === undefined && !(await isAdoptionOf(castleContext, credentials))) {
+    throw new CastleError("spec/exists", {
+      message: `${file} already exists, and was not written by castle adopt for this cluster`,
+      hint: "use an empty folder, or -f FOLDER/castle.yaml",
+    });
+  }
+  await changeCastle(castleContext, { verb: "adopt" }, takeOver);
+  return formatAdoption(castleContext.castle, { file, done: true }, plan);
+});
+
+async function readTalosconfig({ cwd, env }: Context, flags: AdoptFlags) {
+  const file = flags.talosconfig ?? env["TALOSCONFIG"] ?? join(env["HOME"] ?? homedir(), ".talos", "config");
+  const refuse = (
+    problem: string,
+    hint = "pass the talosconfig that you use with talosctl: --talosconfig FILE",
+  ) => new CastleError("command/usage", { message: `${file} ${problem}`, hint });
+  const bytes = await buffer(createReadStream(resolve(cwd, file), { end: MAX_TALOSCONFIG_BYTES })).catch(
+    ({ code }: NodeJS.ErrnoException) => {
+      throw refuse(code === "ENOENT" ? "does not exist" : `cannot be read (${code})`);
+    },
+  );
+  if (bytes.length > MAX_TALOSCONFIG_BYTES) throw refuse("is larger than 1 MiB");
+  // The parser's messages would quote the keys.
+  const document = parseDocument(decodeText(bytes));
+  const tree: unknown = document.errors.length === 0 ? document.toJS() : undefined;
+  const contexts = getMapping(tree, "contexts");
+  const names = Object.keys(contexts);
+  if (names.length === 0 || Array.isArray(getAt(tree, "clusters"))) throw refuse("is not a talosconfig");
+  const name = flags.context ?? String(getAt(tree, "context"));
+  if (!names.includes(name))
+    throw refuse(`has no context ${name}`, `choose one with --context: ${names.join(", ")}`);
+  if (typeof getAt(contexts[name], "key") !== "string")
+    throw refuse(
+      `has no client certificate in context ${name}`,
+      "a cluster that Omni manages cannot be adopted",
+    );
+  const talosconfig = new Secret(JSON.stringify({ context: name, contexts: { [name]: contexts[name] } }));
+  const targets = readTargets(talosconfig);
+  const endpoints =
+    flags.node === undefined ? [...new Set([...targets.endpoints, ...targets.nodes])] : [flags.node];
+  if (endpoints.length === 0) throw refuse("has no endpoints", "name a control plane with --node ADDRESS");
+  return { credentials: readCredentials(talosconfig), endpoints };
+}
+
+function formatAdoption(
+  castle: Castle,
+  { file, done }: { readonly file: string; readonly done: boolean },
+  plan: AdoptionPlan | undefined,
+): ResultOf<"CastleAdopted"> {
+  const { obstacles = [], notes = [], suggestions = [] } = plan ?? {};
+  const patches = [...(plan?.patches.files ?? [])].map(([path, text]) => ({
+    path: join(dirname(file), path),
+    text,
+  }));
+  const files = plan === undefined ? [] : [{ path: file, text: plan.text }, ...patches];
+  const nodes = castle.nodes.map(({ name, address, vmid, metal }) => ({
+    name,
+    address,
+    ...(!metal && { vmid }),
+  }));
+  const list = (title: string, lines: readonly string[]) =>
+    lines.length === 0 ? [] : ["", title, ...lines.map((line) => `  - ${line}`)];
+  const summary = done
+    ? [
+        `Cluster ${castle.name} is adopted: ${nodes.map(({ name }) => name).join(", ")}. No node was changed.`,
+        ...(plan === undefined
+          ? []
+          : [`Wrote ${file}, ${castle.name}.secrets.age and ${patches.length} patch files.`]),
+      ]
+    : files.map(({ path, text }) => `# --- ${path}\n${text}`);
+  const next =
+    obstacles.length > 0
+      ? "Nothing was changed."
+      : "Nothing was changed. Next: the same command without --dry-run";
+  return {
+    kind: "CastleAdopted",
+    data: { castle: castle.name, done, nodes, files, obstacles, notes, suggestions },
+    text: [
+      ...summary,
+      ...list("Defaults of castle that these nodes do not get; add those that you want:", suggestions),
+      ...list("Good to know:", notes),
+      ...list("The cluster cannot be adopted as it is:", obstacles),
+      ...(done && nodes.some(({ vmid }) => vmid !== undefined) ? FORGET_LINES : []),
+      "",
+      done ? "Next: castle plan, castle backup. To undo this: castle leave" : next,
+    ].join("\n"),
+    exit: obstacles.length > 0 ? 3 : 0,
+  };
+}
+
+const FORGET_LINES = [
+  "",
+  "If Terraform or OpenTofu created the cluster, make it forget the machines, so that it cannot change or destroy them.",
+  "In its folder, stop any automatic apply, and run:",
+  "  (umask 077; terraform state pull > before-castle.tfstate)",
+  "  terraform state list | grep -E '(^|\\.)(proxmox_virtual_environment_vm|proxmox_vm_qemu|talos_[a-z_]+)\\.'",
+  "  terraform state rm 'ADDRESS'    # for each line that belongs to this cluster",
+  "Then delete those resources from its files. Do not run terraform destroy or apply before that.",
+];

@@ -1,0 +1,152 @@
+import { Document, isMap, isScalar, isSeq, visit } from "yaml";
+import type { FoundMachine, MachineSurvey } from "../../machines/adoption.ts";
+import { formatAddress, isUsable, parseAddress, parseCidr } from "../../spec/address.ts";
+import type { MachinePatch } from "../../spec/castle.ts";
+import { getAt, mergeTrees } from "../../spec/config-tree.ts";
+import { API_PORT } from "../../spec/control-planes.ts";
+import { known } from "../../spec/known.ts";
+import { translatePatch } from "../../spec/patch-translation.ts";
+import { isOlder } from "../../support/version.ts";
+import { readComponentImages, readInstallerImage, versionOfImage } from "../../talos/component-images.ts";
+import { splitDocuments } from "../../talos/config-text.ts";
+import { schematicId } from "../../talos/schematic.ts";
+import { draftNodes, findMostCommon } from "./draft-nodes.ts";
+import type { PatchDraft } from "./draft-patches.ts";
+import type { LiveNode } from "./read-nodes.ts";
+
+export interface LiveCluster {
+  readonly nodes: readonly [LiveNode, ...LiveNode[]];
+  readonly survey: MachineSurvey | undefined;
+  /** The section `hypervisor` of a lab, or how to reach Proxmox. Neither: all machines are physical. */
+  readonly lab?: MachinePatch | undefined;
+  readonly proxmox?: MachinePatch | undefined;
+}
+
+/** A setting of the first control plane, by its path in the v1alpha1 document, whichever document has it. */
+export function readSetting({ config }: LiveNode, path: string): unknown {
+  const documents = splitDocuments(config.reveal()).flatMap(translatePatch);
+  return getAt(documents.filter(({ kind }) => kind === undefined).reduce(mergeTrees, {}), path);
+}
+
+/** The cluster's own name, as castle.yaml accepts it. */
+export function readClusterName(node: LiveNode): string {
+  const name = String(readSetting(node, "cluster.clusterName") ?? "").toLowerCase();
+  return (
+    name
+      .replaceAll(/[^a-z0-9]+/g, "-")
+      .slice(0, 52)
+      .replaceAll(/^-|-$/g, "") || "home"
+  );
+}
+
+/** castle.yaml without patches. @param contracts by node name */
+export function draftSections(
+  name: string,
+  cluster: LiveCluster,
+  contracts: ReadonlyMap<string, string>,
+): MachinePatch {
+  const { nodes, survey } = cluster;
+  const machines = [...(survey?.machines.values() ?? [])];
+  const select = <Key extends keyof FoundMachine>(key: Key) =>
+    findMostCommon(machines.map((machine) => machine[key]));
+  const hosts = [...new Set(machines.map(({ host }) => host))].sort();
+  const datastore = cluster.lab === undefined ? select("datastore") : "local-lvm";
+  const proxmox = {
+    ...cluster.proxmox,
+    nodes: hosts,
+    datastore,
+    imageDatastore: survey?.imageDatastore,
+    bridge: select("bridge"),
+  };
+  const extensions = nodes[0].extensions.filter((one) =>
+    nodes.every((node) => node.extensions.includes(one)),
+  );
+  const findNewest = (found: readonly string[]) =>
+    found.toSorted((one, other) => (isOlder(one, other) ? 1 : -1))[0];
+  const servers = nodes.flatMap(
+    ({ config }) => versionOfImage(readComponentImages(config.reveal())["kube-apiserver"] ?? "") ?? [],
+  );
+  return {
+    castle: name,
+    hypervisor: cluster.lab ?? (cluster.proxmox === undefined ? "none" : { proxmox }),
+    network: { ...draftNetwork(nodes[0]), vlan: select("vlan"), mtu: select("mtu") },
+    nodes: draftNodes(nodes, survey?.machines ?? new Map(), { datastore, extensions }),
+    talos: {
+      version: findNewest(nodes.map(({ talos }) => talos)),
+      discovery: readDiscovery(nodes[0]),
+      extensions: extensions.length === 0 ? undefined : extensions,
+    },
+    kubernetes: { version: findNewest(servers) ?? nodes[0].kubelet },
+    adopted: {
+      nodes: Object.fromEntries(
+        nodes.map((node) => [
+          node.name,
+          { contract: contracts.get(node.name) ?? "v1.11", ...draftInstaller(node) },
+        ]),
+      ),
+    },
+  };
+}
+
+function draftNetwork(node: LiveNode): MachinePatch {
+  const { address, prefix, network } = node;
+  const gateway = network.route?.gateway;
+  const cidr = known(parseCidr(`${address}/${prefix}`));
+  const endpoint = readSetting(node, "cluster.controlPlane.endpoint");
+  const vip = network.vips.find((one) => isUsable(cidr, parseAddress(one) ?? 0));
+  const dns = [...new Set(network.nameServers)];
+  return {
+    cidr: `${formatAddress(cidr.base)}/${prefix}`,
+    gateway,
+    vip: vip ?? "off",
+    vipWarden: vip && "off",
+    endpoint: endpoint === `https://${vip ?? address}:${API_PORT}` ? undefined : endpoint,
+    dns: dns.length === 0 || dns.join() === gateway ? undefined : dns,
+  };
+}
+
+function readDiscovery(node: LiveNode): unknown {
+  const document = splitDocuments(node.config.reveal()).find(({ kind }) => kind === "DiscoveryServiceConfig");
+  const section = readSetting(node, "cluster.discovery");
+  const isOn = getAt(section, "enabled") === true && getAt(section, "registries.service.disabled") !== true;
+  if (document === undefined && !isOn) return "off";
+  const endpoint = document?.["endpoint"] ?? getAt(section, "registries.service.endpoint");
+  return endpoint === "https://discovery.talos.dev/" ? undefined : endpoint;
+}
+
+/** The running system decides. The image in the configuration only tells whether it comes from elsewhere. */
+function draftInstaller({ platform, schematic, extensions, config, secureBoot }: LiveNode): MachinePatch {
+  const repository = readInstallerImage(config.reveal())?.replace(/(:[^/@]+)?(@.*)?$/, "");
+  const isPublic =
+    repository === undefined || /^(factory\.talos\.dev|ghcr\.io\/siderolabs)\//.test(repository);
+  const pinned = schematic === undefined || schematic === schematicId(extensions) ? undefined : schematic;
+  if (isPublic || platform === "container") return { platform, schematic: pinned };
+  const factory = /^(.+)\/[-\w]*installer[-\w]*\/[0-9a-f]{64}$/.exec(repository)?.[1];
+  const variant = `${platform}-installer${secureBoot ? "-secureboot" : ""}`;
+  const installer =
+    factory === undefined || schematic === undefined ? repository : `${factory}/${variant}/${schematic}`;
+  return { platform, schematic: pinned, installer };
+}
+
+const COMMENTS: Readonly<Record<string, string>> = {
+  network: "For castle and for new machines. An adopted node keeps the network settings in its own patch.",
+  nodes: "Overrides have what differs from the pool.",
+  adopted: "Only for the machines that castle did not create. An entry has no effect after castle replace.",
+};
+
+export function formatSpec(sections: MachinePatch, references: PatchDraft["references"] = []): string {
+  const document = new Document(sections, { aliasDuplicateObjects: false });
+  for (const [path, reference] of references) document.setIn(path, document.createNode([reference]));
+  visit(document, {
+    Collection: (_key, node, ancestors) => {
+      const isShort = JSON.stringify(node).length < (isSeq(node) ? 100 : 80);
+      const hasScalars = node.items.every((item) => isScalar(isMap(node) ? getAt(item, "value") : item));
+      if (isShort && (isSeq(node) || (hasScalars && ancestors.length > 3))) node.flow = true;
+    },
+  });
+  const text = document.toString({ lineWidth: 0 }).replaceAll(/\[ (.*?) \]/g, "[$1]");
+  return text.replaceAll(
+    /\n(\w+):/g,
+    (_, key: string) => `\n\n${key in COMMENTS ? `# ${COMMENTS[key]}\n` : ""}${key}:`,
+  );
+}

@@ -1,0 +1,37 @@
+import type { Castle } from "../spec/castle.ts";
+
+/** What identifies a running node's machine. MAC addresses are in upper case. */
+export interface NodeCards {
+  readonly name: string;
+  /** Of the card with the node's address. */
+  readonly mac: string;
+  readonly cards: readonly {
+    readonly mac: string;
+    readonly dhcp: boolean;
+    readonly address: string | undefined;
+  }[];
+}
+
+export interface FoundMachine {
+  readonly host: string;
+  readonly bridge: string;
+  readonly datastore: string;
+  readonly vlan: number | undefined;
+  readonly mtu: number | undefined;
+  /** The keys of castle.yaml that describe it, except its datastore. Those below `proxmox` are written as paths. */
+  readonly settings: Readonly<Record<string, unknown>>;
+  /** What a machine that replaces it would lack. */
+  readonly omitted: readonly string[];
+}
+
+/** The machines of a running cluster on a hypervisor. */
+export interface MachineSurvey {
+  /** By node name. */
+  readonly machines: ReadonlyMap<string, FoundMachine>;
+  readonly imageDatastore: string | undefined;
+  /** Compares the machines with a spec, as `castle plan` will. Suggestions are pairs of node name and setting. */
+  review(castle: Castle): {
+    readonly obstacles: readonly string[];
+    readonly suggestions: readonly (readonly [string, string])[];
+  };
+}
