@@ -112,8 +112,9 @@ function describeUsage(
   };
 }
 
-function describePower(name: string, { machines }: Readings): DashboardNode["power"] {
+function describePower(name: string, { machines, status }: Readings): DashboardNode["power"] {
   const known = machines.failed === undefined ? machines.value?.get(name)?.power : undefined;
+  if (known === "unknown") return status.value?.nodes.find((node) => node.name === name)?.machine ?? known;
   return known ?? (isNotRaised({ machines }) ? "missing" : "unknown");
 }
 

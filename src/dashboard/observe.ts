@@ -14,12 +14,14 @@ export function observeFacts(
   const at = now.toISOString();
   switch (source) {
     case "machines":
-      return [...(readings.machines.value ?? [])].map(([object, { power }]) => ({
-        at,
-        kind: "power",
-        object,
-        value: power,
-      }));
+      return [...(readings.machines.value ?? [])]
+        .filter(([, { power }]) => power !== "unknown")
+        .map(([object, { power }]) => ({
+          at,
+          kind: "power",
+          object,
+          value: power,
+        }));
     case "status":
       return observeStatus(readings, now);
     case "boots":

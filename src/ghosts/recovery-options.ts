@@ -1,5 +1,5 @@
 import type { Quorum } from "./quorum.ts";
-import type { MembershipReport } from "./membership-report.ts";
+import type { MembershipReport, NodeReport } from "./membership-report.ts";
 
 /** A command that recovers a cluster after quorum loss, and the data that it loses. */
 export interface RecoveryOption {
@@ -29,12 +29,24 @@ export function findRecoveryOptions(
     ({ machine, answer }) => machine === "running" && (answer === "silent" || answer === "foreign"),
   );
   const first = unresponsive.length > 0 ? "castle down && " : "";
-  const silent = unresponsive.filter(({ answer }) => answer === "silent").map(({ name }) => name);
+  const listSilent = (power: NodeReport["machine"]) =>
+    membership.nodes.flatMap(({ name, machine, answer }) =>
+      machine === power && answer === "silent" ? [name] : [],
+    );
+  const [silent, unknown] = [listSilent("running"), listSilent("unknown")];
   const machines = unresponsive.length > 0 ? "all machines with their system disks, and " : "";
   return [
     ...(enough
       ? [{ command: "castle up", loses: `nothing: it powers on ${off.map(({ name }) => name).join(", ")}` }]
       : []),
+    ...(unknown.length === 0
+      ? []
+      : [
+          {
+            command: "castle ghosts",
+            loses: `nothing: ${unknown.join(", ")} may only be off, so check the power first`,
+          },
+        ]),
     ...(silent.length === 0
       ? []
       : [

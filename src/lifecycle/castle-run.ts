@@ -36,6 +36,10 @@ export interface CastleRun {
     | undefined;
   /** Shows a change that completes "This will …", and returns whether the user agrees. Absent: nobody can. */
   readonly confirm?: ((what: string) => Promise<boolean>) | undefined;
+  /** The same for the disk of a physical machine, which the agreement to another change does not cover. */
+  readonly confirmErase?: CastleRun["confirm"];
+  /** The physical workers that did not respond; `up` adds to them. Undefined: it waits for every node. */
+  readonly absentNodes?: Set<string>;
   /** NAMESPACE/NAME of the PodDisruptionBudgets that a drain may override. */
   readonly ignoredBudgets?: readonly string[] | undefined;
   /** The budgets that had a healthy pod before any of this run's drains. Each drain adds to them. */

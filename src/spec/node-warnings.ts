@@ -1,6 +1,7 @@
 import type { Castle, CastleNode } from "./castle.ts";
 import { controlPlanes } from "./control-planes.ts";
 import { GUEST_AGENT, listContainers } from "./driver.ts";
+import { getArchitecture } from "./metal.ts";
 import type { SpecWarning } from "./warnings.ts";
 
 export function findQuorumOnOneHost(castle: Castle): SpecWarning | undefined {
@@ -58,5 +59,18 @@ export function findHardwareInLab(castle: Castle): SpecWarning | undefined {
     id: "hardware-in-lab",
     message: `a lab accepts these settings, but they have no effect inside its nodes, which are containers: ${keys.join(", ")}`,
     hint: "to run virtual machines, set hypervisor.lab.driver: qemu",
+  };
+}
+
+export function findMixedArchitectures({ nodes, registry }: Castle): SpecWarning | undefined {
+  const built = getArchitecture(nodes[0] ?? {});
+  const others = nodes.filter(
+    (node) => getArchitecture(node) !== built && (node.role === "controlplane" || node.taints.length === 0),
+  );
+  if (registry === undefined || others.length === 0) return undefined;
+  return {
+    id: "mixed-architectures",
+    message: `castle builds sites, its exporter and vip-warden for ${built}, so they cannot run on ${others.map(({ name }) => name).join(", ")}`,
+    hint: "give these workers a taint; with such a control plane, set network.vipWarden: off",
   };
 }

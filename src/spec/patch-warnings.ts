@@ -38,6 +38,7 @@ const RULES: readonly Rule[] = [
     id: "kernel-args-ignored",
     hint: "move the arguments to talos.kernelArgs, which builds them into the image on Proxmox",
     check: (patch, node, castle) =>
+      node.metal === undefined &&
       getList(patch, "machine.install.extraKernelArgs").length > 0 &&
       `machine.install.extraKernelArgs has no effect ${
         isContainer(castle, node)
@@ -53,8 +54,11 @@ const RULES: readonly Rule[] = [
       (getAt(patch, "kind") === "UnattendedInstallConfig" ||
         getAt(patch, "machine.install.diskSelector") !== undefined ||
         (getAt(patch, "machine.install.disk") ?? SYSTEM_DISK_LINK) !== SYSTEM_DISK_LINK) &&
-      node.disks.length + Number(node.storage !== undefined) > 0 &&
-      `the install disk could be a data disk of ${node.name}, so castle replaces it with the system disk`,
+      (node.metal === undefined
+        ? node.disks.length + Number(node.storage !== undefined) > 0 &&
+          `the install disk could be a data disk of ${node.name}, so castle replaces it with the system disk`
+        : node.adopted === undefined &&
+          `castle installs Talos only on the disk that metal.disk selects for ${node.name}`),
   },
   {
     id: "volume-not-encrypted",
@@ -170,7 +174,8 @@ const RULES: readonly Rule[] = [
   {
     id: "patch-pins-installer",
     hint: "set talos.version, talos.extensions and talos.kernelArgs instead",
-    check: (patch) =>
+    check: (patch, node) =>
+      node.metal === undefined &&
       typeof getAt(patch, "machine.install.image") === "string" &&
       "the installer image is used only for upgrades: new machines start from castle's image",
   },

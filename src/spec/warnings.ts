@@ -1,7 +1,12 @@
 import { hasPublicAuthority, isPrivateName } from "./authority.ts";
 import { findBootstrapWarnings } from "./bootstrap-warnings.ts";
 import { apiEndpoint, controlPlanes } from "./control-planes.ts";
-import { findExtensionsInLab, findHardwareInLab, findQuorumOnOneHost } from "./node-warnings.ts";
+import {
+  findExtensionsInLab,
+  findHardwareInLab,
+  findMixedArchitectures,
+  findQuorumOnOneHost,
+} from "./node-warnings.ts";
 import { findPatchedEndpoint } from "./patch-facts.ts";
 import { findPatchWarnings } from "./patch-warnings.ts";
 import type { Castle } from "./castle.ts";
@@ -26,6 +31,7 @@ export function warnings(castle: Castle): readonly SpecWarning[] {
     findSingleEndpoint,
     noWorkers,
     noDiscovery,
+    findMixedArchitectures,
     findExtensionsInLab,
     findHardwareInLab,
     nothingInstalls,

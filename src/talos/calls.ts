@@ -274,6 +274,7 @@ export const calls = {
   reboot: machine<Nothing, ActorResponse>("Reboot"),
   reset: machine<ResetRequest, ActorResponse>("Reset"),
   rollback: machine<Nothing, NodeResponse>("Rollback"),
+  metaWrite: machine<{ readonly key: number; readonly value: Buffer }, NodeResponse>("MetaWrite"),
   serviceList: machine<Nothing, ServiceListResponse>("ServiceList"),
   serviceRestart: machine<{ readonly id: string }, NodeResponse>("ServiceRestart"),
   serviceStart: machine<{ readonly id: string }, NodeResponse>("ServiceStart"),

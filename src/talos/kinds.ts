@@ -114,8 +114,61 @@ export const volumeStatuses: Kind<{
   }),
 };
 
-export const discoveredVolumes: Kind<{ partition_label?: string | undefined }> = {
+/** What Talos has recognized on each disk and partition; the id is the kernel's name. */
+export const discoveredVolumes = {
   namespace: "runtime",
   type: "DiscoveredVolumes.block.talos.dev",
-  spec: z.object({ partition_label: z.string().optional() }),
+  spec: z.object({
+    /** The id of a partition's disk. */
+    parent: z.string().optional(),
+    /** The file system or partition table. */
+    name: z.string().optional(),
+    label: z.coerce.string().optional(),
+    partition_label: z.coerce.string().optional(),
+    size: z.number().optional(),
+  }),
+} satisfies Kind<unknown>;
+
+/** The id is the kernel's name, such as sda. */
+export const blockDisks = {
+  namespace: "runtime",
+  type: "Disks.block.talos.dev",
+  spec: z.object({
+    size: z.number(),
+    readonly: z.boolean().default(false),
+    cdrom: z.boolean().default(false),
+    model: z.coerce.string().optional(),
+    serial: z.coerce.string().optional(),
+    wwid: z.string().optional(),
+    transport: z.string().optional(),
+    symlinks: z.array(z.string()).default([]),
+  }),
+} satisfies Kind<unknown>;
+
+/** The disk with the META partition. A machine without it is not installed. */
+export const systemDisks: Kind<{ diskID: string }> = {
+  namespace: "runtime",
+  type: "SystemDisks.block.talos.dev",
+  spec: z.object({ diskID: z.string() }),
+};
+
+/** The id is the link's name. A physical card has no `kind`. */
+export const networkLinks: Kind<{ hardwareAddr: string; kind: string }> = {
+  namespace: "network",
+  type: "LinkStatuses.net.talos.dev",
+  spec: z.object({ hardwareAddr: z.string().default(""), kind: z.string().default("") }),
+};
+
+/** The keys in the META partition; the id is the key, such as 0x0a. */
+export const metaKeys: Kind<{ value: string }> = {
+  namespace: "runtime",
+  type: "MetaKeys.runtime.talos.dev",
+  spec: z.object({ value: z.string() }),
+};
+
+/** One per node, with the id `securitystate`. */
+export const firmwareStates: Kind<{ secureBoot: boolean }> = {
+  namespace: "runtime",
+  type: "SecurityStates.talos.dev",
+  spec: z.object({ secureBoot: z.boolean() }),
 };

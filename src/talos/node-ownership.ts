@@ -37,6 +37,14 @@ export async function queryOwnership({
     return { kind: "silent", reason: trusted.reason };
   // A foreign node and one in maintenance mode both refuse the credentials; only the latter accepts clients without a
   // certificate.
+  return queryMaintenance(options, settings);
+}
+
+/** Without credentials, every machine that has a configuration is a stranger. */
+export async function queryMaintenance(
+  options: Omit<TalosClientOptions, "credentials">,
+  settings: CallSettings,
+): Promise<Exclude<NodeOwnership, { readonly kind: "ours" }>> {
   const untrusted = await queryStage(new TalosClient(options), settings);
   if (untrusted.kind === "answered") return { kind: "new" };
   return untrusted.code === "talos/not-in-maintenance"

@@ -93,6 +93,11 @@ export async function rollBack(client: TalosClient, settings: CallSettings = {})
   singleResponse(client, "Rollback", await client.call(calls.rollback, {}, settings));
 }
 
+/** A restarting node may be gone before it responds. Its next boot shows whether the request succeeded. */
+export function ignoreLostAnswer(error: unknown): void {
+  if (!(error instanceof CastleError) || error.code !== "talos/unreachable") throw error;
+}
+
 /** Changes with each boot. @throws CastleError talos/… */
 export async function readBootId(client: TalosClient, settings: CallSettings = {}): Promise<string> {
   const [kernel, init] = await Promise.all([

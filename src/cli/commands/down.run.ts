@@ -7,7 +7,9 @@ import { hasContent, readKeptDisks } from "../../lab/kept-data.ts";
 import { findExtraDisks, listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
 import { askProviders } from "../../lifecycle/infrastructure/providers.ts";
 import { deleteVolumes, down } from "../../lifecycle/reset/down.ts";
+import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
+import { listPhysical } from "../../spec/metal.ts";
 import { confirmDeletion, describeDeletion } from "../confirm-deletion.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
@@ -27,6 +29,14 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
   const { castle, env } = castleContext;
   const lab = getLab(castle)?.lab;
   const nothing = { castle: castle.name, machines: [], extraDisks: [], keptDisks: [], deletedDisks: [] };
+  if (castle.hypervisor.kind === "none") {
+    const text = `Cluster ${castle.name} has no machine that castle can delete\n${describeKept(castle)}`;
+    return {
+      kind: "CastleGone",
+      data: { ...nothing, ...listKept(castle), ...(flags.dryRun && { dryRun: true }) },
+      text,
+    };
+  }
   if (lab !== undefined && !(await labExists(context, lab)))
     return formatResult(castleContext, nothing, " already");
   const isDown = lab !== undefined && (await hasOnlyKeptData(context, lab));
@@ -40,7 +50,7 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
   if (flags.dryRun) {
     const disks = { [flags.deleteVolumes ? "deletedDisks" : "keptDisks"]: dataDisks.map(toDiskData) };
     const machines = found.machines.map(({ name }) => name);
-    const data = { ...nothing, ...disks, machines, extraDisks, dryRun: true } as const;
+    const data = { ...nothing, ...disks, machines, ...listKept(castle), extraDisks, dryRun: true } as const;
     return { kind: "CastleGone", data, text: `This would ${describeDeletion(question, extraDisks)}` };
   }
   const deleted = await changeCastle(castleContext, { verb: "down" }, async (run) => ({
@@ -95,6 +105,9 @@ async function confirmDown(context: Context & CastleContext, flags: DownFlags, i
     if (flags.deleteVolumes && yes) context.report({ type: "warning", message: `This will ${volumes}` });
     what.push(volumes);
   }
+  const physical = listKept(context.castle).keptMachines?.join(", ");
+  if (physical !== undefined)
+    what.push(`leave ${physical} running with all data, unless you run castle reset first`);
   const question = addLostVolumes(context, yes, what.join(", and "), lost);
   if (!flags.dryRun) await confirmDeletion(context, yes, question, extraDisks);
   return { ...(await listing), question };
@@ -111,13 +124,29 @@ async function formatResult(
   if (deletedDisks.length > 0) lines.push(`Deleted: ${describeDisks(deletedDisks)}`);
   if (keptDisks.length > 0)
     lines.push(`Kept: ${describeDisks(keptDisks)}. To delete all volumes: castle down --delete-volumes`);
+  const kept = listKept(context.castle);
+  if (kept.keptMachines) lines.push(describeKept(context.castle));
   if (lab !== undefined && (await hasContent(labFoldersFor(context, lab))))
     lines.push(`Kept: the lab's images and Git repositories. To delete them: castle lab down ${lab}`);
   return {
     kind: "CastleGone",
-    data: { ...data, keptDisks: keptDisks.map(toDiskData), deletedDisks: deletedDisks.map(toDiskData) },
+    data: {
+      ...data,
+      ...kept,
+      keptDisks: keptDisks.map(toDiskData),
+      deletedDisks: deletedDisks.map(toDiskData),
+    },
     text: lines.join("\n"),
   };
+}
+
+function listKept(castle: Castle): { readonly keptMachines?: string[] } {
+  const keptMachines = listPhysical(castle).map(({ name }) => name);
+  return keptMachines.length === 0 ? {} : { keptMachines };
+}
+
+function describeKept(castle: Castle): string {
+  return `Kept: the physical machines ${listKept(castle).keptMachines?.join(", ")}, with their configuration and data. To wipe them: castle reset`;
 }
 
 function toDiskData({ node, host, volume, size }: Disk): Disk {

@@ -71,7 +71,10 @@ export const replaceOneNode = createCommand((context, flags: NodeChangeFlags, na
     verb: "replace",
     resolve: (run) => Promise.resolve(getNode(run, name)),
     plan: planReplace,
-    describeLoss: () => `delete ${name} with its system disk and create it again`,
+    describeLoss: ({ machines }) =>
+      machines[0]?.change === "wiped"
+        ? `wipe the system disk of ${name} and add it to the cluster again`
+        : `delete ${name} with its system disk and create it again`,
     operation: replaceNode,
   }),
 );
@@ -86,8 +89,14 @@ export const scale = createCommand((context, flags: ScaleFlags, count?: number) 
     },
     plan: planScale,
     describeLoss: ({ machines }) => {
-      const leaving = machines.flatMap(({ name, change }) => (change === "deleted" ? [name] : []));
-      return leaving.length === 0 ? undefined : `delete ${leaving.join(", ")} with their disks`;
+      const [deleted, wiped] = ["deleted", "wiped"].map((wanted) =>
+        machines.flatMap(({ name, change }) => (change === wanted ? [name] : [])).join(", "),
+      );
+      const losses = [
+        deleted && `delete ${deleted} with their disks`,
+        wiped && `wipe the system disks of ${wiped}`,
+      ];
+      return losses.filter(Boolean).join(", and ") || undefined;
     },
     operation: async (run, edit) => {
       await forgetRemovedSpare(run, edit);
@@ -167,9 +176,11 @@ async function changeNodes<Target extends CastleNode | SpecEdit>(
     const target = await change.resolve(run, { path, text: spec, file: flags.file });
     if ("castle" in target) await assertConfigsValid({ ...castleContext, castle: target.castle });
     const planned = await change.plan(run, target);
-    // These commands delete every existing machine that their plan names.
+    // These commands delete every existing virtual machine that their plan names.
     const known = [...castle.nodes, ...("pruned" in target ? (target.pruned ?? []) : [])];
-    const deleted = known.filter((node) => planned.machines.some(({ name }) => name === node.name));
+    const deleted = known.filter(
+      (node) => !node.metal && planned.machines.some(({ name }) => name === node.name),
+    );
     const renewed = listAdopted({ nodes: deleted }).map(({ name }) => name);
     if (renewed.length > 0 && verb !== "scale")
       await assertConfigsValid({ ...castleContext, castle: withNewMachines(castle, renewed) });
@@ -188,7 +199,7 @@ async function changeNodes<Target extends CastleNode | SpecEdit>(
       plan.extraDisks,
     );
   const start = performance.now();
-  const { result, warnings } = await runUp(castleContext, verb, flags, async (run) => {
+  const { result, warnings, absent } = await runUp(castleContext, verb, flags, async (run) => {
     await assertNoHandEdits(run);
     return operation(run, target);
   });
@@ -196,7 +207,8 @@ async function changeNodes<Target extends CastleNode | SpecEdit>(
     ready: result.ready,
     all: Math.round(performance.now() - start),
   });
-  return { kind, data: { ...data, warnings }, text: [text, ...formatWarnings(warnings)].join("\n") };
+  const summary = absent.length === 0 ? text : text.replace("all nodes", `all nodes but ${absent.join(", ")}`);
+  return { kind, data: { ...data, warnings }, text: [summary, ...formatWarnings(warnings)].join("\n") };
 }
 
 async function previewChange(

@@ -20,9 +20,11 @@ import { renderManifests } from "../../lifecycle/platform/gitops/manifests.ts";
 import { ensureIdentity } from "../../lifecycle/up/identity.ts";
 import { renderBootstrap } from "../../lifecycle/up/pod-network/render.ts";
 import type { Castle } from "../../spec/castle.ts";
+import { listPhysical } from "../../spec/metal.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
+import { locateBootImage } from "../../talos/schematic.ts";
 import { loadAgent } from "../../volumes/agent-bundle.ts";
 import { buildStorageObjects, NAMESPACE_OBJECT } from "../../volumes/storage-class.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
@@ -52,7 +54,7 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
   const folder = resolve(cwd, to);
   const machineFiles = new Map(
     await askProviders({ castle, infrastructure, signal }, async ({ manager }, own) => [
-      ...(manager?.render(own.castle) ?? []),
+      ...(manager === undefined || own.castle.nodes.length === 0 ? [] : manager.render(own.castle)),
     ]),
   );
   const contents = new Map<string, string | Uint8Array>([
@@ -148,13 +150,21 @@ function renderReadme(castle: Castle, certificate: boolean): string {
     ({ name, address }) => `    talosctl apply-config --insecure --nodes ${address} --file ${name}.yaml`,
   );
   const network = renderBootstrap(castle).commands.map((command) => `    ${command}\n`);
+  const physical = listPhysical(castle).map(
+    (
+      node,
+    ) => `\n${node.name} is a physical machine. Boot it from ${locateBootImage(castle, node)}. In ${node.name}.yaml, check
+machine.install.disk, which Talos erases without asking, and select one network card if the machine has several.\n`,
+  );
+  const terraform = `    export PROXMOX_VE_API_TOKEN='USER@REALM!NAME=SECRET'
+${certificate ? '    export SSL_CERT_FILE="$PWD/endpoint.pem"\n' : ""}    terraform init && terraform apply
+`;
+  const hasVms = physical.length < castle.nodes.length;
   return `# Cluster ${castle.name}, rendered
 
-The input of \`castle up\` for Terraform and the nodes. The YAML files and talosconfig contain secrets.
-
-    export PROXMOX_VE_API_TOKEN='USER@REALM!NAME=SECRET'
-${certificate ? '    export SSL_CERT_FILE="$PWD/endpoint.pem"\n' : ""}    terraform init && terraform apply
-${lines.join("\n")}
+The input of \`castle up\` for ${hasVms ? "Terraform and " : ""}the nodes. The YAML files and talosconfig contain secrets.
+${physical.join("")}
+${hasVms ? terraform : ""}${lines.join("\n")}
     export TALOSCONFIG="$PWD/talosconfig"
     talosctl bootstrap --nodes ${first?.address ?? ""}
     talosctl kubeconfig --nodes ${first?.address ?? ""}

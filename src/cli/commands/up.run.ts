@@ -3,6 +3,7 @@ import type { CastleContext } from "../../context/context.ts";
 import { assertSecretsUsable } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { assertAbsentHaveJoined } from "../../lifecycle/infrastructure/physical/absent-nodes.ts";
 import { up, type UpResult } from "../../lifecycle/up/up.ts";
 import { ingressAddress } from "../../platform/pool.ts";
 import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
@@ -41,6 +42,8 @@ interface RaisedCastle {
   readonly result: UpResult;
   readonly warnings: readonly Warning[];
   readonly recovery: readonly string[];
+  /** The physical workers that did not respond. */
+  readonly absent: readonly string[];
 }
 
 /** Creates a cluster after a check of everything that the run needs. @param operation `up`, or one that ends with it */
@@ -52,7 +55,8 @@ export async function runUp(
     installTools,
     timeout,
     agrees = false,
-  }: Omit<RaiseFlags, "file" | "output"> & { readonly agrees?: boolean },
+    yes = agrees,
+  }: Omit<RaiseFlags, "file" | "output"> & Partial<YesFlags> & { readonly agrees?: boolean },
   operation: (run: CastleRun) => Promise<UpResult>,
 ): Promise<RaisedCastle> {
   const { report, warnings } = collectWarnings(context.report);
@@ -64,18 +68,33 @@ export async function runUp(
     report({ type: "warning", message, ...(hint === undefined ? {} : { hint }) });
   }
   await Promise.all([assertSecretsUsable(collecting), warnOfTrackedKeys(collecting)]);
-  const confirm = (what: string) => {
-    if (agrees) report({ type: "warning", message: `This will ${what}` });
-    return agrees ? Promise.resolve(true) : askYesNo(context, `This will ${what}. Continue?`);
+  const ask = (hasAgreed: boolean) => (what: string) => {
+    if (hasAgreed) report({ type: "warning", message: `This will ${what}` });
+    return hasAgreed ? Promise.resolve(true) : askYesNo(context, `This will ${what}. Continue?`);
   };
   const failed = new AbortController();
   const signal = AbortSignal.any([context.signal, failed.signal]);
   // The machines boot while the platform's parts are still being built.
   const { platform } = await ensurePrerequisites({ ...collecting, signal }, installTools);
   try {
-    const result = await changeCastle(collecting, { verb, overwrite, timeout, confirm }, operation);
+    const absentNodes = new Set<string>();
+    const result = await changeCastle(
+      collecting,
+      { verb, overwrite, timeout, confirm: ask(agrees) },
+      async (locked) => {
+        const run = { ...locked, absentNodes, confirmErase: ask(yes) };
+        const raised = await operation(run);
+        await assertAbsentHaveJoined(run);
+        return raised;
+      },
+    );
     await platform;
-    return { result, warnings, recovery: verb === "up" ? await takeRecoveryList(context) : [] };
+    return {
+      result,
+      warnings,
+      absent: [...absentNodes],
+      recovery: verb === "up" ? await takeRecoveryList(context) : [],
+    };
   } catch (error) {
     failed.abort();
     await platform.catch(() => undefined);
@@ -85,11 +104,12 @@ export async function runUp(
 
 export function formatUpResult(
   { castle }: CastleContext,
-  { result, warnings, recovery }: RaisedCastle,
+  { result, warnings, recovery, absent }: RaisedCastle,
 ): ResultOf<"CastleRaised"> {
   const { name, network, nodes, sites = [] } = castle;
   const { platform, ...milliseconds } = result;
   const ingress = platform === undefined ? undefined : ingressAddress(castle);
+  const ready = nodes.length - absent.length;
   const urls = platform?.urls ?? [];
   return {
     kind: "CastleRaised",
@@ -111,7 +131,8 @@ export function formatUpResult(
       milliseconds: { ...milliseconds, ...(platform === undefined ? {} : { pages: platform.pages }) },
     },
     text: [
-      `Cluster ${name} is up: ${nodes.length} ${nodes.length === 1 ? "node" : "nodes"} Ready behind ${apiAddress({ network, nodes })} after ${formatElapsed(result.ready)} (API after ${formatElapsed(result.api)}).`,
+      `Cluster ${name} is up: ${ready} ${ready === 1 ? "node" : "nodes"} Ready behind ${apiAddress({ network, nodes })} after ${formatElapsed(result.ready)} (API after ${formatElapsed(result.api)}).`,
+      ...absent.map((node) => `${node} did not respond and was left as it is. Run castle up when it is on.`),
       ...(platform === undefined
         ? []
         : [`Flux runs ${platform.revision}; sites ready after ${formatElapsed(platform.pages)}:`]),

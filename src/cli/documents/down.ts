@@ -15,6 +15,10 @@ export const downDocuments = {
     .object({
       castle: z.string(),
       machines: z.array(z.string()),
+      keptMachines: z
+        .array(z.string())
+        .optional()
+        .meta({ description: "The physical machines, which keep running" }),
       extraDisks,
       keptDisks: storedDisks,
       deletedDisks: storedDisks,

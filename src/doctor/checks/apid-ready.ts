@@ -12,7 +12,9 @@ export const apidReady: Check = {
               severity: "critical" as const,
               object: node.name,
               message: `its machine API does not respond: ${silent}`,
-              fix: "castle status shows whether its machine is on",
+              fix: node.metal
+                ? "switch the machine on, or check its screen and its network cable"
+                : "castle status shows whether its machine is on",
             },
           ],
     ),

@@ -67,8 +67,14 @@ export const infraErrors = {
   },
   "infra/unmanaged-machine": {
     exit: 1,
-    meaning: "The provider of a pool cannot create, delete, or power its machines.",
+    meaning: "castle cannot create, delete, move, or power a physical machine.",
   },
+  "infra/install-refused": {
+    exit: 1,
+    meaning:
+      "Talos was not installed, because the disks or other hardware of a physical machine do not match castle.yaml.",
+  },
+  "infra/install-failed": { exit: 1, meaning: "A physical machine did not finish installing Talos." },
   "infra/preflight": {
     exit: 1,
     meaning: "The hypervisor failed the preflight checks.",

@@ -5,6 +5,7 @@ import { isSecretName, type SecretValues } from "../../secrets/store.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { PhysicalInstaller } from "../infrastructure/physical/installer.ts";
 import { bootstrapOnce } from "../up/bootstrap.ts";
 import { configureNode } from "../up/configure-node.ts";
 import { JoinQueue } from "../up/join-queue.ts";
@@ -86,7 +87,11 @@ async function startControlPlane(run: CastleRun): Promise<{ clients: NodeClients
     await runStep(report, { id: "recover", title: "etcd restored from the snapshot" }, async () => {
       const joinQueue = new JoinQueue(run, clients);
       for (const node of controlPlanes(castle)) {
-        await configureNode({ run, clients, joinQueue }, node, getNodeConfig({ configs }, node));
+        await configureNode(
+          { run, clients, installer: new PhysicalInstaller(run), joinQueue },
+          node,
+          getNodeConfig({ configs }, node),
+        );
       }
       await bootstrapOnce(run, clients, true);
       return waitForVoters(run, clients);

@@ -1,3 +1,4 @@
+import { CastleError } from "../../errors/castle-error.ts";
 import type { Cure, AssessedGhost } from "../../ghosts/ghost.ts";
 import type { MembershipReport } from "../../ghosts/membership-report.ts";
 import { runStep, type StepResult } from "../../journal/step.ts";
@@ -9,6 +10,8 @@ import type { CastleRun } from "../castle-run.ts";
 import { assertAddressesSurviveWipe } from "../infrastructure/adopted-machines.ts";
 import { assertNoExtraDisks } from "../infrastructure/data-disks.ts";
 import { assertQuorumSafe } from "../infrastructure/etcd/quorum-guard.ts";
+import { explainForeign, PhysicalInstaller } from "../infrastructure/physical/installer.ts";
+import { keepAddress } from "../infrastructure/physical/keep-address.ts";
 import { resolveZones } from "../infrastructure/zones.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { forgetInDiscovery, readDiscoveryMembers } from "../infrastructure/discovery.ts";
@@ -65,10 +68,13 @@ async function applyCureStep(
     case "wipe-etcd":
       await wipeAndRejoin(run, access, getNode(run, cure.node));
       return;
-    case "reprovision":
-      await assertNoExtraDisks(run, getNode(run, cure.node));
-      await removeForReplacement(run, access, getNode(run, cure.node));
+    case "reprovision": {
+      const node = getNode(run, cure.node);
+      if (node.metal !== undefined) throw new CastleError("lifecycle/foreign-node", explainForeign(node));
+      await assertNoExtraDisks(run, node);
+      await removeForReplacement(run, access, node);
       return;
+    }
     case "delete-node": {
       const step = { id: `node-${cure.node}`, title: `Node ${cure.node} deleted from Kubernetes` };
       await runStep(report, step, async () => {
@@ -132,7 +138,7 @@ export async function wipeAndRejoin(run: CastleRun, access: ClusterAccess, node:
     const joinQueue = new JoinQueue(run, clients);
     joinQueue.markEstablished();
     const configured = await configureNode(
-      { run, clients, joinQueue },
+      { run, clients, joinQueue, installer: new PhysicalInstaller(run) },
       node,
       getNodeConfig({ configs }, node),
     );
@@ -160,6 +166,7 @@ async function wipe(
   const found = await queryOwnership({ endpoint, name: node.name, credentials, signal: run.signal });
   if (found.kind === "ours") {
     await assertAddressesSurviveWipe(run, [node]);
+    await keepAddress(run, clients, node);
     await wipeNode({ run, clients, power }, node);
   }
   await waitUntilWiped({ run, clients, power }, node);

@@ -1,5 +1,7 @@
 import type { Report } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { PhysicalInstaller } from "./physical/installer.ts";
 
 type NodeState = "made" | "booting" | "configured";
 
@@ -12,6 +14,7 @@ export class MachineStartup {
   readonly #running = new Map<string, Promise<void>>();
   readonly #starts = new Map<string, () => void>();
   readonly #report: Report;
+  #installer: PhysicalInstaller | undefined;
 
   constructor(nodes: readonly CastleNode[], report: Report) {
     for (const { name } of nodes) {
@@ -19,6 +22,11 @@ export class MachineStartup {
       this.#running.set(name, new Promise<void>((resolve) => this.#starts.set(name, resolve)));
     }
     this.#report = report;
+  }
+
+  /** One for all phases, so that it knows what the user has agreed to. */
+  getInstaller(run: CastleRun): PhysicalInstaller {
+    return (this.#installer ??= new PhysicalInstaller(run));
   }
 
   /** Resolves once the node's machine is running. */

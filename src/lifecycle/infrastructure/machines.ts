@@ -14,12 +14,13 @@ import type {
   ChangeOptions,
   Machine,
   MachinePlan,
-  MachineProvider,
-  MachineQuery,
   ShutdownOptions,
 } from "../../machines/provider.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
+import { listPhysical } from "../../spec/metal.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { planPhysical } from "./physical/installer.ts";
 import { askProviders, getShare, type MachineSources, selectNodes, unmanagedError } from "./providers.ts";
 
 /** The machines that are marked as the cluster's, and copies of them. */
@@ -29,14 +30,13 @@ export function listMachines(run: MachineSources): Promise<readonly Machine[]> {
 
 /** The changes that `ensureMachines` would make. */
 export async function planMachines(run: CastleRun): Promise<MachinePlan> {
-  const plans = await askProviders(run, async (provider, own) => {
-    if (provider.manager !== undefined) return [await provider.manager.plan(own)];
-    const missing = await findMissingNodes(provider, own);
-    const faults = missing
-      .map((node) => unmanagedError("create", node))
-      .map(({ message, hint = "" }) => ({ message, hint }));
-    return [{ machines: { ...EMPTY_PLAN, clean: faults.length === 0 }, faults }];
-  });
+  const [managed, physical] = await Promise.all([
+    askProviders(run, async ({ manager }, own) =>
+      manager === undefined || own.castle.nodes.length === 0 ? [] : [await manager.plan(own)],
+    ),
+    planPhysical(run),
+  ]);
+  const plans = [...managed, physical];
   return {
     machines: plans.map(({ machines }) => machines).reduce(mergePlans),
     faults: plans.flatMap(({ faults }) => faults),
@@ -54,31 +54,24 @@ export async function ensureMachines(
   secrets: Promise<unknown>,
   onRunning: ApplyHooks["onRunning"] = () => undefined,
 ): Promise<StepResult & { plan: PlanSummary }> {
-  const plans = await askProviders(run, async (provider, own) => {
-    const check = () => assertAddressesFree(run, own.castle.nodes);
-    if (provider.manager !== undefined)
-      return [await provider.manager.apply(own, { check, after: secrets, onRunning })];
-    const [missing] = await findMissingNodes(provider, own);
-    if (missing !== undefined) throw unmanagedError("create", missing);
-    onRunning(own.castle.nodes.map(({ name }) => name));
-    return [EMPTY_PLAN];
+  const plans = await askProviders(run, async ({ manager }, own) => {
+    const { nodes } = own.castle;
+    if (nodes.length === 0) return [];
+    if (manager !== undefined)
+      return [
+        await manager.apply(own, { check: () => assertAddressesFree(run, nodes), after: secrets, onRunning }),
+      ];
+    onRunning(nodes.map(({ name }) => name));
+    return [];
   });
-  const plan = plans.reduce(mergePlans);
+  const plan = plans.reduce(mergePlans, EMPTY_PLAN);
   const incomplete = plan.updates.some(({ restarts }) => restarts) || (plan.conflicts ?? []).length > 0;
   return { detail: describePlan(plan), incomplete, plan };
 }
 
-async function findMissingNodes(
-  provider: MachineProvider,
-  query: MachineQuery,
-): Promise<readonly CastleNode[]> {
-  const machines = await provider.list(query);
-  return query.castle.nodes.filter((node) => machines.every(({ vmid }) => vmid !== node.vmid));
-}
-
 /**
  * Checks that the providers can delete these machines, and create those that the cluster needs afterward.
- * @throws CastleError infra/host-offline, infra/preflight, infra/image-factory, infra/unmanaged-machine
+ * @throws CastleError infra/host-offline, infra/preflight, infra/image-factory
  */
 export async function assertHypervisorReady(
   run: CastleRun,
@@ -91,8 +84,7 @@ export async function assertHypervisorReady(
       selectNodes(run, provider, leaving),
       selectNodes(run, provider, raised),
     ]);
-    if (provider.manager === undefined && deleted[0] !== undefined)
-      throw unmanagedError("delete", deleted[0]);
+    if (deleted.length + nodes.length === 0) return;
     await provider.manager?.assertReady({ ...own, castle: { ...run.castle, nodes } }, deleted);
   });
 }
@@ -129,10 +121,10 @@ export async function planMachineChange(
   return provider.manager?.planChange(own, node, options);
 }
 
-/** @throws CastleError infra/machine-locked, infra/preflight, infra/unmanaged-machine */
+/** @throws CastleError infra/machine-locked, infra/preflight */
 export async function assertMachineRestartable(run: CastleRun, node: CastleNode): Promise<void> {
-  const { manager, own } = await getManager(run, node);
-  await manager.assertRestartable(own, node);
+  const { provider, run: own } = await getShare(run, node);
+  await provider.manager?.assertRestartable(own, node);
 }
 
 /**
@@ -179,6 +171,7 @@ async function getManager(run: CastleRun, node: CastleNode) {
  */
 export async function updateImage(run: CastleRun): Promise<void> {
   const { castle, report, signal } = run;
+  if (listPhysical(castle).length === castle.nodes.length) return;
   try {
     await runStep(report, { id: "machines", title: "Talos image for new machines" }, async () => {
       await askProviders(run, ({ manager }, own) => manager?.updateImage(own));
@@ -199,7 +192,9 @@ async function assertAddressesFree(run: CastleRun, nodes: readonly CastleNode[])
   const machines = await listMachines(run);
   const exists = (vmid: number) => machines.some((machine) => machine.vmid === vmid);
   const missing = nodes.filter(({ vmid }) => !exists(vmid));
-  const anyControlPlane = castle.nodes.some(({ role, vmid }) => role === "controlplane" && exists(vmid));
+  const anyControlPlane = controlPlanes(castle).some(
+    ({ metal, vmid }) => metal !== undefined || exists(vmid),
+  );
   const wanted = [
     ...missing.map(({ name, address }) => ({ who: name, address })),
     ...(anyControlPlane || castle.network.vip === undefined

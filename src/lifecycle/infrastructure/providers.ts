@@ -56,7 +56,7 @@ export async function askProviders<Run extends MachineSources, T>(
 /** @param action completes "castle cannot …" */
 export function unmanagedError(action: string, { name }: Pick<CastleNode, "name">): CastleError {
   return new CastleError("infra/unmanaged-machine", {
-    message: `castle cannot ${action} ${name}, because it does not manage that machine`,
+    message: `castle cannot ${action} ${name}, because it is a physical machine`,
     hint: `${action} the machine yourself, then run the same command again`,
   });
 }

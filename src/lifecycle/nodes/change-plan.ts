@@ -17,7 +17,7 @@ import { checkLeavingDisks } from "./data-guard.ts";
 import { findAddedNodes, findRemovedNodes, includePruned } from "./scale.ts";
 import { type OccupiedAddress, findOccupiedAddresses } from "./occupied-addresses.ts";
 import { type ChangedRecord, findChangedRecords } from "../platform/dns-records.ts";
-import { changesNodeAddresses } from "./shift.ts";
+import { assertMovable, changesNodeAddresses } from "./shift.ts";
 import type { SpecEdit } from "./spec-edit.ts";
 import { listLostVolumes } from "../../volumes/foreign.ts";
 
@@ -59,7 +59,7 @@ export async function planReplace(run: CastleRun, node: CastleNode): Promise<Nod
     { node, kind: "remove" },
     { node, kind: "add" },
   ]);
-  const machines = [{ name: node.name, address: node.address, change: "made anew" as const }];
+  const machines = [planMachine("made anew")(node)];
   return { ...NOTHING, ...(await planVolumesLost(run, [node])), machines, votes, allowed: allowed(votes) };
 }
 
@@ -83,13 +83,19 @@ export async function planScale(listed: CastleRun, edit: SpecEdit): Promise<Node
 }
 
 function planMachine(change: PlannedMachine["change"]) {
-  return ({ name, address }: CastleNode): PlannedMachine => ({ name, address, change });
+  const ofPhysical = change === "deleted" || change === "made anew" ? "wiped" : change;
+  return ({ name, address, metal }: CastleNode): PlannedMachine => ({
+    name,
+    address,
+    change: metal ? ofPhysical : change,
+  });
 }
 
 /** If the API does not respond, a note says that the volumes are unknown. */
 export async function planShift(run: CastleRun, edit: SpecEdit): Promise<NodeChangePlan> {
   const { castle } = run;
   const moves = changesNodeAddresses(run, edit);
+  if (moves) assertMovable(castle);
   const [occupied, { votes, lost, notes }] = await Promise.all([
     findOccupiedAddresses(run, edit.castle),
     moves && (await hasCredentials(run))

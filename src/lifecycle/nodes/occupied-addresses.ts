@@ -82,5 +82,7 @@ async function findOwnServices(
   const cards = new Set(castle.nodes.map(({ mac }) => mac));
   const holders = await infrastructure.holders(pooled, signal);
   // If the MAC addresses are unknown, the spec decides: the pool belongs to the cluster.
-  return new Set(pooled.filter((address) => (holders?.get(address) ?? []).every((mac) => cards.has(mac))));
+  return new Set(
+    pooled.filter((address) => (holders?.get(address) ?? []).every((mac) => cards.has(mac) || cards.has(""))),
+  );
 }

@@ -1,6 +1,6 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
-import { runStep } from "../../journal/step.ts";
+import { runStep, type StepResult } from "../../journal/step.ts";
 import { cordon, deleteNode } from "../../kubernetes/node-removal.ts";
 import type { Step } from "../../quorum/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
@@ -15,8 +15,10 @@ import { type EtcdMembership, findMember } from "../infrastructure/etcd/membersh
 import { assertQuorumSafe } from "../infrastructure/etcd/quorum-guard.ts";
 import { waitUntilRemoved } from "../infrastructure/etcd/remove-member.ts";
 import { deleteMachines } from "../infrastructure/machines.ts";
+import { keepAddress } from "../infrastructure/physical/keep-address.ts";
 import { shutDownStorageNodes } from "../infrastructure/shut-down.ts";
 import { handOverVip } from "../infrastructure/vip-holder.ts";
+import { waitUntilWiped, wipeNode } from "../reset/wipe-node.ts";
 
 /** Milliseconds for the ingress, and then for the other pods, to move before their node is removed anyway. */
 const DRAIN_TIMEOUT_MS = 20_000;
@@ -25,7 +27,7 @@ const LEAVE_TIMEOUT_MS = 20_000;
 
 /**
  * Removes a node and every record of it: its pods and the VIP move, its etcd member, its Node and its machine with the
- * disk are deleted, and it is removed from discovery. The node itself need not respond. Finished steps are skipped, so
+ * disk are deleted, and it is removed from discovery. A physical machine is wiped instead. The node itself need not respond. Finished steps are skipped, so
  * that the next run resumes an interrupted removal.
  * @throws CastleError lifecycle/quorum before anything is touched
  */
@@ -38,6 +40,7 @@ export async function removeNode(run: CastleRun, access: ClusterAccess, node: Ca
     await assertQuorumSafe(run, access.clients, { what: `Removing ${name}`, step: removalStep(node) });
   }
   if (isAlive) {
+    await keepAddress(run, access.clients, node);
     await runStep(run.report, { id: `drain-${name}`, title: `${name}: pods evicted` }, () =>
       drainNode(run, access, name),
     );
@@ -56,7 +59,9 @@ export async function removeNode(run: CastleRun, access: ClusterAccess, node: Ca
   await runStep(run.report, { id: `node-${name}`, title: `${name}: Node deleted` }, () =>
     deleteKubernetesNode(run, access, name),
   );
-  await runStep(run.report, { id: `machine-${name}`, title: `${name}: machine deleted` }, async () => {
+  const title = `${name}: machine ${node.metal ? "wiped" : "deleted"}`;
+  await runStep(run.report, { id: `machine-${name}`, title }, async () => {
+    if (node.metal !== undefined) return wipePhysical(run, access, node);
     const gone = await deleteMachines(run, `machine-${name}`, [node]);
     const detail = node.storage === undefined ? "with its disk" : "with its system disk";
     return { detail: gone.length === 0 ? "not found" : detail };
@@ -66,6 +71,27 @@ export async function removeNode(run: CastleRun, access: ClusterAccess, node: Ca
     await deleteKubernetesNode(run, access, name);
     return forgetInDiscovery(run, access.clients, node);
   });
+}
+
+/** Leaves the machine in maintenance mode, with Talos and its other disks. */
+async function wipePhysical(run: CastleRun, access: ClusterAccess, node: CastleNode): Promise<StepResult> {
+  const context = { ...access, run };
+  const found = await queryNode(run, access, node);
+  if (found === "ours") {
+    await keepAddress(run, access.clients, node);
+    await wipeNode(context, node);
+    await waitUntilWiped(context, node);
+  }
+  if (found === "ours" || found === "new")
+    return { detail: `it waits in maintenance mode at ${node.address}` };
+  if (found === "silent") {
+    run.report({
+      type: "warning",
+      message: `${node.name} does not respond, so it was not wiped: its disk has the cluster's credentials, and it rejoins if it starts`,
+      hint: 'select "Reset Talos installation" in its boot menu',
+    });
+  }
+  return { detail: "not wiped", incomplete: true };
 }
 
 /** The removal as a step for etcd; undefined if the node is no longer a member. */
@@ -82,7 +108,7 @@ export async function queryNode(
   { clients, power }: Pick<ClusterAccess, "clients" | "power">,
   node: CastleNode,
 ): Promise<NodeOwnership["kind"] | "off"> {
-  if ((await power.state(node)) !== "running") return "off";
+  if (node.metal === undefined && (await power.state(node)) !== "running") return "off";
   const { credentials } = clients;
   const endpoint = await clients.endpoint(node);
   return (await queryOwnership({ endpoint, name: node.name, credentials, signal })).kind;

@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
+import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
 import type { Castle } from "../../spec/castle.ts";
+import { listPhysical } from "../../spec/metal.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { changeLedger, releaseLeases } from "../infrastructure/ledger/ledger.ts";
 import { assertHypervisorReady, deleteMachines } from "../infrastructure/machines.ts";
@@ -24,6 +26,7 @@ export async function shiftCastle(run: CastleRun, edit: SpecEdit): Promise<UpRes
   // A changed pool is checked too. If the spec is already edited, an earlier shift did this.
   if (edit.text !== edit.before) await assertAddressesFree(run, edit.castle);
   if (changesNodeAddresses(run, edit)) {
+    assertMovable(run.castle);
     await assertHypervisorReady(run, run.castle.nodes, run.castle.nodes);
     if ((await run.store.get("talosconfig")) !== undefined) {
       await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
@@ -41,6 +44,16 @@ export async function shiftCastle(run: CastleRun, edit: SpecEdit): Promise<UpRes
     return { detail: edit.text === edit.before ? "unchanged" : "edited" };
   });
   return up(runForCastle(run, edit));
+}
+
+/** @throws CastleError infra/unmanaged-machine */
+export function assertMovable(castle: Castle): void {
+  const names = listPhysical(castle).map(({ name }) => name);
+  if (names.length === 0) return;
+  throw new CastleError("infra/unmanaged-machine", {
+    message: `castle cannot change the address of a physical machine: ${names.join(", ")}`,
+    hint: 'nothing was changed; see "Change addresses" in docs/physical-machines.md',
+  });
 }
 
 /** A changed pool alone is no reason to wipe anything. */

@@ -79,7 +79,9 @@ export async function readCastleStatus(sources: StatusSources): Promise<CastleSt
       pool: node.pool,
       address: node.address,
       host: node.host,
-      machine: machines?.get(node.name) ?? "unknown",
+      // A physical machine shows its power only by responding.
+      machine:
+        node.metal && state && state.stage !== "silent" ? "running" : (machines?.get(node.name) ?? "unknown"),
       talos: state?.stage ?? "unknown",
       talosVersion: state?.version,
       etcd: member,

@@ -1,10 +1,14 @@
 import type { Castle, CastleNode } from "../../spec/castle.ts";
-import { ownImage } from "../../spec/defaults.ts";
+import { LAB_HOSTS, ownImage } from "../../spec/defaults.ts";
 import { listContainers } from "../../spec/driver.ts";
+import { deriveMac, hostOf } from "../../spec/identity.ts";
 import { versions } from "../../versions.ts";
 import { throwawayHypervisor } from "../throwaway-hypervisor.ts";
 import type { Versions } from "../../spec/versions.ts";
 import { selectPortable } from "./portable-patches.ts";
+
+/** For the containers that stand for physical machines. */
+const FIRST_VM_ID = 100;
 
 /**
  * The same cluster in a separate lab: the same nodes under the same names and addresses, so that every object of its
@@ -12,7 +16,19 @@ import { selectPortable } from "./portable-patches.ts";
  */
 export function createTwinSpec(castle: Castle, running: Versions): Castle {
   const { name, network, hypervisor, talos } = castle;
-  const nodes = castle.nodes.map(({ adopted: _adopted, proxmox: _proxmox, ...node }) => node);
+  const hosts = hypervisor.kind === "none" ? LAB_HOSTS : hypervisor.hosts;
+  const taken = new Set(castle.nodes.map(({ vmid }) => vmid));
+  let vmid = FIRST_VM_ID;
+  const nodes = castle.nodes.map(({ adopted: _adopted, proxmox: _proxmox, metal, ...node }, index) => {
+    if (metal === undefined) return node;
+    while (taken.has(vmid)) vmid++;
+    return {
+      ...node,
+      vmid: vmid++,
+      mac: node.mac || deriveMac(name, node.name),
+      host: hostOf(hosts, node.role, index),
+    };
+  });
   // The copy consists of containers.
   const isPortable = listContainers(castle).length === nodes.length;
   const { cidr, prefix, gateway, vip, endpoint, vipWarden, cni, kubeProxy, coreDns } = network;
@@ -37,7 +53,7 @@ export function createTwinSpec(castle: Castle, running: Versions): Castle {
       ...(isPortable ? node : keepPortablePatches(node)),
       extensions: [],
     })),
-    hypervisor: throwawayHypervisor(castle, { purpose: "twin", hosts: hypervisor.hosts }),
+    hypervisor: throwawayHypervisor(castle, { purpose: "twin", hosts }),
     talos: {
       version: running.talos,
       patches: isPortable ? talos.patches : selectPortable(talos.patches),

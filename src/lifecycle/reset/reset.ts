@@ -1,13 +1,15 @@
 import { runStep } from "../../journal/step.ts";
+import { listPhysical } from "../../spec/metal.ts";
 import { assertAddressesSurviveWipe } from "../infrastructure/adopted-machines.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
+import { keepAddress } from "../infrastructure/physical/keep-address.ts";
 import { askProviders } from "../infrastructure/providers.ts";
 import { failFast } from "../up/fail-fast.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { assessStep } from "../../quorum/plan.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { clearLedger, changeLedger } from "../infrastructure/ledger/ledger.ts";
+import { changeLedger, clearLedger, releaseLeases } from "../infrastructure/ledger/ledger.ts";
 import { forgetCastle } from "../infrastructure/discovery.ts";
 import { readEtcdMembership } from "../infrastructure/etcd/membership.ts";
 import { waitUntilWiped, type NodeContent, waitForNode, wipeNode } from "./wipe-node.ts";
@@ -57,6 +59,7 @@ export async function reset(original: CastleRun): Promise<ResetOutcome> {
       };
     });
     const ours = castle.nodes.filter(({ name }) => found.get(name) === "ours");
+    await all(...ours.map((node) => keepAddress(run, clients, node)));
     await saveVolumesBeforeWipe(run, ours.length > 0);
     await runStep(report, { id: "wipe", title: "All nodes wiped in parallel" }, async () => {
       await all(...ours.map((node) => wipeNode({ run, clients, power }, node)));
@@ -72,6 +75,7 @@ export async function reset(original: CastleRun): Promise<ResetOutcome> {
   } finally {
     clients.close();
   }
-  await changeLedger(original.home, clearLedger);
+  // The owner of an empty physical machine may give it another address.
+  await changeLedger(original.home, (ledger) => releaseLeases(clearLedger(ledger), listPhysical(castle)));
   return Object.fromEntries([...found].map(([name, content]) => [name, OUTCOMES[content]]));
 }

@@ -12,6 +12,7 @@ import { listResources } from "../../talos/resources.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { describeConsole } from "../infrastructure/console-hint.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
+import { explainForeign } from "../infrastructure/physical/installer.ts";
 import type { PowerControl } from "../infrastructure/power-control.ts";
 
 export interface WipeContext {
@@ -21,7 +22,7 @@ export interface WipeContext {
 }
 
 /**
- * The partitions with a cluster's data. The boot partitions stay, so that a virtual machine boots into maintenance mode.
+ * The partitions with a cluster's data. The boot partitions stay, so that a machine boots into maintenance mode.
  * Talos wipes in this order. STATE is last, because a node without it counts as empty.
  */
 const PARTITIONS = ["EPHEMERAL", "STATE"] as const;
@@ -118,6 +119,7 @@ function foreignNodeError(node: CastleNode): CastleError {
   return new CastleError("lifecycle/foreign-node", {
     message: `${node.name} (${node.address}) was configured with different secrets, so castle cannot reset it`,
     hint: "check that no other machine has this address, and restore the secret store's file if it was lost; otherwise castle down deletes all machines with their system disks",
+    ...(node.metal && explainForeign(node)),
     details: { node: node.name, address: node.address },
   });
 }
@@ -127,9 +129,12 @@ function unreachableError(
   node: CastleNode,
   reason: string,
 ): CastleError {
+  const remedy = node.metal
+    ? "remove it from castle.yaml"
+    : "castle down deletes all machines with their system disks";
   return new CastleError("talos/unreachable", {
     message: `${node.name} (${node.address}) did not respond within ${timeout / 1000} s, so it could not be wiped: ${reason}`,
-    hint: `${describeConsole(castle, node)}; run the same command again; if the node is broken, castle down deletes all machines with their system disks`,
+    hint: `${describeConsole(castle, node)}; run the same command again; if the node is broken, ${remedy}`,
     details: { node: node.name, address: node.address },
   });
 }

@@ -3,20 +3,21 @@ import type { StepResult } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { activeConfig } from "../../talos/active-config.ts";
-import { applyConfig, shutdown } from "../../talos/machine.ts";
+import { applyConfig } from "../../talos/machine.ts";
 import { getService, restartService } from "../../talos/services.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { listCordoned, uncordonNode } from "../drain/cordon.ts";
 import { drainAndRestart } from "../drain/node-network.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { assertInterruptible } from "../infrastructure/etcd/quorum-guard.ts";
-import { applyMachineChange, assertMachineRestartable } from "../infrastructure/machines.ts";
+import { assertMachineRestartable } from "../infrastructure/machines.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { openApiWithout, openDirectApi } from "../infrastructure/direct-api.ts";
 import { compareConfigs } from "./config-diff.ts";
 import type { NodeChange } from "./node-change.ts";
 import { type NodeCheck, readPassedChecks, waitForChecks } from "./node-health.ts";
 import { tryConfig } from "./try-config.ts";
+import { restartMachine } from "./restart-machine.ts";
 
 /** Talos restarts services a moment after it has accepted a change. */
 const STABLE_PERIOD_MS = 4_000;
@@ -76,13 +77,7 @@ export async function changeNode(
     await guard();
     await sendConfig(context, node, change);
     run.report({ type: "progress", id: step, message: "restarting" });
-    // Talos shuts down first, which releases the VIP and stops etcd.
-    const askGuest = async () => shutdown(await clients.trusted(node), { signal: run.signal });
-    await applyMachineChange(run, node, {
-      guestAgent: change.guestAgent,
-      askGuest,
-      timeout: SHUTDOWN_TIMEOUT_MS,
-    });
+    await restartMachine(run, clients, node, { guestAgent: change.guestAgent, timeout: SHUTDOWN_TIMEOUT_MS });
     await verify();
   });
 }

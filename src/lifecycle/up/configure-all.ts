@@ -3,6 +3,7 @@ import type { CastleNode, Role } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { MachineStartup } from "../infrastructure/machine-startup.ts";
 import { updateEmptyMachine } from "../infrastructure/machines.ts";
+import { markIfAbsent, omitAbsent } from "../infrastructure/physical/absent-nodes.ts";
 import { PowerControl } from "../infrastructure/power-control.ts";
 import { FoundControlPlanes } from "./bootstrap.ts";
 import { type ConfigureContext, configureNode } from "./configure-node.ts";
@@ -49,11 +50,16 @@ export class NodeConfiguration {
         new: nodes.length,
         changed: first.changed + second.changed,
         deferred: first.deferred + second.deferred,
+        "not responding": this.#run.absentNodes?.size ?? 0,
       };
       const parts = Object.entries(counts).flatMap(([word, count]) =>
         count === 0 ? [] : [`${count} ${word}`],
       );
-      return { added: nodes, detail: parts.join(", ") || "no changes", incomplete: counts.deferred > 0 };
+      return {
+        added: nodes,
+        detail: parts.join(", ") || "no changes",
+        incomplete: counts.deferred + counts["not responding"] > 0,
+      };
     });
     return added;
   }
@@ -63,7 +69,7 @@ export class NodeConfiguration {
     { configs, clients, isChecked }: OpenIdentity,
     nodes: readonly CastleNode[],
   ): Promise<RollResult> {
-    const run = this.#run;
+    const run = omitAbsent(this.#run);
     if (nodes.length === 0) return { changed: 0, deferred: 0 };
     await this.#machines;
     // Its machines were off when this run began.
@@ -81,6 +87,7 @@ export class NodeConfiguration {
       run,
       clients,
       joinQueue: this.#joinQueue,
+      installer: startup.getInstaller(run),
       onFound: this.found.add,
       whenRunning: async (name) => {
         await Promise.allSettled([startup.whenRunning(name), before]);
@@ -94,6 +101,11 @@ export class NodeConfiguration {
     const nodes = run.castle.nodes.filter((node) => node.role === role);
     const outcomes = await Promise.all(
       nodes.map(async (node) => {
+        if (node.metal !== undefined) {
+          // No disk is erased while the creation of the other machines can still be refused.
+          await Promise.all([this.#machines, before]);
+          if (await markIfAbsent(run, clients, node)) return "absent";
+        }
         const outcome = await configureNode(context, node, getNodeConfig(identity, node));
         startup.markConfigured(node.name);
         return outcome;
@@ -102,7 +114,7 @@ export class NodeConfiguration {
     await before;
     const rolled = await this.roll(
       identity,
-      nodes.filter((_, index) => outcomes[index] !== "new"),
+      nodes.filter((_, index) => outcomes[index] === "already-ours"),
     );
     return { ...rolled, added: nodes.filter((_, index) => outcomes[index] === "new") };
   }

@@ -5,7 +5,10 @@ import type { Secret } from "../../support/secret.ts";
 import { TalosClient } from "../../talos/client.ts";
 import { applyConfig } from "../../talos/machine.ts";
 import { type NodeOwnership, queryOwnership } from "../../talos/node-ownership.ts";
+import { pinHardware } from "../../talos/physical-config.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { adviseBoot, explainForeign, PhysicalInstaller } from "../infrastructure/physical/installer.ts";
+import type { Installation } from "../infrastructure/physical/survey.ts";
 import type { JoinQueue } from "./join-queue.ts";
 import { describeConsole } from "../infrastructure/console-hint.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
@@ -16,6 +19,7 @@ export interface ConfigureContext {
   readonly run: Pick<CastleRun, "castle" | "signal" | "timeout">;
   readonly clients: NodeClients;
   readonly joinQueue: JoinQueue;
+  readonly installer: PhysicalInstaller;
   /** Called once for each responding node, before it is configured. */
   readonly onFound?: (node: CastleNode, found: "ours" | "new") => void;
   /** Runs before an empty node gets its configuration, and may restart its machine. */
@@ -32,7 +36,7 @@ export interface ConfigureContext {
  * @throws CastleError lifecycle/foreign-node, talos/unreachable, talos/config-rejected
  */
 export async function configureNode(
-  { run, clients, joinQueue, onFound, prepareEmpty, powerOn, whenRunning }: ConfigureContext,
+  { run, clients, joinQueue, installer, onFound, prepareEmpty, powerOn, whenRunning }: ConfigureContext,
   node: CastleNode,
   config: Secret,
 ): Promise<ConfigureOutcome> {
@@ -40,6 +44,8 @@ export async function configureNode(
   const endpoint = await clients.endpoint(node);
   const from = whenRunning?.(node.name);
   let last: NodeOwnership = { kind: "silent", reason: "not queried yet" };
+  // After an interrupted run.
+  const isInstalling = () => node.metal !== undefined && last.kind === "ours" && last.stage === "installing";
   const whenAnswering = <T>(act: (found: "ours" | "new") => Promise<T | undefined>): Promise<T> =>
     poll(
       async () => {
@@ -69,16 +75,27 @@ export async function configureNode(
   const found = await whenAnswering((found) => Promise.resolve(found));
   onFound?.(node, found);
   if (found === "ours") {
+    if (isInstalling()) await installer.waitUntilInstalled(clients, node);
     if (node.role === "controlplane") joinQueue.markEstablished();
     return "already-ours";
   }
   await prepareEmpty?.(node);
-  return joinQueue.join(node, () =>
-    whenAnswering(async (now) => {
-      if (now === "ours") return "already-ours" as const;
-      return (await applyFirstConfig(endpoint, node, config, signal)) ? ("new" as const) : undefined;
-    }),
-  );
+  return joinQueue.join(node, async () => {
+    let installation: Installation | undefined;
+    const outcome = await whenAnswering<ConfigureOutcome>(async (now) => {
+      if (now === "ours") return installation === undefined ? "already-ours" : "new";
+      // Every attempt uses a new survey: the machine may have restarted, and its disks have other names then.
+      if (node.metal !== undefined) {
+        const current = await installer.prepare(node).catch(ignorePassing);
+        if (current === undefined) return undefined;
+        installation = current;
+      }
+      const first = installation === undefined ? config : pinHardware(config, node, installation);
+      return (await applyFirstConfig(endpoint, node, first, signal)) ? "new" : undefined;
+    });
+    if (installation?.runsInstaller === true) await installer.waitUntilInstalled(clients, node);
+    return outcome;
+  });
 }
 
 type NodeEndpoint = Awaited<ReturnType<NodeClients["endpoint"]>>;
@@ -95,18 +112,24 @@ async function applyFirstConfig(
     await applyConfig(client, config, { signal });
     return true;
   } catch (error) {
-    const passing = ["talos/unreachable", "talos/not-ready", "talos/not-in-maintenance"];
-    if (error instanceof CastleError && passing.includes(error.code)) return false;
-    throw error;
+    ignorePassing(error);
+    return false;
   } finally {
     client.close();
   }
+}
+
+function ignorePassing(error: unknown): undefined {
+  const passing = ["talos/unreachable", "talos/not-ready", "talos/not-in-maintenance"];
+  if (error instanceof CastleError && passing.includes(error.code)) return;
+  throw error;
 }
 
 function foreignNodeError(node: CastleNode): CastleError {
   return new CastleError("lifecycle/foreign-node", {
     message: `${node.name} (${node.address}) was configured with different secrets: it belongs to another cluster, or its disk is left over from an earlier one`,
     hint: `check that no other machine has this address, and restore the secret store's file if it was lost; otherwise castle replace ${node.name} deletes the machine with its system disk, as castle down does for a single node`,
+    ...(node.metal && explainForeign(node)),
     details: { node: node.name, address: node.address },
   });
 }
@@ -119,7 +142,7 @@ function unreachableError(
   const reason = last.kind === "silent" ? `: ${last.reason}` : "";
   return new CastleError("talos/unreachable", {
     message: `${node.name} (${node.address}) did not respond within ${timeout / 1000} s${reason}`,
-    hint: `${describeConsole(castle, node)}; castle up continues from here, and --timeout gives a slow machine more time`,
+    hint: `${node.metal ? adviseBoot(castle, node) : describeConsole(castle, node)}; castle up continues from here, and --timeout gives a slow machine more time`,
     details: { node: node.name, address: node.address },
   });
 }

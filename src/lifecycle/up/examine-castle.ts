@@ -1,9 +1,12 @@
 import type { Examination } from "../../doctor/examination.ts";
 import { examine } from "../../doctor/examine/examine.ts";
 import type { Probes } from "../../doctor/examine/probes.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
 import { siteTrust } from "../../platform/site-trust.ts";
+import type { Castle } from "../../spec/castle.ts";
 import { interruptible } from "../../support/interruptible.ts";
 import type { Secret } from "../../support/secret.ts";
+import { findNodeLink } from "../../talos/physical-config.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { readGitTip } from "../platform/gitops/git-tip.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
@@ -29,7 +32,8 @@ export interface ExaminationSources
  * @param thorough also collect what only a diagnosis needs
  */
 export async function examineCastle(sources: ExaminationSources, thorough: boolean): Promise<Examination> {
-  const { castle, infrastructure, clients, kubeconfig, environment, now, signal } = sources;
+  const castle = thorough ? await resolveMacs(sources) : sources.castle;
+  const { infrastructure, clients, kubeconfig, environment, now, signal } = sources;
   const trust = siteTrust(castle, infrastructure.roots);
   return examine({
     castle,
@@ -56,4 +60,15 @@ export async function examineCastle(sources: ExaminationSources, thorough: boole
     onlyIngress: sources.onlyIngress,
     signal,
   });
+}
+
+/** The diagnoses recognize nodes by their MAC addresses, which castle.yaml need not state for physical machines. */
+async function resolveMacs({ castle, clients, signal }: ExaminationSources): Promise<Castle> {
+  const nodes = castle.nodes.map(async (node) => {
+    if (node.mac !== "" || clients === undefined) return node;
+    const settings = { signal, deadline: LAN_TIMEOUT_MS.health };
+    const link = await findNodeLink(await clients.trusted(node), node.address, settings).catch(ignoreFailure);
+    return { ...node, mac: link?.mac.toUpperCase() ?? "" };
+  });
+  return { ...castle, nodes: await Promise.all(nodes) };
 }

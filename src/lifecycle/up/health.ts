@@ -6,6 +6,7 @@ import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { type CheckResult, judgeHealth, splitByApplication } from "../../doctor/health.ts";
+import { omitAbsent } from "../infrastructure/physical/absent-nodes.ts";
 import { waitForVoters } from "./etcd-voters.ts";
 import { type ExaminationSources, examineCastle } from "./examine-castle.ts";
 import { waitForChecks } from "./node-health.ts";
@@ -76,8 +77,12 @@ const UNREADY_INTERVAL_MS = 5_000;
  */
 export async function waitUntilHealthy(
   run: Pick<CastleRun, "report">,
-  sources: ExaminationSources,
+  all: ExaminationSources & Pick<CastleRun, "absentNodes">,
 ): Promise<StepResult> {
+  const sources = omitAbsent(all);
+  const awaited = new Set(SELF_HEALING_CHECKS);
+  // DaemonSets are not ready while one of their nodes is off.
+  if (sources.castle.nodes.length < all.castle.nodes.length) awaited.delete("system-workloads");
   let waiting: readonly CheckResult[] = [];
   let examinedAt = performance.now() - EXAMINATION_INTERVAL_MS;
   const check = async () => {
@@ -90,7 +95,7 @@ export async function waitUntilHealthy(
     const { checks } = judgeHealth(await examineCastle({ ...sources, onlyIngress: true }, false));
     examinedAt = performance.now();
     waiting = splitByApplication(checks).filter(
-      ({ id, verdict }) => SELF_HEALING_CHECKS.has(id) && verdict !== "healthy",
+      ({ id, verdict }) => awaited.has(id) && verdict !== "healthy",
     );
     run.report({ type: "progress", id: "healthy", message: reasons(waiting) });
     // The installation of the platform has already waited for the user's own load balancer.

@@ -8,6 +8,7 @@ import { poll, tryPoll } from "../../support/poll.ts";
 import type { Secret } from "../../support/secret.ts";
 import { downloadKubeconfig } from "../../talos/kubeconfig.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { omitAbsent } from "../infrastructure/physical/absent-nodes.ts";
 import { describeKubelet } from "./kubelets.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { ignoreFailure, ignoreSilentApi } from "../../errors/failure.ts";
@@ -71,7 +72,7 @@ export async function allNodesReady(
   clients: NodeClients,
   api: KubernetesApi,
 ): Promise<{ detail: string }> {
-  const { castle, report, signal } = run;
+  const { castle, report, signal } = omitAbsent(run);
   const timeout = PULL_TIMEOUT_FACTOR * run.timeout;
   const cluster = createClusterReader(api);
   let notReady: readonly NodeNotReady[] = castle.nodes.map((node) => ({

@@ -8,8 +8,7 @@ import { NodeClients } from "../infrastructure/node-clients.ts";
 import { runStep } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { runsGuestAgent } from "../../talos/guest-agent.ts";
-import { shutdown } from "../../talos/machine.ts";
-import { applyMachineChange } from "../infrastructure/machines.ts";
+import { restartMachine } from "./restart-machine.ts";
 
 const QUERY_TIMEOUT_MS = 3_000;
 
@@ -75,9 +74,7 @@ export async function restartSurvivors(
       report,
       { id: `survivor-${node.name}`, title: `${node.name}: restart for the new etcd` },
       async () => {
-        const askGuest = async () => shutdown(await clients.trusted(node), { signal });
-        await applyMachineChange(run, node, {
-          askGuest,
+        await restartMachine(run, clients, node, {
           timeout,
           guestAgent: (await runsGuestAgent(await clients.trusted(node), { signal })) || undefined,
         });

@@ -12,6 +12,7 @@ import { joinDocuments, splitDocuments } from "../../talos/config-text.ts";
 import { keepPlainVolumes } from "../../talos/disk-encryption.ts";
 import { getVersion } from "../../talos/machine.ts";
 import { runsGuestAgent } from "../../talos/guest-agent.ts";
+import { keepHardware } from "../../talos/physical-config.ts";
 import { listPatchValues } from "../../talos/rejections.ts";
 import { machineState } from "../../talos/stage.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -61,7 +62,10 @@ export async function planNodeChange(
   // A Talos with the extension does not finish booting without the device.
   const guestAgent = forceGuestAgent || runsAgent || hasGuestAgent(node);
   const machine = await planMachineChange(run, node, { guestAgent });
-  const { wanted, plainVolumes = [] } = config === undefined ? {} : adaptConfig(node, config, active);
+  const { wanted, plainVolumes = [] } =
+    config === undefined
+      ? {}
+      : adaptConfig(node, await keepHardware(client, node, { wanted: config, active }, { signal }), active);
   const encrypted = listUserPatches(run.castle, node).filter((patch) => patch.encrypted);
   const secrets = listPatchValues(encrypted.map(({ content }) => content));
   const compare = async (text: string) => {

@@ -2,6 +2,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
+import { listPhysical } from "../../spec/metal.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { readComponentImages, versionOfImage } from "../../talos/component-images.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
@@ -11,6 +12,8 @@ import { assertDiskKeyExists } from "../infrastructure/data-disks.ts";
 import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
 import { assertHypervisorReady, listMachines } from "../infrastructure/machines.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
+import { explainForeign } from "../infrastructure/physical/installer.ts";
+import { probeMachine } from "../infrastructure/physical/survey.ts";
 import { askProviders } from "../infrastructure/providers.ts";
 import { assertVotersKnown } from "./etcd-voters.ts";
 import { findCniChange } from "./pod-network/guard.ts";
@@ -60,6 +63,11 @@ export async function assertSecretsExist(
   const { castle, store } = run;
   await assertDiskKeyExists(run);
   if ((await store.get("talos-secrets")) !== undefined) return;
+  const probes = listPhysical(castle).map(async (node) =>
+    (await probeMachine(run, node)) === "stranger" ? [node] : [],
+  );
+  const [configured] = (await Promise.all(probes)).flat();
+  if (configured !== undefined) throw new CastleError("lifecycle/foreign-node", explainForeign(configured));
   const ours = (await listMachines(run)).filter(({ vmid, name }) =>
     castle.nodes.some((node) => node.vmid === vmid || node.name === name),
   );

@@ -1,6 +1,7 @@
 import { runStep } from "../../journal/step.ts";
 import { machineAddress } from "../../machines/address.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
 import { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -47,10 +48,11 @@ export async function raiseMachines(
   startup: MachineStartup,
 ): Promise<(node: string) => boolean> {
   const { castle, infrastructure, report } = run;
+  await startup.getInstaller(run).confirmAll();
   const locations = (await listShares(run)).map(({ provider }) => provider.location);
   const { plan } = await runStep(
     report,
-    { id: "machines", title: `Machines on ${locations.join(", ")}` },
+    { id: "machines", title: `Machines on ${locations.join(" and ")}` },
     async () => {
       await infrastructure.announce?.(buildDnsRecords(castle));
       return ensureMachines(run, secrets, (nodes) => startup.markRunning(nodes));
@@ -70,7 +72,8 @@ export async function bootstrapEarly(
 ): Promise<Bootstrap> {
   // A node that never responds fails `configured`, and with it this wait.
   const fresh = await Promise.race([found.areAllNew, configured.then(() => found.areAllNew)]);
-  if (!fresh) await configured;
+  // A physical machine installs Talos and restarts first.
+  if (!fresh || controlPlanes(run.castle)[0]?.metal !== undefined) await configured;
   const { detail } = await runStep(run.report, { id: "bootstrap", title: "etcd bootstrap" }, async () => ({
     detail: await bootstrapOnce(run, clients, fresh),
   }));

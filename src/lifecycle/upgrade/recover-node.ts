@@ -4,7 +4,7 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { readBootId } from "../../talos/upgrade.ts";
 import { listLostVolumes } from "../../volumes/foreign.ts";
-import { type RestartContext, waitForSystem } from "./restart-node.ts";
+import { PHYSICAL_HINT, type RestartContext, waitForSystem } from "./restart-node.ts";
 import type { TalosInstaller } from "./talos-installer.ts";
 
 export interface RecoveryContext extends RestartContext {
@@ -41,6 +41,13 @@ export async function recoverNode(
   const failure = await rollBack(context, node, from);
   if (failure === undefined)
     throw endError(node, `${name} did not work with Talos ${to} and was rolled back to ${from}`);
+  if (node.metal !== undefined) {
+    throw new CastleError("lifecycle/upgrade-failed", {
+      message: `${name} is still unreachable, and castle cannot restart a physical machine: ${failure}`,
+      hint: PHYSICAL_HINT,
+      details: { node: name },
+    });
+  }
   const volumes = await listLostVolumes(api, run.signal, [name]);
   if (volumes.length > 0) {
     throw new CastleError("lifecycle/upgrade-failed", {

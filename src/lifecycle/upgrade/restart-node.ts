@@ -66,7 +66,7 @@ async function waitForRestart(
   try {
     await waitForSystem(context, node, awaited);
   } catch (error) {
-    if (!isSilentNode(error)) throw error;
+    if (!isSilentNode(error) || node.metal !== undefined) throw error;
     run.report({ type: "warning", message: `${error.message}. Power-cycling the machine` });
     await powerCycle(node);
     await waitForSystem(context, node, awaited);
@@ -130,12 +130,17 @@ export async function waitForSystem(
       onTimeout: () =>
         new CastleError("lifecycle/upgrade-failed", {
           message: `${node.name} did not come back${to === undefined ? "" : ` with Talos ${to}`} within ${timeout / 1000} s: ${last}`,
-          hint: `check its console in the hypervisor; if the machine does not come back, castle replace ${node.name} recreates it with an empty system disk`,
+          hint: node.metal
+            ? PHYSICAL_HINT
+            : `check its console in the hypervisor; if the machine does not come back, castle replace ${node.name} recreates it with an empty system disk`,
           details: { node: node.name, silent: true },
         }),
     },
   );
 }
+
+export const PHYSICAL_HINT =
+  "look at its screen, and switch it off and on; its boot menu has the previous Talos. Then run castle upgrade again";
 
 const BOOT_TIMEOUT_FACTOR = 2;
 /** Milliseconds for a node that may be restarting. */

@@ -61,7 +61,7 @@ type ChangedCastle = Pick<SpareContext, "run" | "source">;
 /** The first pool that accepts regular pods and needs no host device, which only one machine can have. */
 function chooseSparePool({ castle }: CastleRun): string {
   const model = listWorkloadNodes(castle).find(
-    ({ role, pci, usb }) => role === "worker" && pci.length + usb.length === 0,
+    ({ role, metal, pci, usb }) => role === "worker" && metal === undefined && pci.length + usb.length === 0,
   );
   return model?.pool ?? "workers";
 }
@@ -85,6 +85,13 @@ export async function planSpare(
     throw new CastleError("command/usage", {
       message: "A spare node cannot be a control plane",
       hint: "castle upgrade --surge adds a worker",
+    });
+  }
+  const members = run.castle.nodes.filter((node) => node.pool === pool);
+  if (run.castle.hypervisor.kind === "none" || (members.length > 0 && members.every(({ metal }) => metal))) {
+    throw new CastleError("infra/unmanaged-machine", {
+      message: `castle cannot create a spare worker in ${pool}, because it cannot create physical machines`,
+      hint: "upgrade without --surge, or name a pool of virtual machines with --surge-pool",
     });
   }
   const edit = await planScaleEdit(run, source, { counts: { [pool]: countNodes(run.castle, pool) + 1 } });

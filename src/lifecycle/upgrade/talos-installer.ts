@@ -3,6 +3,7 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { minorOf } from "../../spec/versions.ts";
 import { poll } from "../../support/poll.ts";
 import {
+  ignoreLostAnswer,
   installSystem,
   isInstalling,
   pullSystem,
@@ -49,11 +50,6 @@ const SPLIT_UPGRADE_MINOR = 13;
 
 export function hasSplitUpgrade(from: string): boolean {
   return minorOf(from) >= SPLIT_UPGRADE_MINOR;
-}
-
-/** A restarting node may be gone before it responds. Its next boot shows whether the request succeeded. */
-export function ignoreLostAnswer(error: unknown): void {
-  if (!(error instanceof CastleError) || error.code !== "talos/unreachable") throw error;
 }
 
 /** The running version, not the target, determines which API calls to use. */

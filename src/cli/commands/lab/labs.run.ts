@@ -235,7 +235,7 @@ export async function resolveLabFolders(context: Context, file: string, lab?: st
 function requireLabHypervisor({ hypervisor }: Castle, file: string): LabHypervisor {
   if (hypervisor.kind === "lab") return hypervisor;
   throw new CastleError("lab/none", {
-    message: `${file} describes a cluster on Proxmox, which has no lab`,
+    message: `${file} describes a cluster ${hypervisor.kind === "none" ? "of physical machines" : "on Proxmox"}, which has no lab`,
     hint: "castle init -f lab.yaml creates a lab configuration; select it with -f FILE",
   });
 }

@@ -5,6 +5,7 @@ import { list } from "../../../kubernetes/model/read.ts";
 import type { Machine } from "../../../machines/provider.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { controlPlanes } from "../../../spec/control-planes.ts";
+import { known } from "../../../spec/known.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { queryRunningCluster } from "../cluster-access.ts";
 import { listMachines } from "../machines.ts";
@@ -85,15 +86,15 @@ export function explainUnlisted(
 
 function describeReuse({ nodes }: Castle, { name, vmid }: Machine): string | undefined {
   const moved = nodes.find((node) => node.name === name);
-  if (moved !== undefined) return `${name} is VM ${vmid} and would be VM ${moved.vmid}`;
+  if (moved !== undefined)
+    return `${name} is VM ${vmid} and would be ${moved.metal ? "a physical machine" : `VM ${moved.vmid}`}`;
   const renamed = nodes.find((node) => node.vmid === vmid);
   return renamed && `${name} would become ${renamed.name}`;
 }
 
 /** The nodes of the unlisted machines, with only the fields needed to remove them. */
 export async function readUnlistedNodes(run: Sources): Promise<readonly CastleNode[]> {
-  const [model] = run.castle.nodes;
-  if (model === undefined) throw new Error("expected at least one node");
+  const { metal: _metal, ...model } = known(run.castle.nodes[0]);
   const readNode = async (machine: Machine): Promise<CastleNode> => {
     const { name, vmid, host, tags } = machine;
     const { manager } = await run.infrastructure.provider();
