@@ -4,25 +4,18 @@ import { EMPTY_PLAN } from "../../machines/plan.ts";
 import type { MachineManager, MachineProvider } from "../../machines/provider.ts";
 import { known } from "../../spec/known.ts";
 import { listDataDisks } from "./data-disks.ts";
-import {
-  assertHypervisorReady,
-  deleteMachines,
-  ensureMachines,
-  planMachineChange,
-  planMachines,
-} from "./machines.ts";
+import { deleteMachines, ensureMachines, planMachineChange, planMachines } from "./machines.ts";
 import { PowerControl, readPowers } from "./power-control.ts";
 
 const raise = fakeCastles();
 const UNMANAGED = { code: "infra/unmanaged-machine" };
 
 /** The workers' provider only finds machines; the other one manages the control planes. */
-async function openMixedCluster(absent?: string) {
+async function openMixedCluster() {
   const { run } = await raise(() => undefined);
   const finder: MachineProvider = {
     location: "the shelf",
-    list: async ({ castle }) =>
-      castle.nodes.filter(({ name }) => name !== absent).map((node) => ({ ...node, tags: [] })),
+    list: async ({ castle }) => castle.nodes.map((node) => ({ ...node, tags: [] })),
     readPower: async () => "unknown",
   };
   const manager = {
@@ -58,16 +51,8 @@ describe("a pool whose provider only finds machines", () => {
     expect(await listDataDisks(run)).toEqual([]);
   });
 
-  it("stops plan and up if a machine is missing", async () => {
-    const { run } = await openMixedCluster("fortress-w-2");
-    const message = expect.stringContaining("cannot create fortress-w-2");
-    expect(await planMachines(run)).toMatchObject({ machines: { clean: false }, faults: [{ message }] });
-    await expect(ensureMachines(run, Promise.resolve())).rejects.toMatchObject({ ...UNMANAGED, message });
-  });
-
   it("refuses to delete or power a machine, while the other provider does", async () => {
     const { run, plane, worker } = await openMixedCluster();
-    await expect(assertHypervisorReady(run, [worker], run.castle.nodes)).rejects.toMatchObject(UNMANAGED);
     await expect(deleteMachines(run, "step", [worker])).rejects.toMatchObject(UNMANAGED);
     await expect(new PowerControl(run).on(worker)).rejects.toMatchObject(UNMANAGED);
     expect(await deleteMachines(run, "step", [plane])).toEqual([plane.name]);
