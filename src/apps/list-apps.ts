@@ -10,9 +10,10 @@ import { findCondition, isReady, type Metadata } from "../kubernetes/model/meta.
 import type { Api } from "../kubernetes/model/read.ts";
 import { assessRollout, isDegraded } from "../kubernetes/model/rollout.ts";
 import type { Workload } from "../kubernetes/model/workload.ts";
+import { listComponents } from "../platform/components.ts";
+import { KEPT_SYNC_NAME } from "../platform/flux-sync.ts";
 import { quoteMessage } from "../support/quote.ts";
 import { APP_ANNOTATION, APPS, appsFolder } from "../platform/app-names.ts";
-import { componentNames } from "../platform/components.ts";
 import { FLUX_NAMESPACE } from "../platform/flux-controller.ts";
 import type { Castle } from "../spec/castle.ts";
 import { listLoadBalancers, listRoutes } from "./addresses.ts";
@@ -27,7 +28,8 @@ export async function listApps(api: Api, castle: Castle, signal: AbortSignal | u
 }
 
 export function describeApps(objects: ClusterObjects, castle: Castle): App[] {
-  const components: readonly string[] = componentNames(castle);
+  const isFluxKept = objects.kustomizations.some(({ metadata }) => metadata.name === KEPT_SYNC_NAME);
+  const components = listComponents(castle, isFluxKept);
   const routes = listRoutes(objects, castle);
   const describe = (deployers: readonly [Deployer, ...Deployer[]]): App => {
     const [{ kind, metadata }, last = deployers[0]] = deployers;

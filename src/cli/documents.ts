@@ -154,6 +154,10 @@ export const documents = {
         .array(z.string())
         .optional()
         .meta({ description: "The Cilium or network.bootstrap changes that castle up would apply" }),
+      bootstrap: z
+        .array(z.string())
+        .optional()
+        .meta({ description: "The charts and objects of bootstrap that castle up would apply" }),
       backupSchedule: z.enum(["install", "update", "resume", "remove"]).optional(),
       platform: platformPlan.optional().meta({ description: "With gitops: the repository" }),
       warnings: z.array(warning),

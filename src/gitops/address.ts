@@ -16,3 +16,13 @@ export function sshServer(url: string): { readonly host: string; readonly port: 
 export function withScheme(url: string): string {
   return url.replace(/^((?:[^@/]+@)?[^:/]+):(?!\/\/)\/?/, "ssh://$1/");
 }
+
+export function normalizeAddress(url: string): string {
+  const scp = /^(?:[^@/]+@)?([^:/]+):(?!\/\/)(.+)$/.exec(url);
+  const plain = scp === null ? url.replace(/^[a-z+]+:\/\/(?:[^@/]*@)?/i, "") : `${scp[1]}/${scp[2]}`;
+  return plain
+    .replace(/:\d+\//, "/")
+    .replace(/\/+$/, "")
+    .replace(/\.git$/, "")
+    .toLowerCase();
+}

@@ -7,7 +7,7 @@ import { type ControlPlaneRequest, ControlPlanesAgent } from "./control-planes-a
 import { type ApiCredentials, readCredentials } from "./credentials.ts";
 
 export interface ApiCall {
-  readonly method?: "GET" | "PATCH" | "POST" | "DELETE";
+  readonly method?: "GET" | "PATCH" | "POST" | "PUT" | "DELETE";
   /** With the query: /api/v1/namespaces?dryRun=All */
   readonly path: string;
   readonly body?: unknown;

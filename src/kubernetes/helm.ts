@@ -34,7 +34,7 @@ const IGNORED_VARIABLES = [
   "KUBETOKEN",
 ];
 const API_AWAY =
-  /cluster unreachable|connection (?:refused|reset|lost)|etcdserver: (?:leader|request timed|no leader|rpc not)|": (?:unexpected )?EOF|unable to handle the request/;
+  /cluster unreachable|connection (?:refused|reset|lost)|etcdserver: (?:leader|request timed|no leader|rpc not)|": (?:unexpected )?EOF|unable to handle the request|failed calling webhook/;
 
 /**
  * Installs or upgrades a release, and does not wait for its pods.
@@ -53,7 +53,7 @@ export async function installRelease(helm: Helm, chart: BootstrapChart): Promise
     if (failure === undefined) return;
     throw new CastleError(API_AWAY.test(failure) ? "kubernetes/unreachable" : "kubernetes/helm-failed", {
       message: `Helm cannot install ${chart.release}: ${chart.encrypted ? hideValues(failure, chart.values) : failure}`,
-      hint: "correct the values under network in castle.yaml, or add missing CustomResourceDefinitions to network.bootstrap.manifests; then run castle up",
+      hint: "correct the chart's values in castle.yaml, or list manifests with missing CustomResourceDefinitions before it; then run castle up",
     });
   } finally {
     await scratch.remove();
@@ -71,7 +71,7 @@ async function pullChart(helm: Helm, { name, repository = "", version }: Bootstr
   if (failure === undefined) return join(folder, ...(await readdir(folder)));
   throw new CastleError("kubernetes/helm-failed", {
     message: `Helm cannot download ${name} ${version} from ${repository}: ${failure}`,
-    hint: "correct network.bootstrap.chart, or download the chart and set its path; then run castle up",
+    hint: "correct the chart in castle.yaml, or download the chart and set its path; then run castle up",
   });
 }
 
@@ -105,7 +105,7 @@ async function runHelm(
 /** Shorter values are also parts of ordinary words. */
 const MIN_SECRET_LENGTH = 4;
 
-function hideValues(text: string, value: unknown): string {
+export function hideValues(text: string, value: unknown): string {
   if (typeof value === "object")
     return Object.values(value ?? {}).reduce<string>((rest, inner) => hideValues(rest, inner), text);
   if (typeof value !== "string" && typeof value !== "number") return text;

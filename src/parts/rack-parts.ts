@@ -30,9 +30,11 @@ export function rackPrograms({
   return ["talosctl", "kubectl", ...(sites.length === 0 ? [] : ["hugo"]), ...(hasDisks ? ["restic"] : [])];
 }
 
-/** Whether castle installs the pod network from a chart. */
-export function needsHelm({ network }: Pick<Castle, "network">): boolean {
-  return network.cni === "cilium" || network.bootstrap?.chart !== undefined;
+/** Whether castle installs a chart itself. */
+export function needsHelm({ network, bootstrap = [] }: Pick<Castle, "network" | "bootstrap">): boolean {
+  return (
+    network.cni === "cilium" || [network.bootstrap, ...bootstrap].some((entry) => entry?.chart !== undefined)
+  );
 }
 
 /** castle's own images that this cluster runs. */

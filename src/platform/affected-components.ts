@@ -1,5 +1,4 @@
 import type { Castle } from "../spec/castle.ts";
-import type { ComponentName } from "./component.ts";
 import { generatedFolder, overridesFolder } from "./flux-sync.ts";
 
 /**
@@ -10,7 +9,7 @@ import { generatedFolder, overridesFolder } from "./flux-sync.ts";
  */
 export function isAffected(
   gitops: NonNullable<Castle["gitops"]>,
-  component: ComponentName,
+  component: string,
   paths: readonly string[],
   appFolders: readonly string[],
 ): boolean {

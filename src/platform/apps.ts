@@ -6,7 +6,7 @@ import { appsChart, FOLDERS_FILE } from "./apps-chart.ts";
 import type { Descriptor } from "./component.ts";
 import { FLUX_NAMESPACE } from "./flux-controller.ts";
 import { listExtraControllers } from "./flux-extras.ts";
-import { generatedFolder, SOPS_SECRET, SYNC_NAME } from "./flux-sync.ts";
+import { generatedFolder, nameRoot, SOPS_SECRET, SYNC_NAME } from "./flux-sync.ts";
 import { labels } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
 
@@ -26,17 +26,22 @@ export const apps: Descriptor = {
       "helm-controller",
       ...listExtraControllers(castle),
     ].filter((name) => context.keptControllers?.[name] === undefined);
-    const trees = listTrees(gitops).map((path) => renderTree(path, controllers));
+    const trees = listTrees(gitops)
+      .filter((path) => context.keptFlux?.trees.includes(path) !== true)
+      .map((path) => renderTree(path, controllers));
     return {
       files: {
-        "ownership.yaml": renderOwnershipPolicy(castle),
+        "ownership.yaml": renderOwnershipPolicy(castle, nameRoot(context.keptFlux !== undefined)),
         ...(hasFolder ? { [FOLDERS_FILE]: [renderFolders(gitops)] } : {}),
-        ...(trees.length === 0 ? {} : { "trees.yaml": trees }),
+        ...(trees.length === 0 ? {} : { [TREES_FILE]: trees }),
       },
       extraFiles: hasFolder ? appsChart : {},
     };
   },
 };
+
+/** The generated file with the Kustomizations of the user's trees. */
+export const TREES_FILE = "trees.yaml";
 
 const sourceRef = { kind: "GitRepository", name: APPS };
 
@@ -107,7 +112,7 @@ function renderTree(path: string, controllers: readonly string[]): Manifest {
  * Flux lets any Kustomization take over an object of the same name, and later prune it. A user's Kustomization called
  * `traefik` would delete the ingress; with this policy it fails instead.
  */
-function renderOwnershipPolicy({ kubernetes }: Castle): readonly Manifest[] {
+function renderOwnershipPolicy({ kubernetes }: Castle, root: string): readonly Manifest[] {
   if (minorOf(kubernetes.version) < 30) return [];
   const apiVersion = "admissionregistration.k8s.io/v1";
   const metadata = { name: "castle-ownership", labels: labels(APPS, APPS) };
@@ -130,7 +135,7 @@ function renderOwnershipPolicy({ kubernetes }: Castle): readonly Manifest[] {
     })),
     validations: [
       {
-        expression: `object.kind == 'Namespace' || variables.before != '${SYNC_NAME}' || variables.after in ['', variables.before]`,
+        expression: `object.kind == 'Namespace' || variables.before != '${root}' || variables.after in ['', variables.before]`,
         message: "castle's platform uses this name in flux-system: rename your object",
       },
       {

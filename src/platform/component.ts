@@ -62,7 +62,7 @@ export interface ComponentFiles {
 
 /** One rendered folder of the GitOps repository. */
 export interface Component extends ComponentFiles, Pick<Descriptor, "optionalWorkloads"> {
-  readonly name: ComponentName;
+  readonly name: string;
   readonly dependsOn: readonly ComponentName[];
 }
 

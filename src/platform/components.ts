@@ -10,10 +10,12 @@ import {
   type PlatformSpec,
 } from "./component.ts";
 import { cilium } from "./cilium.ts";
+import { KEPT_FLUX_FILE } from "./flux-kept.ts";
 import { flux } from "./flux.ts";
 import { fluxExtras } from "./flux-extras.ts";
 import { fluxHelm } from "./flux-helm.ts";
-import { renderFluxSync, SYNC_NAME } from "./flux-sync.ts";
+import { isRoot, KEPT_SYNC_NAME, nameRoot, renderFluxSync, SYNC_NAME } from "./flux-sync.ts";
+import type { Manifest } from "./manifest.ts";
 import { metallb } from "./metallb.ts";
 import { metricsServer } from "./metrics-server.ts";
 import { monitoring } from "./monitoring/monitoring.ts";
@@ -47,7 +49,12 @@ export function componentNames(castle: PlatformSpec): readonly ComponentName[] {
   return allComponents.flatMap(([name, descriptor]) => (descriptor.isEnabled(castle) ? [name] : []));
 }
 
-const FOR_APPLICATIONS: readonly ComponentName[] = ["castle-helm", "castle-apps"];
+/** The same as they are named in the repository and in the cluster. */
+export function listComponents(castle: PlatformSpec, isFluxKept: boolean): readonly string[] {
+  return componentNames(castle).map((name) => (name === SYNC_NAME ? nameRoot(isFluxKept) : name));
+}
+
+const FOR_APPLICATIONS: readonly string[] = ["castle-helm", "castle-apps"];
 
 /**
  * The components of a healthy cluster. A cluster created by an older castle lacks the application components until the
@@ -56,7 +63,8 @@ const FOR_APPLICATIONS: readonly ComponentName[] = ["castle-helm", "castle-apps"
 export function listExpectedComponents(
   castle: PlatformSpec,
   present: ReadonlyMap<string, unknown>,
-): readonly ComponentName[] {
+): readonly string[] {
+  if (present.has(KEPT_SYNC_NAME)) return listComponents(castle, true);
   const isOlder = present.has(SYNC_NAME) && !FOR_APPLICATIONS.some((name) => present.has(name));
   return componentNames(castle).filter((name) => !isOlder || !FOR_APPLICATIONS.includes(name));
 }
@@ -71,6 +79,10 @@ export function platformComponents(
   if (gitops === undefined) return [];
   const images = platformImages(castle);
   const components = componentNames(castle).map((name, index, names): Component => {
+    if (name === SYNC_NAME && context.keptFlux !== undefined) {
+      const extraFiles = { [KEPT_FLUX_FILE]: `${JSON.stringify(context.keptFlux)}\n` };
+      return { name: KEPT_SYNC_NAME, dependsOn: [], files: {}, extraFiles };
+    }
     const { dependsOn, optionalWorkloads = [] } = descriptors[name];
     return {
       name,
@@ -81,9 +93,19 @@ export function platformComponents(
     };
   });
   const sync = renderFluxSync(gitops, context.repository, components);
-  return components.map((one) =>
-    one.name === SYNC_NAME ? { ...one, files: { ...one.files, ...sync } } : one,
-  );
+  return components.map((one) => (isRoot(one.name) ? { ...one, files: { ...one.files, ...sync } } : one));
+}
+
+/** The Flux that a new cluster runs until the user's own replaces it. A network policy might outlive it. */
+export function renderInterimFlux(
+  castle: Castle,
+  sources: SourceObjects,
+  context: PlatformContext,
+): readonly Manifest[] {
+  const { files } = flux.render({ castle, sources, images: platformImages(castle), context });
+  return Object.values(files)
+    .flat()
+    .filter(({ kind }) => kind !== "NetworkPolicy");
 }
 
 type ImageName<Of> = Of extends Descriptor<infer Images> ? keyof Images : never;

@@ -46,6 +46,9 @@ function render(components: GitopsSettings["components"] = [], keptControllers =
     events: Object.fromEntries(
       controllers.map((one) => [one.metadata.name, /--events-addr=([^"]*)/.exec(JSON.stringify(one))?.[1]]),
     ),
+    gated: controllers
+      .filter((one) => /ExternalArtifact=true/.test(JSON.stringify(one)))
+      .map(({ metadata }) => metadata.name),
     helm: all.find(({ name }) => name === "castle-helm"),
     fallbacks: objects.filter(isFallback),
   };
@@ -82,6 +85,15 @@ it.each([
   const { events } = render(OPTIONAL_CONTROLLERS, { "notification-controller": kept });
   const address = `http://notification-controller.${namespace}.svc.cluster.local./`;
   expect(Object.values(events).filter((one) => one === address)).toHaveLength(5);
+});
+
+it("installs source-watcher, and lets the kustomize and Helm controllers use its artifacts", () => {
+  const { names, gated } = render(["source-watcher"]);
+  expect(names).toEqual(
+    expect.arrayContaining(["Deployment source-watcher", "ClusterRole flux-source-watcher"]),
+  );
+  expect(gated).toEqual(["kustomize-controller", "helm-controller"]);
+  expect(render().gated).toEqual([]);
 });
 
 it("only creates what a kept controller lacks", () => {

@@ -16,6 +16,7 @@ export const FLUX_EXTRAS = "castle-flux-extras";
 
 const NOTIFICATION = "notification-controller";
 const EVENTS_FLAG = "--events-addr=";
+const ADDRESS_FLAG = "--storage-adv-addr=";
 
 const PART = "flux-install";
 const VERSION = "2.9.4";
@@ -29,7 +30,7 @@ export const fluxExtras: Descriptor = {
   releaseManifests: {
     name: PART,
     version: `v${VERSION}`,
-    purpose: "The Flux notification and image controllers, for rendering",
+    purpose: "The optional Flux controllers, for rendering",
     url: `${RELEASE}/install.yaml`,
     checksums: `${RELEASE}/flux_${VERSION}_checksums.txt`,
   },
@@ -46,6 +47,12 @@ export function listExtraControllers({ gitops }: PlatformSpec): readonly string[
   // Image automation reads the reflector's ImagePolicies.
   if (wanted.has("image-automation-controller")) wanted.add("image-reflector-controller");
   return OPTIONAL_CONTROLLERS.filter((name) => wanted.has(name));
+}
+
+/** The feature gates of kustomize-controller or helm-controller. source-watcher's output needs one more. */
+export function renderFeatureGates(castle: Castle, gates: readonly string[]): string {
+  const hasWatcher = listExtraControllers(castle).includes("source-watcher");
+  return `--feature-gates=${[...gates, ...(hasWatcher ? ["ExternalArtifact=true"] : [])].join(",")}`;
 }
 
 /** Sends a controller's events to notification-controller. Without one, the retries of each event would stall it. */
@@ -70,7 +77,7 @@ function selectObjects(name: string, input: RenderInput): Manifest[] {
     ...grantRole(sources.one(PART, "ClusterRole", "crd-controller"), name),
     ...select("Service"),
     ...(name === NOTIFICATION ? [sources.one(PART, "NetworkPolicy", "allow-webhooks")] : []),
-    adaptDeployment(sources.one(PART, "Deployment", name), renderEventArgs(input)),
+    adaptDeployment(sources.one(PART, "Deployment", name), input),
   ].map((object) => relabel(object, FLUX_EXTRAS, name));
 }
 
@@ -81,12 +88,17 @@ const specShape = z.looseObject({
   }),
 });
 
-function adaptDeployment(upstream: Manifest, eventArgs: readonly string[]): Manifest {
+function adaptDeployment(upstream: Manifest, input: RenderInput): Manifest {
   const spec = specShape.parse(upstream["spec"]);
   const { metadata, spec: pod } = spec.template;
   Object.assign(metadata.labels, labels(FLUX_EXTRAS, upstream.metadata.name));
   pod["tolerations"] = deadNodeTolerations;
   for (const container of pod.containers)
-    container.args = container.args.flatMap((arg) => (arg.startsWith(EVENTS_FLAG) ? eventArgs : arg));
+    container.args = container.args.flatMap((arg) => {
+      if (arg.startsWith(EVENTS_FLAG)) return renderEventArgs(input);
+      return arg.startsWith(ADDRESS_FLAG)
+        ? `${ADDRESS_FLAG}${nameService(input.castle, upstream.metadata.name, FLUX_NAMESPACE)}`
+        : arg;
+    });
   return { ...upstream, spec };
 }

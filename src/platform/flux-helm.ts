@@ -2,7 +2,7 @@ import type { Descriptor } from "./component.ts";
 import { slimDefinition } from "./definition.ts";
 import { bindClusterAdmin, renderAccess } from "./flux-access.ts";
 import { fluxController } from "./flux-controller.ts";
-import { renderEventArgs } from "./flux-extras.ts";
+import { renderEventArgs, renderFeatureGates } from "./flux-extras.ts";
 import { renderControllers } from "./flux-kept.ts";
 import { FLUX_MANIFESTS, describeImage } from "./flux.ts";
 
@@ -44,7 +44,7 @@ export const fluxHelm: Descriptor<typeof IMAGES> = {
           // Upgrades a release as soon as a ConfigMap or Secret with its values changes.
           "--watch-configs-label-selector=owner!=helm",
           // Without DefaultToRetryOnFailure, which would ignore the rollbacks that a HelmRelease asks for.
-          "--feature-gates=CancelHealthCheckOnNewRevision=true",
+          renderFeatureGates(castle, ["CancelHealthCheckOnNewRevision=true"]),
           ...renderEventArgs({ castle, context }),
         ],
         // Each worker holds a whole chart, and a rebuild installs all of them at once.

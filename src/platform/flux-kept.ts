@@ -11,6 +11,9 @@ export function keptFile(controller: string): string {
   return `${controller}.kept`;
 }
 
+/** Records in the folder of castle-sync that Flux is the user's, as JSON of `KeptFlux`. */
+export const KEPT_FLUX_FILE = "flux.json";
+
 /** Whether the object must be left alone if it exists. */
 export function isFallback({
   metadata,

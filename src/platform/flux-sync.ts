@@ -14,6 +14,18 @@ export const SOPS_SECRET = "sops-age";
 /** The Kustomization of Flux itself, and the GitRepository that a user's own Kustomizations follow as well. */
 export const SYNC_NAME = "flux-system";
 
+/** Replaces the component flux-system if Flux is the user's, and has only castle's sources and Kustomizations. */
+export const KEPT_SYNC_NAME = "castle-sync";
+
+/** Whether this is the component that defines all others. */
+export function isRoot(component: string): boolean {
+  return component === SYNC_NAME || component === KEPT_SYNC_NAME;
+}
+
+export function nameRoot(isFluxKept: boolean) {
+  return isFluxKept ? KEPT_SYNC_NAME : SYNC_NAME;
+}
+
 /** castle's folder in the repository, without a slash at its ends. */
 export function generatedFolder({ path }: Gitops): string {
   return `${path}/castle`;
@@ -65,6 +77,17 @@ export function renderFluxSync(
       }),
     ),
   };
+}
+
+/** The root of the user's tree, as `flux bootstrap` creates it. It is the user's, so it has none of castle's labels. */
+export function renderUserRoot(
+  gitops: Gitops,
+  repository: PlatformContext["repository"],
+  path: string,
+): readonly Manifest[] {
+  const metadata = { name: SYNC_NAME, namespace: FLUX_NAMESPACE };
+  const root = kustomization(gitops, SYNC_NAME, { path: `./${path}`, interval: "10m", retryInterval: "15s" });
+  return [gitRepository(gitops, repository, SYNC_NAME), root].map((object) => ({ ...object, metadata }));
 }
 
 /** The object as the Kustomization of its component applies it. */

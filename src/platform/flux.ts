@@ -2,7 +2,7 @@ import type { ComponentFiles, Descriptor, Image, Program, RenderInput } from "./
 import { slimDefinition } from "./definition.ts";
 import { bindClusterAdmin, renderAccess } from "./flux-access.ts";
 import { FLUX_NAMESPACE, fluxController } from "./flux-controller.ts";
-import { nameService, renderEventArgs } from "./flux-extras.ts";
+import { nameService, renderEventArgs, renderFeatureGates } from "./flux-extras.ts";
 import { networkPolicies } from "./flux-network.ts";
 import { SOPS_SECRET } from "./flux-sync.ts";
 import { labels } from "./labels.ts";
@@ -138,7 +138,10 @@ function render({ castle, sources, images, context }: RenderInput<typeof IMAGES>
             // Flux takes over what castle applied at the bootstrap.
             "--override-manager=castle",
             // Strict substitution would stop a user's Kustomization that relies on an unset variable being empty.
-            "--feature-gates=CancelHealthCheckOnNewRevision=true,StrictPostBuildSubstitutions=false",
+            renderFeatureGates(castle, [
+              "CancelHealthCheckOnNewRevision=true",
+              "StrictPostBuildSubstitutions=false",
+            ]),
             // For Kustomizations in any namespace whose decryption names no Secret.
             `--sops-age-secret=${SOPS_SECRET}`,
             ...renderEventArgs({ castle, context }),

@@ -1,19 +1,19 @@
 import type { Castle } from "../spec/castle.ts";
 import { appsFolder, hasAppsFolder } from "./app-names.ts";
 import { appsScaffolds } from "./apps-chart.ts";
-import { componentNames } from "./components.ts";
+import { listComponents } from "./components.ts";
 import { overridesFolder } from "./flux-sync.ts";
 
 /**
  * The initial override files. They belong to the user, so they are written only if missing.
  * @returns path in the repository → text; nothing without gitops
  */
-export function renderOverrides(castle: Castle): ReadonlyMap<string, string> {
+export function renderOverrides(castle: Castle, isFluxKept = false): ReadonlyMap<string, string> {
   const { gitops } = castle;
   if (gitops === undefined) return new Map();
   const apps = hasAppsFolder(gitops) ? Object.entries(appsScaffolds) : [];
   return new Map([
-    ...componentNames(castle).map(
+    ...listComponents(castle, isFluxKept).map(
       (name) => [`${overridesFolder(gitops)}/${name}/kustomization.yaml`, renderScaffold(name)] as const,
     ),
     ...apps.map(([name, text]) => [`${appsFolder(gitops)}/${name}`, text] as const),

@@ -3,16 +3,20 @@ import { getAt, isMapping } from "./config-tree.ts";
 import { talosInstallsManifests, usesCloudProvider } from "./patch-facts.ts";
 import type { SpecWarning } from "./warnings.ts";
 
-const ADD_INLINE =
-  'add its manifests to a patch: cluster: { inlineManifests: [{ name: NAME, contents: "@FILE" }] }';
+const ADD_YOURS = "add its chart or manifests to bootstrap";
 
 /** Warns about prerequisites of Flux that nothing in castle.yaml installs. */
 export function findBootstrapWarnings(castle: Castle): readonly SpecWarning[] {
   // These may come from URLs or Jobs, so their content is unknown.
   if (talosInstallsManifests(castle)) return [];
   const { cni, kubeProxy, coreDns, cilium, bootstrap } = castle.network;
-  const brings = (name: RegExp) =>
-    (bootstrap?.manifests ?? []).some(({ metadata }) => name.test(metadata.name));
+  const names = [bootstrap ?? [], castle.bootstrap ?? []]
+    .flat()
+    .flatMap(({ manifests, chart }) => [
+      ...manifests.map(({ metadata }) => metadata.name),
+      chart?.name ?? "",
+    ]);
+  const brings = (name: RegExp) => names.some((one) => name.test(one));
   return [
     cni === "flannel" &&
       !kubeProxy && {
@@ -25,14 +29,14 @@ export function findBootstrapWarnings(castle: Castle): readonly SpecWarning[] {
       !brings(/^(?:coredns|kube-dns)/) && {
         id: "no-cluster-dns",
         message: "a patch turns CoreDNS off, but Flux needs a name server before it can install yours",
-        hint: `remove that setting, or ${ADD_INLINE}`,
+        hint: `remove that setting, or ${ADD_YOURS}`,
       },
     usesCloudProvider(castle) &&
       !brings(/cloud-controller|ccm/) && {
         id: "no-cloud-controller",
         message:
           "with an external cloud provider, new nodes accept no ordinary pods until a cloud controller manager runs",
-        hint: `remove that setting, because castle sets the topology labels; or ${ADD_INLINE}`,
+        hint: `remove that setting, because castle sets the topology labels; or ${ADD_YOURS}`,
       },
     hasServiceMonitor((cilium ?? bootstrap?.chart)?.values) &&
       !brings(/^servicemonitors\./) && {

@@ -29,6 +29,8 @@ export interface Castle {
     /** Hosts of HTTPRoutes, which castle's Gateway has a certificate for; the first label may be a `*`. */
     readonly hosts?: readonly string[];
   };
+  /** Installed in this order, after the pod network and before the platform. */
+  readonly bootstrap?: readonly Bootstrap[];
   /** Without it, the platform is not installed. */
   readonly gitops?: GitopsSettings;
   /** HOST/FOLDER for castle's own images. Absent in a lab, whose registry serves them. */
@@ -95,6 +97,7 @@ export const OPTIONAL_CONTROLLERS = [
   "notification-controller",
   "image-reflector-controller",
   "image-automation-controller",
+  "source-watcher",
 ] as const;
 
 export interface GitopsSettings {
@@ -187,7 +190,13 @@ export interface Network {
   /** Whether Talos deploys CoreDNS. */
   readonly coreDns: boolean;
   readonly cilium?: HelmValues;
-  readonly bootstrap?: { readonly manifests: readonly BootstrapManifest[]; readonly chart?: BootstrapChart };
+  readonly bootstrap?: Bootstrap;
+}
+
+/** What castle installs itself, because no GitOps tool runs yet. */
+export interface Bootstrap {
+  readonly manifests: readonly BootstrapManifest[];
+  readonly chart?: BootstrapChart | undefined;
 }
 
 export interface HelmValues {

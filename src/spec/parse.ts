@@ -1,3 +1,4 @@
+import { addBootstrap } from "./bootstrap.ts";
 import type { Castle } from "./castle.ts";
 import { checkClashes } from "./checks/clashes.ts";
 import { checkHypervisor } from "./checks/hypervisor.ts";
@@ -48,7 +49,7 @@ export function parseSpec(text: string, file: string, files: SpecFiles = new Map
   if (draft.faults.length > 0 || !parsed.success) return withFaults(draft);
   const patched = applyPatchFacts(resolve(parsed.data, outline(draft), draft), draft);
   const stored = addStorage(addSecureBoot(patched, draft), parsed.data, draft);
-  const castle = addPodNetwork(stored, parsed.data, draft);
+  const castle = addBootstrap(addPodNetwork(stored, parsed.data, draft), parsed.data, draft);
   if (draft.faults.length > 0) return withFaults(draft);
   const read = [...files].flatMap(([name, content]) =>
     "problem" in content ? [] : [[name, content] as const],

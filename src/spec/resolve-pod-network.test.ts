@@ -27,7 +27,6 @@ test("manifests come from documents and lists, also if a patch turns flannel off
 
 test.each([
   ["cilium: {}", "", "no effect with cni: flannel"],
-  [`bootstrap: { manifests: [${OBJECT}] }`, "", "no effect with cni: flannel"],
   ["cni: cilium, bootstrap: { chart: { name: a, path: a } }", "", "no effect with cni: cilium"],
   ["cni: cilium, cilium: { values: { kubeProxyReplacement: false } }", "", "no kube-proxy"],
   ['cni: cilium, cilium: { values: "@a.yaml" }', OBJECT, "not a single mapping of Helm values"],

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { adoptedSection } from "./adoption.ts";
+import { bootstrapList } from "./schema-bootstrap.ts";
 import { gitopsSection } from "./schema-gitops.ts";
 import { backupSection } from "./schema-backup.ts";
 import { upgradeSection } from "./schema-upgrade.ts";
@@ -255,6 +256,11 @@ export const specSchema = section({
     .optional(),
   ingress: ingressSection
     .describe("Installs Traefik; needs `gitops` and `loadBalancer`. Default: only in a lab with `gitops`.")
+    .optional(),
+  bootstrap: bootstrapList
+    .describe(
+      "Charts, manifests and Secrets that castle installs in this order in each new cluster, such as Argo CD or the Flux operator. Each entry has one of the keys. Default: none.",
+    )
     .optional(),
   gitops: gitopsSection
     .describe(

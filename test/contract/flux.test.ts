@@ -4,6 +4,8 @@ import { basename, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { applyObjects } from "../../src/kubernetes/apply.ts";
+import { readRunningFlux } from "../../src/lifecycle/platform/flux/running-flux.ts";
+import { takeOverRoot } from "../../src/lifecycle/platform/flux/take-over.ts";
 import { run } from "../../src/support/run.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { installCondaPackage } from "../fixtures/conda.ts";
@@ -11,6 +13,7 @@ import { startFlux } from "../fixtures/flux-controllers.ts";
 import { serveOnLoopback } from "../fixtures/loopback-server.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { openRegistry, REGISTRY_LOGIN } from "../fixtures/registry.ts";
+import { isReady } from "../../src/kubernetes/model/meta.ts";
 
 const SOURCE = "source.toolkit.fluxcd.io/v1";
 const EVENTUALLY = { interval: 500, timeout: 100_000 };
@@ -58,11 +61,13 @@ async function publishChart() {
   const { username, password } = REGISTRY_LOGIN;
   const login = JSON.stringify({ auths: { [registry.host]: { auth: btoa(`${username}:${password}`) } } });
   await mkdir(join(folder, "demo/templates"), { recursive: true });
-  await mkdir(join(folder, "demo/plain"));
+  for (const name of ["plain", "other"]) await mkdir(join(folder, "demo", name));
   const files = {
     "login.json": login,
     "demo/Chart.yaml": "{ apiVersion: v2, name: demo, version: 1.0.0 }",
     "demo/templates/all.yaml": TEMPLATE,
+    "demo/other/all.yaml":
+      "apiVersion: v1\nkind: ConfigMap\nmetadata: { name: other }\ndata: { text: first }",
     "demo/plain/all.yaml":
       "apiVersion: v1\nkind: ConfigMap\nmetadata: { name: plain }\ndata: { text: first }",
   };
@@ -107,6 +112,36 @@ describe.skipIf(!canRunLab)("Flux's controllers with the flags that castle rende
       });
       await expect.poll(() => readText(name), EVENTUALLY).toBe("first");
     }
+  });
+
+  it("prunes nothing when castle takes over the Kustomization flux-system", async () => {
+    const waiting = { signal: new AbortController().signal, timeout: 60_000 };
+    const buildRoot = (path: string, labels = {}) => {
+      const metadata = { name: "flux-system", namespace: "flux-system", labels };
+      const sourceRef = { ...FROM_OCI, namespace: "default" };
+      const spec = { ...NEVER, path, prune: true, sourceRef, targetNamespace: "default" };
+      const source = { interval: "1h", url: "http://127.0.0.1/home.git", suspend: true };
+      return [
+        { apiVersion: SOURCE, kind: "GitRepository", metadata, spec: source },
+        { apiVersion: "kustomize.toolkit.fluxcd.io/v1", kind: "Kustomization", metadata, spec },
+      ];
+    };
+    const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name: "flux-system" } };
+    await applyObjects(server.api, [namespace, ...buildRoot("demo/plain")], { fieldManager: "flux" });
+    await expect.poll(() => readText("plain"), EVENTUALLY).toBe("first");
+    const before = await readRunningFlux(server.api, waiting.signal);
+    await takeOverRoot(
+      waiting,
+      server.api,
+      buildRoot("demo/other", { "app.kubernetes.io/part-of": "castle" }),
+    );
+    const readRoot = async () => (await readRunningFlux(server.api, waiting.signal)).root;
+    await expect.poll(async () => isReady(await readRoot()) && readText("other"), EVENTUALLY).toBe("first");
+    expect(await readRoot()).toMatchObject({
+      metadata: { uid: before.root?.metadata.uid },
+      status: { inventory: { entries: [{ id: "default_other__ConfigMap" }] } },
+    });
+    expect(await readText("plain")).toBe("first");
   });
 
   it("works on twenty stuck releases at once, and upgrades one when its ConfigMap changes", async () => {

@@ -1,73 +1,60 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { canRunLab } from "../fixtures/parts.ts";
+import { HandMadeCluster } from "./adopt/hand-made-cluster.ts";
 import { CastleCommand, EVENTUALLY } from "./castle-command.ts";
-import { ManifestsClone } from "./manifests-clone.ts";
 import { stopAfterFailure } from "./one-castle.ts";
+import { APPLIED_BY, GITOPS, ONE_NODE, openGitServer, pushTree, readField } from "./own-tree.ts";
 
-const NODES = "nodes: { controlPlanes: { count: 1, workloads: true }, workers: { count: 0 } }\n";
-/** As `flux bootstrap --path clusters/home` creates it. */
-const OWN_ROOT = {
-  apiVersion: "kustomize.toolkit.fluxcd.io/v1",
-  kind: "Kustomization",
-  metadata: { name: "flux-system", namespace: "flux-system" },
-  spec: {
-    interval: "5s",
-    path: "./clusters/home",
-    prune: true,
-    sourceRef: { kind: "GitRepository", name: "flux-system" },
-  },
-};
+const ROOT = "kustomization/flux-system";
+const PHOTOS = "namespace/photos";
 
-describe.skipIf(!canRunLab)("a cluster whose Flux has a root of the user's own", () => {
+describe.skipIf(!canRunLab)("a running Flux that was installed by hand", () => {
   let castle: CastleCommand;
-  let uid: string;
+  let uids: readonly string[];
 
-  const kubectl = (...args: string[]) => castle.kubectl("-n", "flux-system", ...args);
-  const readNamespace = (field: string) =>
-    kubectl("get", "namespace/photos", "--ignore-not-found", `-o=jsonpath={.metadata.${field}}`);
-
-  /** The commands in docs/gitops.md. */
-  async function releaseRoot(): Promise<void> {
-    await kubectl(
-      "patch",
-      "kustomization/flux-system",
-      "--type=merge",
-      '-p={"spec":{"suspend":true,"prune":false}}',
-    );
-    await kubectl("delete", "kustomization/flux-system");
-  }
+  const readUids = () =>
+    Promise.all([PHOTOS, ROOT].map((object) => readField(castle, object, "metadata.uid")));
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-own-flux");
-    await castle.spec(`${NODES}gitops: { path: castle }\n`);
+    await castle.spec(ONE_NODE);
     await castle.run("up", "--install-tools");
-    const clone = await ManifestsClone.open(castle);
-    await clone.push(
-      "clusters/home/photos.yaml",
-      "{ apiVersion: v1, kind: Namespace, metadata: { name: photos } }\n",
-    );
-    await releaseRoot();
-    await kubectl("create", "-f", await castle.file("root.json", OWN_ROOT));
+    await openGitServer(castle);
+    await pushTree(castle, {});
+    const files = await new HandMadeCluster(castle).renderFlux();
+    const apply = async (name: string) => {
+      await writeFile(join(castle.folder, name), files[`clusters/home/flux-system/${name}`] ?? "");
+      await castle.kubectl("apply", "--server-side", "--field-manager=flux", "-f", name);
+    };
+    await apply("gotk-components.yaml");
+    const { username, token } = (await castle.lab()).descriptor.lan.git ?? {};
+    const metadata = { name: "flux-system", namespace: "flux-system" };
+    const login = { apiVersion: "v1", kind: "Secret", metadata, stringData: { username, password: token } };
+    await castle.kubectl("create", "-f", await castle.file("login.json", login));
+    await castle.kubectl("wait", "crd", "--all", "--for=condition=Established");
+    await apply("gotk-sync.yaml");
+    await expect.poll(async () => (uids = await readUids()), EVENTUALLY).not.toContain("");
+    await castle.spec(ONE_NODE + GITOPS);
   });
   afterAll(() => castle.remove());
 
   stopAfterFailure();
 
-  it("is refused, even with --yes, and keeps its applications", async () => {
-    await expect.poll(async () => (uid = await readNamespace("uid")), EVENTUALLY).not.toBe("");
-    await castle.spec(`${NODES}gitops: { path: castle, apps: [clusters/home] }\n`);
-    const { stdout } = await castle.try("up", "--yes", "-o", "json");
-    expect(JSON.parse(stdout)).toMatchObject({ code: "gitops/foreign-flux" });
-    expect(await kubectl("get", "kustomization/flux-system", "-o=jsonpath={.spec.path}")).toBe(
-      "./clusters/home",
-    );
+  it("is not changed without the user's agreement", async () => {
+    const { stdout } = await castle.try("up", "--install-tools", "-o", "json");
+    expect(JSON.parse(stdout)).toMatchObject({ code: "lifecycle/needs-yes" });
+    expect(await readField(castle, ROOT, "spec.path")).toBe("./clusters/home");
   });
 
-  it("is taken over as documented, without deleting them", async () => {
-    await releaseRoot();
-    await castle.run("up");
-    const readOwner = () => readNamespace(String.raw`labels.kustomize\.toolkit\.fluxcd\.io/name`);
-    await expect.poll(readOwner, EVENTUALLY).not.toBe("flux-system");
-    expect([await readNamespace("uid"), await readNamespace("deletionTimestamp")]).toEqual([uid, ""]);
+  it("is taken over without deleting an object", async () => {
+    await castle.run("up", "--yes");
+    await expect.poll(() => readField(castle, PHOTOS, APPLIED_BY), EVENTUALLY).toMatch(/^tree-/);
+    expect(await readField(castle, ROOT, "spec.path")).toBe("./castle/castle/flux-system");
+    expect(await readField(castle, "deployment/kustomize-controller", APPLIED_BY)).toBe("flux-system");
+    expect(await readUids()).toEqual(uids);
+    expect(await readField(castle, PHOTOS, "status.phase")).toBe("Active");
+    await castle.run("plan");
   });
 });

@@ -64,7 +64,7 @@ function formatPlan(
   labMissing: boolean,
   unchecked: readonly SpecWarning[],
 ): ResultOf<"CastlePlan"> {
-  const { machines, faults, nodes, platform, backupSchedule, podNetwork = [] } = plan;
+  const { machines, faults, nodes, platform, backupSchedule, podNetwork = [], bootstrap = [] } = plan;
   const { creates, updates, replaces, destroys, adopts, refusal, foreignDevices = [] } = machines;
   const lab = getLab(castle)?.lab;
   const standIns = lab === undefined ? [] : listLabDifferences(castle);
@@ -90,6 +90,7 @@ function formatPlan(
       faults,
       nodes,
       ...(podNetwork.length === 0 ? {} : { podNetwork }),
+      ...(bootstrap.length === 0 ? {} : { bootstrap }),
       backupSchedule,
       ...(platform === undefined ? {} : { platform }),
       warnings: specWarnings,
@@ -105,6 +106,7 @@ function formatPlan(
       ...faults.flatMap(faultLines),
       ...nodes.flatMap(nodeLines),
       ...podNetwork.map((change) => `  + pod network: ${change}`),
+      ...bootstrap.map((entry) => `  + bootstrap: ${entry} would be applied`),
       ...(platform === undefined ? [] : platformLines(platform)),
       ...(backupSchedule === undefined ? [] : [`  ~ backup schedule: ${backupSchedule}`]),
       ...specWarnings.flatMap(warningLines),

@@ -3,7 +3,7 @@ import type { CatalogueEntry } from "../exit-code.ts";
 export const gitopsErrors = {
   "gitops/foreign-flux": {
     exit: 1,
-    meaning: "The cluster has Flux objects of your own with the names of castle's.",
+    meaning: "castle cannot work with your own Flux, or one of its objects has the name of castle's.",
   },
   "gitops/unreachable": { exit: 4, meaning: "The GitOps repository's server does not respond." },
   "gitops/untrusted": {

@@ -1,6 +1,9 @@
+import { applyObjects } from "../../kubernetes/apply.ts";
 import { Pods } from "../../kubernetes/model/pod.ts";
 import { tryList } from "../../kubernetes/model/read.ts";
 import { hasLabServices } from "../../spec/lab.ts";
+import { selectInterimFlux, startUserRoot } from "./flux/start-kept-flux.ts";
+import { takeOverRoot } from "./flux/take-over.ts";
 import { prepareLabAuthority } from "./lab-authority.ts";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
@@ -18,7 +21,13 @@ import {
 } from "./certificates/saved-certificates.ts";
 import { waitForCertificates } from "./certificates/wait-for-certificates.ts";
 import { restorePullSecrets, buildFluxSecrets } from "./cluster-secrets.ts";
-import { fetchDueSources, waitForKustomizations, waitForSources, FluxWatcher } from "./flux/flux-wait.ts";
+import {
+  fetchDueSources,
+  FluxWatcher,
+  reconcileDependents,
+  waitForKustomizations,
+  waitForSources,
+} from "./flux/flux-wait.ts";
 import { holdFluxFolder, installFlux } from "./flux/install-flux.ts";
 import { assertFoldersExist, readRunningFolders } from "./gitops/apps-folder.ts";
 import type { PreparedPlatform } from "./prepare-platform.ts";
@@ -52,22 +61,13 @@ export async function installPlatform(
   const tolerated = isRestore ? ["sites"] : [];
   const watcher = new FluxWatcher(api, signal, { nodes, tolerated });
   const certificates = await restoreCertificatesStep(run, api, endpoints);
-  const { installed, startComponents } = await runStep(report, { id: "flux", title: "Flux" }, async () => {
-    const secrets = [...(await buildFluxSecrets(run, prepared.access)), ...prepared.secrets];
+  const { isNew, startComponents } = await runStep(report, { id: "flux", title: "Flux" }, async () => {
     const sites = (castle.sites ?? []).map(({ name }) => name);
     await withApiRetry(run, () => restorePullSecrets({ sites, store, signal }, api));
     await withApiRetry(run, () => watcher.retryPulls());
-    // A new lab serves only the current images, and the backup may be from an older castle.
-    const mayLackImages = isRestore && hasLabServices(castle);
-    const checkMove = () => checkAppsFollow(run, api, prepared);
-    const flux = await installFlux(
-      run,
-      api,
-      { flux: manifests.flux, secrets, mayLackImages, checkMove },
-      nodes,
-    );
+    const flux = await startFlux(run, api, prepared, nodes);
     // Then the other components' pods cannot start either, until Flux has replaced them.
-    if (mayLackImages && flux.installed > 0) tolerated.push(...manifests.components);
+    if (mayLackImages(run) && flux.installed > 0) tolerated.push(...manifests.components);
     return {
       ...flux,
       detail: flux.installed === 0 ? "already installed" : `${flux.installed} objects installed`,
@@ -75,8 +75,7 @@ export async function installPlatform(
   });
   const source = { id: "source", title: "Repository fetched by Flux" };
   const { detail: revision } = await runStep(report, source, async () => {
-    const wasInstalled = installed < manifests.flux.length;
-    if (wasInstalled)
+    if (!isNew)
       await fetchDueSources(run, watcher, manifests.components, { ...publication, isRestored: isRestore });
     return { detail: await waitForSources(run, watcher, manifests.components, undefined) };
   }).catch(async (error: unknown) => {
@@ -86,7 +85,10 @@ export async function installPlatform(
   });
   await startComponents();
   const done = new AbortController();
-  const folder = holdFluxFolder(api, manifests.flux, AbortSignal.any([signal, done.signal]));
+  const until = AbortSignal.any([signal, done.signal]);
+  const folder = holdFluxFolder(api, manifests.flux, until);
+  // Upstream's kustomize-controller checks a dependency again only after 30 seconds.
+  const dependents = manifests.start && reconcileDependents(watcher, until);
   const restored = isRestore
     ? nodes.then(() => waitAfterRestore(run, watcher, manifests.components))
     : undefined;
@@ -94,10 +96,54 @@ export async function installPlatform(
     done.abort(),
   );
   const pages = waitForSites(run, watcher, certificates, { nodes, restored, components }).then(elapsed);
-  await Promise.all([components.then(() => prepareLabAuthority(run, api)), pages, folder]);
+  await Promise.all([components.then(() => prepareLabAuthority(run, api)), pages, folder, dependents]);
+  await startTree(run, api, prepared);
   await withApiRetry(run, () => reportOptionalWorkload(run, api));
   const urls = await run.infrastructure.siteUrls(castle.sites ?? [], ingressAddress(castle));
   return { revision, pages: await pages, urls };
+}
+
+/** A new lab serves only the current images, and the backup may be from an older castle. */
+function mayLackImages({ castle, isRestore = false }: CastleRun): boolean {
+  return isRestore && hasLabServices(castle);
+}
+
+async function startFlux(
+  run: CastleRun,
+  api: KubernetesApi,
+  prepared: PreparedPlatform,
+  nodes: Promise<unknown>,
+) {
+  const { flux: own, start, owner } = prepared.manifests;
+  const secrets = [...(await buildFluxSecrets(run, prepared.access)), ...prepared.secrets];
+  const flux = [...(start === undefined ? [] : await selectInterimFlux(run, api, start)), ...own];
+  if (owner.kind === "takeover") {
+    // castle's GitRepository and Kustomization need them at once.
+    await withApiRetry(run, () => applyObjects(api, secrets, { force: true, signal: run.signal }));
+    await withApiRetry(run, () => takeOverRoot(run, api, flux));
+  }
+  const checkMove = () => checkAppsFollow(run, api, prepared);
+  const result = await installFlux(
+    run,
+    api,
+    { flux, secrets, mayLackImages: mayLackImages(run), checkMove },
+    nodes,
+  );
+  return { ...result, isNew: result.installed === flux.length };
+}
+
+/** Last, because the tree restarts Flux when it replaces the controllers. */
+async function startTree(
+  run: CastleRun,
+  api: KubernetesApi,
+  { manifests, access }: PreparedPlatform,
+): Promise<void> {
+  const { start } = manifests;
+  if (start === undefined || !(await withApiRetry(run, () => startUserRoot(run, api, start, access.secret))))
+    return;
+  await runStep(run.report, { id: "own-root", title: "Your Flux tree started" }, () =>
+    Promise.resolve(undefined),
+  );
 }
 
 /** The cluster may not have responded before the push, and another branch may have fewer applications. */

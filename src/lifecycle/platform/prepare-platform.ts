@@ -5,6 +5,7 @@ import { RegistryClient } from "../../image/registry-client.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesObject } from "../../kubernetes/object.ts";
 import { hasLabServices } from "../../spec/lab.ts";
+import { requireAgreement } from "../agreement.ts";
 import type { CastleRun, PlatformInputs } from "../castle-run.ts";
 import type { PlatformEndpoints } from "../infrastructure.ts";
 import { parseImageReference } from "../../image/image-reference.ts";
@@ -13,7 +14,7 @@ import { writeSiteImage } from "../../image/site-image.ts";
 import { platformImages } from "../../platform/components.ts";
 import { prepareCertManager } from "./certificates/move-to-cert-manager.ts";
 import { buildIssuerSecrets } from "./certificates/issuer-secrets.ts";
-import { type PlatformManifests, renderForRepository } from "./gitops/manifests.ts";
+import { type Findings, type PlatformManifests, renderForRepository } from "./gitops/manifests.ts";
 import { describeTakenFolder } from "./gitops/apps-folder.ts";
 import { type GitAccess, ensureGitAccess, openRepository } from "./gitops/git-access.ts";
 import { type PublishedManifests, publishManifests } from "./gitops/publish-manifests.ts";
@@ -25,7 +26,7 @@ export interface PreparedPlatform {
   readonly endpoints: PlatformEndpoints;
   readonly access: GitAccess;
   readonly repository: Repository;
-  readonly manifests: PlatformManifests;
+  readonly manifests: PlatformManifests & Findings;
   readonly publication: PublishedManifests;
   /** castle's own objects for monitoring, Cilium and issuers. */
   readonly secrets: readonly KubernetesObject[];
@@ -61,11 +62,17 @@ export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): P
         renderForRepository(run, { ...inputs, endpoints, access, repository, tip }),
         prepareCertManager(run, repository, endpoints),
       ]);
+      if (manifests.owner.kind === "takeover") await confirmTakeover(run);
       return { manifests, publication: await publishManifests(run, repository, manifests, inputs.overwrite) };
     };
     const { manifests, publication } = await publish().catch((error: unknown) => {
       throw addDeployKeyHint(error, access);
     });
+    const { owner } = manifests;
+    if (owner.kind === "user") {
+      const kept = { id: "own-flux", title: "Your own Flux is kept" };
+      await runStep(report, kept, () => Promise.resolve({ detail: owner.reason }));
+    }
     for (const { name, deployment, reason } of manifests.own) {
       const title = deployment === undefined ? `castle manages ${name} now` : `Your own ${name} is kept`;
       await runStep(report, { id: `own-${name}`, title }, () => Promise.resolve({ detail: reason }));
@@ -76,6 +83,14 @@ export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): P
     const detail = `${pushed ? "pushed" : "unchanged"} ${commit.slice(0, 8)}`;
     return { endpoints, access, repository, manifests, publication, secrets, detail };
   });
+}
+
+function confirmTakeover(run: CastleRun): Promise<void> {
+  return requireAgreement(
+    run,
+    "replace the running source-controller and kustomize-controller with castle's, and apply your tree through a Kustomization of castle's; your applications keep running",
+    "to keep your Flux, add its manifests to your tree, as flux bootstrap does",
+  );
 }
 
 function openLabRegistry({ registry }: PlatformEndpoints): RegistryClient | undefined {

@@ -1,7 +1,7 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
 import { waitForWorkloads } from "../../kubernetes/unready-workloads.ts";
-import { SYNC_NAME } from "../../platform/flux-sync.ts";
+import { isRoot, SYNC_NAME } from "../../platform/flux-sync.ts";
 import { siteNamespace } from "../../platform/site-names.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
@@ -32,8 +32,8 @@ export async function waitAfterRestore(
     }
   };
   // It defines the others.
-  if (!(await waitFor(SYNC_NAME))) return false;
-  const others = components.filter((name) => name !== SYNC_NAME && name !== "sites");
+  if (!(await waitFor(components.find(isRoot) ?? SYNC_NAME))) return false;
+  const others = components.filter((name) => !isRoot(name) && name !== "sites");
   if ((await Promise.all(others.map(waitFor))).includes(false)) return false;
   if (!components.includes("sites")) return true;
   const namespaces = (castle.sites ?? []).map(({ name }) => siteNamespace(name));

@@ -16,7 +16,8 @@ import { installManifests } from "./install-manifests.ts";
 import { restartLateKubelets, startStoppedKubelets, waitForAdmission } from "./kubelets.ts";
 import { allNodesReady, waitForApi } from "./kubernetes.ts";
 import { applyLabelsAndTaints } from "./labels-and-taints.ts";
-import { raisePodNetwork } from "./pod-network/raise.ts";
+import { installBootstrapList } from "./pod-network/bootstrap-list.ts";
+import { hasBootstrap, raisePodNetwork } from "./pod-network/raise.ts";
 import { spreadNameServers } from "./spread-name-servers.ts";
 import { saveKubeconfig, type TalosCluster } from "./talos-phases.ts";
 
@@ -93,6 +94,25 @@ export function raiseNodes(run: CastleRun, cluster: OpenCluster): Promise<unknow
       await Promise.allSettled(kubeletFixes);
     }
   });
+}
+
+/**
+ * Installs the list `bootstrap`. A restored cluster has its objects already.
+ * @param nodes resolves once pods can run, unless that depends on a pod network in the list
+ * @param prepared may refuse an entry that installs a second Flux
+ */
+export async function raiseBootstrap(
+  run: CastleRun,
+  cluster: OpenCluster,
+  { nodes, prepared }: Readonly<Record<"nodes" | "prepared", Promise<unknown> | undefined>>,
+): Promise<void> {
+  const { castle, report, snapshot } = run;
+  if (castle.bootstrap === undefined || snapshot !== undefined) return;
+  const mayHaveNetwork = castle.network.cni === "none" && !hasBootstrap(castle);
+  await Promise.all([prepared, mayHaveNetwork ? cluster.admission : nodes]);
+  await runStep(report, { id: "bootstrap-list", title: "Bootstrap list" }, async () => ({
+    detail: await installBootstrapList(run, cluster),
+  }));
 }
 
 /**

@@ -17,6 +17,7 @@ import { resolveZones } from "../infrastructure/zones.ts";
 import { getNodeConfig } from "./identity.ts";
 import { planLabelsAndTaints } from "./labels-and-taints.ts";
 import { planNodeChange } from "./node-change.ts";
+import { describeEntries, planBootstrapList } from "./pod-network/bootstrap-list.ts";
 import { findCniChange } from "./pod-network/guard.ts";
 import { describeNetworkPlan, planBootstrap } from "./pod-network/plan.ts";
 import { readRunningConfigs } from "./preconditions.ts";
@@ -64,6 +65,8 @@ export interface CastlePlan extends MachinePlan {
   readonly nodes: readonly NodePlan[];
   /** What would be installed, as text. */
   readonly podNetwork?: readonly string[];
+  /** What would be applied from the list `bootstrap`, as text. */
+  readonly bootstrap?: readonly string[];
   readonly backupSchedule?: ScheduleChange | undefined;
   /** With gitops. */
   readonly platform?: PlatformPlan;
@@ -76,7 +79,16 @@ export async function planCastle(run: CastleRun): Promise<CastlePlan> {
     run.platform === undefined ? undefined : planPlatform(run, run.platform),
     planSchedule(run),
   ]);
-  return { ...plan, ...(await planPodNetwork(run, plan)), ...(platform && { platform }), backupSchedule };
+  const [network, bootstrap] = await Promise.all([planPodNetwork(run, plan), planList(run, plan)]);
+  return { ...plan, ...network, bootstrap, ...(platform && { platform }), backupSchedule };
+}
+
+async function planList(run: CastleRun, { nodes }: CastlePlan): Promise<readonly string[]> {
+  const { bootstrap } = run.castle;
+  if (bootstrap === undefined || nodes.length === 0) return [];
+  if (nodes.every(({ change }) => change === "configure")) return describeEntries(bootstrap);
+  const plan = await queryRunningCluster(run, (api, signal) => planBootstrapList({ ...run, signal }, api));
+  return describeEntries(plan?.due ?? []);
 }
 
 async function planPodNetwork(run: CastleRun, { nodes, faults }: CastlePlan): Promise<Partial<CastlePlan>> {
@@ -137,6 +149,7 @@ export function planNewCastle(castle: Castle, disks: readonly { readonly node: s
     faults: [],
     nodes: castle.nodes.map(planConfigure),
     podNetwork: describeNetworkPlan(castle),
+    bootstrap: describeEntries(castle.bootstrap ?? []),
     backupSchedule: castle.backup?.schedule === undefined ? undefined : "install",
     ...(castle.gitops === undefined ? {} : { platform: planNewPlatform(castle) }),
   };
@@ -149,8 +162,9 @@ export function hasChanges({
   platform,
   backupSchedule,
   podNetwork = [],
+  bootstrap = [],
 }: CastlePlan): boolean {
-  if (podNetwork.length > 0 || backupSchedule !== undefined) return true;
+  if (podNetwork.length + bootstrap.length > 0 || backupSchedule !== undefined) return true;
   if (platform !== undefined && platform.changes.length + platform.edits.length > 0) return true;
   return (
     !machines.clean ||

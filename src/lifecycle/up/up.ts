@@ -7,7 +7,14 @@ import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard
 import { assertUpMayResume } from "../infrastructure/ledger/unfinished.ts";
 import { MachineStartup } from "../infrastructure/machine-startup.ts";
 import { NodeConfiguration } from "./configure-all.ts";
-import { finishCluster, openAccess, raiseApi, raiseNodes, startPreparation } from "./kubernetes-phases.ts";
+import {
+  finishCluster,
+  openAccess,
+  raiseApi,
+  raiseBootstrap,
+  raiseNodes,
+  startPreparation,
+} from "./kubernetes-phases.ts";
 import { assertSecretsExist } from "./preconditions.ts";
 import { failFast } from "./fail-fast.ts";
 import { reconcileStorage } from "./storage.ts";
@@ -81,8 +88,11 @@ async function raise(original: CastleRun): Promise<UpResult> {
   const storage = after([access, nodes], (cluster) => reconcileStorage(run, cluster.api));
   // Restoring volumes may take hours, and workloads wait for them.
   const runnable = run.restoreVolumes === undefined ? nodes : storage;
+  const listed = after([access, external], (cluster) =>
+    raiseBootstrap(run, cluster, { nodes: runnable, prepared }),
+  );
   const platform = after(
-    [access, external],
+    [access, listed],
     (cluster) => prepared && installPlatform(run, prepared, { api: cluster.api, nodes: runnable }, elapsed),
   );
 

@@ -10,6 +10,7 @@ import {
   revisionCommit,
 } from "../../flux/model.ts";
 import { adviseOnFailure, assessAttempt, findFailedDependency, isUnknownKind } from "../../flux/readiness.ts";
+import { normalizeAddress } from "../../gitops/address.ts";
 import type { RemoteName } from "../../gitops/failure.ts";
 import { findCondition } from "../../kubernetes/model/meta.ts";
 import { listIfServed } from "../../kubernetes/model/read.ts";
@@ -217,15 +218,6 @@ function fluxError(message: string, hint: string): CastleError {
  * Gives the different URLs of one repository the same form: git@host:path, ssh://git@host/path, https://host/path.git
  * and file://.
  */
-function normalizeAddress(url: string): string {
-  const scp = /^(?:[^@/]+@)?([^:/]+):(?!\/\/)(.+)$/.exec(url);
-  const plain = scp === null ? url.replace(/^[a-z+]+:\/\/(?:[^@/]*@)?/i, "") : `${scp[1]}/${scp[2]}`;
-  return plain
-    .replace(/:\d+\//, "/")
-    .replace(/\/+$/, "")
-    .replace(/\.git$/, "")
-    .toLowerCase();
-}
 
 /** Length of the Kustomization's path if it contains the file, else -1. */
 function folderDepth({ spec: { path } }: Kustomization, file: string): number {

@@ -12,7 +12,7 @@ import { requestReconcile } from "../../../flux/request.ts";
 import type { Verdict } from "../../../kubernetes/conditions.ts";
 import { type Api, tryList } from "../../../kubernetes/model/read.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
-import { SYNC_NAME } from "../../../platform/flux-sync.ts";
+import { KEPT_SYNC_NAME, SYNC_NAME } from "../../../platform/flux-sync.ts";
 
 export interface FluxSource {
   /** The fetched revision, BRANCH@sha1:COMMIT. */
@@ -74,7 +74,8 @@ export async function readFluxState(api: Api, signal?: AbortSignal): Promise<Flu
 }
 
 function assessSources(repositories: readonly GitRepository[]): FluxState["sources"] {
-  const own = repositories.find(({ metadata }) => metadata.name === SYNC_NAME)?.spec;
+  const named = (name: string) => repositories.find(({ metadata }) => metadata.name === name);
+  const own = (named(KEPT_SYNC_NAME) ?? named(SYNC_NAME))?.spec;
   return new Map(
     repositories
       .filter(({ spec: { url, ref } }) => url === own?.url && ref?.branch === own.ref?.branch)

@@ -8,7 +8,7 @@ import type { Verdict } from "../../../kubernetes/conditions.ts";
 import { isPullingNameServer } from "../../../kubernetes/image-pulls.ts";
 import { runStep } from "../../../journal/step.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
-import { SYNC_NAME } from "../../../platform/flux-sync.ts";
+import { isRoot, SYNC_NAME } from "../../../platform/flux-sync.ts";
 import { FORMER_COMPONENT } from "../../../platform/labels.ts";
 import { stretchInterval, tryPoll } from "../../../support/poll.ts";
 import type { CastleRun } from "../../castle-run.ts";
@@ -68,7 +68,7 @@ export class FluxWatcher {
       // Flux is about to remove it.
       name === FORMER_COMPONENT ||
       tolerated.includes(name) ||
-      (name !== SYNC_NAME && this.#components.get(name)?.isOutdated === true);
+      (!isRoot(name) && this.#components.get(name)?.isOutdated === true);
     this.#stalls = new StalledWorkloads(api, signal, { nodes, isIgnored });
   }
 
@@ -189,8 +189,7 @@ export async function waitForKustomizations(
           read: (state) => {
             const found = state.components.get(name);
             const isDone = request === undefined || isHandled(found?.handled, request);
-            const isDefined =
-              name === SYNC_NAME || !components.includes(SYNC_NAME) || allReady(state, [SYNC_NAME]);
+            const isDefined = isRoot(name) || allReady(state, components.filter(isRoot));
             const isFinal = request !== undefined && isHopeless(found, components.length);
             const gracePeriod = isFinal ? 0 : GRACE_PERIOD_MS.component;
             return {

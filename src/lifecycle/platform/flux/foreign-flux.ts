@@ -1,9 +1,14 @@
 import { CastleError } from "../../../errors/castle-error.ts";
 import { FLUX_KINDS } from "../../../flux/model.ts";
+import type { Metadata } from "../../../kubernetes/model/meta.ts";
 import { type Api, listIfServed } from "../../../kubernetes/model/read.ts";
 import type { KubernetesObject } from "../../../kubernetes/object.ts";
 
 const KINDS = ["Kustomization", "GitRepository"] as const;
+
+export function isCastles({ labels }: Pick<Metadata, "labels">): boolean {
+  return labels["app.kubernetes.io/part-of"] === "castle";
+}
 
 /** The user's own Flux objects that have the names of castle's, as KIND/NAME. */
 export async function findForeignFlux(
@@ -17,9 +22,7 @@ export async function findForeignFlux(
       const isWanted = wanted.some(
         (one) => one.kind === kind && one.metadata.name === name && one.metadata.namespace === namespace,
       );
-      return isWanted && labels["app.kubernetes.io/part-of"] !== "castle"
-        ? `${kind.toLowerCase()}/${name}`
-        : [];
+      return isWanted && !isCastles({ labels }) ? `${kind.toLowerCase()}/${name}` : [];
     });
   });
   return (await Promise.all(found)).flat();
@@ -32,8 +35,8 @@ export async function findForeignFlux(
 export function assertNoForeignFlux(objects: readonly string[] = []): void {
   if (objects.length === 0) return;
   throw new CastleError("gitops/foreign-flux", {
-    message: `The cluster has a Flux that castle did not set up: ${objects.join(", ")} in flux-system. If castle changed them, Flux would delete your applications. Flux was not changed`,
-    hint: 'remove gitops from castle.yaml to keep your Flux; or follow "Take over a running Flux" in docs/gitops.md, which keeps the applications',
+    message: `Your own Flux objects in flux-system have the names of castle's: ${objects.join(", ")}. If castle changed them, Flux would delete your applications. Flux was not changed`,
+    hint: 'remove from castle.yaml what your tree installs itself; or follow "Resolve a name conflict" in docs/gitops.md, which keeps the applications',
     details: { objects },
   });
 }

@@ -6,9 +6,9 @@ import { applyObjects, PARALLEL_CALLS } from "../../../kubernetes/apply.ts";
 import { type KubernetesObject, objectName } from "../../../kubernetes/object.ts";
 import { waitForNames, waitForPodNetwork } from "../../../kubernetes/pod-network.ts";
 import { Resources } from "../../../kubernetes/resources.ts";
+import { isRoot } from "../../../platform/flux-sync.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { isFallback } from "../../../platform/flux-kept.ts";
-import { SYNC_NAME } from "../../../platform/flux-sync.ts";
 import { ignoreFailure } from "../../../errors/failure.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
 import { tryPoll } from "../../../support/poll.ts";
@@ -74,7 +74,7 @@ interface InstallContext extends Pick<CastleRun, "signal" | "timeout"> {
  * Flux does not rewrite objects that were applied with its field manager and labels. It would write anything else twice
  * to take it over, and every API server recompiles a CRD each time.
  */
-const FLUX_MANAGER = "kustomize-controller";
+export const FLUX_MANAGER = "kustomize-controller";
 
 /** These kinds are applied at specific points of the installation. */
 const TIMED_KINDS: ReadonlySet<string> = new Set([
@@ -133,7 +133,7 @@ export async function holdFluxFolder(
   flux: readonly KubernetesObject[],
   signal: AbortSignal,
 ): Promise<void> {
-  const sync = flux.find((object) => isKustomization(object) && object.metadata.name === SYNC_NAME);
+  const sync = flux.find((object) => isKustomization(object) && isRoot(object.metadata.name));
   if (sync === undefined) return;
   const resources = new Resources(api);
   const restore = async () => {

@@ -16,6 +16,7 @@ import { COMPONENT_LABEL } from "../../../platform/labels.ts";
 import type { GitopsSettings } from "../../../spec/castle.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
+import type { DeclaredFlux } from "./declared-flux.ts";
 
 /** A Flux controller that the user installed, now or at the last run. */
 export interface OwnController {
@@ -32,17 +33,19 @@ interface Controller {
 }
 
 /** Path → text. */
-type Files = ReadonlyMap<string, string>;
+export type Files = ReadonlyMap<string, string>;
 
 /**
  * Looks for the user's own installations of the controllers that castle would add. The cluster has none during a rebuild,
  * so the repository counts too.
  * @param entries all files of the repository
+ * @param declared the user's installation of all of Flux, if castle keeps it
  */
 export async function findOwnControllers(
   run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
   repository: Pick<Repository, "contents">,
   entries: readonly TreeEntry[],
+  declared?: DeclaredFlux,
 ): Promise<readonly OwnController[]> {
   const { gitops } = run.castle;
   if (gitops === undefined) return [];
@@ -66,7 +69,9 @@ export async function findOwnControllers(
   return controllers.flatMap(({ name, component }) => {
     const folder = `${generated}/${component}`;
     const recorded = records.get(`${folder}/${keptFile(name)}`)?.trim();
-    const inGit = findInFiles(name, manifests);
+    const inGit = declared?.controllers.includes(name)
+      ? keep(name, `${declared.place} installs it`)
+      : findInFiles(name, manifests);
     if (cluster !== undefined) {
       const gone = {
         name,
@@ -116,7 +121,7 @@ function findInCluster({ name, component }: Controller, cluster: Cluster): OwnCo
 }
 
 /** A shard, or a controller for one namespace, does not replace castle's. */
-function servesCluster({ image, args }: Container, name: string): boolean {
+export function servesCluster({ image, args }: Container, name: string): boolean {
   const isLimited = args.some((arg) => /^--watch-(?:all-namespaces=false|label-selector=[^!])/.test(arg));
   return !isLimited && new RegExp(`flux.*[/-]${name}(?:[:@]|$)`).test(image);
 }
@@ -132,7 +137,7 @@ function isUserManifest(gitops: GitopsSettings, path: string): boolean {
   );
 }
 
-async function readFiles(
+export async function readFiles(
   repository: Pick<Repository, "contents">,
   entries: readonly TreeEntry[],
 ): Promise<Files> {
@@ -142,7 +147,7 @@ async function readFiles(
 
 /**
  * Finds the controller's image, or upstream's manifests as a remote resource, outside of comments. A complete Flux from
- * `flux bootstrap` does not count: castle replaces all of it, because its controllers must be from the same release.
+ * `flux bootstrap` does not count: it is kept or replaced as a whole, because its controllers must be from the same release.
  */
 function findInFiles(name: string, files: Files): OwnController | undefined {
   const image = String.raw`(?:- )?image: \S*fluxcd/${name}\b`;

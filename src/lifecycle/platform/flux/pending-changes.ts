@@ -3,7 +3,8 @@ import { type FluxObject, revisionCommit } from "../../../flux/model.ts";
 import type { Repository } from "../../../gitops/repository.ts";
 import { isAffected } from "../../../platform/affected-components.ts";
 import { appsFolder } from "../../../platform/app-names.ts";
-import { componentNames } from "../../../platform/components.ts";
+import { listComponents } from "../../../platform/components.ts";
+import { KEPT_SYNC_NAME } from "../../../platform/flux-sync.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { AppChanges, type Push } from "./app-changes.ts";
 import type { FluxState } from "./flux-state.ts";
@@ -34,7 +35,7 @@ export async function findPendingChanges(
     tip?.repository.entries(tip, appsFolder(gitops)),
   ]);
   const since = (revision: string | undefined) => changes.find(([one]) => one === revision)?.[1] ?? UNKNOWN;
-  const own = componentNames(castle);
+  const own = listComponents(castle, sources.has(KEPT_SYNC_NAME));
   const pushes = new Map([...sources].map(([name, { revision }]) => [name, since(revision)]));
   const apps = new AppChanges({
     gitops,

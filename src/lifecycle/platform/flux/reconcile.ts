@@ -3,8 +3,8 @@ import { listFluxObjects } from "../../../flux/app-progress.ts";
 import type { Repository } from "../../../gitops/repository.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { runStep } from "../../../journal/step.ts";
-import { SYNC_NAME } from "../../../platform/flux-sync.ts";
-import { componentNames } from "../../../platform/components.ts";
+import { listComponents } from "../../../platform/components.ts";
+import { isRoot, KEPT_SYNC_NAME } from "../../../platform/flux-sync.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { warnOfUnreadyApps } from "./unready-apps.ts";
 import { reconcileNow } from "./flux-state.ts";
@@ -56,11 +56,12 @@ export async function reconcile(
     return { ...pending, detail: describeChanges(pending) };
   });
   const { components } = await watcher.latest();
+  const platform = listComponents(castle, components.has(KEPT_SYNC_NAME));
   const source = { id: "source", title: "Repository fetched by Flux" };
   const { detail: revision } = await runStep(report, source, async () => {
     const needed = [...affected.map((name) => components.get(name)?.source ?? name), ...apps.listSources()];
     // Even without changes, this verifies that Flux can fetch the repository.
-    const sources = needed.length === 0 ? [SYNC_NAME] : [...new Set(needed)];
+    const sources = needed.length === 0 ? platform.filter(isRoot) : [...new Set(needed)];
     const request = await reconcileNow(api, "GitRepository", sources, signal);
     return { detail: await waitForSources(run, watcher, sources, request) };
   });
@@ -72,7 +73,6 @@ export async function reconcile(
   const unaffected = [...present.keys()].filter((name) => ![...pushed, ...removed].includes(name)).toSorted();
   const suspended = unaffected.filter((name) => present.get(name)?.isSuspended === true);
   const others = unaffected.filter((name) => !suspended.includes(name));
-  const platform: readonly string[] = componentNames(castle);
   const awaited = isPush ? [] : others.filter((name) => platform.includes(name));
   await applyNow(run, watcher, awaited);
   await warnOfUnreadyApps(run, api, ["not ready"]);

@@ -2,8 +2,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { join, relative } from "node:path";
 import type { GeneratedFolder, PreservedParts } from "../../../gitops/generated-folder.ts";
 import { CILIUM_CHART_FILE, CILIUM_CHART_PART } from "../../../platform/cilium.ts";
-import { componentNames, platformComponents, platformImages } from "../../../platform/components.ts";
-import type { ComponentName } from "../../../platform/component.ts";
+import { platformComponents, platformImages, renderInterimFlux } from "../../../platform/components.ts";
 import type { Repository, Tip } from "../../../gitops/repository.ts";
 import { FLUX_EXTRAS } from "../../../platform/flux-extras.ts";
 import type { Manifest } from "../../../platform/manifest.ts";
@@ -11,7 +10,13 @@ import { renderOverrides } from "../../../platform/overrides.ts";
 import { renderComponents } from "../../../platform/render.ts";
 import { SourceObjects } from "../../../platform/sources.ts";
 import type { PlatformContext } from "../../../platform/platform-context.ts";
-import { generatedFolder, labelAsApplied } from "../../../platform/flux-sync.ts";
+import {
+  generatedFolder,
+  isRoot,
+  labelAsApplied,
+  renderUserRoot,
+  SYNC_NAME,
+} from "../../../platform/flux-sync.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { findImage, writeImage, type YamlFile } from "../../../gitops/edit/image-edit.ts";
 import { CastleError } from "../../../errors/castle-error.ts";
@@ -19,7 +24,9 @@ import { isSameImage } from "../../../image/image-name.ts";
 import { splitReference } from "../../../gitops/edit/reference-parts.ts";
 import type { PlatformEndpoints } from "../../infrastructure.ts";
 import type { CastleRun, PlatformInputs } from "../../castle-run.ts";
+import { findFluxOwner, type FluxOwner } from "../flux/flux-owner.ts";
 import { findOwnControllers, type OwnController } from "../flux/kept-controllers.ts";
+import type { KeptFluxStart } from "../flux/start-kept-flux.ts";
 import { isAppsFolderTaken } from "./apps-folder.ts";
 import { GIT_SECRET, type GitAccess } from "./git-access.ts";
 import { packChart } from "./pack-chart.ts";
@@ -36,7 +43,16 @@ export interface PlatformManifests {
    */
   readonly flux: readonly Manifest[];
   /** In the order of their installation. */
-  readonly components: readonly ComponentName[];
+  readonly components: readonly string[];
+  /** Set if Flux is the user's; `flux` then lacks Flux itself. */
+  readonly start?: KeptFluxStart;
+}
+
+/** What castle found in the repository and in the cluster. */
+export interface Findings {
+  readonly owner: FluxOwner;
+  readonly own: readonly OwnController[];
+  readonly isAppsTaken: boolean;
 }
 
 interface RenderSources extends Pick<PlatformInputs, "manifests"> {
@@ -50,24 +66,27 @@ interface RenderSources extends Pick<PlatformInputs, "manifests"> {
 export async function renderForRepository(
   run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
   { manifests, endpoints, access, repository, tip }: RenderSources,
-): Promise<PlatformManifests & { readonly own: readonly OwnController[]; readonly isAppsTaken: boolean }> {
+): Promise<PlatformManifests & Findings> {
   const entries = await repository.entries(tip);
   const { gitops } = run.castle;
   const paths = entries.map(({ path }) => path);
   const isAppsTaken = gitops !== undefined && isAppsFolderTaken(gitops, paths);
   const castle = isAppsTaken ? { ...run.castle, gitops: { ...gitops, apps: [] } } : run.castle;
-  const own = await findOwnControllers({ ...run, castle }, repository, entries);
+  const owner = await findFluxOwner(run, repository, { entries, url: endpoints.repository.inside });
+  const { kept: keptFlux, declared } = owner.kind === "user" ? owner : {};
+  const own = await findOwnControllers({ ...run, castle }, repository, entries, declared);
   const keptControllers = Object.fromEntries(own.map(({ name, deployment }) => [name, deployment]));
-  const place = { ...endpoints, keptControllers };
+  const place = { ...endpoints, keptControllers, keptFlux };
   const rendered = await renderManifests(castle, manifests, place, access.secret !== undefined);
   // Before anything is pushed, because that Flux may follow the same folder.
-  assertNoForeignFlux(
-    await queryRunningCluster(run, (api, signal) => findForeignFlux(api, rendered.flux, signal)),
+  const wanted = rendered.flux.filter(
+    ({ metadata }) => owner.kind !== "takeover" || metadata.name !== SYNC_NAME,
   );
-  return { ...rendered, own, isAppsTaken };
+  assertNoForeignFlux(await queryRunningCluster(run, (api, signal) => findForeignFlux(api, wanted, signal)));
+  return { ...rendered, owner, own, isAppsTaken };
 }
 
-type Surroundings = PlatformEndpoints & Pick<PlatformContext, "keptControllers">;
+type Surroundings = PlatformEndpoints & Pick<PlatformContext, "keptControllers" | "keptFlux">;
 
 /** @param hasCredentials whether Flux needs credentials to read the repository */
 export async function renderManifests(
@@ -79,18 +98,15 @@ export async function renderManifests(
   const { gitops } = castle;
   if (gitops === undefined) throw new Error("expected gitops to be configured");
   const { [CILIUM_CHART_PART]: chart, ...sources } = manifests;
-  const components = platformComponents(
-    castle,
-    new SourceObjects(await readSources(sources)),
-    toPlatformContext(endpoints, hasCredentials),
-  );
+  const objects = new SourceObjects(await readSources(sources));
+  const context = toPlatformContext(endpoints, hasCredentials);
+  const { keptFlux } = context;
+  const components = platformComponents(castle, objects, context);
   const bootstrapObjects = components.flatMap(({ name, files }) =>
     Object.values(files)
       .flat()
       // Flux stalls on every event until notification-controller runs.
-      .filter(
-        ({ kind }) => name === "flux-system" || name === FLUX_EXTRAS || kind === "CustomResourceDefinition",
-      )
+      .filter(({ kind }) => isRoot(name) || name === FLUX_EXTRAS || kind === "CustomResourceDefinition")
       .map((object) => labelAsApplied(object, name)),
   );
   return {
@@ -101,19 +117,26 @@ export async function renderManifests(
         ...(chart === undefined ? [] : [[CILIUM_CHART_FILE, await packChart(chart)] as const]),
       ]),
       preserved: preserveReleases(castle),
-      scaffolds: encodeTexts(renderOverrides(castle)),
+      scaffolds: encodeTexts(renderOverrides(castle, keptFlux !== undefined)),
     },
     flux: bootstrapObjects,
-    components: componentNames(castle),
+    components: components.map(({ name }) => name),
+    ...(keptFlux && {
+      start: {
+        interim: renderInterimFlux(castle, objects, context),
+        root: keptFlux.root === undefined ? [] : renderUserRoot(gitops, context.repository, keptFlux.root),
+      },
+    }),
   };
 }
 
 function toPlatformContext(
-  { repository, acme, keptControllers = {} }: Surroundings,
+  { repository, acme, keptControllers = {}, keptFlux }: Surroundings,
   hasCredentials: boolean,
 ): PlatformContext {
   return {
     keptControllers,
+    keptFlux,
     repository: { url: repository.inside, ...(hasCredentials ? { secret: GIT_SECRET } : {}) },
     ...(acme === undefined
       ? {}

@@ -11,7 +11,13 @@ import type { Repository } from "../../../gitops/repository.ts";
 import { tryFind } from "../../../kubernetes/model/read.ts";
 import { appsFolder } from "../../../platform/app-names.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
-import { generatedFolder, overridesFolder, SYNC_NAME } from "../../../platform/flux-sync.ts";
+import {
+  generatedFolder,
+  KEPT_SYNC_NAME,
+  nameRoot,
+  overridesFolder,
+  SYNC_NAME,
+} from "../../../platform/flux-sync.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
@@ -86,8 +92,8 @@ type QueryRun = Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal"
 
 function readCurrentPath(run: QueryRun): Promise<string | undefined> {
   return queryRunningCluster(run, async (api, signal) => {
-    const sync = await tryFind(api, Kustomizations, { namespace: FLUX_NAMESPACE, name: SYNC_NAME, signal });
-    return sync?.spec.path;
+    const read = (name: string) => tryFind(api, Kustomizations, { namespace: FLUX_NAMESPACE, name, signal });
+    return ((await read(KEPT_SYNC_NAME)) ?? (await read(SYNC_NAME)))?.spec.path;
   });
 }
 
@@ -97,7 +103,7 @@ export function findRenamedFolders(
   gitops: Gitops,
   paths: readonly string[] = [],
 ): RenamedFolders {
-  const end = `/castle/${SYNC_NAME}`;
+  const end = `/castle/${nameRoot(currentPath?.endsWith(KEPT_SYNC_NAME) === true)}`;
   if (currentPath?.endsWith(end) !== true) return new Map();
   const former = { ...gitops, path: currentPath.slice(0, -end.length).replace(/^\.\//, "") };
   if (former.path === gitops.path) return new Map();

@@ -1,27 +1,23 @@
 import { resolve } from "node:path";
+import { CastleError } from "../../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../../kubernetes/api.ts";
 import { applyObjects } from "../../../kubernetes/apply.ts";
 import { ownSecret } from "../../../kubernetes/castle-secrets.ts";
-import { installRelease, readRevision } from "../../../kubernetes/helm.ts";
+import { hideValues, installRelease, readRevision } from "../../../kubernetes/helm.ts";
 import { Namespaces } from "../../../kubernetes/model/core.ts";
-import { tryFind } from "../../../kubernetes/model/read.ts";
 import { Resources } from "../../../kubernetes/resources.ts";
-import type { BootstrapChart } from "../../../spec/castle.ts";
+import type { Bootstrap, BootstrapChart, Castle } from "../../../spec/castle.ts";
+import { parsePlaceholder } from "../../../spec/values.ts";
 import type { Secret } from "../../../support/secret.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
-import {
-  type Bootstrap,
-  describeBootstrap,
-  findBootstrap,
-  ignoreUnknownKind,
-  planBootstrap,
-  RECORD,
-} from "./plan.ts";
+import { describeBootstrap, findBootstrap, ignoreUnknownKind, planBootstrap, RECORD } from "./plan.ts";
+import type { Manifest } from "../../../platform/manifest.ts";
+import { find } from "../../../kubernetes/model/read.ts";
 
-type InstallRun = Pick<CastleRun, "castle" | "charts" | "home" | "signal" | "timeout">;
+export type InstallRun = Pick<CastleRun, "castle" | "charts" | "home" | "signal" | "timeout">;
 
-interface Cluster {
+export interface Cluster {
   readonly api: KubernetesApi;
   readonly kubeconfig: Secret;
 }
@@ -45,7 +41,12 @@ export async function installPodNetwork(run: InstallRun, cluster: Cluster): Prom
       ...(due.chart && { chart: "pending" }),
       ...(due.manifests.length > 0 && { manifests: "pending" }),
     });
-    await applyBootstrap(run, cluster, due);
+    // Talos enforces the baseline policy outside kube-system, which no CNI meets.
+    const labels = { "pod-security.kubernetes.io/enforce": "privileged" };
+    if (due.chart !== undefined) await ensureNamespace(run, api, { name: due.chart.namespace, labels });
+    const isCilium = run.castle.network.cni === "cilium";
+    const path = due.chart && isCilium ? await run.charts?.findCilium() : due.chart?.path;
+    await applyBootstrap(run, cluster, { ...due, chart: due.chart && { ...due.chart, path } });
   }
   const { chart } = findBootstrap(run.castle);
   const revision = chart && (await withApiRetry(run, () => readRevision(api, chart, signal)));
@@ -54,40 +55,57 @@ export async function installPodNetwork(run: InstallRun, cluster: Cluster): Prom
   return manager === undefined ? "no changes" : `managed by ${manager}`;
 }
 
-async function applyBootstrap(run: InstallRun, cluster: Cluster, { manifests, chart }: Bootstrap) {
+/** Applies the objects of known kinds, then the chart, and then the other objects. */
+export async function applyBootstrap(run: InstallRun, cluster: Cluster, { manifests, chart }: Bootstrap) {
   const { signal } = run;
   // Flux and Argo CD take over kubectl's fields.
   const apply = (objects: Bootstrap["manifests"]) =>
     withApiRetry(run, () =>
       applyObjects(cluster.api, objects, { fieldManager: "kubectl", force: true, signal }),
-    );
+    ).catch((error: unknown) => {
+      throw hideInError(run.castle, error);
+    });
   const resources = new Resources(cluster.api);
   const paths = await withApiRetry(run, () =>
     Promise.all(manifests.map((object) => resources.path(object, signal).catch(ignoreUnknownKind))),
   );
-  if (chart !== undefined)
-    await withApiRetry(run, () => ensureNamespace(cluster.api, chart.namespace, signal));
   await apply(manifests.filter((_, index) => paths[index] !== undefined));
   if (chart !== undefined) await withApiRetry(run, () => installChart(run, cluster, chart));
   // Their definitions come from the other objects, from the chart, or from an operator once it runs.
   await apply(manifests.filter((_, index) => paths[index] === undefined));
 }
 
-/** Talos enforces the baseline policy outside kube-system, which no CNI meets. */
-async function ensureNamespace(api: KubernetesApi, name: string, signal: AbortSignal): Promise<void> {
-  if ((await tryFind(api, Namespaces, { name, signal })) !== undefined) return;
-  const metadata = { name, labels: { "pod-security.kubernetes.io/enforce": "privileged" } };
-  await applyObjects(api, [{ apiVersion: "v1", kind: "Namespace", metadata }], { signal });
+/** The API server quotes a value that it rejects. */
+function hideInError({ files }: Castle, error: unknown): unknown {
+  if (!(error instanceof CastleError)) return error;
+  const values = [...(files ?? [])].flatMap(([name, { text }]) =>
+    parsePlaceholder(name) ? text.reveal() : [],
+  );
+  const { code, message, hint, details } = error;
+  return new CastleError(code, { message: hideValues(message, values), ...(hint && { hint }), details });
+}
+
+/** Leaves an existing one as it is. */
+export async function ensureNamespace(
+  run: InstallRun,
+  api: KubernetesApi,
+  metadata: Manifest["metadata"],
+): Promise<void> {
+  const { signal } = run;
+  await withApiRetry(run, async () => {
+    if ((await find(api, Namespaces, { name: metadata.name, signal })) !== undefined) return;
+    await applyObjects(api, [{ apiVersion: "v1", kind: "Namespace", metadata }], { signal });
+  });
 }
 
 async function installChart(
-  { castle, charts, home, signal, timeout }: InstallRun,
+  { charts, home, signal, timeout }: InstallRun,
   { api, kubeconfig }: Cluster,
   chart: BootstrapChart,
 ): Promise<void> {
   if (charts === undefined) throw new Error("a run that installs a chart needs Helm");
   const program = await charts.findHelm();
-  const path = castle.network.cni === "cilium" ? await charts.findCilium() : chart.path;
+  const { path } = chart;
   const last = await readRevision(api, chart, signal);
   // Helm refuses a release whose last operation was interrupted.
   if (last?.status.startsWith("pending-") === true)

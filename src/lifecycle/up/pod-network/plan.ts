@@ -13,7 +13,7 @@ import { readIfExists } from "../../../kubernetes/read-resource.ts";
 import { Resources } from "../../../kubernetes/resources.ts";
 import { buildCiliumValues } from "../../../platform/cilium-values.ts";
 import { CILIUM_RELEASE } from "../../../platform/cilium.ts";
-import type { BootstrapChart, BootstrapManifest, Castle } from "../../../spec/castle.ts";
+import type { Bootstrap, BootstrapChart, BootstrapManifest, Castle } from "../../../spec/castle.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import { sortKeys } from "../../../support/sort-keys.ts";
@@ -26,11 +26,6 @@ export const RECORD = { namespace: "kube-system", name: "castle-pod-network" } a
 
 /** The content of that record: hashes of what was applied, and Helm's revision. */
 type Installed = Readonly<Record<string, string>>;
-
-export interface Bootstrap {
-  readonly manifests: readonly BootstrapManifest[];
-  readonly chart?: BootstrapChart | undefined;
-}
 
 interface BootstrapPlan extends Bootstrap {
   /** The tool that manages the network instead of castle. */
@@ -59,7 +54,7 @@ export function describeBootstrap({ manifests: { length }, chart }: Bootstrap): 
   ];
 }
 
-const RELEASE_NAME = "meta.helm.sh/release-name";
+export const RELEASE_NAME = "meta.helm.sh/release-name";
 
 type PlanRun = Pick<CastleRun, "castle" | "charts" | "signal">;
 
@@ -123,7 +118,7 @@ export function describeNetworkPlan(castle: Castle, plan?: BootstrapPlan): reado
   ];
 }
 
-function hash(value: unknown): string {
+export function hash(value: unknown): string {
   return sha256(JSON.stringify(sortKeys(value)));
 }
 
@@ -136,7 +131,7 @@ async function hashLocalChart({ charts }: PlanRun, chart: BootstrapChart) {
 }
 
 /** @param helm whether a Helm release counts; it does not for castle's own */
-function findManager(
+export function findManager(
   objects: readonly ({ readonly metadata: Metadata } | undefined)[],
   { helm = false } = {},
 ): string | undefined {
@@ -152,7 +147,11 @@ function findManager(
   return helm && marks.includes(RELEASE_NAME) ? "Helm" : undefined;
 }
 
-function readObjects(api: KubernetesApi, manifests: readonly BootstrapManifest[], signal: AbortSignal) {
+export function readObjects(
+  api: KubernetesApi,
+  manifests: readonly BootstrapManifest[],
+  signal: AbortSignal,
+) {
   const resources = new Resources(api);
   return mapLimit(manifests, PARALLEL_CALLS, async (object) => {
     const path = await resources.path(object, signal).catch(ignoreUnknownKind);

@@ -50,7 +50,7 @@ export async function raisePodNetwork<Nodes>(
   return nodes;
 }
 
-function hasBootstrap(castle: Castle): boolean {
+export function hasBootstrap(castle: Castle): boolean {
   return describeBootstrap(findBootstrap(castle)).length > 0;
 }
 
@@ -58,6 +58,7 @@ async function announceWait(run: NetworkRun, api: KubernetesApi): Promise<string
   const { castle, home, report, signal } = run;
   if (run.snapshot !== undefined) return "from the backup";
   if (
+    castle.bootstrap === undefined &&
     !talosInstallsManifests(castle) &&
     (await withApiRetry(run, () => listReadyNodes(api, signal))).length === 0
   ) {
