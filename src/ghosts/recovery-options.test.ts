@@ -6,13 +6,13 @@ import {
   runningEtcd,
 } from "../../test/fixtures/membership-report/healthy.ts";
 import { assessQuorum } from "./quorum.ts";
-import type { MembershipReport } from "./membership-report.ts";
+import type { MembershipReport, NodeReport } from "./membership-report.ts";
 import { findRecoveryOptions } from "./recovery-options.ts";
 
 const BACKUP = "fortress-20260131T060000Z.castle";
 
 /** One control plane is left, and has no leader; the others' machines are in the given state. */
-function alone(machine: "running" | "stopped" | "missing"): MembershipReport {
+function alone(machine: NodeReport["machine"]): MembershipReport {
   const one = changeReport(healthyReport(), {
     node: { name: "fortress-cp-1", etcd: { ...runningEtcd(memberId(0)), healthy: false } },
   });
@@ -89,4 +89,11 @@ it("suggests checking again before deleting machines that run but do not respond
     `castle down && castle restore ${BACKUP}`,
     "castle down && castle rebuild",
   ]);
+});
+
+it("suggests checking the power of physical control planes before anything that loses data", () => {
+  const report = alone("unknown");
+  expect(findRecoveryOptions(report, assessQuorum(report), BACKUP)[0]?.loses).toMatch(
+    /^nothing: .* may only be off/,
+  );
 });

@@ -1,6 +1,6 @@
 import { formatAddress } from "./address.ts";
 import { resolveAdoption } from "./adoption.ts";
-import type { CastleNode, NetworkCard } from "./castle.ts";
+import type { CastleNode, NetworkCard, Role } from "./castle.ts";
 import { DEFAULT_SIZE, LAB_VM_SIZE, LAB_WORKLOADS_MEMORY, type NodeSize } from "./defaults.ts";
 import type { Draft } from "./draft.ts";
 import { GUEST_AGENT } from "./driver.ts";
@@ -40,6 +40,7 @@ export function resolveNodes(
     ...known(outline.controlPlanes.names),
     ...known(outline.workers.names),
   ]);
+  const findMac = (name: string) => macs.get(name) ?? deriveMac(spec.castle, name);
   const labDriver = typeof spec.hypervisor === "string" ? undefined : spec.hypervisor.lab?.driver;
   const runsInQemu = (driver = labDriver) => hypervisor.kind === "lab" && driver === "qemu";
   return listMembers(spec, outline).map((member) => {
@@ -48,10 +49,7 @@ export function resolveNodes(
     const host = metal ? name : resolveHost(member, hypervisor);
     const sharesControlPlane = group.role === "controlplane" && spec.nodes?.controlPlanes?.workloads === true;
     const isLabVm = !metal && runsInQemu(own.driver ?? pool.driver);
-    const usual = {
-      ...(isLabVm ? LAB_VM_SIZE : DEFAULT_SIZE[hypervisor.kind === "lab" ? "lab" : "proxmox"][group.role]),
-      ...(sharesControlPlane && hypervisor.kind === "lab" && { memory: LAB_WORKLOADS_MEMORY }),
-    };
+    const usual = selectSize(hypervisor, group.role, { isLabVm, sharesControlPlane });
     const adopted = resolveAdoption(spec, draft, name);
     const hostname = pool.names?.[index] ?? name;
     const labels = {
@@ -66,7 +64,7 @@ export function resolveNodes(
       pool: group.name,
       workloads: group.role === "worker" || sharesControlPlane,
       address: formatAddress(known(group.addresses?.[index])),
-      mac: own.mac?.toUpperCase() ?? (metal ? "" : (macs.get(name) ?? deriveMac(spec.castle, name))),
+      mac: own.mac?.toUpperCase() ?? (metal ? "" : findMac(name)),
       ...(adopted && { adopted }),
       host,
       ...(metal
@@ -77,7 +75,7 @@ export function resolveNodes(
         Object.entries(labels).map(([key, value]: [string, unknown]) => [key, String(value)]),
       ),
       taints: resolveTaints(own.taints ?? pool.taints),
-      extensions: resolveExtensions(spec, member, metal !== undefined && adopted === undefined),
+      extensions: resolveExtensions(spec, member),
       patches: [
         [...group.section, "patches"],
         ["nodes", "patches", name],
@@ -85,6 +83,18 @@ export function resolveNodes(
       ].flatMap((path) => resolvePatches(draft, path)),
     };
   });
+}
+
+function selectSize(
+  { kind }: Hypervisor,
+  role: Role,
+  { isLabVm, sharesControlPlane }: { readonly isLabVm: boolean; readonly sharesControlPlane: boolean },
+): NodeSize {
+  if (kind !== "lab") return DEFAULT_SIZE.proxmox[role];
+  return {
+    ...(isLabVm ? LAB_VM_SIZE : DEFAULT_SIZE.lab[role]),
+    ...(sharesControlPlane && { memory: LAB_WORKLOADS_MEMORY }),
+  };
 }
 
 function resolveHost({ group, index, pool, own }: Member, { hosts }: Hypervisor): string {
@@ -103,7 +113,8 @@ function resolveVm(spec: Spec, member: Member, hypervisor: Hypervisor, usual: No
 }
 
 /** A physical machine does not inherit QEMU's guest agent, with which it would never finish booting. */
-function resolveExtensions({ talos }: Spec, { pool, own }: Member, isPhysical: boolean): readonly string[] {
+function resolveExtensions({ talos, adopted }: Spec, { name: node, pool, own }: Member): readonly string[] {
+  const isPhysical = (own.metal ?? pool.metal) !== undefined && adopted?.nodes[node] === undefined;
   const inherited = [talos, ...(pool.metal ? [] : [pool])].flatMap((owner) => owner?.extensions ?? []);
   const kept = inherited.filter((name) => !isPhysical || name !== GUEST_AGENT);
   return [...new Set([...kept, ...((pool.metal && pool.extensions) ?? []), ...(own.extensions ?? [])])];

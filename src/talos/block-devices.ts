@@ -105,11 +105,15 @@ export function findStablePath(disk: BlockDevice, all: readonly BlockDevice[]): 
 /** What a reset leaves of an installation. */
 const BOOT_PARTITIONS: ReadonlySet<string> = new Set(["EFI", "BIOS", "BOOT", "META", "STATE"]);
 
-/** Whether the disk has a Talos installation, and no data of an earlier cluster. */
+/** Whether the disk has Talos without the data of an earlier cluster. User volumes stay as they are. */
 export function hasOnlyTalos({ hasTalos, contents = [] }: BlockDevice): boolean {
-  const isSystem = ({ label, fileSystem }: Content) =>
-    BOOT_PARTITIONS.has(label) || label.startsWith("u-") || (label === "EPHEMERAL" && fileSystem === "");
-  return hasTalos && contents.every(isSystem);
+  return (
+    hasTalos &&
+    contents.every(
+      ({ label, fileSystem }) =>
+        BOOT_PARTITIONS.has(label) || label.startsWith("u-") || (label === "EPHEMERAL" && fileSystem === ""),
+    )
+  );
 }
 
 /** For example "/dev/sda (512GB, sata, model …, serial …), which has partition data (ext4, 512GB)". */

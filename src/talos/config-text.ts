@@ -1,10 +1,10 @@
 import { parseAllDocuments } from "yaml";
 import type { MachinePatch } from "../spec/castle.ts";
 import { getAt, getList, isMapping, omitAt, setAt } from "../spec/config-tree.ts";
+import { API_PORT } from "../spec/control-planes.ts";
 import { minorOf } from "../spec/versions.ts";
 import { Secret } from "../support/secret.ts";
 import { listExtraArgs } from "./install-config.ts";
-import { OWN_API_SERVER } from "./patches.ts";
 import { NOEXEC_MINOR, STORAGE_VOLUME } from "./volumes.ts";
 
 export function splitDocuments(config: string): readonly MachinePatch[] {
@@ -49,6 +49,9 @@ export function ignoresKernelArgs(config: string, kernelArgs: readonly string[])
       getAt(document, "machine.install.grubUseUKICmdline") !== true,
   );
 }
+
+/** The local API server, as static pods reach it. */
+export const OWN_API_SERVER = `https://127.0.0.1:${API_PORT}`;
 
 /** Whether the controller manager and scheduler in this configuration use the local API server. */
 export function callOwnApiServer(config: string): boolean {

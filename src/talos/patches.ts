@@ -1,12 +1,13 @@
 import type { Castle, CastleNode, MachinePatch, NetworkCard, UserPatch } from "../spec/castle.ts";
 import { getAt, getList, mergeTrees, nestAt, setAt } from "../spec/config-tree.ts";
-import { API_PORT, apiAddress } from "../spec/control-planes.ts";
+import { apiAddress } from "../spec/control-planes.ts";
 import { isContainer } from "../spec/driver.ts";
 import { canTalosSetLabel } from "../spec/node-labels.ts";
 import { translatePatches } from "../spec/patch-translation.ts";
 import { choosesKubeletAddress, KUBELET_SUBNETS } from "../spec/patched-subnets.ts";
 import type { Secret } from "../support/secret.ts";
 import { buildStatedSettings } from "./adopted-config.ts";
+import { OWN_API_SERVER } from "./config-text.ts";
 import { buildVolumePatches } from "./disk-encryption.ts";
 import { isForControlPlanes } from "./document-kinds.ts";
 import { buildInstall } from "./install-config.ts";
@@ -78,8 +79,6 @@ const REPLACED_LISTS = [
 ] as const;
 
 const LOOPBACK = "127.0.0.1";
-/** The local API server, as static pods reach it. */
-export const OWN_API_SERVER = `https://${LOOPBACK}:${API_PORT}`;
 
 function machine(castle: Castle, node: CastleNode, environment: NodeEnvironment): MachinePatch {
   const pods = node.role === "controlplane" ? vipWarden(castle) : [];

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { schematic, schematicId } from "./schematic.ts";
+import { fortress } from "../../test/fixtures/talos/castle.ts";
+import { installerRepository, locateBootImage, schematic, schematicId } from "./schematic.ts";
 
 const GUEST_AGENT = "siderolabs/qemu-guest-agent";
 
@@ -34,4 +35,25 @@ describe("schematicId", () => {
     const other = "siderolabs/iscsi-tools";
     expect(schematicId([GUEST_AGENT, other, other])).toBe(schematicId([other, GUEST_AGENT]));
   });
+});
+
+it.each([
+  [{ metal: {} }, "metal-installer", "metal-amd64.iso"],
+  [
+    { metal: { architecture: "arm64" }, secureBoot: true },
+    "metal-installer-secureboot",
+    "metal-arm64-secureboot.iso",
+  ],
+] as const)("names the installer and the ISO of the physical machine %j", (settings, installer, file) => {
+  const node = { ...settings, extensions: ["siderolabs/amdgpu"] };
+  const id = schematicId(node.extensions);
+  expect(installerRepository(fortress, node)).toBe(`factory.talos.dev/${installer}/${id}`);
+  expect(locateBootImage(fortress, node)).toBe(`https://factory.talos.dev/image/${id}/v1.11.5/${file}`);
+});
+
+it("gives a Raspberry Pi the schematic that the factory publishes", () => {
+  const metal = { overlay: { name: "rpi_generic", image: "siderolabs/sbc-raspberrypi" } };
+  expect(locateBootImage(fortress, { metal, extensions: [] })).toContain(
+    "/ee21ef4a5ef808a9b7484cc0dda0f25075021691c8c09a276591eedb638ea1f9/v1.11.5/metal-arm64.raw.xz",
+  );
 });

@@ -107,7 +107,7 @@ async function confirmDown(context: Context & CastleContext, flags: DownFlags, i
   }
   const physical = listKept(context.castle).keptMachines?.join(", ");
   if (physical !== undefined)
-    what.push(`leave ${physical} running with all data, unless you run castle reset first`);
+    what.push(`leave ${physical} running with all data (to wipe physical machines, run castle reset first)`);
   const question = addLostVolumes(context, yes, what.join(", and "), lost);
   if (!flags.dryRun) await confirmDeletion(context, yes, question, extraDisks);
   return { ...(await listing), question };

@@ -1,6 +1,7 @@
 import { loadCastle, readSiteFile } from "../../context/spec-file.ts";
 import { validateConfigsIfPossible } from "../../context/validate-configs.ts";
 import { BUILT_IN_POOLS } from "../../spec/edit/pool-section.ts";
+import { listPhysical } from "../../spec/metal.ts";
 import { warnings } from "../../spec/warnings.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
@@ -31,6 +32,7 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
     vmid,
     macs: [mac, ...nics.map((card) => card.mac)],
   }));
+  const physical = new Set(listPhysical(castle).map(({ name }) => name));
   return {
     kind: "Validation",
     data: { castle: castle.name, nodes, faults: [], warnings: specWarnings },
@@ -38,7 +40,7 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
       `${file} is valid: cluster ${castle.name}, ${castle.network.vip === undefined ? "API" : "VIP"} ${apiAddress(castle)}`,
       ...nodes.map(
         ({ name, pool, address, host }) =>
-          `  ${name}  ${address}  on ${host}${BUILT_IN_POOLS.includes(pool) ? "" : `  in pool ${pool}`}`,
+          `  ${name}  ${address}  ${physical.has(name) ? "physical" : `on ${host}`}${BUILT_IN_POOLS.includes(pool) ? "" : `  in pool ${pool}`}`,
       ),
       ...specWarnings.map(({ message, hint }) => `! ${message}${hint === undefined ? "" : `\n  ${hint}`}`),
     ].join("\n"),

@@ -88,7 +88,7 @@ async function wipePhysical(run: CastleRun, access: ClusterAccess, node: CastleN
     run.report({
       type: "warning",
       message: `${node.name} does not respond, so it was not wiped: its disk has the cluster's credentials, and it rejoins if it starts`,
-      hint: 'select "Reset Talos installation" in its boot menu',
+      hint: "before you use it again, select the reset entry in its boot menu",
     });
   }
   return { detail: "not wiped", incomplete: true };

@@ -18,7 +18,7 @@ export function checkHypervisor(draft: Draft): void {
     draft.keys(hypervisor).length === 0 &&
     draft.text(hypervisor) === undefined
   ) {
-    draft.fault(hypervisor, { message: "hypervisor is empty, expected lab or proxmox" });
+    draft.fault(hypervisor, { message: "hypervisor is empty, expected lab, proxmox or none" });
     return;
   }
   const node = [...proxmox, "node"];

@@ -1,7 +1,7 @@
 import { CastleError } from "../../../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../../errors/failure.ts";
 import { runStep } from "../../../journal/step.ts";
-import { EMPTY_PLAN,  type PreflightFault } from "../../../machines/plan.ts";
+import { EMPTY_PLAN, type PreflightFault } from "../../../machines/plan.ts";
 import type { MachinePlan } from "../../../machines/provider.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { getArchitecture, listPhysical } from "../../../spec/metal.ts";
@@ -58,7 +58,7 @@ export class PhysicalInstaller {
 
   /** One question at a time, because they share the terminal. */
   #confirm(installations: readonly Installation[]): Promise<unknown> {
-    this.#asking = this.#asking.then(async () => {
+    const ask = async () => {
       const open = installations.flatMap(({ question }) =>
         question === undefined || this.#agreed.has(question) ? [] : [question],
       );
@@ -66,7 +66,8 @@ export class PhysicalInstaller {
       const harmless = "no disk was changed, and castle plan lists them all";
       await requireAgreement({ confirm: this.#run.confirmErase }, open.join("; and "), harmless);
       for (const question of open) this.#agreed.add(question);
-    });
+    };
+    this.#asking = this.#asking.then(ask);
     return this.#asking;
   }
 
@@ -138,7 +139,7 @@ export async function planPhysical(run: CastleRun): Promise<MachinePlan> {
 export function explainForeign({ name, address }: CastleNode): PreflightFault {
   return {
     message: `${name} (${address}) has a configuration, but not with the secrets of this cluster`,
-    hint: 'check that no other machine has this address, and restore the secret store\'s file if it was lost; castle adopt takes over a running cluster; to discard its data, select "Reset Talos installation" in its boot menu',
+    hint: "check that no other machine has this address, and restore the secret store's file if it was lost; castle adopt takes over a running cluster; to discard its data, select the reset entry in its boot menu",
   };
 }
 
