@@ -15,6 +15,15 @@ export async function confirm(context: Context, yes: boolean, what: string): Pro
   });
 }
 
+/** Asks during an operation. With --yes, it only reports what will happen. */
+export function createConfirmation(context: Context, yes: boolean): (what: string) => Promise<boolean> {
+  return (what) => {
+    if (!yes) return askYesNo(context, `This will ${what}. Continue?`);
+    context.report({ type: "warning", message: `This will ${what}` });
+    return Promise.resolve(true);
+  };
+}
+
 /** Asks a question on the terminal; without a terminal, the answer is no. */
 export async function askYesNo(context: Context, question: string): Promise<boolean> {
   const { stdin, stderr } = context.process;

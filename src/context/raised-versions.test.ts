@@ -48,3 +48,9 @@ test("an edit of the nodes keeps versions that castle.yaml does not pin", async 
   });
   expect(edit.castle).toMatchObject({ talos: { version: "v1.13.9" }, kubernetes: { version: "v1.36.8" } });
 });
+
+test("a cluster without Terraform's state keeps the Talos of its physical machines", async () => {
+  const installer = `factory.talos.dev/metal-installer/${"a".repeat(64)}:v1.13.9`;
+  await writeFileAtomic(join(homeOf(folder, "fortress").talos, "anvil.yaml"), `image: ${installer}\n`);
+  expect((await resolve("6.18.0")).versions).toBe("v1.13.9 v1.36.8");
+});

@@ -2,7 +2,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Manifest } from "../backup/contents.ts";
 import { describeRequiredKernel, hostKernel, selectLabVersions } from "../lab/host-kernel.ts";
-import { homeOf } from "../lifecycle/home.ts";
+import { type CastleHome, homeOf } from "../lifecycle/home.ts";
 import type { Castle } from "../spec/castle.ts";
 import { listContainers } from "../spec/driver.ts";
 import type { Spec } from "../spec/schema.ts";
@@ -29,7 +29,7 @@ export async function resolveVersions(
 ): Promise<Pick<SpecFile, "castle" | "versionNotice">> {
   const home = homeOf(folder, castle.name);
   const [talos = restored?.talos, kubernetes] = await Promise.all([
-    spec.talos?.version ?? readRaisedTalos(join(home.terraform, "terraform.tfstate")),
+    spec.talos?.version ?? readRaisedTalos(home),
     spec.kubernetes?.version ?? restored?.kubernetes ?? readRaisedKubernetes(home.talos),
   ]);
   const newest = castle.talos.version;
@@ -55,17 +55,24 @@ function setVersions(castle: Castle, talos: string, kubernetes = defaultKubernet
   return { ...castle, talos: { ...castle.talos, version: talos }, kubernetes: { version: kubernetes } };
 }
 
-/** From the name of the image that the machines' disks were made from. */
-async function readRaisedTalos(state: string): Promise<string | undefined> {
-  const text = await readFile(state, "utf8").catch(() => "");
-  return /\btalos-(v\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?)-[0-9a-f]{12}-/.exec(text)?.[1];
+/** From the name of the image that the machines' disks were made from, or else from a physical machine's installer. */
+async function readRaisedTalos(home: CastleHome): Promise<string | undefined> {
+  const state = await readFile(join(home.terraform, "terraform.tfstate"), "utf8").catch(() => "");
+  return (
+    /\btalos-(v\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?)-[0-9a-f]{12}-/.exec(state)?.[1] ??
+    /\/metal-installer[-\w]*\/[0-9a-f]{64}:(v\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?)/.exec(
+      await readFirstConfig(home.talos),
+    )?.[1]
+  );
 }
 
 /** From the kubelet's image in a node's configuration. */
 async function readRaisedKubernetes(folder: string): Promise<string | undefined> {
+  return /\/kubelet:(v\d+\.\d+\.\d+(?:-[0-9A-Za-z.]+)?)/.exec(await readFirstConfig(folder))?.[1];
+}
+
+async function readFirstConfig(folder: string): Promise<string> {
   const names = await readdir(folder).catch(() => []);
   const [first] = names.filter((name) => name.endsWith(".yaml")).sort();
-  if (first === undefined) return undefined;
-  const text = await readFile(join(folder, first), "utf8").catch(() => "");
-  return /\/kubelet:(v\d+\.\d+\.\d+(?:-[0-9A-Za-z.]+)?)/.exec(text)?.[1];
+  return first === undefined ? "" : readFile(join(folder, first), "utf8").catch(() => "");
 }

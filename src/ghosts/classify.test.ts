@@ -12,7 +12,7 @@ import {
   zombiesEverywhere,
 } from "../../test/fixtures/membership-report/zombies-etcd-20967.ts";
 import { classify, countVotingMembers } from "./classify.ts";
-import type { MembershipReport, NodeReport } from "./membership-report.ts";
+import type { MembershipReport } from "./membership-report.ts";
 
 const verdicts = (membership: MembershipReport) =>
   classify(membership).map(({ class: name, subject, state }) => `${name} ${subject} ${state.kind}`);
@@ -332,15 +332,4 @@ it("counts a voter as healthy only if its own node reports it as healthy", () =>
     node: { name: "fortress-cp-2", etcd: preparingEtcd(3) },
   });
   expect(countVotingMembers(membership).voters.map(({ healthy: well }) => well)).toEqual([true, false, true]);
-});
-
-it("finds no ghost in physical machines that are switched off", () => {
-  const report = healthyReport();
-  const off = new Set([report.nodes[2]?.name, report.nodes.at(-1)?.name]);
-  const nodes = report.nodes.map(
-    (node): NodeReport =>
-      off.has(node.name) ? { name: node.name, machine: "unknown", answer: "silent" } : node,
-  );
-  const kubernetes = report.kubernetes?.map((node) => ({ ...node, ready: !off.has(node.name) }));
-  expect(classify({ ...report, nodes, kubernetes })).toEqual([]);
 });

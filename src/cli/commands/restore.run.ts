@@ -19,7 +19,7 @@ import { assertBackupCni } from "../../lifecycle/up/pod-network/guard.ts";
 import { formatBytes, formatElapsed } from "../../support/format.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { sumBytes, type VolumeRestore } from "../../volumes/restore-plan.ts";
-import { confirm } from "../confirm.ts";
+import { confirm, createConfirmation } from "../confirm.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { addLostVolumes, findLostVolumes } from "../lost-volumes.ts";
 import { collectWarnings, createCommand, formatWarnings } from "../output.ts";
@@ -101,7 +101,8 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
     { verb: "restore", overwrite, timeout },
     async (run) => {
       await assertNoHandEdits(run);
-      return restore(run, contents, formatArguments(location.argument, flags), volumes);
+      const confirmErase = createConfirmation({ ...context, report }, flags.yes);
+      return restore({ ...run, confirmErase }, contents, formatArguments(location.argument, flags), volumes);
     },
   );
   const { healthy, workloads } = await checkRestoredCastle({ ...castleContext, report }, results);

@@ -9,12 +9,12 @@ import { ingressAddress } from "../../platform/pool.ts";
 import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
 import { warnings as specWarnings } from "../../spec/warnings.ts";
 import { formatElapsed } from "../../support/format.ts";
+import { createConfirmation } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import type { BudgetFlags, FileFlags, OutputFlags, RegistryFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
 import { ensurePrerequisites } from "../../context/prerequisites.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
-import { askYesNo } from "../confirm.ts";
 import { takeRecoveryList, warnOfTrackedKeys } from "../recovery-list.ts";
 
 /** Flags of every operation that creates a cluster. */
@@ -68,10 +68,6 @@ export async function runUp(
     report({ type: "warning", message, ...(hint === undefined ? {} : { hint }) });
   }
   await Promise.all([assertSecretsUsable(collecting), warnOfTrackedKeys(collecting)]);
-  const ask = (hasAgreed: boolean) => (what: string) => {
-    if (hasAgreed) report({ type: "warning", message: `This will ${what}` });
-    return hasAgreed ? Promise.resolve(true) : askYesNo(context, `This will ${what}. Continue?`);
-  };
   const failed = new AbortController();
   const signal = AbortSignal.any([context.signal, failed.signal]);
   // The machines boot while the platform's parts are still being built.
@@ -80,9 +76,9 @@ export async function runUp(
     const absentNodes = new Set<string>();
     const result = await changeCastle(
       collecting,
-      { verb, overwrite, timeout, confirm: ask(agrees) },
+      { verb, overwrite, timeout, confirm: createConfirmation(collecting, agrees) },
       async (locked) => {
-        const run = { ...locked, absentNodes, confirmErase: ask(yes) };
+        const run = { ...locked, absentNodes, confirmErase: createConfirmation(collecting, yes) };
         const raised = await operation(run);
         await assertAbsentHaveJoined(run);
         return raised;
