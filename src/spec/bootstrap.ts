@@ -29,9 +29,9 @@ export function addBootstrap(castle: Castle, spec: Spec, draft: Draft): Castle {
     ...(first ? [readEntry(draft, ["network", "bootstrap"], first, "list")] : []),
     ...listed,
   ];
-  const [twice] = bootstrap
+  const twice = bootstrap
     .flatMap(({ chart }) => (chart ? `release ${chart.namespace}/${chart.release}` : []))
-    .filter((name, index, all) => all.indexOf(name) < index);
+    .find((name, index, all) => all.indexOf(name) < index);
   if (twice !== undefined)
     draft.fault(["bootstrap"], {
       message: `bootstrap has the ${twice} twice`,

@@ -54,6 +54,17 @@ async function readText(name: string) {
   return z.object({ data: z.object({ text: z.string() }) }).safeParse(body).data?.data.text;
 }
 
+function buildRoot(path: string, labels = {}) {
+  const metadata = { name: "flux-system", namespace: "flux-system", labels };
+  const sourceRef = { ...FROM_OCI, namespace: "default" };
+  const spec = { ...NEVER, path, prune: true, sourceRef, targetNamespace: "default" };
+  const source = { interval: "1h", url: "http://127.0.0.1/home.git", suspend: true };
+  return [
+    { apiVersion: SOURCE, kind: "GitRepository", metadata, spec: source },
+    { apiVersion: "kustomize.toolkit.fluxcd.io/v1", kind: "Kustomization", metadata, spec },
+  ];
+}
+
 async function publishChart() {
   const registry = await openRegistry({ isPrivate: true });
   cleanups.push(() => registry.close());
@@ -116,16 +127,6 @@ describe.skipIf(!canRunLab)("Flux's controllers with the flags that castle rende
 
   it("prunes nothing when castle takes over the Kustomization flux-system", async () => {
     const waiting = { signal: new AbortController().signal, timeout: 60_000 };
-    const buildRoot = (path: string, labels = {}) => {
-      const metadata = { name: "flux-system", namespace: "flux-system", labels };
-      const sourceRef = { ...FROM_OCI, namespace: "default" };
-      const spec = { ...NEVER, path, prune: true, sourceRef, targetNamespace: "default" };
-      const source = { interval: "1h", url: "http://127.0.0.1/home.git", suspend: true };
-      return [
-        { apiVersion: SOURCE, kind: "GitRepository", metadata, spec: source },
-        { apiVersion: "kustomize.toolkit.fluxcd.io/v1", kind: "Kustomization", metadata, spec },
-      ];
-    };
     const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name: "flux-system" } };
     await applyObjects(server.api, [namespace, ...buildRoot("demo/plain")], { fieldManager: "flux" });
     await expect.poll(() => readText("plain"), EVENTUALLY).toBe("first");

@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
@@ -6,7 +6,6 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { z } from "zod";
 import type { StepEvent } from "../../src/journal/step.ts";
 import { castleHome } from "../../src/lifecycle/home.ts";
-import { installBootstrapList } from "../../src/lifecycle/up/pod-network/bootstrap-list.ts";
 import { installPodNetwork } from "../../src/lifecycle/up/pod-network/install.ts";
 import { raisePodNetwork } from "../../src/lifecycle/up/pod-network/raise.ts";
 import { applyObjects } from "../../src/kubernetes/apply.ts";
@@ -15,42 +14,20 @@ import { packChart } from "../../src/lifecycle/platform/gitops/pack-chart.ts";
 import { cilium } from "../../src/platform/cilium.ts";
 import { SourceObjects } from "../../src/platform/sources.ts";
 import type { Castle } from "../../src/spec/castle.ts";
-import { parseOrThrow } from "../../src/spec/edit/spec-edit.ts";
-import { provideValues } from "../../src/spec/values.ts";
 import { run } from "../../src/support/run.ts";
-import { Secret } from "../../src/support/secret.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { startFlux } from "../fixtures/flux-controllers.ts";
 import { serveOnLoopback } from "../fixtures/loopback-server.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
 import { parseCastle, RACK_SPEC } from "../fixtures/rack-spec.ts";
 import { openRegistry } from "../fixtures/registry.ts";
+import { buildAgents, writeDemoChart } from "../fixtures/demo-chart.ts";
 
 const SYSTEM = "/api/v1/namespaces/kube-system";
 const EVENTUALLY = { interval: 500, timeout: 100_000 };
 const RECORD = `${SYSTEM}/secrets/castle-pod-network`;
 const agentsPath = (name: string, namespace = "kube-system") =>
   `/apis/apps/v1/namespaces/${namespace}/daemonsets/${name}`;
-
-function buildAgents(name: string, image: string, namespace = "kube-system") {
-  const volumes = [{ name: "cni", hostPath: { path: "/etc/cni/net.d" } }];
-  const pod = { hostNetwork: true, containers: [{ name, image }], volumes };
-  const template = { metadata: { labels: { name } }, spec: pod };
-  const spec = { selector: { matchLabels: { name } }, template };
-  return { apiVersion: "apps/v1", kind: "DaemonSet", metadata: { name, namespace }, spec };
-}
-
-const DEFINITION = {
-  apiVersion: "apiextensions.k8s.io/v1",
-  kind: "CustomResourceDefinition",
-  metadata: { name: "pools.cni.test" },
-  spec: {
-    group: "cni.test",
-    names: { kind: "Pool", plural: "pools" },
-    scope: "Cluster",
-    versions: [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object" } } }],
-  },
-};
 
 let folder: string;
 let server: ApiServer;
@@ -151,19 +128,7 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), "castle-pod-network-"));
     server = await openApiServer();
-    for (const name of ["templates", "crds"]) await mkdir(join(folder, "demo", name), { recursive: true });
-    const files = {
-      "Chart.yaml": { apiVersion: "v2", name: "demo", version: "1.0.0" },
-      "values.yaml": { image: "agent:1" },
-      "crds/pool.yaml": DEFINITION,
-      "templates/agents.yaml": buildAgents(
-        "{{ .Release.Name }}",
-        "{{ .Values.image }}",
-        "{{ .Release.Namespace }}",
-      ),
-    };
-    for (const [name, content] of Object.entries(files))
-      await writeFile(join(folder, "demo", name), JSON.stringify(content));
+    await writeDemoChart(folder);
   });
   afterAll(async () => {
     for (const cleanup of cleanups) await cleanup();
@@ -259,86 +224,6 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
     expect(events[1]).toMatchObject({
       type: "warning",
       hint: expect.stringContaining(waiting.home.kubeconfig),
-    });
-  });
-
-  describe("and of the list", () => {
-    const secret = (token: string) => ({
-      secret: { name: "git", namespace: "tools", stringData: { token } },
-    });
-    const chart = (release: string, image: string) => ({
-      chart: { name: "demo", path: "demo", release, namespace: "kube-system", values: { image } },
-    });
-    const SECRET = "/api/v1/namespaces/tools/secrets/git";
-    async function installList(...bootstrap: object[]) {
-      const castle = parseCastle(`${RACK_SPEC}bootstrap: ${JSON.stringify(bootstrap)}\n`);
-      return installBootstrapList({ ...(await createRun({ cni: "flannel" })), castle }, server);
-    }
-    beforeEach(() => Promise.all([remove(`${SYSTEM}/secrets/castle-bootstrap`), remove(SECRET)]));
-
-    it("installs entries in their order, and only once", async () => {
-      await remove("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/pools.cni.test");
-      await expect.poll(() => read("/apis/cni.test/v1/pools"), EVENTUALLY).not.toContain("items");
-      const pool = { apiVersion: "cni.test/v1", kind: "Pool", metadata: { name: "listed" } };
-      const list = [secret("one"), chart("listed", "agent:1"), { manifests: [pool] }];
-      expect(await installList(...list)).toBe("applied Secret tools/git, chart demo from demo, Pool listed");
-      expect(await read("/api/v1/namespaces/tools")).not.toContain("privileged");
-      await remove(SECRET);
-      expect(await installList(...list)).toBe("no changes");
-      expect(await read(SECRET)).toContain('"code":404');
-    });
-
-    it("follows castle.yaml until another tool takes over", async () => {
-      await installList(secret("one"), chart("follows", "agent:1"));
-      await installList(secret("two"), chart("follows", "agent:2"));
-      for (const path of [SECRET, agentsPath("follows")])
-        await patch(path, { metadata: { annotations: { "argocd.argoproj.io/tracking-id": "a" } } });
-      expect(await installList(secret("three"), chart("follows", "agent:3"))).toBe(
-        "no changes; 2 left to their owners",
-      );
-      expect(await read(SECRET)).toContain(btoa("two"));
-      expect(await read(agentsPath("follows"))).toContain("agent:2");
-    });
-
-    it("leaves alone what the cluster had before, also after an edit", async () => {
-      const existing = {
-        apiVersion: "v1",
-        kind: "Secret",
-        metadata: { name: "git", namespace: "tools" },
-        stringData: { token: "own" },
-      };
-      await applyObjects(server.api, [existing, buildAgents("adopted", "agent:9")], { fieldManager: "own" });
-      for (const text of ["one", "two"])
-        expect(await installList(secret(text), chart("adopted", text))).toBe(
-          "no changes; 2 left to their owners",
-        );
-      expect(await read(SECRET)).toContain(btoa("own"));
-    });
-
-    it("resumes at the entry that failed, and lets a later entry override an object", async () => {
-      const list = (image: string) => [secret("one"), chart("resumed", image), secret("two")];
-      await expect(installList(...list(""))).rejects.toMatchObject({ code: "kubernetes/helm-failed" });
-      expect(await read(SECRET)).toContain(btoa("one"));
-      await installList(...list("agent:1"));
-      expect(await read(SECRET)).toContain(btoa("two"));
-      expect(await read(agentsPath("resumed"))).toContain("agent:1");
-      expect(await installList(...list("agent:1"))).toBe("no changes");
-    });
-
-    it("hides a value that the API server quotes", async () => {
-      const manifest = {
-        apiVersion: "v1",
-        kind: "ConfigMap",
-        metadata: { name: "a", labels: { a: `\${KEY}` } },
-      };
-      const text = `${RACK_SPEC}bootstrap: [{ manifests: [${JSON.stringify(manifest)}] }]\n`;
-      const { castle } = parseOrThrow(
-        text,
-        "castle.yaml",
-        provideValues(new Map([["KEY", new Secret("very secret")]])),
-      );
-      const installing = installBootstrapList({ ...(await createRun({ cni: "flannel" })), castle }, server);
-      await expect(installing).rejects.toThrow('Invalid value: "***"');
     });
   });
 

@@ -35,7 +35,6 @@ describe.skipIf(!canRunLab)("a running Flux that was installed by hand", () => {
     await castle.kubectl("create", "-f", await castle.file("login.json", login));
     await castle.kubectl("wait", "crd", "--all", "--for=condition=Established");
     await apply("gotk-sync.yaml");
-    await expect.poll(async () => (uids = await readUids()), EVENTUALLY).not.toContain("");
     await castle.spec(ONE_NODE + GITOPS);
   });
   afterAll(() => castle.remove());
@@ -43,6 +42,7 @@ describe.skipIf(!canRunLab)("a running Flux that was installed by hand", () => {
   stopAfterFailure();
 
   it("is not changed without the user's agreement", async () => {
+    await expect.poll(async () => (uids = await readUids()), EVENTUALLY).not.toContain("");
     const { stdout } = await castle.try("up", "--install-tools", "-o", "json");
     expect(JSON.parse(stdout)).toMatchObject({ code: "lifecycle/needs-yes" });
     expect(await readField(castle, ROOT, "spec.path")).toBe("./clusters/home");

@@ -68,20 +68,30 @@ export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): P
     const { manifests, publication } = await publish().catch((error: unknown) => {
       throw addDeployKeyHint(error, access);
     });
-    const { owner } = manifests;
-    if (owner.kind === "user") {
-      const kept = { id: "own-flux", title: "Your own Flux is kept" };
-      await runStep(report, kept, () => Promise.resolve({ detail: owner.reason }));
-    }
-    for (const { name, deployment, reason } of manifests.own) {
-      const title = deployment === undefined ? `castle manages ${name} now` : `Your own ${name} is kept`;
-      await runStep(report, { id: `own-${name}`, title }, () => Promise.resolve({ detail: reason }));
-    }
+    await reportKept(report, manifests);
     const { gitops } = run.castle;
     if (manifests.isAppsTaken && gitops !== undefined) report(describeTakenFolder(gitops));
     const { commit = "", pushed } = publication;
     const detail = `${pushed ? "pushed" : "unchanged"} ${commit.slice(0, 8)}`;
     return { endpoints, access, repository, manifests, publication, secrets, detail };
+  });
+}
+
+async function reportKept(report: CastleRun["report"], { owner, own }: Findings): Promise<void> {
+  const show = (id: string, title: string, detail: string) =>
+    runStep(report, { id, title }, () => Promise.resolve({ detail }));
+  if (owner.kind === "user") await show("own-flux", "Your own Flux is kept", owner.reason);
+  for (const { name, deployment, reason } of own)
+    await show(
+      `own-${name}`,
+      deployment === undefined ? `castle manages ${name} now` : `Your own ${name} is kept`,
+      reason,
+    );
+  if (owner.kind !== "user" || !owner.lacksGate) return;
+  report({
+    type: "warning",
+    message: "Your own Flux does not accept the artifacts of source-watcher",
+    hint: "add --feature-gates=ExternalArtifact=true to your kustomize-controller and helm-controller",
   });
 }
 

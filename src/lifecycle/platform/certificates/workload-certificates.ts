@@ -5,7 +5,7 @@ import { Certificates } from "../../../kubernetes/model/cert-manager.ts";
 import { Namespaces, Secrets } from "../../../kubernetes/model/core.ts";
 import { find, listIfServed, tryFind } from "../../../kubernetes/model/read.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
-import { SYNC_NAME } from "../../../platform/flux-sync.ts";
+import { KEPT_SYNC_NAME, SYNC_NAME } from "../../../platform/flux-sync.ts";
 import { ISSUER_ANNOTATION, ISSUER_KIND } from "../../../platform/issuers.ts";
 import { siteNamespace } from "../../../platform/site-names.ts";
 import type { SecretName } from "../../../secrets/store.ts";
@@ -65,9 +65,11 @@ export async function saveWorkloadCertificates(context: CertificateContext): Pro
 /** @returns the names of the Secrets that were put into the cluster, as namespace/name */
 export async function restoreWorkloadCertificates(context: CertificateContext): Promise<readonly string[]> {
   const { api, issuer, now, roots, signal } = context;
-  const sync = { namespace: FLUX_NAMESPACE, name: SYNC_NAME, signal };
+  const findRoot = (name: string) =>
+    tryFind(api, Kustomizations, { namespace: FLUX_NAMESPACE, name, signal });
   const all = await readWorkloadCertificates(context);
-  const hasFlux = all.length > 0 && (await tryFind(api, Kustomizations, sync)) !== undefined;
+  const hasFlux =
+    all.length > 0 && ((await findRoot(SYNC_NAME)) ?? (await findRoot(KEPT_SYNC_NAME))) !== undefined;
   const restored = await Promise.all(
     all.map(async (saved) => {
       if (saved.issuer !== issuer || validUntil(saved, now) === undefined) return [];

@@ -113,6 +113,16 @@ describe("the owner of Flux", () => {
     expect(choose(facts)).toMatchObject({ kind: "user", kept: { trees: [TREE], root: TREE } });
   });
 
+  it("gets a warning if its controllers lack the feature gate for source-watcher", () => {
+    const facts = {
+      gitops: { ...gitops, components: ["source-watcher" as const] },
+      declared: declare(gotk()),
+    };
+    const container = { args: ["--feature-gates=ExternalArtifact=true"] };
+    expect(choose({ ...facts, ...run() })).toMatchObject({ lacksGate: true });
+    expect(choose({ ...facts, ...run({ container }) })).toMatchObject({ lacksGate: false });
+  });
+
   it("becomes castle if nothing maintains the running Flux", () => {
     expect(choose(run()).kind).toBe("takeover");
   });

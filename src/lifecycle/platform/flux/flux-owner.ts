@@ -31,6 +31,8 @@ export type FluxOwner =
       readonly kept: KeptFlux;
       readonly declared: DeclaredFlux | undefined;
       readonly reason: string;
+      /** `gitops.components` has source-watcher, whose artifacts the running kustomize-controller rejects. */
+      readonly lacksGate: boolean;
     };
 
 export interface FluxFacts {
@@ -88,15 +90,14 @@ export async function findFluxOwner(
 
 /** @throws CastleError gitops/foreign-flux */
 export function chooseFluxOwner(facts: FluxFacts): FluxOwner {
-  const { gitops, paths, running, declared, recorded, isTreeApplied } = facts;
-  const isNewInstaller = declared?.isPlain === false && !isTreeApplied;
+  const { running, declared, recorded } = facts;
   if (running?.kustomizations.some(({ metadata }) => metadata.name === KEPT_SYNC_NAME))
     return keep(facts, "castle does not install or update it");
   if (running?.root !== undefined && isCastles(running.root.metadata)) {
-    if (!isNewInstaller) return { kind: "castle" };
+    if (declared === undefined || !isNewInstaller(facts)) return { kind: "castle" };
     throw refuse(
       `${declared.place} installs Flux, but this cluster runs castle's: two owners would manage its controllers`,
-      `remove that installation from ${declared.place}; a new cluster, as after castle rebuild, leaves Flux to it`,
+      `remove that installation from ${declared.place}: castle leaves Flux to it only in a new cluster`,
     );
   }
   if (recorded !== undefined) return keep(facts, "as an earlier run found");
@@ -105,10 +106,22 @@ export function chooseFluxOwner(facts: FluxFacts): FluxOwner {
     const reason = findReasonToKeep(facts, running);
     return reason === undefined ? { kind: "takeover" } : keep(facts, reason);
   }
+  return chooseWithoutFlux(facts);
+}
+
+/** The cluster has no Flux yet, or does not respond. */
+function chooseWithoutFlux(facts: FluxFacts): FluxOwner {
+  const { gitops, paths, declared } = facts;
   const isEstablished = paths.some((path) => isInside(path, `${generatedFolder(gitops)}/${SYNC_NAME}`));
   const isReplaced = declared?.isPlain && (readMinor(declared.image) ?? OLDEST_KEPT) < OLDEST_KEPT;
-  if (declared === undefined || isReplaced || (isEstablished && !isNewInstaller)) return { kind: "castle" };
+  if (declared === undefined || isReplaced || (isEstablished && !isNewInstaller(facts)))
+    return { kind: "castle" };
   return keep(facts, `${declared.place} installs it`);
+}
+
+/** castle's Kustomization for a tree leaves out Flux's plain manifests, but cannot stop an operator or Helm. */
+function isNewInstaller({ declared, isTreeApplied }: FluxFacts): boolean {
+  return declared?.isPlain === false && !isTreeApplied;
 }
 
 /** Settings of a root that castle's Kustomization for the tree replaces without changing its objects. */
@@ -175,7 +188,14 @@ function keep(facts: FluxFacts, reason: string): FluxOwner {
     ...trees,
   ].find((folder) => folder !== undefined && paths.some((path) => isInside(path, folder)));
   assertCompatible(facts, root);
-  return { kind: "user", kept: { trees, root: trees.length === 0 ? undefined : root }, declared, reason };
+  const kept = { trees, root: trees.length === 0 ? undefined : root };
+  return { kind: "user", kept, declared, reason, lacksGate: lacksArtifactGate(facts) };
+}
+
+function lacksArtifactGate({ gitops, running }: FluxFacts): boolean {
+  const args = running?.controller?.spec.template.spec.containers[0]?.args;
+  const hasGate = args?.some((arg) => arg.includes("ExternalArtifact=true")) ?? true;
+  return !hasGate && gitops.components?.includes("source-watcher") === true;
 }
 
 function assertCompatible({ gitops, paths, running }: FluxFacts, root: string | undefined): void {

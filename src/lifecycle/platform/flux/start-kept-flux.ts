@@ -10,7 +10,6 @@ import { find } from "../../../kubernetes/model/read.ts";
 import { getAt } from "../../../spec/config-tree.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
-import type { GitAccess } from "../gitops/git-access.ts";
 import { normalizeFolder } from "./declared-flux.ts";
 import { isCastles } from "./foreign-flux.ts";
 import { FLUX_MANAGER } from "./install-flux.ts";
@@ -54,7 +53,7 @@ export async function startUserRoot(
   { signal }: WaitRun,
   api: KubernetesApi,
   { root }: KeptFluxStart,
-  login: GitAccess["secret"],
+  login: Readonly<Record<string, string>> | undefined,
 ): Promise<boolean> {
   if (root.length === 0) return false;
   const running = await readRunningFlux(api, signal);

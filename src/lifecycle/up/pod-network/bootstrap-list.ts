@@ -100,11 +100,12 @@ async function listWorkloads(
   const lists = await Promise.all(
     [DaemonSets, Deployments, StatefulSets].map((kind) => listMetadata(api, kind, { namespace, signal })),
   );
-  const listNames = ({ name, labels, annotations }: Metadata) =>
-    RELEASE_NAME in annotations
-      ? [annotations[RELEASE_NAME]]
-      : [name, labels["app.kubernetes.io/instance"], labels["app.kubernetes.io/part-of"]];
-  return lists.flat().filter(({ metadata }) => listNames(metadata).includes(release));
+  return lists.flat().filter(({ metadata }) => listReleaseNames(metadata).includes(release));
+}
+
+function listReleaseNames({ name, labels, annotations }: Metadata) {
+  if (RELEASE_NAME in annotations) return [annotations[RELEASE_NAME]];
+  return [name, labels["app.kubernetes.io/instance"], labels["app.kubernetes.io/part-of"]];
 }
 
 /** One text for each chart, and for the objects of each entry. */
