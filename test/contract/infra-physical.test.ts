@@ -1,0 +1,54 @@
+import { afterAll, beforeAll, expect, it } from "vitest";
+import type { CastleRun } from "../../src/lifecycle/castle-run.ts";
+import { assertMachinesListed } from "../../src/lifecycle/infrastructure/ledger/unlisted-machines.ts";
+import { selectProviders } from "../../src/machines/providers.ts";
+import { locateTerraform } from "../../src/machines/terraform-program.ts";
+import { parseOrThrow } from "../../src/spec/edit/spec-edit.ts";
+import { ensureMachines, listMachines, planMachines } from "../../src/lifecycle/infrastructure/machines.ts";
+import { part } from "../fixtures/parts.ts";
+import { fakeCastles } from "../fixtures/talos/fake-castle.ts";
+import { testCastle } from "./infra-castle.ts";
+import { type Rack, startRack } from "./infra-hypervisor.ts";
+
+const raised = fakeCastles();
+let rack: Rack;
+
+beforeAll(async () => {
+  rack = await startRack(await part("terraform-provider-proxmox"));
+});
+afterAll(() => rack.lab.remove());
+
+/** @param physical the nodes that are physical machines */
+async function open(...physical: readonly string[]): Promise<CastleRun> {
+  const overrides = Object.fromEntries(physical.map((name) => [name, { metal: { disk: "/dev/nvme0n1" } }]));
+  const spec = `castle: fortress
+hypervisor: lab
+nodes: { controlPlanes: { names: [keep] }, workers: { names: [oak, anvil] }, overrides: ${JSON.stringify(overrides)} }`;
+  const castle = testCastle({ nodes: parseOrThrow(spec, "castle.yaml").castle.nodes });
+  const { run } = await raised(() => undefined, { ...castle, talos: { ...castle.talos, discovery: "off" } });
+  return {
+    ...run,
+    infrastructure: {
+      ...run.infrastructure,
+      provider: selectProviders(rack.connection),
+      occupant: async () => undefined,
+    },
+    home: { ...run.home, terraform: rack.directory },
+    programs: { ...run.programs, terraform: await locateTerraform(), terraformConfig: rack.cliConfig },
+  };
+}
+
+it("creates only the virtual machines of a pool that has a physical one", async () => {
+  const run = await open("anvil");
+  const running = new Set<string>();
+  await ensureMachines(run, Promise.resolve(), (names) => names.forEach((name) => running.add(name)));
+  expect(running).toEqual(new Set(["keep", "oak", "anvil"]));
+  expect((await listMachines(run)).map(({ name }) => name).toSorted()).toEqual(["keep", "oak"]);
+  expect(await planMachines(run)).toMatchObject({ machines: { clean: true }, faults: [] });
+});
+
+it("refuses to forget virtual machines that castle.yaml turns into physical ones, even the last", async () => {
+  await expect(assertMachinesListed(await open("keep", "oak", "anvil"))).rejects.toThrow(
+    "and would be a physical machine",
+  );
+});
