@@ -9,7 +9,7 @@ import { parseSpec } from "../../../spec/parse.ts";
 import { Secret } from "../../../support/secret.ts";
 import { createRackInfrastructure } from "../../infrastructure/rack.ts";
 import { castleHome } from "../../home.ts";
-import { renderManifests } from "./manifests.ts";
+import { renderForRepository, renderManifests } from "./manifests.ts";
 import { openRepository } from "./git-access.ts";
 import { publishManifests } from "./publish-manifests.ts";
 import { assertNoHandEdits, planPlatform } from "./plan.ts";
@@ -88,4 +88,27 @@ it("a Kustomize tree in the apps folder is neither deployed nor changed", async 
   expect(await listPaths()).toMatch(/folders\.yaml.*\/apps\/Chart\.yaml/);
   await remote.commit({ "clusters/fortress/apps/kustomization.yaml": "resources: []\n" });
   expect(await listPaths()).not.toMatch(/folders\.yaml|\/apps\//);
+});
+
+it("a tree with a FluxInstance gets no second Flux and no second Kustomization", async () => {
+  const instance = "kind: FluxInstance\nmetadata: { name: flux }\nspec: { sync: { path: home } }\n";
+  await remote.commit({ "home/flux.yaml": instance });
+  const plain = await runOn(remote.url);
+  const run = { ...plain, castle: { ...plain.castle, gitops: { ...plain.castle.gitops, apps: ["home"] } } };
+  const endpoints = await run.infrastructure.platform();
+  const access = { credentials: undefined, secret: undefined, deployKey: undefined };
+  const repository = await openRepository(run, gitEnvironment, endpoints, access);
+  const tip = await repository.fetchTip();
+  const rendered = await renderForRepository(run, { ...run.platform, endpoints, access, repository, tip });
+  const files = [...rendered.folder.files.keys()];
+  expect(files).toEqual(
+    expect.arrayContaining(["castle-sync/order.yaml", "castle-helm/helm-controller.kept"]),
+  );
+  expect(files.filter((path) => /^flux-system|trees/.test(path))).toEqual([]);
+  expect(
+    rendered.flux.filter(({ kind, metadata }) => kind === "Deployment" || metadata.name === "flux-system"),
+  ).toEqual([]);
+  expect(rendered.start?.root).toMatchObject([{ kind: "GitRepository" }, { spec: { path: "./home" } }]);
+  await publishManifests(run, repository, rendered, false);
+  expect((await planPlatform(run, run.platform)).changes).toEqual([]);
 });
