@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { renderOverrides } from "../../src/platform/overrides.ts";
+import type { KeptFlux } from "../../src/platform/platform-context.ts";
 import { renderPlatform } from "../../src/platform/render.ts";
 import { parseSpec } from "../../src/spec/parse.ts";
 import { run } from "../../src/support/run.ts";
@@ -26,14 +27,15 @@ const parseApps = (apps: string) =>
   parseSpec(`castle: home\nhypervisor: lab\ngitops: { path: home, apps: ${apps} }\n`, "castle.yaml");
 const parseObjects = (text: string) => parseAllDocuments(text).map((document) => document.toJS());
 
-async function render(apps: string) {
+async function render(apps: string, keptFlux?: KeptFlux) {
   const parsed = parseApps(apps);
   if ("faults" in parsed) throw new Error(JSON.stringify(parsed.faults));
   const files = renderPlatform(parsed.castle, smallSources, {
     repository: { url: "https://git.lan/home.git" },
+    keptFlux,
   });
   for (const [path, text] of files) await write(`home/castle/${path}`, text);
-  for (const [path, text] of renderOverrides(parsed.castle)) await write(path, text);
+  for (const [path, text] of renderOverrides(parsed.castle, keptFlux !== undefined)) await write(path, text);
   return files;
 }
 
@@ -88,6 +90,15 @@ it("an existing tree is applied without the parts of Flux that castle installs",
     "notification-controller",
     "flux-system-extras",
   ]);
+});
+
+it("beside the user's Flux, castle's root has only sources and Kustomizations of its own", async () => {
+  const files = await render("[own, other]", { trees: ["own"], root: "own" });
+  expect(parse(files.get("castle-apps/trees.yaml") ?? "").spec.path).toBe("./other");
+  const { stdout } = await run(await part("kubectl"), ["kustomize", join(root, "home/castle/castle-sync")]);
+  const objects = parseObjects(stdout);
+  expect(new Set(objects.map(({ kind }) => kind))).toEqual(new Set(["GitRepository", "Kustomization"]));
+  expect(objects.map(({ metadata }) => metadata.name)).not.toContain("flux-system");
 });
 
 it.each([
