@@ -34,6 +34,8 @@ const GUIDES = new Map([
   ["castle open", "gitops.md"],
   ["castle certs", "gitops.md"],
   ["castle reconcile", "gitops.md"],
+  ["castle adopt", "adopt.md"],
+  ["castle leave", "adopt.md"],
   ["castle reset", "moves.md"],
   ["castle rebuild", "moves.md"],
   ["castle replace", "moves.md"],

@@ -55,7 +55,11 @@ export async function planAdoption(context: HostContext, options: AdoptOptions):
     return { plan, detail: `${draft.patches.files.size} files` };
   };
   const step = { id: "draft", title: "Machine configurations turned into patches" };
-  return (await runStep(report, step, work).finally(() => scratch.remove())).plan;
+  try {
+    return (await runStep(report, step, work)).plan;
+  } finally {
+    await scratch.remove();
+  }
 }
 
 async function readCluster(

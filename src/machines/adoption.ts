@@ -28,6 +28,8 @@ export interface FoundMachine {
 export interface MachineSurvey {
   /** By node name. */
   readonly machines: ReadonlyMap<string, FoundMachine>;
+  /** All that are online. */
+  readonly hosts: readonly string[];
   readonly imageDatastore: string | undefined;
   /** Compares the machines with a spec, as `castle plan` will. Suggestions are pairs of node name and setting. */
   review(castle: Castle): {

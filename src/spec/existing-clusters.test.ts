@@ -6,6 +6,8 @@ import { warnings } from "./warnings.ts";
 const ONE = "controlPlanes: { names: [oak], from: 192.0.2.11, workloads: true }";
 const THREE = "controlPlanes: { count: 3, from: 192.0.2.11, workloads: true }";
 
+const adopted = (name: string) => `adopted: { nodes: { ${name}: { contract: v1.12, platform: metal } } }`;
+
 const parse = (nodes: string, network = "", more = "") =>
   parseSpec(
     `castle: home
@@ -95,7 +97,6 @@ describe("a node", () => {
   });
 
   it("has no topology labels while it is adopted", () => {
-    const adopted = (name: string) => `adopted: { nodes: { ${name}: { contract: v1.12, platform: metal } } }`;
     expect(load(ONE, "", adopted("oak")).nodes[0]?.labels).toEqual({});
     expect(listFaults(ONE, "", adopted("oka"))).toContain("oka in adopted.nodes is not a node");
   });

@@ -75,7 +75,6 @@ function splitTags(tags: string): readonly string[] {
 
 /** The values as Proxmox writes them. A node's option replaces that of its pool. */
 export function resolveProxmoxOptions(pool: Options = {}, own: Options = {}): Pick<CastleNode, "proxmox"> {
-  const format = (given: unknown) => String(typeof given === "boolean" ? Number(given) : given);
   const entries = Object.entries({ ...pool, ...own }).map(([key, given]) => {
     if (key === "tags") return [key, splitTags(format(given)).join(";")] as const;
     if (!isMapping(given)) return [key, format(given)] as const;
@@ -85,4 +84,8 @@ export function resolveProxmoxOptions(pool: Options = {}, own: Options = {}): Pi
     ] as const;
   });
   return entries.length === 0 ? {} : { proxmox: Object.fromEntries(entries) };
+}
+
+function format(given: unknown): string {
+  return String(typeof given === "boolean" ? Number(given) : given);
 }

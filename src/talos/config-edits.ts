@@ -14,7 +14,7 @@ export interface ConfigEdit {
 }
 
 const DELETION = { $patch: "delete" };
-const HEADER = ["apiVersion", "kind", "name"];
+const HEADER = new Set(["apiVersion", "kind", "name"]);
 /** Talos replaces these values. It appends to other lists, and merges other mappings. */
 const REPLACED = /[.:](podSubnets|serviceSubnets|auditPolicy)$|^KubeAuditPolicyConfig:configuration$/;
 /** Plain maps, which Talos omits when they are empty. */
@@ -39,11 +39,9 @@ export function listEdits(
   to: string,
   forced: ReadonlySet<string> = new Set(),
 ): readonly ConfigEdit[] {
-  const index = (config: string) =>
-    new Map(splitDocuments(config).map((one) => [identifyDocument(one), one]));
-  const [before, after] = [index(from), index(to)];
+  const [before, after] = [indexDocuments(from), indexDocuments(to)];
   return [...new Map([...before, ...after])].flatMap(([id, document]) => {
-    const isHeader = ([key]: [string, unknown]) => id !== "" && HEADER.includes(key);
+    const isHeader = ([key]: [string, unknown]) => id !== "" && HEADER.has(key);
     const header = Object.fromEntries(Object.entries(document).filter(isHeader));
     const body = Object.fromEntries(Object.entries(document).filter((entry) => !isHeader(entry)));
     if (!after.has(id)) return [{ header, path: [], value: DELETION }];
@@ -101,4 +99,8 @@ export function toPatches(edits: readonly ConfigEdit[]): readonly MachinePatch[]
     }
     return [...patches.values()];
   });
+}
+
+function indexDocuments(config: string): ReadonlyMap<string, MachinePatch> {
+  return new Map(splitDocuments(config).map((document) => [identifyDocument(document), document]));
 }

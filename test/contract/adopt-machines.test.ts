@@ -44,16 +44,18 @@ const nodes = NAMES.map((name, index): LiveNode => {
     cluster: { controlPlane: { endpoint: "https://192.168.1.11:6443" }, discovery: { enabled: true } },
   };
   return {
-    ...{
-      name,
-      mac,
-      address: `192.168.1.${11 + index}`,
-      prefix: "24",
-      usesDhcp: true,
-      talos: "v1.11.5",
-      kubelet: "v1.34.4",
-    },
-    ...{ architecture: "amd64", platform: "metal", schematic: undefined, extensions: [], secureBoot: false },
+    name,
+    mac,
+    address: `192.168.1.${11 + index}`,
+    prefix: "24",
+    usesDhcp: true,
+    talos: "v1.11.5",
+    kubelet: "v1.34.4",
+    architecture: "amd64",
+    platform: "metal",
+    schematic: undefined,
+    extensions: [],
+    secureBoot: false,
     role: index === 0 ? "controlplane" : "worker",
     cards: [{ mac, dhcp: true, address: undefined }, ...storage],
     config: new Secret(JSON.stringify(config)),
@@ -93,20 +95,16 @@ beforeAll(async () => {
   });
   const create = (vmid: number, index: number, more: Body) =>
     lab.task("POST", "nodes/pve1/qemu", {
-      ...{
-        vmid,
-        name: `talos-${vmid}`,
-        memory: 4096,
-        cores: 2,
-        cpu: "host",
-        net0: `virtio=${MACS[index]},bridge=vmbr0`,
-      },
-      ...{
-        ide2: "local:iso/talos.iso,media=cdrom",
-        scsi0: "local-lvm:20",
-        boot: "order=scsi0;ide2",
-        start: true,
-      },
+      vmid,
+      name: `talos-${vmid}`,
+      memory: 4096,
+      cores: 2,
+      cpu: "host",
+      net0: `virtio=${MACS[index]},bridge=vmbr0`,
+      ide2: "local:iso/talos.iso,media=cdrom",
+      scsi0: "local-lvm:20",
+      boot: "order=scsi0;ide2",
+      start: true,
       ...more,
     });
   await create(310, 0, {
@@ -213,7 +211,11 @@ describe("machines that were made by hand, step by step", () => {
     castle = withNewMachines(castle, await ask(listReplaced));
     await rack.terraform(castle).apply();
     expect(await readOptions(rack, getNode("ash"))).toMatchObject({
-      ...{ name: "ash", scsihw: "virtio-scsi-single", balloon: 2048, serial0: "socket", startup: "order=3" },
+      name: "ash",
+      scsihw: "virtio-scsi-single",
+      balloon: 2048,
+      serial0: "socket",
+      startup: "order=3",
       scsi0: expect.stringMatching(/cache=writethrough.*iothread=1/),
       net0: expect.stringContaining(MACS[2] ?? ""),
       tags: "castle;castle-home;k8s;worker",

@@ -73,14 +73,20 @@ async function describeHome(home: Home): Promise<LiveCluster> {
     ]);
     const route = { gateway: "192.0.2.1", link: "eth0" };
     return {
-      ...{ name, role, address, mac, prefix: "24", cards: [], usesDhcp: false, talos, kubelet: "v1.34.4" },
-      ...{
-        architecture: "amd64",
-        platform: "nocloud",
-        schematic: undefined,
-        extensions: [],
-        secureBoot: false,
-      },
+      name,
+      role,
+      address,
+      mac,
+      prefix: "24",
+      cards: [],
+      usesDhcp: false,
+      talos,
+      kubelet: "v1.34.4",
+      architecture: "amd64",
+      platform: "nocloud",
+      schematic: undefined,
+      extensions: [],
+      secureBoot: false,
       config: new Secret(await readFile(file, "utf8")),
       network: { addresses: [], macs: new Map(), dhcpLinks: [], vips: [], route, nameServers: ["192.0.2.2"] },
       systemDisk: "/dev/sda",
@@ -105,7 +111,7 @@ async function describeHome(home: Home): Promise<LiveCluster> {
     return [name, { ...machine, settings }] as const;
   });
   const review = () => ({ obstacles: [], suggestions: [] });
-  const survey = { machines: new Map(machines), imageDatastore: "local", review };
+  const survey = { machines: new Map(machines), hosts: ["pve1"], imageDatastore: "local", review };
   return { nodes, survey, proxmox: { endpoint: "https://pve.invalid:8006" } };
 }
 

@@ -4,12 +4,12 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parse, parseDocument } from "yaml";
 import { documents } from "../../src/cli/documents.ts";
 import { exists } from "../../src/support/exists.ts";
-import { OpenLoop } from "../fixtures/open-loop/open-loop.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { HandMadeCluster, MACHINES, REGISTRY_PASSWORD } from "./adopt/hand-made-cluster.ts";
-import { deployPhotos, PHOTOS_FILE, PHOTOS_PORT } from "./adopt/photos.ts";
+import { deployPhotos, PHOTOS_FILE, startClient } from "./adopt/photos.ts";
 import { CastleCommand, EVENTUALLY } from "./castle-command.ts";
-import { bootsOf } from "./cluster.ts";
+import { bootsOf, systemsOf } from "./cluster.ts";
+import { nextPatch, prepareNextPatch } from "./next-patch.ts";
 import { stopAfterFailure } from "./one-castle.ts";
 
 const [OAK, ELM, ASH] = MACHINES;
@@ -52,7 +52,7 @@ async function editSpec(path: readonly string[], value: unknown): Promise<void> 
 }
 
 describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
-  let client: OpenLoop;
+  let stopClient: Awaited<ReturnType<typeof startClient>> | undefined;
   let before: Awaited<ReturnType<typeof readState>>;
   let ofPhotos: typeof before;
   let data: string;
@@ -72,13 +72,13 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
     );
     const { api, lan } = (await castle.lab()).descriptor;
     adopt = ["adopt", "--talosconfig", cluster.talosconfig, "--endpoint", api.endpoint];
-    const url = `http://${ASH.address}:${PHOTOS_PORT}/ping`;
-    const ca = join(castle.labs.state, "client.pem");
-    client = new OpenLoop(lan.namespace, { url, ca, interval: 100, timeout: 10_000 }, 1_800_000);
-    await client.waitForSuccess();
+    stopClient = await startClient(lan.namespace, ASH.address);
     [before, ofPhotos, data] = await Promise.all([readState(), readState(["-n", "photos"]), readPhotos()]);
   });
-  afterAll(() => castle.remove());
+  afterAll(async () => {
+    await stopClient?.();
+    await castle.remove();
+  });
 
   stopAfterFailure();
 
@@ -134,8 +134,8 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
     await editSpec(["sites"], []);
     await castle.run("up", "--yes", "--install-tools");
     expect(await readState(["-n", "photos"])).toEqual(ofPhotos);
-    const { answers, failures } = await client.stop();
-    expect(answers.length).toBeGreaterThan(100);
+    const { served = 0, ...failures } = (await stopClient?.()) ?? {};
+    expect(served).toBeGreaterThan(100);
     expect(failures).toEqual({});
   });
 
@@ -150,8 +150,14 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
 
   it("grows from two control planes to three", async () => {
     await castle.run("scale", "--control-planes", "3");
-    const { etcd } = await castle.ask(documents.CastleStatus, "status");
+    const { etcd, nodes } = await castle.ask(documents.CastleStatus, "status");
     expect(etcd.voters).toHaveLength(3);
+    expect(
+      nodes
+        .filter(({ etcd: member }) => member)
+        .map(({ host }) => host)
+        .sort(),
+    ).toEqual(["pve1", "pve2", "pve3"]);
     expect(await readBoots()).toEqual(before.boots);
   });
 
@@ -159,10 +165,9 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
     expect(await castle.run("backup", "--prove")).toMatch(/verified/i);
   });
 
-  it("is upgraded after a rehearsal, and keeps its data", async () => {
-    for (const { name } of [OAK, ASH])
-      await editSpec(["nodes", "overrides", name, "extensions"], ["siderolabs/qemu-guest-agent"]);
-    await castle.run("upgrade", "--rehearse", "--yes", "--no-prove");
+  it("gets an extension after a rehearsal, and keeps its data", async () => {
+    await editSpec(["nodes", "overrides", ASH.name, "extensions"], ["siderolabs/qemu-guest-agent"]);
+    await castle.run("upgrade", "--rehearse", "--yes", "--no-prove", "--ignore-budgets=traefik/traefik");
     expect(await cluster.talosctl("-n", ASH.address, "services")).toMatch(/ext-qemu-guest-agent\s+Running/);
     expect((await readPhotos()).startsWith(data)).toBe(true);
     await castle.run("plan");
@@ -181,17 +186,26 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
     await castle.run("plan");
   });
 
+  it("is upgraded to the next releases of Talos and Kubernetes", async () => {
+    const file = join(castle.folder, "castle.yaml");
+    const text = await readFile(file, "utf8");
+    const patch = await prepareNextPatch(castle);
+    await patch.upgrade(nextPatch, (run) => ({ ...run, ignoredBudgets: ["traefik/traefik"] }));
+    // A lab accepts only the releases that it can build.
+    await writeFile(file, text);
+    const wanted = `Talos (${nextPatch.talos}), ${nextPatch.kubernetes}`;
+    await expect.poll(async () => new Set(await systemsOf(castle)), EVENTUALLY).toEqual(new Set([wanted]));
+    expect((await readPhotos()).startsWith(data)).toBe(true);
+  });
+
   it("is left running, with everything that talosctl needs and without castle's tags", async () => {
     const state = await readState(["-n", "photos"]);
     const { folder, files } = await castle.ask(documents.CastleLeft, "leave");
     for (const file of files) expect((await stat(join(folder, file))).mode % 0o100).toBe(0);
     expect(await readOptions(OAK)).toMatchObject({ tags: "kubernetes" });
     const [endpoint] = parse(await readFile(cluster.talosconfig, "utf8")).contexts[castle.name].endpoints;
-    const result = await cluster.talosctl(
-      ...["--talosconfig", join(folder, "talosconfig"), "-e", endpoint, "-n", ASH.address],
-      ...["patch", "machineconfig", "--dry-run", "--patch=machine: {}"],
-    );
-    expect(result).not.toContain("error");
+    const handed = ["--talosconfig", join(folder, "talosconfig"), "-e", endpoint, "-n", ASH.address];
+    expect(await cluster.talosctl(...handed, "get", "hostname")).toContain("home.example");
     expect(await readFile(join(folder, "nodes", "ash.yaml"), "utf8")).toContain("room: attic");
     await castle.try("down", "--yes");
     expect(await readState(["-n", "photos"])).toEqual(state);

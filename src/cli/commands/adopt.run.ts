@@ -114,8 +114,6 @@ function formatAdoption(
     address,
     ...(!metal && { vmid }),
   }));
-  const list = (title: string, lines: readonly string[]) =>
-    lines.length === 0 ? [] : ["", title, ...lines.map((line) => `  - ${line}`)];
   const summary = done
     ? [
         `Cluster ${castle.name} is adopted: ${nodes.map(({ name }) => name).join(", ")}. No node was changed.`,
@@ -133,15 +131,19 @@ function formatAdoption(
     data: { castle: castle.name, done, nodes, files, obstacles, notes, suggestions },
     text: [
       ...summary,
-      ...list("Defaults of castle that these nodes do not get; add those that you want:", suggestions),
-      ...list("Good to know:", notes),
-      ...list("The cluster cannot be adopted as it is:", obstacles),
+      ...formatList("Defaults of castle that these nodes do not get; add those that you want:", suggestions),
+      ...formatList("Good to know:", notes),
+      ...formatList("The cluster cannot be adopted as it is:", obstacles),
       ...(done && nodes.some(({ vmid }) => vmid !== undefined) ? FORGET_LINES : []),
       "",
       done ? "Next: castle plan, castle backup. To undo this: castle leave" : next,
     ].join("\n"),
     exit: obstacles.length > 0 ? 3 : 0,
   };
+}
+
+function formatList(title: string, lines: readonly string[]): readonly string[] {
+  return lines.length === 0 ? [] : ["", title, ...lines.map((line) => `  - ${line}`)];
 }
 
 const FORGET_LINES = [

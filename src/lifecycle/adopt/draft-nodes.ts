@@ -30,7 +30,11 @@ export function findMostCommon<T>(values: readonly T[]): T | undefined {
 export function draftNodes(
   nodes: readonly LiveNode[],
   machines: MachineSurvey["machines"],
-  common: { readonly datastore: string | undefined; readonly extensions: readonly string[] },
+  common: {
+    readonly datastore: string | undefined;
+    readonly extensions: readonly string[];
+    readonly hosts: readonly string[];
+  },
 ): MachinePatch {
   const members = nodes.map((node): Member => {
     const machine = machines.get(node.name);
@@ -43,7 +47,6 @@ export function draftNodes(
       ...(node.secureBoot && machine !== undefined && { machine: machine.settings["machine"] ?? "i440fx" }),
       extensions: node.extensions.filter((extension) => !common.extensions.includes(extension)),
     };
-    const isSet = ([, value]: [string, unknown]) => value !== undefined && !isDeepStrictEqual(value, []);
     return {
       node,
       host: machine?.host,
@@ -53,7 +56,10 @@ export function draftNodes(
   const pools = [
     ["controlPlanes", members.filter(({ node }) => node.role === "controlplane")] as const,
     ...groupWorkers(members.filter(({ node }) => node.role === "worker")),
-  ].map(([name, own]) => ({ name, ...draftPool(own) }));
+  ].map(([name, own]) => ({
+    name,
+    ...draftPool(own, name === "controlPlanes" && own.length < 3 ? common.hosts : []),
+  }));
   const sections = pools.reduce(
     (tree, { name, pool }) => setAt(tree, locatePool(name).slice(1).join("."), pool),
     {},
@@ -72,7 +78,10 @@ function groupWorkers(workers: readonly Member[]): readonly (readonly [string, r
   const sets = new Map<string, Member[]>();
   for (const member of workers) {
     const shape = Object.entries(member.settings).filter(([key]) => !OF_ONE_NODE.has(key));
-    const key = member.host === undefined ? "metal" : JSON.stringify(shape.sort());
+    const key =
+      member.host === undefined
+        ? "metal"
+        : JSON.stringify(shape.sort(([one], [other]) => one.localeCompare(other)));
     sets.set(key, [...(sets.get(key) ?? []), member]);
   }
   const metal = sets.get("metal") ?? [];
@@ -94,7 +103,8 @@ function groupWorkers(workers: readonly Member[]): readonly (readonly [string, r
   return [...pools].filter(([, set]) => set.length > 0);
 }
 
-function draftPool(members: readonly Member[]) {
+/** @param spare the hosts for further nodes, where the pool has none yet */
+function draftPool(members: readonly Member[], spare: readonly string[]) {
   const keys = new Set(members.flatMap(({ settings }) => Object.keys(settings)));
   const shared = new Map(
     [...keys].flatMap((key) => {
@@ -104,9 +114,8 @@ function draftPool(members: readonly Member[]) {
       return isUniform || SIZES.has(key) ? [[key, findMostCommon(values)] as const] : [];
     }),
   );
-  const nest = (entries: Iterable<readonly [string, unknown]>) =>
-    [...entries].reduce((tree: MachinePatch, [key, value]) => setAt(tree, key, value), {});
-  const hosts = members.map(({ host }) => host);
+  const used = members.map(({ host }) => host);
+  const hosts = [...used, ...spare.filter((host) => !used.includes(host))];
   const isPlaced = !hosts.includes(undefined);
   const pool = {
     names: members.map(({ node }) => readHostname(node)),
@@ -129,4 +138,12 @@ function readHostname({ name, config }: LiveNode): string {
     .map((document) => getAt(document, "machine.network.hostname") ?? getAt(document, "hostname"))
     .find((value) => typeof value === "string" && dropDomain(value) === name);
   return typeof hostname === "string" ? hostname.toLowerCase() : name;
+}
+
+function isSet([, value]: readonly [string, unknown]): boolean {
+  return value !== undefined && !isDeepStrictEqual(value, []);
+}
+
+function nest(entries: Iterable<readonly [string, unknown]>): MachinePatch {
+  return [...entries].reduce((tree: MachinePatch, [key, value]) => setAt(tree, key, value), {});
 }

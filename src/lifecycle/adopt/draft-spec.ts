@@ -13,6 +13,7 @@ import { schematicId } from "../../talos/schematic.ts";
 import { draftNodes, findMostCommon } from "./draft-nodes.ts";
 import type { PatchDraft } from "./draft-patches.ts";
 import type { LiveNode } from "./read-nodes.ts";
+import { z } from "zod";
 
 export interface LiveCluster {
   readonly nodes: readonly [LiveNode, ...LiveNode[]];
@@ -22,7 +23,7 @@ export interface LiveCluster {
   readonly proxmox?: MachinePatch | undefined;
 }
 
-/** A setting of the first control plane, by its path in the v1alpha1 document, whichever document has it. */
+/** A setting of a node, by its path in the v1alpha1 document, whichever document has it. */
 export function readSetting({ config }: LiveNode, path: string): unknown {
   const documents = splitDocuments(config.reveal()).flatMap(translatePatch);
   return getAt(documents.filter(({ kind }) => kind === undefined).reduce(mergeTrees, {}), path);
@@ -30,7 +31,7 @@ export function readSetting({ config }: LiveNode, path: string): unknown {
 
 /** The cluster's own name, as castle.yaml accepts it. */
 export function readClusterName(node: LiveNode): string {
-  const name = String(readSetting(node, "cluster.clusterName") ?? "").toLowerCase();
+  const name = z.string().catch("").parse(readSetting(node, "cluster.clusterName")).toLowerCase();
   return (
     name
       .replaceAll(/[^a-z0-9]+/g, "-")
@@ -49,7 +50,7 @@ export function draftSections(
   const machines = [...(survey?.machines.values() ?? [])];
   const select = <Key extends keyof FoundMachine>(key: Key) =>
     findMostCommon(machines.map((machine) => machine[key]));
-  const hosts = [...new Set(machines.map(({ host }) => host))].sort();
+  const hosts = survey?.hosts ?? [];
   const datastore = cluster.lab === undefined ? select("datastore") : "local-lvm";
   const proxmox = {
     ...cluster.proxmox,
@@ -61,8 +62,6 @@ export function draftSections(
   const extensions = nodes[0].extensions.filter((one) =>
     nodes.every((node) => node.extensions.includes(one)),
   );
-  const findNewest = (found: readonly string[]) =>
-    found.toSorted((one, other) => (isOlder(one, other) ? 1 : -1))[0];
   const servers = nodes.flatMap(
     ({ config }) => versionOfImage(readComponentImages(config.reveal())["kube-apiserver"] ?? "") ?? [],
   );
@@ -70,7 +69,7 @@ export function draftSections(
     castle: name,
     hypervisor: cluster.lab ?? (cluster.proxmox === undefined ? "none" : { proxmox }),
     network: { ...draftNetwork(nodes[0]), vlan: select("vlan"), mtu: select("mtu") },
-    nodes: draftNodes(nodes, survey?.machines ?? new Map(), { datastore, extensions }),
+    nodes: draftNodes(nodes, survey?.machines ?? new Map(), { datastore, extensions, hosts }),
     talos: {
       version: findNewest(nodes.map(({ talos }) => talos)),
       discovery: readDiscovery(nodes[0]),
@@ -149,4 +148,8 @@ export function formatSpec(sections: MachinePatch, references: PatchDraft["refer
     /\n(\w+):/g,
     (_, key: string) => `\n\n${key in COMMENTS ? `# ${COMMENTS[key]}\n` : ""}${key}:`,
   );
+}
+
+function findNewest(versions: readonly string[]): string | undefined {
+  return versions.toSorted((one, other) => (isOlder(one, other) ? 1 : -1))[0];
 }

@@ -1,11 +1,13 @@
 import { dropAdoption, withNewMachines } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
-import { getMapping } from "../../spec/config-tree.ts";
+import { isMapping } from "../../spec/config-tree.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { formatPath } from "../../spec/fault.ts";
 import { known } from "../../spec/known.ts";
+import { splitPatch } from "../../spec/patch-translation.ts";
 import { warnings } from "../../spec/warnings.ts";
-import { listEdits, locateEdit } from "../../talos/config-edits.ts";
+import { type ConfigEdit, listEdits, locateEdit, toPatches } from "../../talos/config-edits.ts";
+import { splitDocuments } from "../../talos/config-text.ts";
 import { RACK_ENVIRONMENT } from "../../talos/node-environment.ts";
 import { buildPatches } from "../../talos/patches.ts";
 import type { Talosctl } from "../../talos/talosctl.ts";
@@ -112,18 +114,23 @@ function listNotes(
 /** The settings that a machine of castle's would get, and that the node lacks. */
 function listDefaults(castle: Castle, node: CastleNode, live: LiveNode): Findings {
   const [own] = buildPatches(castle, dropAdoption(castle, node), RACK_ENVIRONMENT);
-  return listEdits("{}", JSON.stringify(own))
-    .filter((edit) => !NOT_SUGGESTED.test(locateEdit(edit)))
-    .filter(
-      ({ path }) =>
-        getMapping({ parent: readSetting(live, path.slice(0, -1).join(".")) }, "parent")[
-          path.at(-1) ?? ""
-        ] === undefined,
-    )
-    .map(({ path, value }) => {
-      const text = JSON.stringify(value).replace(node.address, "ADDRESS").replace(`"${node.host}"`, "HOST");
-      return [node.name, `${path.join(".")}: ${text}`];
-    });
+  const isMissing = ({ path }: ConfigEdit) => {
+    const parent = readSetting(live, path.slice(0, -1).join("."));
+    return !isMapping(parent) || !(String(path.at(-1)) in parent);
+  };
+  const edits = listEdits("{}", JSON.stringify(own)).filter(
+    (edit) => !NOT_SUGGESTED.test(locateEdit(edit)) && isMissing(edit),
+  );
+  // In the documents that this node has.
+  const kinds = new Set(splitDocuments(live.config.reveal()).map(({ kind }) => kind));
+  return toPatches(edits)
+    .flatMap((patch) => splitPatch(patch, kinds))
+    .flatMap(({ apiVersion: _version, kind, ...fields }) =>
+      listEdits("{}", JSON.stringify(fields)).map(({ path, value }) => {
+        const text = JSON.stringify(value).replace(node.address, "ADDRESS").replace(`"${node.host}"`, "HOST");
+        return [node.name, `${[kind ?? [], path].flat().map(String).join(".")}: ${text}`] as const;
+      }),
+    );
 }
 
 /** One line for each text, with the nodes that it applies to. */

@@ -99,7 +99,7 @@ function describeCards({ cards }: NodeCards, options: MachineOptions): ReadonlyM
       .filter(
         ([key, value]) => /^net[1-9]\d*$/.test(key) && /^virtio=/.test(value) && !/,mtu=1(,|$)/.test(value),
       )
-      .sort()
+      .sort(compareSlots)
       .map(([key, value]) => {
         const mac = parseParts(value).get("virtio")?.toUpperCase();
         const { dhcp, address } = cards.find((card) => card.mac === mac && card.address !== undefined) ?? {};
@@ -116,7 +116,7 @@ function describeMappings(options: MachineOptions, bus: "hostpci" | "usb"): Read
   return new Map(
     Object.entries(options)
       .filter(([key, value]) => key.replace(/\d+$/, "") === bus && parseParts(value).has("mapping"))
-      .sort()
+      .sort(compareSlots)
       .map(([key, value]) => {
         const { mapping, pcie, rombar, mdev, usb3 } = Object.fromEntries(parseParts(value));
         const flags = { ...(pcie === "1" && { pcie: true }), ...(rombar === "0" && { rombar: false }) };
@@ -134,4 +134,8 @@ function describeOptions(options: MachineOptions, isSame: Readonly<Record<string
     return [[`proxmox.${path}`, /^(0|[1-9]\d*)$/.test(value) ? Number(value) : value] as const];
   });
   return Object.fromEntries(entries);
+}
+
+function compareSlots([one]: readonly [string, string], [other]: readonly [string, string]): number {
+  return one.localeCompare(other, "en", { numeric: true });
 }

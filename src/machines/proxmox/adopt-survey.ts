@@ -50,6 +50,7 @@ export function surveyMachines(
     const storages = first === undefined ? [] : await client.storages(first.host, signal);
     return {
       machines,
+      hosts: [...hosts.keys()].filter((host) => hosts.get(host) === "online").sort(),
       imageDatastore: storages.find(({ content, shared }) => content.includes("import") && !shared)?.storage,
       review: (castle) => review(castle, access, found),
     };

@@ -28,10 +28,17 @@ export function listForeignDevices(spec: MachineSpec, options: MachineOptions): 
     findStorageSlot(options),
     findCard(options, spec.node.mac),
   ]);
-  return Object.entries(options)
-    .filter(([key]) => (DISK.test(key) || OTHER_DEVICE.test(key)) && !own.has(key))
-    .sort(([one], [other]) => (one < other ? -1 : 1))
-    .map(([key, value]) => ({ node: spec.node.name, key, value }));
+  return (
+    Object.entries(options)
+      .filter(([key]) => (DISK.test(key) || OTHER_DEVICE.test(key)) && !own.has(key))
+      // Nobody added these to an adopted machine: they are what it boots with.
+      .filter(
+        ([key, value]) =>
+          !spec.node.adopted || !(value.includes("media=cdrom") || [EFI_DISK, TPM_DISK].includes(key)),
+      )
+      .sort(([one], [other]) => (one < other ? -1 : 1))
+      .map(([key, value]) => ({ node: spec.node.name, key, value }))
+  );
 }
 
 /** The disks that Proxmox would destroy with the machines of these nodes, because they have a machine's ID. */

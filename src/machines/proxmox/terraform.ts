@@ -186,13 +186,13 @@ export class Terraform {
    */
   async #adopt(signal?: AbortSignal): Promise<readonly string[]> {
     const { directory, report } = this.#options;
-    const adopted = listAdopted(this.#options.castle).map(({ name }) => machineAddress(name));
+    const adopted = new Set(listAdopted(this.#options.castle).map(({ name }) => machineAddress(name)));
     // They enter the state only to be deleted.
     await this.#forget(
-      (await readState(directory)).filter(({ address }) => adopted.includes(address)),
+      (await readState(directory)).filter(({ address }) => adopted.has(address)),
       signal,
     );
-    const orphans = (await this.#findOrphans(signal)).filter(({ address }) => !adopted.includes(address));
+    const orphans = (await this.#findOrphans(signal)).filter(({ address }) => !adopted.has(address));
     await writeImports(directory, orphans);
     for (const { title } of orphans) {
       report({ type: "warning", message: `${title} exists but is not in Terraform's state: importing it` });

@@ -1,7 +1,7 @@
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { execa } from "execa";
-import { expect } from "vitest";
+import { vi } from "vitest";
 import { parse, stringify } from "yaml";
 import { ProxmoxClient } from "../../../src/machines/proxmox/proxmox-client.ts";
 import { Secret } from "../../../src/support/secret.ts";
@@ -73,7 +73,7 @@ export class HandMadeCluster {
     await control.call("images", { images: [...(await partsStore.images(["platform"]))] });
     await control.call("services", { git: true });
     await Promise.all([this.#createMachines(), this.#writeConfigs()]);
-    const retry = (...args: string[]) => expect.poll(() => this.talosctl(...args), EVENTUALLY).toBeDefined();
+    const retry = (...args: string[]) => vi.waitFor(() => this.talosctl(...args), EVENTUALLY);
     for (const { name, address } of MACHINES) {
       const node = await this.#reach(address, 50_000);
       await retry(
@@ -96,7 +96,7 @@ export class HandMadeCluster {
       `--server=https://${await this.#reach(address, 6443)}`,
     );
     const countReady = async () => (await this.kubectl("get", "nodes")).match(/ Ready /g)?.length;
-    await expect.poll(countReady, EVENTUALLY).toBe(MACHINES.length);
+    await vi.waitUntil(async () => (await countReady()) === MACHINES.length, EVENTUALLY);
   }
 
   async talosctl(...args: readonly string[]): Promise<string> {
@@ -113,7 +113,11 @@ export class HandMadeCluster {
     const { endpoint, token, certificate } = (await this.#castle.lab()).descriptor.api;
     const trust = { kind: "certificate", pem: certificate } as const;
     const client = new ProxmoxClient({ endpoint, token: new Secret(token), trust });
-    return use(client).finally(() => client.close());
+    try {
+      return await use(client);
+    } finally {
+      await client.close();
+    }
   }
 
   async #reach(address: string, port: number): Promise<string> {
@@ -177,8 +181,12 @@ export class HandMadeCluster {
     ]);
     const kubernetes = partsStore.part("kubectl").version;
     await this.talosctl(
-      ...["gen", "config", this.#castle.name, `https://${VIP}:6443`],
-      ...[`--kubernetes-version=${kubernetes}`, "--config-patch=@all.patch"],
+      "gen",
+      "config",
+      this.#castle.name,
+      `https://${VIP}:6443`,
+      `--kubernetes-version=${kubernetes}`,
+      "--config-patch=@all.patch",
     );
     for (const { name, role, address } of MACHINES) {
       await write(`${name}.patch`, [

@@ -1,12 +1,15 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { expect } from "vitest";
+import { execa } from "execa";
+import { vi } from "vitest";
 import { partsStore } from "../../fixtures/parts.ts";
 import { type CastleCommand, EVENTUALLY } from "../castle-command.ts";
 import { manifestsUrl, personGit } from "../person-git.ts";
 import { type HandMadeCluster, joinObjects } from "./hand-made-cluster.ts";
 
-export const PHOTOS_PORT = 30_080;
+const PHOTOS_PORT = 30_080;
 /** On the worker. The application appends to it. */
 export const PHOTOS_FILE = "/var/photos/server.log";
 
@@ -91,5 +94,39 @@ export async function deployPhotos(castle: CastleCommand, cluster: HandMadeClust
   await apply("clone/clusters/home/flux-system/gotk-sync.yaml");
   const readReady = () =>
     cluster.kubectl("-n", "photos", "get", "deployment/photos", "-o=jsonpath={.status.readyReplicas}");
-  await expect.poll(readReady, EVENTUALLY).toBe("1");
+  await vi.waitFor(async () => assert.equal(await readReady(), "1"), EVENTUALLY);
+}
+
+/** Ten requests a second, each on a new connection, until its input ends. Then it prints how often each outcome occurred. */
+const CLIENT = `
+const outcomes = {};
+const count = (outcome) => { outcomes[outcome] = (outcomes[outcome] ?? 0) + 1; };
+const ask = () => require("http")
+  .get(process.argv[1], { agent: false, signal: AbortSignal.timeout(10000) }, (answer) => {
+    count(answer.statusCode === 200 ? "served" : answer.statusCode);
+    answer.resume();
+  })
+  .on("error", (error) => count(error.code));
+const timer = setInterval(ask, 100);
+process.stdin.on("end", () => clearInterval(timer)).resume();
+process.on("exit", () => console.log(JSON.stringify(outcomes)));
+console.error("started");
+`;
+
+/** Starts a visitor of the application in a network namespace. @returns what stops it, with the number of each outcome */
+export async function startClient(namespace: string, address: string) {
+  const url = `http://${address}:${PHOTOS_PORT}/ping`;
+  const client = execa("nsenter", [
+    `--net=/run/netns/${namespace}`,
+    "--",
+    process.execPath,
+    "-e",
+    CLIENT,
+    url,
+  ]);
+  await once(client.stderr, "data");
+  return async (): Promise<Record<string, number>> => {
+    client.stdin.end();
+    return JSON.parse((await client).stdout);
+  };
 }
