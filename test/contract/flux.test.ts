@@ -6,12 +6,16 @@ import { z } from "zod";
 import { applyObjects } from "../../src/kubernetes/apply.ts";
 import { readRunningFlux } from "../../src/lifecycle/platform/flux/running-flux.ts";
 import { takeOverRoot } from "../../src/lifecycle/platform/flux/take-over.ts";
+import { renderInterimFlux } from "../../src/platform/components.ts";
+import { SourceObjects } from "../../src/platform/sources.ts";
 import { run } from "../../src/support/run.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { installCondaPackage } from "../fixtures/conda.ts";
+import { fortress } from "../fixtures/talos/castle.ts";
 import { startFlux } from "../fixtures/flux-controllers.ts";
 import { serveOnLoopback } from "../fixtures/loopback-server.ts";
 import { canRunLab } from "../fixtures/parts.ts";
+import { readPlatformSources } from "../fixtures/read-platform-sources.ts";
 import { openRegistry, REGISTRY_LOGIN } from "../fixtures/registry.ts";
 import { isReady } from "../../src/kubernetes/model/meta.ts";
 
@@ -125,17 +129,27 @@ describe.skipIf(!canRunLab)("Flux's controllers with the flags that castle rende
     }
   });
 
-  it("prunes nothing when castle takes over the Kustomization flux-system", async () => {
+  it("prunes nothing when castle takes over the Kustomization flux-system and the controllers", async () => {
     const waiting = { signal: new AbortController().signal, timeout: 60_000 };
     const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name: "flux-system" } };
     await applyObjects(server.api, [namespace, ...buildRoot("demo/plain")], { fieldManager: "flux" });
     await expect.poll(() => readText("plain"), EVENTUALLY).toBe("first");
-    const before = await readRunningFlux(server.api, waiting.signal);
-    await takeOverRoot(
-      waiting,
-      server.api,
-      buildRoot("demo/other", { "app.kubernetes.io/part-of": "castle" }),
+    const sources = new SourceObjects(await readPlatformSources());
+    const controllers = renderInterimFlux(fortress, sources, { repository: { url: "" } }).filter(
+      ({ kind }) => kind === "Deployment",
     );
+    const upstream = controllers.map(({ metadata: { name } }) => ({
+      ...sources.one(name, "Deployment", name),
+      metadata: { name, namespace: "flux-system" },
+    }));
+    await applyObjects(server.api, upstream, { fieldManager: "flux" });
+    const before = await readRunningFlux(server.api, waiting.signal);
+    await takeOverRoot(waiting, server.api, [
+      ...controllers,
+      ...buildRoot("demo/other", { "app.kubernetes.io/part-of": "castle" }),
+    ]);
+    const asFlux = { fieldManager: "kustomize-controller", force: true };
+    expect(await applyObjects(server.api, controllers, asFlux)).toHaveLength(2);
     const readRoot = async () => (await readRunningFlux(server.api, waiting.signal)).root;
     await expect.poll(async () => isReady(await readRoot()) && readText("other"), EVENTUALLY).toBe("first");
     expect(await readRoot()).toMatchObject({

@@ -3,9 +3,11 @@ import { CastleError } from "../../../errors/castle-error.ts";
 import { GitRepositories, Kustomizations } from "../../../flux/model.ts";
 import { KubernetesApi } from "../../../kubernetes/api.ts";
 import { objectPath } from "../../../kubernetes/model/kind.ts";
+import { Deployments } from "../../../kubernetes/model/workload.ts";
 import { changeIfExists, readResource } from "../../../kubernetes/read-resource.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
 import { SYNC_NAME } from "../../../platform/flux-sync.ts";
+import { COMPONENT_LABEL } from "../../../platform/labels.ts";
 import type { Manifest } from "../../../platform/manifest.ts";
 import { find } from "../../../kubernetes/model/read.ts";
 import { poll } from "../../../support/poll.ts";
@@ -37,6 +39,11 @@ export async function takeOverRoot(
   const { signal } = run;
   const root = await find(api, Kustomizations, { ...KEY, signal });
   if (root === undefined || isCastles(root.metadata)) return;
+  // An apply cannot remove the default settings of a rolling update, which castle's strategy forbids.
+  for (const { metadata } of flux.filter((one) => one.kind === "Deployment" && isCoreController(one))) {
+    const body = { spec: { strategy: { type: "Recreate", rollingUpdate: null } } };
+    await changeIfExists(api, { ...MERGE, path: objectPath(Deployments, metadata), body, signal });
+  }
   await suspendRoot(run, api);
   await changeIfExists(api, {
     ...MERGE,
@@ -52,6 +59,10 @@ export async function takeOverRoot(
     const body = { ...wanted, metadata: { ...wanted?.metadata, ...metadata } };
     await changeIfExists(api, { method: "PUT", path: `${path}?fieldManager=${FLUX_MANAGER}`, body, signal });
   }
+}
+
+function isCoreController({ metadata }: Manifest): boolean {
+  return metadata.labels?.[COMPONENT_LABEL] === SYNC_NAME;
 }
 
 /** A reconciliation in progress would write the inventory again. It has ended once Flux handles the next request. */
