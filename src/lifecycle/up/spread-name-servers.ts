@@ -8,6 +8,7 @@ import { listAdopted } from "../../spec/adoption.ts";
 import { tryPoll } from "../../support/poll.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { isUntainted } from "../../spec/workload-nodes.ts";
+import { omitAbsent } from "../infrastructure/physical/absent-nodes.ts";
 
 const FLANNEL = { namespace: "kube-system", name: "kube-flannel" };
 const PROBE_PERIOD_SECONDS = 2;
@@ -24,10 +25,11 @@ const TIMEOUT_MS = 120_000;
  * @param nodesReady ends the wait if the cluster's patches have disabled CoreDNS or flannel
  */
 export async function spreadNameServers(
-  { castle, signal }: Pick<CastleRun, "castle" | "signal">,
+  run: Pick<CastleRun, "absentNodes" | "castle" | "signal">,
   api: KubernetesApi,
   nodesReady: Promise<unknown>,
 ): Promise<void> {
+  const { castle, signal } = run;
   // Its name servers are in use, and as their owner wants them.
   if (listAdopted(castle).length > 0) return;
   let isLate = false;
@@ -35,7 +37,7 @@ export async function spreadNameServers(
     isLate = true;
   };
   nodesReady.then(late, late);
-  const wanted = Math.min(REPLICAS, castle.nodes.filter(isUntainted).length);
+  const wanted = Math.min(REPLICAS, omitAbsent(run).castle.nodes.filter(isUntainted).length);
   const check = async (): Promise<true | undefined> => {
     const [deployment, flannel, nodes] = await Promise.all([
       tryFind(api, Deployments, { ...COREDNS, signal }),
