@@ -153,10 +153,10 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "pools",
-    tests: ["test/e2e/pools"],
+    tests: ["test/e2e/{pools,physical-off}"],
     covers: [
       "src/{spec/edit,lifecycle/nodes}/**",
-      "src/lifecycle/up/labels-and-taints.ts",
+      "src/lifecycle/{up/labels-and-taints.ts,infrastructure/physical/**}",
       "src/lifecycle/infrastructure/ledger/unlisted-machines.ts",
     ],
     sets: BARE,
@@ -213,6 +213,13 @@ const regularSuites: readonly Suite[] = [
     ],
     sets: PLATFORM,
     parts: ["talosctl"],
+  },
+  {
+    name: "bootstrap",
+    tests: ["test/contract/bootstrap-list", "test/e2e/bootstrap"],
+    covers: ["src/spec/{*bootstrap,values}.ts", "src/lifecycle/{up/pod-network,platform/flux}/**"],
+    sets: PLATFORM,
+    parts: [...API_SERVER, "helm", "cilium-chart"],
   },
   {
     name: "upgrade",

@@ -37,6 +37,7 @@ export async function completeBackups(
 
 function readOrigin({ manifest: { castle, cluster }, spec }: BackupContents): Origin {
   const hypervisor = getAt(parse(spec, { merge: true, uniqueKeys: false }), "hypervisor");
+  if (hypervisor === "none") return { cluster, hypervisor };
   const [endpoint, lab] = [getAt(hypervisor, "proxmox.endpoint"), getAt(hypervisor, "lab.name")];
   if (typeof endpoint === "string") return { cluster, hypervisor: nameRack(endpoint) };
   return { cluster, hypervisor: `lab:${typeof lab === "string" ? lab : castle}` };

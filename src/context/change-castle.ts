@@ -2,7 +2,7 @@ import { hasKvm } from "../lab/machine/qemu/host.ts";
 import type { CastleRun } from "../lifecycle/castle-run.ts";
 import { castleHome, type CastleHome, withScratchHome } from "../lifecycle/home.ts";
 import type { Infrastructure } from "../lifecycle/infrastructure.ts";
-import { resolveReplaced } from "../lifecycle/infrastructure/adopted-machines.ts";
+import { assertNotHandedOver, resolveReplaced } from "../lifecycle/infrastructure/adopted-machines.ts";
 import { createLabInfrastructure } from "../lifecycle/infrastructure/lab.ts";
 import { assertMachinesListed } from "../lifecycle/infrastructure/ledger/unlisted-machines.ts";
 import { createRackInfrastructure } from "../lifecycle/infrastructure/rack.ts";
@@ -68,6 +68,7 @@ export async function changeCastle<T>(
       const operate = await addScheduleUpdate(recorded, verb, operation);
       const platform = await loadPlatform(recorded, overwrite);
       const opened = await openRun(recorded, home, { isRaising });
+      if (verb !== "adopt" && verb !== "leave") await assertNotHandedOver(opened);
       const isEmulated = listLabVms(castle).length > 0 && !(await hasKvm());
       const fallback = DEFAULT_TIMEOUT_MS * (isEmulated ? EMULATION_FACTOR : 1);
       // A restore has its own plan for the volumes, and a throwaway cluster has none.

@@ -8,7 +8,7 @@ import { findCredentials } from "../image/registry-credentials.ts";
 import { KubernetesApi } from "../kubernetes/api.ts";
 import { savePullLogin } from "../lifecycle/platform/cluster-secrets.ts";
 import { FLUX_NAMESPACE } from "../platform/flux-controller.ts";
-import { generatedFolder, overridesFolder, SYNC_NAME } from "../platform/flux-sync.ts";
+import { generatedFolder, overridesFolder } from "../platform/flux-sync.ts";
 import { platformImages } from "../platform/components.ts";
 import { ingressAddress } from "../platform/pool.ts";
 import { siteNamespace } from "../platform/site-names.ts";
@@ -153,7 +153,8 @@ async function openCastleTarget(
         isPlaceholder: ({ name, object }) =>
           placeholder.startsWith(`${name}:`) && object?.namespace === namespace,
       },
-      cluster: { api, source: { namespace: FLUX_NAMESPACE, name: SYNC_NAME } },
+      // Not flux-system, which may be the user's own, with another address.
+      cluster: { api, source: { namespace: FLUX_NAMESPACE, name: "sites" } },
       endpoints: at === undefined ? [] : [createWebEndpoint({ host: site.host, secure, at, ...trust })],
       url: urls[sites.indexOf(site)],
       tip,

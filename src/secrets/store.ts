@@ -32,6 +32,7 @@ const SINGLE_NAMES = [
   "sops-own-keys",
   "monitoring-webhook",
   "begun-restore",
+  "handed-over",
   "backup-credentials",
   "backup-settings",
   "external-volumes",

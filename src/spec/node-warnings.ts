@@ -7,7 +7,7 @@ import type { SpecWarning } from "./warnings.ts";
 export function findQuorumOnOneHost(castle: Castle): SpecWarning | undefined {
   const planes = controlPlanes(castle);
   const { kind, hosts } = castle.hypervisor;
-  if (planes.length < 2) return undefined;
+  if (planes.length < 3) return undefined;
   for (const host of hosts) {
     const names = planes.filter((node) => node.host === host).map(({ name }) => name);
     if (names.length * 2 < planes.length) continue;

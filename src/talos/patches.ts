@@ -6,7 +6,7 @@ import { canTalosSetLabel } from "../spec/node-labels.ts";
 import { translatePatches } from "../spec/patch-translation.ts";
 import { choosesKubeletAddress, KUBELET_SUBNETS } from "../spec/patched-subnets.ts";
 import type { Secret } from "../support/secret.ts";
-import { buildStatedSettings } from "./adopted-config.ts";
+import { buildStatedSettings } from "./adopted-settings.ts";
 import { OWN_API_SERVER } from "./config-text.ts";
 import { buildVolumePatches } from "./disk-encryption.ts";
 import { isForControlPlanes } from "./document-kinds.ts";

@@ -40,6 +40,8 @@ interface Home {
   readonly controlplane?: string;
   readonly worker?: string;
   readonly live?: Partial<LiveNode>;
+  /** The nodes that have no VM. */
+  readonly physical?: readonly string[];
 }
 
 /** A control plane and two workers on Proxmox, configured by talosctl alone. */
@@ -111,7 +113,13 @@ async function describeHome(home: Home): Promise<LiveCluster> {
     return [name, { ...machine, settings }] as const;
   });
   const review = () => ({ obstacles: [], suggestions: [] });
-  const survey = { machines: new Map(machines), hosts: ["pve1"], imageDatastore: "local", review };
+  const survey = {
+    machines: new Map(machines.filter(([name]) => !home.physical?.includes(name))),
+    hosts: ["pve1"],
+    imageDatastore: "local",
+    review,
+  };
+  if (survey.machines.size === 0) return { nodes, survey: undefined };
   return { nodes, survey, proxmox: { endpoint: "https://pve.invalid:8006" } };
 }
 
@@ -183,6 +191,23 @@ describe("the patches of an adopted cluster", () => {
       expect(replaced).toContain(kept);
     for (const dropped of ["ens18", "/dev/vda", "metal-installer"]) expect(replaced).not.toContain(dropped);
     expect(replaced.match(/- kube-system/g)).toHaveLength(1);
+  });
+
+  it.each([
+    [["ash"], "proxmox"],
+    [["oak"], "proxmox"],
+    [["oak", "elm", "ash"], "none"],
+  ])("describe %j as physical machines, with the hypervisor %s", async (physical, kind) => {
+    const { castle } = await adopt({
+      ...CLASSIC,
+      physical,
+      live: { platform: "metal", architecture: "arm64" },
+    });
+    const metal = { disk: "/dev/sda", architecture: "arm64" };
+    expect(castle.hypervisor.kind).toBe(kind);
+    expect(castle.nodes.filter((node) => node.metal !== undefined)).toMatchObject(
+      physical.map((name) => ({ name, metal })),
+    );
   });
 
   it("reproduce lists that were replaced, defaults that were removed, and images from a mirror", async () => {

@@ -4,6 +4,7 @@ import { assertMachinesListed } from "../../src/lifecycle/infrastructure/ledger/
 import { selectProviders } from "../../src/machines/providers.ts";
 import { locateTerraform } from "../../src/machines/terraform-program.ts";
 import { parseOrThrow } from "../../src/spec/edit/spec-edit.ts";
+import { down } from "../../src/lifecycle/reset/down.ts";
 import { ensureMachines, listMachines, planMachines } from "../../src/lifecycle/infrastructure/machines.ts";
 import { part } from "../fixtures/parts.ts";
 import { fakeCastles } from "../fixtures/talos/fake-castle.ts";
@@ -51,4 +52,10 @@ it("refuses to forget virtual machines that castle.yaml turns into physical ones
   await expect(assertMachinesListed(await open("keep", "oak", "anvil"))).rejects.toThrow(
     "and would be a physical machine",
   );
+});
+
+it("deletes the virtual machines with down, also if castle.yaml has only physical ones left", async () => {
+  const run = await open("keep", "oak", "anvil");
+  expect((await down(run, {}, { keepsVolumes: true })).toSorted()).toEqual(["keep", "oak"]);
+  expect(await planMachines(run)).toMatchObject({ machines: { clean: true }, faults: [] });
 });

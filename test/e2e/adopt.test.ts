@@ -207,7 +207,8 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
     const handed = ["--talosconfig", join(folder, "talosconfig"), "-e", endpoint, "-n", ASH.address];
     expect(await cluster.talosctl(...handed, "get", "hostname")).toContain("home.example");
     expect(await readFile(join(folder, "nodes", "ash.yaml"), "utf8")).toContain("room: attic");
-    await castle.try("down", "--yes");
+    for (const command of ["down", "reset"])
+      expect((await castle.try(command, "--yes")).stderr).toContain("lifecycle/handed-over");
     expect(await readState(["-n", "photos"])).toEqual(state);
     expect(castle.outputs.join()).not.toContain(REGISTRY_PASSWORD);
   });

@@ -1,5 +1,6 @@
 import { inspectCastle } from "../../context/change-castle.ts";
 import { labFoldersFor } from "../../context/context.ts";
+import { needsTerraform } from "../../context/programs.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { assertConfigsValid, validateConfigsIfPossible } from "../../context/validate-configs.ts";
 import { runStep } from "../../journal/step.ts";
@@ -40,7 +41,8 @@ export async function describePlan(
   assertValuesSet(castle);
   const lab = getLab(castle)?.lab;
   // A lab that is not up is planned without Terraform.
-  if (installTools || lab === undefined) await ensureTerraform(context, installTools);
+  if (needsTerraform(castle) && (installTools || lab === undefined))
+    await ensureTerraform(context, installTools);
   if (lab === undefined) await assertConfigsValid(castleContext);
   const unchecked = lab === undefined ? [] : await validateConfigsIfPossible(castleContext);
   return inspectCastle(castleContext, { overwrite: false }, async (opened) => {

@@ -1,6 +1,7 @@
 import { loadCastle, readSiteFile } from "../../context/spec-file.ts";
 import { validateConfigsIfPossible } from "../../context/validate-configs.ts";
 import { BUILT_IN_POOLS } from "../../spec/edit/pool-section.ts";
+import { assertValuesSet } from "../../spec/locked-files.ts";
 import { listPhysical } from "../../spec/metal.ts";
 import { warnings } from "../../spec/warnings.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
@@ -22,6 +23,7 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
   }
   const castleContext = await loadCastle(context, file);
   const { castle } = castleContext;
+  assertValuesSet(castle);
   const specWarnings = [...warnings(castle), ...(await validateConfigsIfPossible(castleContext))];
   const nodes = castle.nodes.map(({ name, role, pool, address, host, vmid, mac, nics }) => ({
     name,

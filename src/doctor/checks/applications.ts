@@ -1,12 +1,12 @@
 import { z } from "zod";
 import { isFetchingSource } from "../../flux/readiness.ts";
 import { conditions, findCondition, text } from "../../kubernetes/model/meta.ts";
-import { componentNames } from "../../platform/components.ts";
+import { listComponents } from "../../platform/components.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import type { Check } from "../check.ts";
 import type { Finding } from "../finding.ts";
 import { endpointsOf } from "../manifests/endpoints.ts";
-import { fluxObjects } from "../manifests/flux-objects.ts";
+import { fluxObjects, keepsFlux } from "../manifests/flux-objects.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
 import { services } from "../manifests/services.ts";
 import { quoteMessage } from "../../support/quote.ts";
@@ -23,7 +23,7 @@ export const applications: Check = {
     if (objects.silent !== undefined) return { unknown: objects.silent };
     const all = objects.objects;
     const components = new Set(
-      componentNames(castle).map((name) => `Kustomization ${FLUX_NAMESPACE}/${name}`),
+      listComponents(castle, keepsFlux(all)).map((name) => `Kustomization ${FLUX_NAMESPACE}/${name}`),
     );
     const failed = [...fluxObjects(all, "Kustomization"), ...fluxObjects(all, "HelmRelease")]
       .filter(

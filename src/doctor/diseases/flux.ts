@@ -1,10 +1,10 @@
-import { componentNames } from "../../platform/components.ts";
+import { listComponents } from "../../platform/components.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import { measureSpan } from "../age.ts";
 import type { DoctorInput, Disease, DiagnosisBody } from "../disease.ts";
 import { diagnoseFluxObject } from "../flux-failure.ts";
 import { indexWarnings } from "../manifests/events.ts";
-import { type FluxObject, fluxObjects } from "../manifests/flux-objects.ts";
+import { type FluxObject, fluxObjects, keepsFlux } from "../manifests/flux-objects.ts";
 import { addGitHint, patchCommand } from "../remedy.ts";
 
 export const flux: Disease = {
@@ -80,7 +80,7 @@ function diagnoseBranch(input: DoctorInput, source: FluxObject): DiagnosisBody |
 }
 
 /** The user's own sources may track other repositories. */
-function isCastleSource({ examination }: DoctorInput, { manifest }: FluxObject): boolean {
+function isCastleSource({ examination, manifests }: DoctorInput, { manifest }: FluxObject): boolean {
   if (examination === undefined || manifest.namespace !== FLUX_NAMESPACE) return false;
-  return componentNames(examination.castle).some((name) => name === manifest.name);
+  return listComponents(examination.castle, keepsFlux(manifests)).includes(manifest.name);
 }

@@ -2,6 +2,7 @@ import { findDeployer, FLUX_KINDS, type FluxKind } from "../../flux/model.ts";
 import { assessFluxObject, findReleaseError } from "../../flux/readiness.ts";
 import type { Verdict } from "../../kubernetes/conditions.ts";
 import { findCondition } from "../../kubernetes/model/meta.ts";
+import { KEPT_SYNC_NAME } from "../../platform/flux-sync.ts";
 import { isTrue } from "./fields.ts";
 import { parseObject } from "./live-objects.ts";
 import type { Manifest } from "./manifest.ts";
@@ -84,4 +85,9 @@ export function findFluxOwner(manifest: Manifest): Pick<Manifest, "kind" | "name
 /** Whether a Kustomization may run on Flux before 0.18, which had no other API version and accepted more manifests. */
 export function isLegacyKustomization(apiVersion: unknown): boolean {
   return apiVersion === "kustomize.toolkit.fluxcd.io/v1beta1";
+}
+
+/** Whether the cluster runs the user's own Flux, whose flux-system is then no component of castle's. */
+export function keepsFlux(manifests: readonly Manifest[]): boolean {
+  return manifests.some(({ kind, name }) => kind === "Kustomization" && name === KEPT_SYNC_NAME);
 }

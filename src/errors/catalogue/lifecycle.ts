@@ -16,6 +16,7 @@ export const lifecycleErrors = {
     meaning: "An address that the cluster needs is already in use.",
   },
   "lifecycle/not-adoptable": { exit: 1, meaning: "castle cannot read or describe the running cluster." },
+  "lifecycle/handed-over": { exit: 1, meaning: "castle leave has handed the cluster over." },
   "lifecycle/not-raised": { exit: 1, meaning: "The cluster has not been created from this machine." },
   "lifecycle/needs-yes": { exit: 2, meaning: "The command would destroy something and needs --yes." },
   "lifecycle/quorum": { exit: 1, meaning: "etcd would lose its quorum, or has lost it." },

@@ -69,7 +69,10 @@ export function draftPatches(folder: string, nodes: readonly EditedNode[]): Patc
         node,
         (left.get(node) ?? []).filter((one) => !edits.some((edit) => isDeepStrictEqual(one, edit))),
       );
-    const patches = toPatches(edits).map((patch) => extractCredentials(patch, values));
+    // castle hides every value of a patch that has a credential, so the other settings get their own.
+    const patches = [false, true]
+      .flatMap((isSecret) => toPatches(edits.filter((edit) => hasCredential(edit) === isSecret)))
+      .map((patch) => extractCredentials(patch, values));
     files.set(`${folder}/${file}.yaml`, patches.map((patch) => stringify(patch, YAML_OPTIONS)).join("---\n"));
     references.push([[...list, "patches"], `@${folder}/${file}.yaml`]);
   };
@@ -98,6 +101,10 @@ export function draftPatches(folder: string, nodes: readonly EditedNode[]): Patc
 type Filter = (edit: ConfigEdit, node: EditedNode) => boolean;
 
 const YAML_OPTIONS = { compat: "yaml-1.1", lineWidth: 0, aliasDuplicateObjects: false } as const;
+
+function hasCredential(edit: ConfigEdit): boolean {
+  return toPatches([edit]).some((patch) => !isDeepStrictEqual(extractCredentials(patch, new Map()), patch));
+}
 
 function namesNode({ value }: ConfigEdit, { name, address }: EditedNode): boolean {
   const words: readonly string[] = JSON.stringify(value).match(/[\w.-]+/g) ?? [];

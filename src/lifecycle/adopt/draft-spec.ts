@@ -59,8 +59,11 @@ export function draftSections(
     imageDatastore: survey?.imageDatastore,
     bridge: select("bridge"),
   };
-  const extensions = nodes[0].extensions.filter((one) =>
-    nodes.every((node) => node.extensions.includes(one)),
+  // A physical machine does not inherit the guest agent.
+  const extensions = nodes[0].extensions.filter(
+    (one) =>
+      (machines.length === nodes.length || !one.endsWith("/qemu-guest-agent")) &&
+      nodes.every((node) => node.extensions.includes(one)),
   );
   const servers = nodes.flatMap(
     ({ config }) => versionOfImage(readComponentImages(config.reveal())["kube-apiserver"] ?? "") ?? [],

@@ -9,6 +9,7 @@ import { Secret } from "../../support/secret.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { splitDocuments } from "../../talos/config-text.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { recordHandover } from "../infrastructure/adopted-machines.ts";
 import { lanTalosconfig } from "../infrastructure/client-config.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { askProviders } from "../infrastructure/providers.ts";
@@ -60,6 +61,7 @@ const KEYS = ["disk-key", "volumes-key", "sops-age-key"] as const;
 
 /** Removes castle's marks from the machines. Afterward no command of castle changes or deletes them. @returns their names */
 export async function releaseCluster(run: CastleRun): Promise<readonly string[]> {
+  await recordHandover(run, true);
   const { names } = await runStep(run.report, { id: "machines", title: "Tags removed" }, async () => {
     const names = await askProviders(run, ({ manager }, own) => manager?.release(own, run.home));
     return { names, detail: names.join(", ") || "none" };

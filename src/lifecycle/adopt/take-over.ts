@@ -4,6 +4,7 @@ import { listAdopted } from "../../spec/adoption.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { recordHandover } from "../infrastructure/adopted-machines.ts";
 import { markCompleted } from "../infrastructure/ledger/unfinished.ts";
 import { listMachines } from "../infrastructure/machines.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
@@ -46,6 +47,7 @@ export async function takeOver(run: CastleRun): Promise<void> {
     await saveTalosconfig(run, identity);
     await saveKubeconfig(run, clients);
     await markCompleted(run);
+    await recordHandover(run, false);
   } finally {
     clients.close();
   }

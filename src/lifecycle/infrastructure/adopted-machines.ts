@@ -2,6 +2,8 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { listAdopted, withNewMachines } from "../../spec/adoption.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { Secret } from "../../support/secret.ts";
+import type { CastleRun } from "../castle-run.ts";
 import { askProviders, getShare, type MachineSources } from "./providers.ts";
 
 /**
@@ -36,4 +38,29 @@ export async function assertAddressesSurviveWipe(
       hint: `nothing was wiped. castle replace ${name} recreates its machine with cloud-init and an empty system disk`,
     });
   }
+}
+
+/**
+ * Recorded in the secret store, which every operator has. Tags alone would not protect physical machines, or any node from
+ * a reset.
+ */
+export async function recordHandover(
+  { store }: Pick<CastleRun, "store">,
+  isHandedOver: boolean,
+): Promise<void> {
+  if (isHandedOver || (await store.get("handed-over")) !== undefined)
+    await store.put({ "handed-over": new Secret(String(isHandedOver)) });
+}
+
+/** @throws CastleError lifecycle/handed-over */
+export async function assertNotHandedOver({
+  castle,
+  store,
+}: Pick<CastleRun, "castle" | "store">): Promise<void> {
+  // An operation that needs the store reports why it cannot be read.
+  if ((await store.get("handed-over").catch(ignoreFailure))?.reveal() !== "true") return;
+  throw new CastleError("lifecycle/handed-over", {
+    message: `castle no longer manages cluster ${castle.name}: castle leave has handed it over`,
+    hint: "to manage it again, run castle adopt in an empty folder",
+  });
 }

@@ -77,6 +77,7 @@ const PUBLIC = [
   /^cluster\.\w+\.(advertisedSubnets|certSANs|extraArgs|image|resources)\b/,
   /^cluster\.(controlPlane|discovery|network\.(cni\.name|dnsDomain|\w+Subnets))\b/,
   /^(Link|Resolver|Sysctl|Sysfs|TimeSync|WatchdogTimer)Config\b/,
+  /^KubeNodeConfig\.(labels|nodeIP|taints)\b|^KubeletConfig\.(clusterDNS|config|extraArgs|image)\b/,
   /^Kube(APIServer|FlannelCNI|Network|Prism|Proxy|TalosAPIAccess)Config\b/,
 ];
 /** Hides a value even there: if its name is sensitive, or it is a URL with a login or a query. */

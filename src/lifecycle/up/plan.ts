@@ -188,7 +188,9 @@ async function planNodes(
   if (bundle === undefined) {
     const reason = `the secrets it was created with are not in ${store.description}`;
     return castle.nodes.map((node) =>
-      isNew(node) ? planConfigure(node) : { name: node.name, change: "foreign", differences: [], reason },
+      isNew(node) || node.metal !== undefined
+        ? planConfigure(node)
+        : { name: node.name, change: "foreign", differences: [], reason },
     );
   }
   const tool = { path: programs.talosctl, folder: home.talos, signal };

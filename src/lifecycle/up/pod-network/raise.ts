@@ -13,6 +13,7 @@ import { poll } from "../../../support/poll.ts";
 import type { Secret } from "../../../support/secret.ts";
 import type { CastleRun } from "../../castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
+import { omitAbsent } from "../../infrastructure/physical/absent-nodes.ts";
 import { spreadNameServers } from "../spread-name-servers.ts";
 import { installPodNetwork } from "./install.ts";
 import { describeBootstrap, findBootstrap } from "./plan.ts";
@@ -21,7 +22,7 @@ const STEP = { id: "pod-network", title: "Pod network" };
 
 type NetworkRun = Pick<
   CastleRun,
-  "castle" | "charts" | "home" | "report" | "signal" | "snapshot" | "timeout"
+  "absentNodes" | "castle" | "charts" | "home" | "report" | "signal" | "snapshot" | "timeout"
 >;
 
 /**
@@ -72,7 +73,8 @@ async function announceWait(run: NetworkRun, api: KubernetesApi): Promise<string
   return "your own";
 }
 
-async function areAgentsReady({ castle, signal }: NetworkRun, api: KubernetesApi): Promise<boolean> {
+async function areAgentsReady(run: NetworkRun, api: KubernetesApi): Promise<boolean> {
+  const { castle, signal } = omitAbsent(run);
   const agents = await find(api, DaemonSets, { namespace: "kube-system", name: "cilium", signal });
   if (agents === undefined) return false;
   // Kubernetes may still list a node that is gone.

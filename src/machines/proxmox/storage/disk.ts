@@ -14,8 +14,13 @@ const HOLDER_OFFSET = 99;
  * Proxmox destroys a disk with the VM whose id is in the disk's name. The disks of `storage` have the id of the holder,
  * a protected VM that never starts and lacks the cluster's tag.
  */
-export function specifyHolder({ name, nodes }: Castle) {
-  const { vmid, hasOwnVmId, host } = known(nodes[0]);
+export function specifyHolder({ name, nodes, hypervisor }: Castle) {
+  // There is no node if all are physical machines.
+  const { vmid, hasOwnVmId, host } = nodes[0] ?? {
+    vmid: 0,
+    hasOwnVmId: true,
+    host: known(hypervisor.hosts[0]),
+  };
   const first = hasOwnVmId ? vmId(name, { role: "controlplane", index: 0 }) : vmid;
   return { vmid: first + HOLDER_OFFSET, host, name: `${name}.storage`, tags: [`storage.${name}`] as const };
 }

@@ -1,0 +1,28 @@
+import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
+import { setAt } from "../spec/config-tree.ts";
+import { canTalosSetLabel } from "../spec/node-labels.ts";
+import { readWorkloads } from "../spec/patch-facts.ts";
+import { listUserPatches } from "../spec/patch-translation.ts";
+import { monitoringAccess, monitoringArgs } from "./monitoring.ts";
+import { vipWarden } from "./vip-warden.ts";
+
+/** For an adopted node: only those of castle's settings that follow from keys of castle.yaml, as a patch of the v1alpha1 document. */
+export function buildStatedSettings(castle: Castle, node: CastleNode): MachinePatch {
+  const isPlane = node.role === "controlplane";
+  const { etcd, components } = monitoringArgs(castle, node);
+  const isOpenedByPatch = listUserPatches(castle, node).some((patch) => readWorkloads(patch) === true);
+  const labels = Object.entries(node.labels).filter(([key]) => canTalosSetLabel(node, key));
+  const settings = {
+    "machine.nodeLabels": Object.fromEntries(labels),
+    "machine.kubelet.extraConfig.registerWithTaints": node.taints,
+    "machine.features": monitoringAccess(castle, node)["features"],
+    "machine.pods": isPlane ? vipWarden(castle) : [],
+    "cluster.etcd.extraArgs": etcd,
+    "cluster.controllerManager.extraArgs": components,
+    "cluster.scheduler.extraArgs": components,
+    "cluster.allowSchedulingOnControlPlanes": isPlane && node.workloads && !isOpenedByPatch,
+  };
+  return Object.entries(settings)
+    .filter(([, value]) => value === true || Object.keys(value ?? {}).length > 0)
+    .reduce((tree, [path, value]) => setAt(tree, path, value), {});
+}
