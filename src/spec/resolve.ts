@@ -80,7 +80,8 @@ function resolveWarden(
 }
 
 function resolveHypervisor({ castle, hypervisor }: Spec): Hypervisor {
-  if (hypervisor === "none") return { kind: "none", hosts: [], datastore: "", imageDatastore: "", bridge: "" };
+  if (hypervisor === "none")
+    return { kind: "none", hosts: [], datastore: "", imageDatastore: "", bridge: "" };
   if (hypervisor !== "lab" && hypervisor.proxmox !== undefined) {
     const { endpoint, node, nodes, datastore, imageDatastore, bridge, ca, insecure } = hypervisor.proxmox;
     return {

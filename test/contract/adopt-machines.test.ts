@@ -184,15 +184,10 @@ describe("machines that were made by hand, step by step", () => {
   });
 
   it("follow an edit of what castle.yaml states", async () => {
-    const edit = (node: CastleNode) => ({
-      ...node,
-      cores: 6,
-      disk: 40,
-      disks: [{ size: 150, datastore: "local" }],
-    });
+    const edit = { cores: 6, disk: 40, disks: [{ size: 150, datastore: "local" }] };
     const edited = {
       ...castle,
-      nodes: castle.nodes.map((node) => (node.name === "elm" ? edit(node) : node)),
+      nodes: castle.nodes.map((node) => (node.name === "elm" ? { ...node, ...edit } : node)),
     };
     const { updates } = await rack.terraform(edited).plan();
     expect(updates.map(describeChange)).toEqual([

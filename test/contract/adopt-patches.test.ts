@@ -30,6 +30,7 @@ const tool = { path: (await partOrSkip("talosctl")) ?? "talosctl", folder };
 const secrets = join(folder, "secrets.yaml");
 await runTalosctl(tool, ["gen", "secrets", "--output-file", secrets]);
 const talos = partsStore.part("talosctl").version;
+const review = () => ({ obstacles: [], suggestions: [] });
 const SCHEMATIC = "ab".repeat(32);
 
 interface Home {
@@ -58,19 +59,15 @@ async function describeHome(home: Home): Promise<LiveCluster> {
     ];
     const file = join(await mkdtemp(join(folder, "node-")), "config.yaml");
     await runTalosctl(tool, [
-      ...[
-        "gen",
-        "config",
-        "Our Home",
-        home.endpoint ?? "https://192.0.2.11:6443",
-        `--with-secrets=${secrets}`,
-      ],
-      ...[
-        `--talos-version=${home.contract}`,
-        "--kubernetes-version=1.34.4",
-        `--output-types=${role}`,
-        `--output=${file}`,
-      ],
+      "gen",
+      "config",
+      "Our Home",
+      home.endpoint ?? "https://192.0.2.11:6443",
+      `--with-secrets=${secrets}`,
+      `--talos-version=${home.contract}`,
+      "--kubernetes-version=1.34.4",
+      `--output-types=${role}`,
+      `--output=${file}`,
       ...patches,
     ]);
     const route = { gateway: "192.0.2.1", link: "eth0" };
@@ -112,7 +109,6 @@ async function describeHome(home: Home): Promise<LiveCluster> {
     };
     return [name, { ...machine, settings }] as const;
   });
-  const review = () => ({ obstacles: [], suggestions: [] });
   const survey = {
     machines: new Map(machines.filter(([name]) => !home.physical?.includes(name))),
     hosts: ["pve1"],
@@ -129,13 +125,13 @@ async function adopt(home: Home) {
     formatSpec(draftSections(readClusterName(cluster.nodes[0]), cluster, new Map())),
   );
   const draft = await draftAdoption(tool, cluster, outline);
-  const review = await reviewAdoption(tool, cluster, draft);
-  expect(review.obstacles).toEqual([]);
-  expect(review.notes.filter((note) => note.includes("before castle replace"))).toEqual([]);
+  const found = await reviewAdoption(tool, cluster, draft);
+  expect(found.obstacles).toEqual([]);
+  expect(found.notes.filter((note) => note.includes("before castle replace"))).toEqual([]);
   const render = async (castle: Castle, name: string) =>
     (await renderConfigs(tool, castle, RACK_ENVIRONMENT, draft)).nodes.get(name)?.reveal() ?? "";
   const read = (name: string) => draft.patches.files.get(`our-home.patches/${name}.yaml`) ?? "";
-  return { ...draft, ...review, spec: parse(draft.text), read, render };
+  return { ...draft, ...found, spec: parse(draft.text), read, render };
 }
 
 const CLASSIC: Home = {

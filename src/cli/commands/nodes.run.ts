@@ -207,7 +207,8 @@ async function changeNodes<Target extends CastleNode | SpecEdit>(
     ready: result.ready,
     all: Math.round(performance.now() - start),
   });
-  const summary = absent.length === 0 ? text : text.replace("all nodes", `all nodes but ${absent.join(", ")}`);
+  const summary =
+    absent.length === 0 ? text : text.replace("all nodes", `all nodes but ${absent.join(", ")}`);
   return { kind, data: { ...data, warnings }, text: [summary, ...formatWarnings(warnings)].join("\n") };
 }
 

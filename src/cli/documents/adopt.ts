@@ -12,11 +12,9 @@ export const adoptDocuments = {
           vmid: z.int().optional().meta({ description: "Absent for a physical machine" }),
         }),
       ),
-      files: z
-        .array(z.object({ path: z.string(), text: z.string() }))
-        .meta({
-          description: "castle.yaml and its patches, without credentials; empty if they existed before",
-        }),
+      files: z.array(z.object({ path: z.string(), text: z.string() })).meta({
+        description: "castle.yaml and its patches, without credentials; empty if they existed before",
+      }),
       obstacles: z.array(z.string()).meta({ description: "What prevents the adoption; exit code 3" }),
       notes: z.array(z.string()).meta({ description: "What castle.yaml does not describe" }),
       suggestions: z

@@ -97,7 +97,8 @@ function describeCards({ cards }: NodeCards, options: MachineOptions): ReadonlyM
   return new Map(
     Object.entries(options)
       .filter(
-        ([key, value]) => /^net[1-9]\d*$/.test(key) && /^virtio=/.test(value) && !/,mtu=1(,|$)/.test(value),
+        ([key, value]) =>
+          /^net[1-9]\d*$/.test(key) && value.startsWith("virtio=") && !/,mtu=1(,|$)/.test(value),
       )
       .sort(compareSlots)
       .map(([key, value]) => {

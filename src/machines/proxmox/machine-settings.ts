@@ -114,11 +114,14 @@ function defineFurtherOptions({ proxmox = {} }: CastleNode, options: MachineOpti
         ...definePart(key, key, part, wanted),
         ...harmless,
       }));
-    // Proxmox may reorder the parts, and ends a description with a line break.
-    const sort = (option: string) => option.trim().split(",").sort().join();
-    const read = (option: string) => (sort(option) === sort(value) ? value : option || undefined);
+    const read = (option: string) => (sortParts(option) === sortParts(value) ? value : option || undefined);
     return [{ ...defineOption(key, key, value), read, ...harmless }];
   });
+}
+
+/** Proxmox may reorder the parts, and ends a description with a line break. */
+function sortParts(option: string): string {
+  return option.trim().split(",").sort().join();
 }
 
 function defineTags({ proxmox }: CastleNode, options: MachineOptions, own: readonly string[]): Setting {
