@@ -173,7 +173,7 @@ describe.skipIf(provider === undefined)("infra, on hosts that change outside of 
     const faults = await preflight({ ...castle, nodes }, rack.connection, { client });
     expect(faults).toContainEqual({
       message: "VM ID 900 is used by the container 900 (mail) on pve1",
-      hint: expect.stringContaining("choose other IDs"),
+      hint: expect.stringContaining("choose another ID"),
     });
   });
 
