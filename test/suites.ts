@@ -131,7 +131,7 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "small",
-    tests: ["test/e2e/small"],
+    tests: ["test/e2e/{small,without-vip}"],
     covers: [
       "src/spec/{control-planes,workload-nodes}.ts",
       "src/platform/{metallb*,traefik*,pod,sites}.ts",

@@ -96,7 +96,7 @@ describe("a machine with devices, step by step", () => {
 
   it("moves its own disks to another datastore", async () => {
     expect(await change({ datastore: "new" })).toEqual(
-      ["cloud-init", "disk", "EFI disk", "data disk 1"].map((name) => `${name} storage fast → new`),
+      ["cloud-init", "EFI disk", "disk", "data disk 1"].map((name) => `${name} storage fast → new`),
     );
   });
 

@@ -60,9 +60,7 @@ describe.skipIf(!canRunLab)("clusters without workers", () => {
     await expectHealthy();
   });
 
-  it("refuses more control planes and a VIP, and names the rebuild", async () => {
-    const scaled = await castle.try("scale", "--control-planes=3", "--yes");
-    expect(scaled.stderr).toMatch(/network\.vip is off.*castle rebuild/s);
+  it("refuses a VIP, and names the rebuild", async () => {
     await castle.spec(`gitops: {}\n${formatNodes("count: 3, cores: 3")}`);
     expect((await castle.try("up")).stderr).toMatch(/API is at 192\.168\.1\.211.*castle rebuild/s);
   });

@@ -19,6 +19,7 @@ import { keepAddress } from "../infrastructure/physical/keep-address.ts";
 import { shutDownStorageNodes } from "../infrastructure/shut-down.ts";
 import { handOverVip } from "../infrastructure/vip-holder.ts";
 import { waitUntilWiped, wipeNode } from "../reset/wipe-node.ts";
+import { openApiWithout } from "../infrastructure/direct-api.ts";
 
 /** Milliseconds for the ingress, and then for the other pods, to move before their node is removed anyway. */
 const DRAIN_TIMEOUT_MS = 20_000;
@@ -27,11 +28,23 @@ const LEAVE_TIMEOUT_MS = 20_000;
 
 /**
  * Removes a node and every record of it: its pods and the VIP move, its etcd member, its Node and its machine with the
- * disk are deleted, and it is removed from discovery. A physical machine is wiped instead. The node itself need not respond. Finished steps are skipped, so
- * that the next run resumes an interrupted removal.
+ * disk are deleted, and it is removed from discovery. A physical machine is wiped instead. The node itself need not
+ * respond. Finished steps are skipped, so that the next run resumes an interrupted removal.
  * @throws CastleError lifecycle/quorum before anything is touched
  */
 export async function removeNode(run: CastleRun, access: ClusterAccess, node: CastleNode): Promise<void> {
+  if (node.role === "worker" || run.castle.network.vip !== undefined || access.api === undefined)
+    return runRemoval(run, access, node);
+  // Without a VIP that moves away, the client may use the node's own API server, which hangs once it has left etcd.
+  const api = await openApiWithout(run, node);
+  try {
+    await runRemoval(run, { ...access, api }, node);
+  } finally {
+    api.close();
+  }
+}
+
+async function runRemoval(run: CastleRun, access: ClusterAccess, node: CastleNode): Promise<void> {
   const { name } = node;
   // Only a node that accepts this cluster's credentials is asked to cooperate.
   const isAlive = (await queryNode(run, access, node)) === "ours";
@@ -45,7 +58,7 @@ export async function removeNode(run: CastleRun, access: ClusterAccess, node: Ca
       drainNode(run, access, name),
     );
   }
-  if (isAlive && node.role === "controlplane") {
+  if (isAlive && node.role === "controlplane" && run.castle.network.vip !== undefined) {
     await runStep(run.report, { id: `vip-${name}`, title: `${name}: VIP released` }, () =>
       handOverVip(run, access.clients, node),
     );
