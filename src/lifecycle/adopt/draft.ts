@@ -69,7 +69,11 @@ export async function draftAdoption(
   cluster: LiveCluster,
   outline: Castle,
 ): Promise<AdoptionDraft> {
-  const bundle = await extractSecrets(tool, cluster.nodes[0].config);
+  // Normalized first, because talosctl would quote a configuration that it cannot read.
+  const bundle = await extractSecrets(
+    tool,
+    new Secret(await normalizeConfig(tool, cluster.nodes[0].config.reveal())),
+  );
   const nodes = await compareWithContracts(tool, cluster, { outline, bundle });
   const contracts = new Map(nodes.map(({ name, contract }) => [name, contract]));
   const attempt = async (forced: ReadonlySet<string>) => {
