@@ -15,7 +15,7 @@ import {
 import { preflight } from "../../src/machines/proxmox/preflight.ts";
 import { type ProxmoxQuery, withProxmox } from "../../src/machines/proxmox/proxmox-client.ts";
 import { withNewMachines } from "../../src/spec/adoption.ts";
-import type { Castle, CastleNode } from "../../src/spec/castle.ts";
+import type { Castle } from "../../src/spec/castle.ts";
 import { known } from "../../src/spec/known.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { part } from "../fixtures/parts.ts";
