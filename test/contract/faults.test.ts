@@ -54,7 +54,7 @@ async function closedPort(): Promise<number> {
 
 describe("before anything is created", () => {
   test("an invalid or missing spec exits with code 2", async () => {
-    await writeSpec("bad.yaml", "castle: siege\nhypervisor: lab\nnodes: {controlPlanes: {count: 2}}\n");
+    await writeSpec("bad.yaml", "castle: siege\nhypervisor: lab\nnodes: {controlPlanes: {count: 4}}\n");
     expect(await runFailing(["up", "-f", "bad.yaml"])).toMatchObject({ exit: 2, code: "spec/invalid" });
     expect(await runFailing(["up", "-f", "none.yaml"])).toMatchObject({
       exit: 2,
