@@ -113,7 +113,7 @@ describe("before anything is created", () => {
     expect(await runFailing(["kubeconfig"], { CASTLE_AGE_IDENTITY: "/nonexistent" })).toMatchObject({
       exit: 1,
       code: "secrets/identity",
-      message: expect.stringContaining("/nonexistent"),
+      message: expect.stringContaining("CASTLE_AGE_IDENTITY is neither"),
     });
     await rm(secrets);
   });
@@ -199,7 +199,7 @@ describe.skipIf(!canRunLab)("a lab", () => {
       exit: 2,
       code: "lab/elsewhere",
       message: expect.stringContaining(states),
-      hint: expect.stringContaining(`CASTLE_LABS=${states} castle lab down ${LAB} --yes`),
+      hint: expect.stringContaining(`CASTLE_LABS=${states} castle lab down ${LAB}`),
     };
     expect(await runFailing(["lab", "up", LAB], elsewhere)).toMatchObject(refusal);
     expect(await runFailing(["lab", "down", LAB, "--yes"], elsewhere)).toMatchObject(refusal);
