@@ -3,6 +3,8 @@ export function switchFlag(brief: string) {
   return { kind: "boolean", brief, default: false, withNegated: false } as const;
 }
 
+export const optionalText = { kind: "parsed", parse: String, optional: true } as const;
+
 /** Flags with the same meaning in every command. */
 export const fileFlag = {
   file: {

@@ -26,7 +26,6 @@ import { findTalosctl } from "./programs.ts";
 import { openSecretStore } from "./secret-store.ts";
 
 export interface AdoptOptions {
-  readonly file: string;
   readonly name: string | undefined;
   readonly credentials: Credentials;
   /** Of Talos. */

@@ -57,8 +57,7 @@ const RULES: readonly Rule[] = [
       (node.metal === undefined
         ? node.disks.length + Number(node.storage !== undefined) > 0 &&
           `the install disk could be a data disk of ${node.name}, so castle replaces it with the system disk`
-        : node.adopted === undefined &&
-          `castle installs Talos only on the disk that metal.disk selects for ${node.name}`),
+        : `castle installs Talos only on the disk that metal.disk selects for ${node.name}`),
   },
   {
     id: "volume-not-encrypted",

@@ -101,6 +101,6 @@ export function toPatches(edits: readonly ConfigEdit[]): readonly MachinePatch[]
   });
 }
 
-function indexDocuments(config: string): ReadonlyMap<string, MachinePatch> {
+export function indexDocuments(config: string): ReadonlyMap<string, MachinePatch> {
   return new Map(splitDocuments(config).map((document) => [identifyDocument(document), document]));
 }

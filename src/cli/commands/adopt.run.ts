@@ -38,7 +38,7 @@ export const adoptCluster = createCommand(async (context, flags: AdoptFlags) => 
     endpoint === undefined
       ? undefined
       : { endpoint: parseEndpoint(endpoint), trust: await readTrust(context.cwd, flags) };
-  const draft = () => planAdoption(context, { file, name, credentials, endpoints, proxmox });
+  const draft = () => planAdoption(context, { name, credentials, endpoints, proxmox });
   if (dryRun) {
     const plan = await draft();
     return formatAdoption(plan.castle, { file, done: false }, plan);

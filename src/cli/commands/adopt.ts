@@ -1,7 +1,13 @@
 import { buildCommand } from "@stricli/core";
-import { aliases, dryRunFlag, fileFlag, installToolsFlag, outputFlag, switchFlag } from "../flags.ts";
-
-const optionalText = { kind: "parsed", parse: String, optional: true } as const;
+import {
+  aliases,
+  dryRunFlag,
+  fileFlag,
+  installToolsFlag,
+  optionalText,
+  outputFlag,
+  switchFlag,
+} from "../flags.ts";
 
 export const adoptCommand = buildCommand({
   docs: {

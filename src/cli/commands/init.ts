@@ -1,7 +1,5 @@
 import { buildCommand } from "@stricli/core";
-import { aliases, fileFlag, outputFlag, switchFlag } from "../flags.ts";
-
-const optionalText = { kind: "parsed", parse: String, optional: true } as const;
+import { aliases, fileFlag, optionalText, outputFlag, switchFlag } from "../flags.ts";
 
 export const initCommand = buildCommand({
   docs: {

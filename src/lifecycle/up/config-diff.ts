@@ -1,8 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { isMapping } from "../../spec/config-tree.ts";
-import { identifyDocument } from "../../spec/patch-translation.ts";
 import { minorOf } from "../../spec/versions.ts";
-import { splitDocuments } from "../../talos/config-text.ts";
+import { indexDocuments } from "../../talos/config-edits.ts";
 
 /** One setting at which two machine configurations differ. */
 export interface ConfigDifference {
@@ -30,7 +29,7 @@ export function compareConfigs(
 ): readonly ConfigDifference[] {
   // Talos returns a configuration as it was applied, and parsing one takes longer than fetching it.
   if (active === wanted) return [];
-  const [before, after] = [parseDocuments(active), parseDocuments(wanted)];
+  const [before, after] = [indexDocuments(active), indexDocuments(wanted)];
   return [...new Set([...before.keys(), ...after.keys()])]
     .flatMap((name) =>
       before.has(name) && after.has(name)
@@ -39,11 +38,6 @@ export function compareConfigs(
     )
     .map((change) => describe(change, secrets))
     .sort((one, other) => (one.path < other.path ? -1 : 1));
-}
-
-/** By kind and name; the machine's own document has neither. */
-function parseDocuments(text: string): ReadonlyMap<string, unknown> {
-  return new Map(splitDocuments(text).map((document) => [identifyDocument(document), document]));
 }
 
 function compare(before: unknown, after: unknown, path: string): readonly Change[] {
