@@ -215,6 +215,17 @@ const regularSuites: readonly Suite[] = [
     parts: ["talosctl"],
   },
   {
+    name: "operate",
+    tests: ["test/contract/rotate*", "test/e2e/operate*"],
+    covers: [
+      "src/{context,lifecycle}/rotate/**",
+      "src/lifecycle/{maintenance,drain}/**",
+      "src/cli/commands/{access,maintenance,rotate}.*",
+    ],
+    sets: [...PLATFORM, "storage"],
+    parts: ["restic", "talosctl"],
+  },
+  {
     name: "bootstrap",
     tests: ["test/contract/bootstrap-list", "test/e2e/bootstrap"],
     covers: ["src/spec/{*bootstrap,values}.ts", "src/lifecycle/{up/pod-network,platform/flux}/**"],

@@ -29,6 +29,7 @@ import { publishCommand, releasesCommand, rollbackCommand } from "./commands/pub
 import { reconcileCommand } from "./commands/reconcile.ts";
 import { renderCommand } from "./commands/render.ts";
 import { restoreCommand } from "./commands/restore.ts";
+import { rotateCommand } from "./commands/rotate.ts";
 import { secretsRoutes } from "./commands/secrets.ts";
 import { statusCommand } from "./commands/status.ts";
 import { kubectlCommand, talosctlCommand } from "./commands/tools.ts";
@@ -59,6 +60,7 @@ export const COMMAND_GROUPS: CommandGroups = {
     plan: planCommand,
     render: renderCommand,
     secrets: secretsRoutes,
+    rotate: rotateCommand,
     certs: certsCommand,
   },
   "Cluster management": {

@@ -9,6 +9,7 @@ import { ghostDocuments } from "./documents/ghosts.ts";
 import { labDocuments } from "./documents/lab.ts";
 import { downDocuments } from "./documents/down.ts";
 import { nodeChangeDocuments } from "./documents/moves.ts";
+import { operateDocuments } from "./documents/operate.ts";
 import { platformDocuments, platformPlan, platformRaised, platformStatus } from "./documents/platform.ts";
 import { publishDocuments } from "./documents/publish.ts";
 import { secretDocuments } from "./documents/secrets.ts";
@@ -79,6 +80,7 @@ export const documents = {
   ...ghostDocuments,
   ...labDocuments,
   ...nodeChangeDocuments,
+  ...operateDocuments,
   ...platformDocuments,
   Error: z
     .object({

@@ -1,0 +1,25 @@
+import { buildCommand } from "@stricli/core";
+import { aliasesWithYes, dryRunFlag, fileFlag, machineTimeoutFlag, outputFlag, yesFlag } from "../flags.ts";
+
+export const rotateCommand = buildCommand({
+  docs: {
+    brief: "Replace a credential while the cluster keeps running",
+    fullDescription:
+      "Saves a new credential, makes everything trust and use it, and then drops the old one. Earlier backups still restore. Run it again to resume after an interruption. SECURITY.md lists what a rotation cannot revoke.",
+  },
+  parameters: {
+    positional: {
+      kind: "tuple",
+      parameters: [
+        {
+          brief: "talos-ca, kubernetes-ca, age-identity, volume-backup-key, sops-key, git, or s3",
+          parse: (text: string) => text.toLowerCase(),
+          placeholder: "CREDENTIAL",
+        },
+      ],
+    },
+    flags: { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag, ...machineTimeoutFlag },
+    aliases: aliasesWithYes,
+  },
+  loader: async () => (await import("./rotate.run.ts")).rotateCredential,
+});

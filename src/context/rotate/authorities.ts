@@ -1,0 +1,3 @@
+import type { Rotation } from "./rotation.ts";
+
+export const authorityRotations: Readonly<Record<string, Rotation>> = {};

@@ -1,0 +1,3 @@
+import type { Rotation } from "./rotation.ts";
+
+export const keyRotations: Readonly<Record<string, Rotation>> = {};
