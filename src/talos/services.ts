@@ -66,6 +66,15 @@ export async function startService(
   singleResponse(client, "ServiceStart", await client.call(calls.serviceStart, { id }, settings));
 }
 
+/** Stops a service until the next boot. Talos allows this for the kubelet. @throws CastleError talos/… */
+export async function stopService(
+  client: TalosClient,
+  id: string,
+  settings: CallSettings = {},
+): Promise<void> {
+  singleResponse(client, "ServiceStop", await client.call(calls.serviceStop, { id }, settings));
+}
+
 /** Whether the service has stopped, and is neither stopping nor starting. */
 export function hasEnded({ state }: Pick<MachineService, "state">): boolean {
   return state === "Finished" || state === "Failed";
