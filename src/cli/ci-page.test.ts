@@ -3,13 +3,15 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { z } from "zod";
 import { SiteSource } from "../../test/fixtures/site-source.ts";
+import type { UpgradeStep } from "../lifecycle/upgrade/path.ts";
 import { parsePublication } from "../spec/publication.ts";
 import { app } from "./app.ts";
 import { listCommands, listFlags } from "./command-line.ts";
+import { formatPlan } from "./commands/upgrade-output.ts";
 
 const page = readFileSync(new URL("../../docs/ci.md", import.meta.url), "utf8");
 const blocks = [...page.matchAll(/```yaml\n([\s\S]*?)```/g)].map(([, text = ""]) => text);
@@ -32,24 +34,17 @@ test("docs/ci.md has a valid sites file, and one job each for GitHub Actions and
   const [file = ""] = blocks;
   expect(parsePublication(file, "site.yaml")).toHaveProperty("publication");
   expect(jobs).toHaveLength(2);
-  expect(blocks).toHaveLength(3);
 });
 
-test("the jobs use only castle commands and flags that exist", () => {
+test("the page uses only castle commands and flags that exist", () => {
   const known = listCommands(app.root);
-  for (const { jobs: all } of jobs) {
-    const commands = all.publish.steps.flatMap(({ run = "" }) => [
-      ...run.matchAll(/^castle ([a-z]+)([^|>\n]*)/gm),
-    ]);
-    expect(commands.length).toBeGreaterThan(0);
-    for (const [line, verb = "", words = ""] of commands) {
-      const found = known.find(({ name }) => name === `castle ${verb}`);
-      if (found === undefined) throw new Error(`there is no command ${line}`);
-      const flags = listFlags(found.command).flatMap(({ flag, alias }) => [flag, `-${alias ?? ""}`]);
-      expect(flags).toEqual(
-        expect.arrayContaining(words.split(/\s+/).filter((word) => word.startsWith("-"))),
-      );
-    }
+  const commands = [...page.matchAll(/(?<!\/)castle ([a-z]+)((?: +-[-a-z]+(?: [a-z.]+)?)+)/g)];
+  expect(commands.length).toBeGreaterThan(0);
+  for (const [line, verb = "", words = ""] of commands) {
+    const found = known.find(({ name }) => name === `castle ${verb}`);
+    if (found === undefined) throw new Error(`there is no command ${line}`);
+    const flags = listFlags(found.command).flatMap(({ flag, alias }) => [flag, `-${alias ?? ""}`]);
+    expect(flags).toEqual(expect.arrayContaining(words.split(/\s+/).filter((word) => word.startsWith("-"))));
   }
 });
 
@@ -130,3 +125,38 @@ test.each([
     }
   },
 );
+
+const versionsWorkflow = z.object({ jobs: z.object({ plan: z.object({ steps: z.array(step) }) }) });
+const [planScript = ""] = blocks
+  .flatMap((text) => versionsWorkflow.safeParse(parse(text)).data?.jobs.plan.steps ?? [])
+  .flatMap(({ run = "" }) => (run.includes("castle upgrade") ? run : []));
+
+const PATCH: UpgradeStep = {
+  id: "talos-1.14",
+  product: "talos",
+  from: ["v1.14.1"],
+  to: "v1.14.2",
+  nodes: ["a"],
+};
+const FULL_DISK = { severity: "critical", object: "a", message: "/var is full" } as const;
+
+test.each([
+  ["passes without an upgrade", [], [], 0],
+  ["passes with an upgrade", [PATCH], [], 0],
+  ["fails if the upgrade is blocked", [PATCH], [FULL_DISK], 1],
+])("the plan step shows the plan, and %s", async (_title, steps, obstacles, exitCode) => {
+  const home = await mkdtemp(join(tmpdir(), "castle-ci-"));
+  onTestFinished(() => rm(home, { recursive: true }));
+  const targets = { talos: "v1.14.2", kubernetes: "v1.37.3" };
+  const planned = steps.map((one) => ({ step: one, minutes: 4, breakages: [] }));
+  const plan = { running: targets, targets, steps: planned, agentDevices: { add: [], remove: [] } };
+  const { text, data, exit } = formatPlan("home", plan, { obstacles, unproved: undefined });
+  const script = `#!/bin/sh\ncase "$*" in *json) printenv DATA ;; *) printenv TEXT ;; esac\nexit ${exit}\n`;
+  await writeFile(join(home, "castle"), script, { mode: 0o755 });
+  const summary = join(home, "summary");
+  const PATH = `${home}:${process.env["PATH"]}`;
+  const env = { PATH, GITHUB_STEP_SUMMARY: summary, TEXT: text, DATA: JSON.stringify(data) };
+  const result = await execa("bash", ["-e", "-o", "pipefail", "-c", planScript], { env, reject: false });
+  expect(result).toMatchObject({ exitCode, stderr: "" });
+  expect(await readFile(summary, "utf8")).toContain(text);
+});

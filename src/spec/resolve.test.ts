@@ -66,7 +66,7 @@ describe("resolve", () => {
     for (const kind of ["lab", "proxmox"] as const) {
       const text = renderTemplate("fortress", kind)
         .split("\n")
-        .filter((line) => !line.includes("# nodes: ["))
+        .filter((line) => !/# (nodes: \[|renovate:)/.test(line))
         .map((line) => line.replace(/^( *)# ( *)(?=- |[a-z][-\w]*:(?: |$))/i, "$1$2"))
         .join("\n");
       expect(castleOf(text)).toHaveProperty("gitops.path", "clusters/fortress");

@@ -1,5 +1,6 @@
 import { stringify } from "yaml";
 import type { HypervisorKind } from "./defaults.ts";
+import { RENOVATE_COMMENTS } from "./renovate.ts";
 import type { Spec } from "./schema.ts";
 import { DEFAULT_KUBERNETES, DEFAULT_TALOS } from "./versions.ts";
 
@@ -113,6 +114,7 @@ function sharedSections(name: string, kind: HypervisorKind, pool: string): strin
   #     - machine: { nodeLabels: { disk: fast } }
 
 ${prefix}talos:
+  ${RENOVATE_COMMENTS.talos}
   ${prefix}version: ${DEFAULT_TALOS}
   # discovery: off # or the address of a discovery service
   # extensions: [siderolabs/qemu-guest-agent]
@@ -121,6 +123,7 @@ ${prefix}talos:
   #   - machine: { sysctls: { vm.max_map_count: "262144" } }
 
 ${prefix}kubernetes:
+  ${RENOVATE_COMMENTS.kubernetes}
   ${prefix}version: ${DEFAULT_KUBERNETES}
 
 # Other network keys: dns: [192.168.1.1], ntp: [time.cloudflare.com], vlan: 20.

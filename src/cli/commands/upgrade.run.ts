@@ -1,6 +1,7 @@
 import { changeCastle, inspectCastle } from "../../context/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
+import { assertLabVersions } from "../../context/lab.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { assertConfigsValid } from "../../context/validate-configs.ts";
 import { CastleError } from "../../errors/castle-error.ts";
@@ -18,6 +19,7 @@ import { planUndo, undoUpgrade } from "../../lifecycle/upgrade/undo-upgrade.ts";
 import { upgradeCastle as upgrade, type UpgradeOptions } from "../../lifecycle/upgrade/upgrade.ts";
 import { withVersions } from "../../lifecycle/upgrade/versions-edit.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { getLab } from "../../spec/lab.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { Context } from "../context.ts";
 import type { BudgetFlags, FileFlags, OutputFlags } from "../flags.ts";
@@ -37,6 +39,7 @@ interface UpgradeFlags extends BudgetFlags, FileFlags, OutputFlags {
   readonly dryRun: boolean;
   readonly talos?: string;
   readonly kubernetes?: string;
+  readonly pinned: boolean;
   readonly until?: string;
   readonly surge: boolean;
   readonly surgePool?: string;
@@ -55,6 +58,7 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
   const castleContext = await loadCastle({ ...context, report }, file);
   const { castle, path, text } = castleContext;
   const wanted = {
+    ...(flags.pinned && { talos: castle.talos.version, kubernetes: castle.kubernetes.version }),
     ...(talos === undefined ? {} : { talos }),
     ...(kubernetes === undefined ? {} : { kubernetes }),
   };
@@ -151,6 +155,7 @@ async function inspectUpgrade(
     if (run === undefined) throw new Error("the lab was running a moment ago");
     return withClusterAccess(run, async (access) => {
       const plan = await planUpgrade(run, access, wanted, (version) => renderInstallers(run, version));
+      if (getLab(run.castle) !== undefined) assertLabVersions(withVersions(run.castle, plan.targets));
       const steps = plan.steps.map(({ step }) => step);
       const readFailing = async () =>
         steps.length === 0 ? [] : findFailingChecks(run, access.clients, context.env);
@@ -193,6 +198,7 @@ async function undoLastStep(
   const { castle, path, text, warnings } = context;
   if (
     flags.surge ||
+    flags.pinned ||
     [flags.talos, flags.kubernetes, flags.until, flags.surgePool].some((flag) => flag !== undefined)
   ) {
     throw new CastleError("command/usage", {

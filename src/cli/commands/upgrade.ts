@@ -33,6 +33,7 @@ export const upgradeCommand = buildCommand({
       ...dryRunFlag,
       talos: versionFlag("Upgrade Talos to this version"),
       kubernetes: versionFlag("Upgrade Kubernetes to this version"),
+      pinned: switchFlag("Upgrade to the versions in castle.yaml, and do nothing if the cluster runs them"),
       until: {
         kind: "parsed",
         parse: String,

@@ -6,6 +6,7 @@ import { getAt, mergeTrees } from "../../spec/config-tree.ts";
 import { API_PORT } from "../../spec/control-planes.ts";
 import { known } from "../../spec/known.ts";
 import { translatePatch } from "../../spec/patch-translation.ts";
+import { RENOVATE_COMMENTS } from "../../spec/renovate.ts";
 import { isOlder } from "../../support/version.ts";
 import { readComponentImages, readInstallerImage, versionOfImage } from "../../talos/component-images.ts";
 import { splitDocuments } from "../../talos/config-text.ts";
@@ -146,7 +147,9 @@ export function formatSpec(sections: MachinePatch, references: PatchDraft["refer
       if (isShort && (isSeq(node) || (hasScalars && ancestors.length > 3))) node.flow = true;
     },
   });
-  const text = document.toString({ lineWidth: 0 }).replaceAll(/\[ (.*?) \]/g, "[$1]");
+  let text = document.toString({ lineWidth: 0 }).replaceAll(/\[ (.*?) \]/g, "[$1]");
+  for (const [product, comment] of Object.entries(RENOVATE_COMMENTS))
+    text = text.replace(`\n${product}:\n`, `$&  ${comment}\n`);
   return text.replaceAll(
     /\n(\w+):/g,
     (_, key: string) => `\n\n${key in COMMENTS ? `# ${COMMENTS[key]}\n` : ""}${key}:`,

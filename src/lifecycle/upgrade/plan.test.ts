@@ -1,10 +1,11 @@
 import { afterEach, expect, it, test } from "vitest";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
-import { fortress } from "../../../test/fixtures/talos/castle.ts";
+import { fortress, fortressOnRack } from "../../../test/fixtures/talos/castle.ts";
 import { fakeCastles } from "../../../test/fixtures/talos/fake-castle.ts";
 import { HealthyNodes } from "../../../test/fixtures/talos/healthy-nodes.ts";
 import type { RunningNode } from "./components.ts";
 import { chooseTargets, planUpgrade } from "./plan.ts";
+import { withVersions } from "./versions-edit.ts";
 
 const raised = fakeCastles();
 const stubs: StubApi[] = [];
@@ -14,17 +15,17 @@ afterEach(() => {
 
 const planes = fortress.nodes.filter(({ role }) => role === "controlplane");
 
-/** The API of a cluster whose API servers run this version, and the rest v1.34.4. */
-async function openApi(apiServer: string): Promise<StubApi> {
+/** The API of a cluster whose API servers run this version, and the other components that one. */
+async function openApi(apiServer: string, others = "v1.34.4"): Promise<StubApi> {
   const stub = await StubApi.open((_method, path) => {
     if (path === "/api/v1/nodes") {
-      const status = { nodeInfo: { kubeletVersion: "v1.34.4" } };
+      const status = { nodeInfo: { kubeletVersion: others } };
       return { body: { items: fortress.nodes.map(({ name }) => ({ metadata: { name }, status })) } };
     }
     if (!path.startsWith("/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app")) return undefined;
     const pods = planes.flatMap(({ name: nodeName }) =>
       ["kube-apiserver", "kube-controller-manager", "kube-scheduler"].map((name) => {
-        const version = name === "kube-apiserver" ? apiServer : "v1.34.4";
+        const version = name === "kube-apiserver" ? apiServer : others;
         return { spec: { nodeName, containers: [{ name, image: `registry.k8s.io/${name}:${version}` }] } };
       }),
     );
@@ -62,6 +63,16 @@ test("a rack's plan names steps, nodes and breakages, with the VIP's holder last
     component: "kube-controller-manager",
     node: "fortress-cp-2",
   });
+});
+
+test("a patch release that castle does not know is one step, without the breaking changes of its minor version", async () => {
+  const nodes = new HealthyNodes(fortress, "fortress-cp-1", "");
+  const { run, clients } = await raised((node) => nodes.answersOf(node));
+  const { api } = await openApi("v1.35.12", "v1.35.12");
+  const castle = withVersions(fortressOnRack, { talos: "v1.12.99", kubernetes: "v1.35.99" });
+  const { steps } = await planUpgrade({ ...run, castle }, { clients, api }, {}, async () => new Map());
+  expect(steps.map(({ step }) => step.to)).toEqual(["v1.12.99", "v1.35.99"]);
+  expect(steps.map(({ breakages }) => breakages.length)).toEqual([1, 0]);
 });
 
 const node = (talos: string, kubernetes: string): RunningNode => ({

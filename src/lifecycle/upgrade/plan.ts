@@ -1,7 +1,7 @@
 import { ignoreFailure } from "../../errors/failure.ts";
 import { assertBootable, selectLabVersions } from "../../lab/host-kernel.ts";
 import { listContainers } from "../../spec/driver.ts";
-import type { Versions } from "../../spec/versions.ts";
+import { minorOf, type Versions } from "../../spec/versions.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { findKnownBreakages } from "./breakages.ts";
@@ -60,7 +60,7 @@ export async function planUpgrade(
     (step): PlannedStep => ({
       step,
       minutes: estimateMinutes(step),
-      breakages: findKnownBreakages(step.product, step.to),
+      breakages: changesMinor(step) ? findKnownBreakages(step.product, step.to) : [],
     }),
   );
   const agentDevices = await planDeviceChanges(
@@ -69,6 +69,10 @@ export async function planUpgrade(
     steps.map(({ step }) => step),
   );
   return { running: findOldest(nodes), targets, steps, agentDevices };
+}
+
+function changesMinor({ from, to }: UpgradeStep): boolean {
+  return from.some((version) => minorOf(version) < minorOf(to));
 }
 
 /** The oldest versions of these nodes. */

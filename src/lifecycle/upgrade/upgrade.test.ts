@@ -1,3 +1,4 @@
+import { writeFile } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { rackSpec, upgradableCastles } from "../../../test/fixtures/talos/upgradable-castle.ts";
 import { configOf } from "../../../test/fixtures/talos/upgradable-nodes.ts";
@@ -39,6 +40,17 @@ test("an upgrade does Talos first, then Kubernetes, and updates castle.yaml afte
   expect(await spec()).toBe(half.replace("v1.34.4", "v1.35.12"));
   // Each backup came before the first change of its run.
   expect(backups).toEqual([0, 1]);
+});
+
+test("patch releases from a merged pull request are installed, and castle.yaml stays as it was merged", async () => {
+  const { nodes, source, tools, spec, start } = await open();
+  const merged = SPEC.replace("v1.12.6", "v1.12.99").replace("v1.34.4", "v1.34.99");
+  await writeFile(source.path, merged);
+  const next = await start();
+  await upgradeCastle(next.run, { wanted: {}, source: next.source, tools });
+  expect(nodes.talos.get("fortress-cp-1")).toBe("v1.12.99");
+  expect(nodes.versions()).toEqual(new Set(["v1.34.99"]));
+  expect(await spec()).toBe(merged);
 });
 
 test("a step that was interrupted after its last node is completed before the next one", async () => {
