@@ -12,6 +12,8 @@ export interface ProxmoxConnection {
   /** Where the Talos image is downloaded to; its content types must include `import`. */
   readonly imageDatastore: string;
   readonly bridge: string;
+  /** The resource pool of the machines and the lock, to which the token may be limited. */
+  readonly pool?: string | undefined;
 }
 
 /** How the endpoint's certificate is verified. */
