@@ -1,8 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { generateIdentity } from "age-encryption";
 import { beforeAll, describe, expect, it } from "vitest";
+import { deriveRecipient } from "../secrets/age.ts";
 import { Secret } from "../support/secret.ts";
-import { deriveRecipient, openBackup, sealBackup, sealConfiguration } from "./archive.ts";
+import { openBackup, sealBackup, sealConfiguration } from "./archive.ts";
 
 const manifest = {
   format: 1,

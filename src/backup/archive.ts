@@ -4,6 +4,7 @@ import { gunzip, gzip } from "node:zlib";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { tarStream } from "../image/tar-stream.ts";
+import { decryptAge, encryptAge } from "../secrets/age.ts";
 import { Secret } from "../support/secret.ts";
 import { type BackupContents, type Manifest, manifestShape } from "./contents.ts";
 import { readTarFiles } from "./tar-files.ts";
@@ -36,11 +37,6 @@ export interface BackupDraft {
   readonly configuration: Configuration | Uint8Array;
 }
 
-/** The public half of an age identity: it encrypts, but cannot decrypt. */
-export async function deriveRecipient(identity: Secret): Promise<string> {
-  return (await import("age-encryption")).identityToRecipient(identity.reveal());
-}
-
 /** @param recipient one or more, separated by spaces */
 export function sealBackup(
   { manifest, snapshot, configuration }: BackupDraft,
@@ -69,10 +65,7 @@ async function seal(contents: Entries, recipient: string, modified: number): Pro
     ([path, content]) => ({ type: "file", path, mode: 0o600, content, modified }) as const,
   );
   for await (const part of tarStream(entries)) parts.push(part);
-  const age = await import("age-encryption");
-  const encrypter = new age.Encrypter();
-  for (const one of recipient.split(" ")) encrypter.addRecipient(one);
-  return encrypter.encrypt(await zip(Buffer.concat(parts)));
+  return encryptAge(await zip(Buffer.concat(parts)), recipient);
 }
 
 function packConfiguration({ spec, secrets, files }: Configuration): Entries {
@@ -139,16 +132,13 @@ export async function openBackup(
 }
 
 async function decrypt(sealed: Uint8Array, identity: Secret, name: string): Promise<Uint8Array> {
-  const age = await import("age-encryption");
-  const decrypter = new age.Decrypter();
-  decrypter.addIdentity(identity.reveal());
   try {
-    return await decrypter.decrypt(sealed);
+    return await decryptAge(sealed, identity);
   } catch (cause) {
     if (cause instanceof Error && /no identity matched/i.test(cause.message)) {
       throw new CastleError("backup/key", {
         message: `${name} was encrypted for a different age identity`,
-        hint: "set CASTLE_AGE_IDENTITY to the identity of the cluster that was backed up",
+        hint: "set CASTLE_AGE_IDENTITY to the identity of the cluster that was backed up; after castle rotate age-identity, an earlier backup also needs the folder NAME.keys next to it",
         cause,
       });
     }

@@ -1,10 +1,6 @@
-import { parse } from "yaml";
 import { ignoreFailure } from "../errors/failure.ts";
-import { getAt } from "../spec/config-tree.ts";
 import type { Secret } from "../support/secret.ts";
-import { openBackup } from "./archive.ts";
-import type { BackupContents } from "./contents.ts";
-import { nameRack, type Origin } from "./origin.ts";
+import { openStoredBackup, readOrigin } from "./rotated-secrets.ts";
 import type { BackupStorage } from "./storage/storage.ts";
 import { formatSidecars, isDescribed, type StoredBackup } from "./stored-backups.ts";
 
@@ -21,7 +17,9 @@ export async function completeBackups(
   const completed: StoredBackup[] = [];
   for (const backup of backups) {
     const sealed = isDescribed(backup) ? undefined : await storage.read(backup.name);
-    const contents = sealed && (await openBackup(sealed, identity, backup.name).catch(ignoreFailure));
+    const contents =
+      sealed &&
+      (await openStoredBackup({ storage, name: backup.name }, sealed, identity).catch(ignoreFailure));
     if (contents === undefined) {
       completed.push(backup);
       continue;
@@ -33,12 +31,4 @@ export async function completeBackups(
     completed.push({ ...backup, volumes, origin: { ...origin, hasVolumes: volumes !== undefined } });
   }
   return completed;
-}
-
-function readOrigin({ manifest: { castle, cluster }, spec }: BackupContents): Origin {
-  const hypervisor = getAt(parse(spec, { merge: true, uniqueKeys: false }), "hypervisor");
-  if (hypervisor === "none") return { cluster, hypervisor };
-  const [endpoint, lab] = [getAt(hypervisor, "proxmox.endpoint"), getAt(hypervisor, "lab.name")];
-  if (typeof endpoint === "string") return { cluster, hypervisor: nameRack(endpoint) };
-  return { cluster, hypervisor: `lab:${typeof lab === "string" ? lab : castle}` };
 }

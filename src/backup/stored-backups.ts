@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { CastleError } from "../errors/castle-error.ts";
 import { type BackupVolumes, volumesShape } from "./contents.ts";
 import { originFileName, parseBackupName, proofFileName, volumesFileName } from "./file-name.ts";
 import type { BackupStorage } from "./storage/storage.ts";
@@ -97,4 +98,19 @@ export async function removeBackup(storage: BackupStorage, name: string): Promis
   await storage.remove(volumesFileName(name));
   await storage.remove(originFileName(name));
   await storage.remove(proofFileName(name));
+}
+
+/** Reads the file back, so that broken storage is found now and not on the day of the restore. */
+export async function storeVerified(
+  storage: BackupStorage,
+  name: string,
+  content: Uint8Array,
+): Promise<void> {
+  await storage.write(name, content);
+  const stored = await storage.read(name);
+  if (stored?.equals(content) === true) return;
+  throw new CastleError("backup/place", {
+    message: `${storage.description} did not store the backup correctly: ${name} ${stored === undefined ? "is missing" : "differs from what was written"}`,
+    hint: "choose another location: castle backup --to FOLDER",
+  });
 }

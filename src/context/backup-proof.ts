@@ -1,5 +1,5 @@
-import { openBackup } from "../backup/archive.ts";
 import type { BackupContents } from "../backup/contents.ts";
+import { openStoredBackup } from "../backup/rotated-secrets.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
 import { writeProof } from "../backup/stored-backups.ts";
 import { type BackupLocation, readBackup } from "./backups.ts";
@@ -33,7 +33,7 @@ export async function proveInThrowawayLab(
 ): Promise<Proof> {
   assertRoot(context);
   const encrypted = await readBackup({ storage, name });
-  const backup = await openBackup(encrypted, await loadUserIdentity(context, name), name);
+  const backup = await openStoredBackup({ storage, name }, encrypted, await loadUserIdentity(context, name));
   // An earlier backup has earlier versions.
   const { talos, kubernetes } = context.castle;
   const castle = createThrowawaySpec({

@@ -1,10 +1,10 @@
 import { readFile } from "node:fs/promises";
-import { deriveRecipient } from "../backup/archive.ts";
 import { completeBackups } from "../backup/complete-backups.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { requireAgreement } from "../lifecycle/agreement.ts";
 import { installSchedule, planProtection, removeSchedule } from "../lifecycle/backup/install-schedule.ts";
 import {
+  assertCurrentIdentity,
   describeWeakening,
   type Protection,
   readProtection,
@@ -13,6 +13,7 @@ import {
 import { withApiRetry, withClusterAccess } from "../lifecycle/infrastructure/cluster-access.ts";
 import { assertNothingUnfinished } from "../lifecycle/infrastructure/ledger/unfinished.ts";
 import { requireApi } from "../lifecycle/upgrade/running-versions.ts";
+import { deriveRecipient } from "../secrets/age.ts";
 import type { SecretStore } from "../secrets/store.ts";
 import { hasLabServices } from "../spec/lab.ts";
 import { listStorageNodes } from "../spec/workload-nodes.ts";
@@ -36,6 +37,7 @@ const UPDATERS: ReadonlySet<string> = new Set([
   "restore",
   "replace",
   "ghosts",
+  "rotate",
 ]);
 
 const STEP = { id: "backup-schedule", title: "Backup schedule" };
@@ -149,13 +151,14 @@ async function agreeOnAccess(
   return stored;
 }
 
-/** No recipient is ever removed: this machine may have generated its identity a moment ago. */
+/** Only a rotation removes a recipient: this machine may have generated its identity a moment ago. */
 async function agreeOnRecipients(
   { confirm, report }: CastleRun,
   before: Protection | undefined,
   own: string,
 ): Promise<string> {
-  const { recipient = own } = before ?? {};
+  const { recipient = own, formerRecipients } = before ?? {};
+  assertCurrentIdentity(own, formerRecipients);
   if (recipient.split(" ").includes(own)) return recipient;
   if ((await confirm?.(`let this machine's age identity (${own}) read scheduled backups too`)) === true)
     return `${recipient} ${own}`;
@@ -192,7 +195,11 @@ export async function resolveAccess(
   }
 }
 
-async function readGivenAccess(context: CastleContext, stored: S3Access | undefined): Promise<S3Access> {
+/** The key in the environment, once it has written to the bucket. @throws CastleError backup/place, backup/schedule */
+export async function readGivenAccess(
+  context: CastleContext,
+  stored: S3Access | undefined,
+): Promise<S3Access> {
   const timeout = AbortSignal.timeout(S3_TIMEOUT_MS);
   const storage = openBackupStorage({ ...context, signal: AbortSignal.any([context.signal, timeout]) });
   if (!("s3" in storage.location)) throw new Error("the spec allows a schedule only with S3");

@@ -129,6 +129,12 @@ export function openStorageAt(
     readVariable(env, "AWS_ENDPOINT_URL_S3") ??
     readVariable(env, "AWS_ENDPOINT_URL") ??
     `https://s3.${region}.amazonaws.com`;
+  if (!/^https?:$/.test(URL.parse(endpoint)?.protocol ?? "")) {
+    throw new CastleError("backup/place", {
+      message: "The S3 endpoint in AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL is not an HTTP or HTTPS URL",
+      hint: "include the scheme, as in https://s3.example.org",
+    });
+  }
   const token = readVariable(env, "AWS_SESSION_TOKEN");
   return createS3Storage({
     ...parseS3Address(place),

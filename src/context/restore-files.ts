@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, relative, resolve } from "node:path";
-import { openBackup } from "../backup/archive.ts";
 import type { BackupContents } from "../backup/contents.ts";
+import { openStoredBackup } from "../backup/rotated-secrets.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { readSopsKeys } from "../secrets/own-keys.ts";
 import { editVersions } from "../spec/edit/versions-edit.ts";
@@ -30,7 +30,11 @@ export async function openRestore(
     (await findBackupFile(context, backup)) ??
     (await findBackup({ ...context, ...(await readBareSpec(context, file, NO_SPEC_HINT)) }, backup, from));
   const { name } = location;
-  const contents = await openBackup(await readBackup(location), await loadUserIdentity(context, name), name);
+  const contents = await openStoredBackup(
+    location,
+    await readBackup(location),
+    await loadUserIdentity(context, name),
+  );
   const text = hasSpec ? await readSpecText(context, file) : contents.spec;
   const keys = await readSopsKeys({ get: (secret) => Promise.resolve(contents.secrets.get(secret)) });
   const saved = { read: (one: string) => contents.files.get(one), keys, secrets: contents.secrets };

@@ -5,7 +5,8 @@ import { CastleError } from "../errors/castle-error.ts";
 import type { Report } from "../journal/step.ts";
 import { homeOf } from "../lifecycle/home.ts";
 import { withRenewedCredentials } from "../lifecycle/infrastructure/saved-credentials.ts";
-import { encryptedFileStore } from "../secrets/encrypted-file.ts";
+import { encryptedFileStore, findFileKey } from "../secrets/encrypted-file.ts";
+import { joinKeys, splitKeys } from "../secrets/former-keys.ts";
 import { ageIdentity } from "../secrets/identity.ts";
 import { type InfisicalSettings, infisicalStore } from "../secrets/infisical.ts";
 import { offlineStore, type OfflineStoreOptions } from "../secrets/offline-store.ts";
@@ -39,12 +40,11 @@ export function openSecretStore(context: CastleContext, report?: Report): Secret
 type StoreOptions = Pick<OfflineStoreOptions, "offlineError" | "onOffline">;
 
 function createStore(context: CastleContext, { offlineError, onOffline }: StoreOptions): SecretStore {
-  const { castle, folder, now } = context;
+  const { castle, now } = context;
   const encrypted = (path: string) =>
     encryptedFileStore({ path, identity: (locked) => loadUserIdentity(context, locked), now });
   const { secrets = { kind: "file" } } = castle;
-  const { secretsCopy, secretsWaiting } = homeOf(folder, castle.name);
-  const file = join(folder, `${castle.name}.secrets.age`);
+  const [file, secretsCopy, secretsWaiting] = listStoreFiles(context);
   const withLocalCopy = (remote: SecretStore, earlier?: SecretStore) =>
     offlineStore({
       remote,
@@ -79,9 +79,35 @@ export async function assertSecretsUsable(context: CastleContext): Promise<void>
   await createStore(context, { onOffline }).get("talos-secrets");
 }
 
-/** The age identity of this user. @param locked the file to decrypt; undefined: a new identity may be created */
-export function loadUserIdentity(context: HostContext, locked?: string): Promise<Secret> {
-  return ageIdentity(resolvePaths(context).identity, context.env["CASTLE_AGE_IDENTITY"], locked);
+/**
+ * The age identity of this user. For a cluster, the key that its secrets are encrypted for comes first, so that a new
+ * key for one cluster leaves the others alone.
+ * @param locked the file to decrypt; undefined: a new identity may be created
+ */
+export async function loadUserIdentity(
+  context: HostContext | CastleContext,
+  locked?: string,
+): Promise<Secret> {
+  const identity = await ageIdentity(
+    resolvePaths(context).identity,
+    context.env["CASTLE_AGE_IDENTITY"],
+    locked,
+  );
+  const keys = splitKeys(identity);
+  for (const path of keys.length > 1 && "folder" in context ? listStoreFiles(context) : []) {
+    const key = await findFileKey(path, identity);
+    if (key !== undefined) return joinKeys([key, ...keys]);
+  }
+  return identity;
+}
+
+/** The files in which a cluster's secrets may be encrypted with the age identity. */
+export function listStoreFiles({
+  castle: { name },
+  folder,
+}: CastleContext): readonly [string, string, string] {
+  const { secretsCopy, secretsWaiting } = homeOf(folder, name);
+  return [join(folder, `${name}.secrets.age`), secretsCopy, secretsWaiting];
 }
 
 function warnOffline(report: Report, { message, hint }: CastleError, waiting: string): void {

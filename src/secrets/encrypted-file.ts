@@ -1,8 +1,11 @@
 import { readFile } from "node:fs/promises";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
+import { ignoreFailure } from "../errors/failure.ts";
 import { Secret } from "../support/secret.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
+import { decryptAge, deriveRecipient, encryptAge } from "./age.ts";
+import { splitKeys } from "./former-keys.ts";
 import { type SecretName, type SecretStore, assertSameCastle } from "./store.ts";
 
 const contentShape = z.record(z.string(), z.strictObject({ value: z.string(), kept: z.iso.datetime() }));
@@ -91,22 +94,34 @@ async function readArmored(path: string): Promise<string | undefined> {
 
 async function encrypt(content: Content, identity: Secret): Promise<string> {
   const age = await import("age-encryption");
-  const encrypter = new age.Encrypter();
-  encrypter.addRecipient(await age.identityToRecipient(identity.reveal()));
-  return age.armor.encode(await encrypter.encrypt(JSON.stringify(content)));
+  return age.armor.encode(await encryptAge(JSON.stringify(content), await deriveRecipient(identity)));
 }
 
 async function decrypt(armored: string, identity: Secret, path: string): Promise<Content> {
   const age = await import("age-encryption");
   try {
-    const decrypter = new age.Decrypter();
-    decrypter.addIdentity(identity.reveal());
-    return contentShape.parse(JSON.parse(await decrypter.decrypt(age.armor.decode(armored), "text")));
+    return contentShape.parse(JSON.parse((await decryptAge(age.armor.decode(armored), identity)).toString()));
   } catch (cause) {
     throw new CastleError("secrets/unreadable", {
       message: `${path} cannot be decrypted with this user's age identity: it was encrypted for another one, or is damaged`,
-      hint: "set CASTLE_AGE_IDENTITY to the identity that the cluster was created with, or restore the file from your repository",
+      hint: "set CASTLE_AGE_IDENTITY to the cluster's identity, which castle rotate age-identity may have replaced on another machine, or restore the file from your repository",
       cause,
     });
   }
+}
+
+/** The key of the identity that the file is encrypted for; undefined if there is none, or no such file. */
+export async function findFileKey(path: string, identity: Secret): Promise<Secret | undefined> {
+  const armored = await readArmored(path);
+  if (armored === undefined) return undefined;
+  for (const key of splitKeys(identity))
+    if ((await decrypt(armored, key, path).catch(ignoreFailure)) !== undefined) return key;
+  return undefined;
+}
+
+/** Encrypts the file for another key, if it exists. @throws CastleError secrets/unreadable */
+export async function reencryptFile(path: string, identity: Secret, key: Secret): Promise<void> {
+  const armored = await readArmored(path);
+  if (armored !== undefined)
+    await writeFileAtomic(path, await encrypt(await decrypt(armored, identity, path), key));
 }

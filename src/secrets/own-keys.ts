@@ -2,9 +2,12 @@ import { createReadStream } from "node:fs";
 import { resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { CastleError } from "../errors/castle-error.ts";
+import { ignoreFailure } from "../errors/failure.ts";
 import { decodeText } from "../support/decode-text.ts";
 import type { Environment } from "../support/http.ts";
 import { Secret } from "../support/secret.ts";
+import { deriveRecipient } from "./age.ts";
+import { includesKey, joinKeys } from "./former-keys.ts";
 import { SOPS_KEY } from "./sops.ts";
 import type { SecretStore } from "./store.ts";
 
@@ -70,8 +73,7 @@ export function findKeys(text: string): readonly Secret[] {
 
 /** Undefined: the key is damaged. */
 async function toRecipient(key: Secret): Promise<string | undefined> {
-  const { identityToRecipient } = await import("age-encryption");
-  return identityToRecipient(key.reveal()).catch(() => undefined);
+  return deriveRecipient(key).catch(() => undefined);
 }
 
 /**
@@ -99,12 +101,21 @@ export async function listOwnRecipients(store: SecretStore): Promise<readonly st
   return recipients.filter((recipient) => recipient !== undefined);
 }
 
-/** The cluster's SOPS key and the user's own. */
+/** The cluster's SOPS key, the user's own, and replaced keys, for files that Flux does not read. */
 export async function readSopsKeys(store: Pick<SecretStore, "get">): Promise<readonly Secret[]> {
   const saved = [await store.get(SOPS_KEY), await store.get(OWN_KEYS)];
+  // A store that is offline fails for an entry that it never had.
+  for (const name of ["former-sops-keys", "former-age-identities"] as const)
+    saved.push(await store.get(name).catch(ignoreFailure));
   return saved.flatMap((keys) => findKeys(keys?.reveal() ?? ""));
 }
 
-async function readOwnKeys(store: SecretStore): Promise<readonly Secret[]> {
+export async function readOwnKeys(store: Pick<SecretStore, "get">): Promise<readonly Secret[]> {
   return findKeys((await store.get(OWN_KEYS))?.reveal() ?? "");
+}
+
+/** Stores cannot delete, and some reject an empty value. */
+export async function removeOwnKeys(store: SecretStore, keys: readonly Secret[]): Promise<void> {
+  const rest = (await readOwnKeys(store)).filter((key) => !includesKey(keys, key));
+  await store.put({ [OWN_KEYS]: rest.length === 0 ? new Secret("# none") : joinKeys(rest) });
 }

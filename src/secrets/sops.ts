@@ -1,3 +1,4 @@
+import { deriveRecipient } from "./age.ts";
 import type { SecretStore } from "./store.ts";
 
 /** The key that Flux uses to decrypt the user's Secrets. */
@@ -9,7 +10,5 @@ export const SOPS_KEY = "sops-age-key";
  */
 export async function sopsRecipient(store: Pick<SecretStore, "get">): Promise<string | undefined> {
   const identity = await store.get(SOPS_KEY);
-  if (identity === undefined) return undefined;
-  const { identityToRecipient } = await import("age-encryption");
-  return identityToRecipient(identity.reveal());
+  return identity && deriveRecipient(identity);
 }

@@ -16,9 +16,14 @@ export type SecretName =
   /** The user's value for ${NAME} and ${secret:NAME} in castle.yaml. */
   | `value-${string}`
   /** The cluster's identity before `rebuild --new-identity`, by the start of a hash. */
-  | `${typeof FORMER_PREFIX}${string}`;
+  | `${typeof FORMER_PREFIX}${string}`
+  /** The progress of `castle rotate`, by credential. Backups leave it out. */
+  | `${typeof PROGRESS_PREFIX}${string}`;
 
 const FORMER_PREFIX = "former-talos-secrets-";
+
+export const PROGRESS_PREFIX = "begun-rotation-";
+const PREFIXES = ["certificate-", "issuer-", "pull-", "value-", FORMER_PREFIX, PROGRESS_PREFIX];
 
 const SINGLE_NAMES = [
   "talos-secrets",
@@ -36,14 +41,15 @@ const SINGLE_NAMES = [
   "backup-credentials",
   "backup-settings",
   "external-volumes",
+  "ca-rotation",
+  "former-age-identities",
+  "former-sops-keys",
+  "former-volumes-keys",
 ] as const;
 
 /** A store may also contain other secrets, from a newer castle or from the user. */
 export function isSecretName(name: string): name is SecretName {
-  return (
-    ["certificate-", "issuer-", "pull-", "value-", FORMER_PREFIX].some((start) => name.startsWith(start)) ||
-    SINGLE_NAMES.some((single) => single === name)
-  );
+  return PREFIXES.some((start) => name.startsWith(start)) || SINGLE_NAMES.some((single) => single === name);
 }
 
 export type SecretValues = Readonly<Partial<Record<SecretName, Secret>>>;

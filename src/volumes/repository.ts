@@ -1,10 +1,11 @@
 import { createDecipheriv, randomBytes, scryptSync } from "node:crypto";
 import { z } from "zod";
-import { openBackup } from "../backup/archive.ts";
+import { type BackupPlace, openStoredBackup, readRotatedVolumesKey } from "../backup/rotated-secrets.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
 import { readBackups } from "../backup/stored-backups.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { ignoreFailure } from "../errors/failure.ts";
+import { addFormerKeys, includesKey, readFormerKeys } from "../secrets/former-keys.ts";
 import type { SecretStore } from "../secrets/store.ts";
 import { parseJson } from "../support/json.ts";
 import { Secret } from "../support/secret.ts";
@@ -19,20 +20,18 @@ export interface VolumeRepository {
   readonly podEndpoint?: string | undefined;
 }
 
-type RepositoryPlace = Pick<VolumeRepository, "storage" | "castle">;
-
 /**
  * Returns the repository's password, and creates it on first use. A store that was lost, or copied before the first
- * backup, gets it from a backup.
+ * backup, gets it from a backup. One that was copied before a rotation gets it from the rotation's record.
  * @throws CastleError backup/key, backup/place
  */
 export async function ensureVolumesKey(
   store: SecretStore,
-  place: RepositoryPlace,
+  place: BackupPlace,
   identity: Secret,
 ): Promise<Secret> {
   const stored = await store.get("volumes-key");
-  if (stored !== undefined) return stored;
+  if (stored !== undefined) return resolveVolumesKey(store, place, { stored, identity });
   const key = (await isInitialized(place))
     ? await recoverKey(place, identity)
     : new Secret(randomBytes(32).toString("hex"));
@@ -40,11 +39,48 @@ export async function ensureVolumesKey(
   return key;
 }
 
-async function recoverKey(place: RepositoryPlace, identity: Secret): Promise<Secret> {
+/** A rotation changes the password in one location, so the others keep a former one. */
+async function resolveVolumesKey(
+  store: SecretStore,
+  place: BackupPlace,
+  { stored, identity }: { readonly stored: Secret; readonly identity: Secret },
+): Promise<Secret> {
+  const former = await readFormerKeys(store, "former-volumes-keys");
+  const rotated = await readRotatedVolumesKey(place, identity);
+  const key = await selectKey(place, [stored, ...(rotated === undefined ? [] : [rotated]), ...former]);
+  if (!includesKey([stored, ...former], key)) await replaceVolumesKey(store, key);
+  return key;
+}
+
+export async function replaceVolumesKey(store: SecretStore, key: Secret): Promise<void> {
+  const stored = await store.get("volumes-key");
+  if (stored !== undefined && stored.reveal() !== key.reveal())
+    await addFormerKeys(store, "former-volumes-keys", [stored]);
+  await store.put({ "volumes-key": key });
+}
+
+/** The first key that opens the repository, or else the first of all. */
+export async function selectKey(place: BackupPlace, keys: readonly [Secret, ...Secret[]]): Promise<Secret> {
+  const files = keys.length === 1 ? [] : await readKeyFiles(place);
+  return keys.find((key) => files.some(({ opens }) => opens(key))) ?? keys[0];
+}
+
+/** The repository has one for each of its passwords. */
+export async function readKeyFiles(place: BackupPlace) {
+  return Promise.all(
+    (await listIds(place, "keys")).map(async (id) => {
+      const file = await place.storage.read(`${place.castle}.volumes/keys/${id}`);
+      return { id, opens: (key: Secret) => opensKeyFile(key, file) };
+    }),
+  );
+}
+
+async function recoverKey(place: BackupPlace, identity: Secret): Promise<Secret> {
   const { storage, castle } = place;
   for (const { name, volumes } of await readBackups(storage, castle)) {
     const sealed = volumes?.held[0] && (await storage.read(name));
-    const contents = sealed && (await openBackup(sealed, identity, name).catch(ignoreFailure));
+    const contents =
+      sealed && (await openStoredBackup({ storage, name }, sealed, identity).catch(ignoreFailure));
     const key = contents?.secrets.get("volumes-key");
     if (key !== undefined) return key;
   }
@@ -52,7 +88,7 @@ async function recoverKey(place: RepositoryPlace, identity: Secret): Promise<Sec
 }
 
 /** Its path or s3:// address. */
-export function describeRepository({ storage, castle }: RepositoryPlace): string {
+export function describeRepository({ storage, castle }: BackupPlace): string {
   return `${storage.description}/${castle}.volumes`;
 }
 
@@ -77,13 +113,24 @@ export function resticEnvironment(
   };
 }
 
-export async function isInitialized({ storage, castle }: RepositoryPlace): Promise<boolean> {
+/** For a restic on this machine, where the user's settings for another repository would take precedence. */
+export function localResticEnvironment(
+  repository: VolumeRepository,
+): Readonly<Record<string, string | Secret>> {
+  const unset = ["PASSWORD_FILE", "PASSWORD_COMMAND", "REPOSITORY_FILE", "KEY_HINT"].map((name) => [
+    `RESTIC_${name}`,
+    "",
+  ]);
+  return { ...Object.fromEntries(unset), ...resticEnvironment(repository) };
+}
+
+export async function isInitialized({ storage, castle }: BackupPlace): Promise<boolean> {
   return (await storage.read(`${castle}.volumes/config`)) !== undefined;
 }
 
 /** restic names these files by their IDs. */
 export async function listIds(
-  { storage, castle }: VolumeRepository,
+  { storage, castle }: BackupPlace,
   kind: "snapshots" | "keys" | "index" | "locks",
 ): Promise<readonly string[]> {
   const files = await storage.list(`${castle}.volumes/${kind}`);
@@ -101,8 +148,7 @@ export async function assertRepositoryOpens(
   const { storage, castle, key } = repository;
   if (!(await isInitialized(repository))) throw missingRepositoryError(repository);
   const read = (path: string) => storage.read(`${castle}.volumes/${path}`);
-  const keyFiles = await Promise.all((await listIds(repository, "keys")).map((id) => read(`keys/${id}`)));
-  if (!keyFiles.some((file) => opensKeyFile(key, file))) throw wrongKeyError(repository);
+  if (!(await readKeyFiles(repository)).some(({ opens }) => opens(key))) throw wrongKeyError(repository);
   for (const id of snapshots) {
     if (sha256((await read(`snapshots/${id}`)) ?? "") !== id) {
       throw damagedRepositoryError(repository, `snapshot ${id.slice(0, 8)} is missing or was changed`);
@@ -138,10 +184,10 @@ export function missingRepositoryError(repository: VolumeRepository): CastleErro
   });
 }
 
-export function wrongKeyError(repository: RepositoryPlace): CastleError {
+export function wrongKeyError(repository: BackupPlace): CastleError {
   return new CastleError("backup/key", {
     message: `The secret volumes-key does not open ${describeRepository(repository)}`,
-    hint: "it may belong to an earlier cluster with this name: move it away with its backups, or use another location (castle backup --to PLACE)",
+    hint: `after castle rotate volume-backup-key, ${repository.castle}.keys must be next to it. If it belongs to an earlier cluster with this name, move it away with its backups, or use another location (castle backup --to PLACE)`,
   });
 }
 

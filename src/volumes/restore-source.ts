@@ -4,9 +4,10 @@ import { findLastCopies } from "../backup/retention.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
 import type { StoredBackup } from "../backup/stored-backups.ts";
 import { CastleError } from "../errors/castle-error.ts";
+import { splitKeys } from "../secrets/former-keys.ts";
 import { formatBytes } from "../support/format.ts";
 import { volumePath } from "./layout.ts";
-import { assertRepositoryOpens, type VolumeRepository } from "./repository.ts";
+import { assertRepositoryOpens, selectKey, type VolumeRepository } from "./repository.ts";
 import { parseHeldClaim } from "./restore-plan.ts";
 
 /**
@@ -25,7 +26,12 @@ export async function openRestoreSource(
       hint: "castle backups lists the others",
     });
   }
-  const repository = { storage, castle: manifest.castle, key };
+  const place = { storage, castle: manifest.castle };
+  // A copy of the repository may be from before a rotation.
+  const repository = {
+    ...place,
+    key: await selectKey(place, [key, ...splitKeys(secrets.get("former-volumes-keys"))]),
+  };
   await assertRepositoryOpens(
     repository,
     volumes.map(({ snapshot }) => snapshot),

@@ -3,7 +3,7 @@ import type { BackupVolumes } from "../backup/contents.ts";
 import { backupFileName } from "../backup/file-name.ts";
 import { keepsAll, planRetention, type Retention } from "../backup/retention.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
-import { formatSidecars, readBackups, removeBackup } from "../backup/stored-backups.ts";
+import { formatSidecars, readBackups, removeBackup, storeVerified } from "../backup/stored-backups.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { isFailure } from "../errors/failure.ts";
 import { type Report, runStep } from "../journal/step.ts";
@@ -149,17 +149,6 @@ async function commit(
     },
   );
   return { name, bytes, volumes, removed: await applyRetention(target, draft.manifest.castle, origin, name) };
-}
-
-/** Reads the file back, so that broken storage is found now and not on the day of the restore. */
-async function storeVerified(storage: BackupStorage, name: string, content: Uint8Array): Promise<void> {
-  await storage.write(name, content);
-  const stored = await storage.read(name);
-  if (stored?.equals(content) === true) return;
-  throw new CastleError("backup/place", {
-    message: `${storage.description} did not store the backup correctly: ${name} ${stored === undefined ? "is missing" : "differs from what was written"}`,
-    hint: "choose another location: castle backup --to FOLDER",
-  });
 }
 
 /** @param written stays, even if another clock has dated a backup later */

@@ -1,5 +1,5 @@
-import { openBackup } from "../../backup/archive.ts";
 import type { HeldVolume } from "../../backup/contents.ts";
+import { openStoredBackup } from "../../backup/rotated-secrets.ts";
 import { type BackupLocation, findBackupFile, openBackupStorage, readBackup } from "../../context/backups.ts";
 import { changeCastle } from "../../context/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
@@ -102,10 +102,10 @@ async function openSource(
     from === undefined || from === "newest"
       ? await findNewest(context, name, present)
       : ((await findBackupFile(context, from)) ?? { storage: openBackupStorage(context), name: from });
-  const contents = await openBackup(
+  const contents = await openStoredBackup(
+    location,
     await readBackup(location),
     await loadUserIdentity(context, location.name),
-    location.name,
   );
   const { volumes, taken } = contents.manifest;
   const source = selectHeld(volumes?.held ?? [], name, present, location.name);

@@ -1,4 +1,4 @@
-import { openBackup } from "../../backup/archive.ts";
+import { openStoredBackup } from "../../backup/rotated-secrets.ts";
 import { readBackup } from "../backups.ts";
 import { inspectCastle } from "../change-castle.ts";
 import type { CastleContext } from "../context.ts";
@@ -58,7 +58,11 @@ export async function rehearseOnTwin(
       }));
     });
     const { name } = location;
-    const backup = await openBackup(await readBackup(location), await loadUserIdentity(own, name), name);
+    const backup = await openStoredBackup(
+      location,
+      await readBackup(location),
+      await loadUserIdentity(own, name),
+    );
     const nodes = spare === undefined ? castle.nodes : [...castle.nodes, spare];
     const options = {
       castle: createTwinSpec({ ...castle, nodes }, findReleases(plan.running)),

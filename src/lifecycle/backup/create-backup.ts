@@ -1,13 +1,14 @@
 import type { BackupStorage } from "../../backup/storage/storage.ts";
 import { type Retention, keepsAll, planRetention } from "../../backup/retention.ts";
+import { deriveRecipient } from "../../secrets/age.ts";
 import { listFileBytes } from "../../spec/values.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { type BackupDraft, deriveRecipient } from "../../backup/archive.ts";
+import type { BackupDraft } from "../../backup/archive.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
-import { type SecretStore, readAllSecrets } from "../../secrets/store.ts";
+import { PROGRESS_PREFIX, readAllSecrets, type SecretStore } from "../../secrets/store.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { getVersion } from "../../talos/machine.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
@@ -26,7 +27,7 @@ import { completeBackups } from "../../backup/complete-backups.ts";
 import { isSameOrigin, nameHypervisor } from "../../backup/origin.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { readComponentImages, versionOfImage } from "../../talos/component-images.ts";
-import { readSavedProtection } from "./protection.ts";
+import { assertCurrentIdentity, listFormerRecipients, readSavedProtection } from "./protection.ts";
 
 /** What a backup needs. */
 export interface BackupRun
@@ -143,9 +144,14 @@ async function writeWithVolumes(
 }
 
 /** Whoever can read the scheduled backups can read this one too. */
-async function listRecipients({ identity, store }: BackupRun): Promise<string> {
+export async function listRecipients({
+  identity,
+  store,
+}: Pick<BackupRun, "identity" | "store">): Promise<string> {
   const saved = (await readSavedProtection(store))?.recipient.split(" ") ?? [];
-  return [...new Set([...saved, await deriveRecipient(identity)])].join(" ");
+  const own = await deriveRecipient(identity);
+  assertCurrentIdentity(own, await listFormerRecipients(store));
+  return [...new Set([...saved, own])].join(" ");
 }
 
 /** Names of the backups that the retention rules would delete if a backup were taken now. */
@@ -181,7 +187,9 @@ export async function previewRetention(
 }
 
 export async function readSecrets(store: SecretStore): Promise<Map<string, Secret>> {
-  const values = Object.entries(await readAllSecrets(store));
+  const values = Object.entries(await readAllSecrets(store)).filter(
+    ([name]) => !name.startsWith(PROGRESS_PREFIX),
+  );
   return new Map(values.flatMap(([name, value]) => (value === undefined ? [] : [[name, value] as const])));
 }
 

@@ -26,7 +26,7 @@ import type { CastleRun } from "../castle-run.ts";
 import { reachFromPods } from "../infrastructure.ts";
 import { readSecrets } from "./create-backup.ts";
 import { nameHypervisor } from "../../backup/origin.ts";
-import { type Protection, saveProtection, SCHEDULE_SECRET } from "./protection.ts";
+import { listFormerRecipients, type Protection, saveProtection, SCHEDULE_SECRET } from "./protection.ts";
 
 interface ScheduleInputs {
   /** The text of castle.yaml. */
@@ -111,6 +111,7 @@ async function buildSettings(
     ...(await planProtection(run, access)),
     hypervisor: nameHypervisor(castle),
     recipient,
+    formerRecipients: await listFormerRecipients(run.store),
     volumesKey: volumesKey?.reveal(),
     controlPlanes: controlPlanes(castle).map(({ name, address }) => ({ name, address })),
     storageNodes,

@@ -1,8 +1,11 @@
 import { keepsAll } from "../../backup/retention.ts";
 import { z } from "zod";
+import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { Secrets } from "../../kubernetes/model/core.ts";
 import { find } from "../../kubernetes/model/read.ts";
+import { deriveRecipient } from "../../secrets/age.ts";
+import { readFormerKeys } from "../../secrets/former-keys.ts";
 import type { SecretStore } from "../../secrets/store.ts";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
@@ -12,7 +15,13 @@ import { SCHEDULE_NAME } from "../../volumes/schedule/status.ts";
 
 export const SCHEDULE_SECRET = { namespace: STORAGE_NAMESPACE, name: SCHEDULE_NAME };
 
-const protectionShape = settingsShape.pick({ place: true, s3: true, retention: true, recipient: true });
+const protectionShape = settingsShape.pick({
+  place: true,
+  s3: true,
+  retention: true,
+  recipient: true,
+  formerRecipients: true,
+});
 
 /** The settings of a schedule that decide who can read its backups, where they go, and how long they are kept. */
 export type Protection = z.infer<typeof protectionShape>;
@@ -48,6 +57,19 @@ export function saveProtection(
     "backup-settings": new Secret(
       JSON.stringify(protection === undefined ? {} : protectionShape.parse(protection)),
     ),
+  });
+}
+
+export async function listFormerRecipients(store: SecretStore): Promise<string[]> {
+  return Promise.all((await readFormerKeys(store, "former-age-identities")).map(deriveRecipient));
+}
+
+/** Keeps a machine that has missed a rotation from encrypting backups for the old key. @throws CastleError secrets/identity */
+export function assertCurrentIdentity(own: string, former: readonly string[] = []): void {
+  if (!former.includes(own)) return;
+  throw new CastleError("secrets/identity", {
+    message: `This machine uses the age identity ${own}, which castle rotate age-identity has replaced`,
+    hint: 'get the new identity file and update this checkout; see "Update other machines" in docs/rotation.md',
   });
 }
 

@@ -3,7 +3,7 @@ import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import { siteIssuer } from "../../platform/issuers.ts";
 import { SITE_CERTIFICATE, siteNamespace } from "../../platform/site-names.ts";
 import { SOPS_SECRET } from "../../platform/flux-sync.ts";
-import { OWN_KEYS } from "../../secrets/own-keys.ts";
+import { OWN_KEYS, readOwnKeys } from "../../secrets/own-keys.ts";
 import { SOPS_KEY } from "../../secrets/sops.ts";
 import type { SecretName } from "../../secrets/store.ts";
 import type { Secret } from "../../support/secret.ts";
@@ -62,7 +62,8 @@ async function sopsKey(
   api: KubernetesApi,
 ): Promise<readonly ComparedSecret[]> {
   const live = await readFluxSecret(api, SOPS_SECRET, signal);
-  const hasOwn = (await store.list()).some(({ name }) => name === OWN_KEYS);
+  const hasOwn =
+    (await store.list()).some(({ name }) => name === OWN_KEYS) && (await readOwnKeys(store)).length > 0;
   return Promise.all(
     (hasOwn ? ([SOPS_KEY, OWN_KEYS] as const) : ([SOPS_KEY] as const)).map(async (name) => ({
       name,

@@ -6,7 +6,9 @@ import { tryFind } from "../../kubernetes/model/read.ts";
 import type { KubernetesObject } from "../../kubernetes/object.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import { SOPS_SECRET } from "../../platform/flux-sync.ts";
-import { addOwnKeys, findKeys, OWN_KEYS } from "../../secrets/own-keys.ts";
+import { generateKey } from "../../secrets/age.ts";
+import { includesKey, joinKeys, readFormerKeys } from "../../secrets/former-keys.ts";
+import { addOwnKeys, findKeys, OWN_KEYS, readOwnKeys } from "../../secrets/own-keys.ts";
 import { SOPS_KEY } from "../../secrets/sops.ts";
 import { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -19,11 +21,11 @@ export type KeysRun = Pick<CastleRun, "castle" | "infrastructure" | "store" | "s
 
 /** The Secret with the age keys that Flux decrypts with. */
 export async function buildSopsSecret(store: CastleRun["store"]): Promise<KubernetesObject> {
-  const [identity, own] = await Promise.all([ensureSopsIdentity(store), store.get(OWN_KEYS)]);
+  const [identity, own] = await Promise.all([ensureSopsIdentity(store), readOwnKeys(store)]);
   const place = { namespace: FLUX_NAMESPACE, name: SOPS_SECRET };
   const secret = ownSecret(place, {
     [SOPS_ENTRIES[SOPS_KEY]]: identity.reveal(),
-    ...(own === undefined ? {} : { [SOPS_ENTRIES[OWN_KEYS]]: own.reveal() }),
+    ...(own.length === 0 ? {} : { [SOPS_ENTRIES[OWN_KEYS]]: joinKeys(own).reveal() }),
   });
   const metadata = {
     ...place,
@@ -42,8 +44,7 @@ export async function buildSopsSecret(store: CastleRun["store"]): Promise<Kubern
 async function ensureSopsIdentity(store: CastleRun["store"]): Promise<Secret> {
   const saved = await store.get(SOPS_KEY);
   if (saved !== undefined) return saved;
-  const { generateIdentity } = await import("age-encryption");
-  const created = new Secret(await generateIdentity());
+  const created = await generateKey();
   await store.put({ [SOPS_KEY]: created });
   return created;
 }
@@ -55,7 +56,12 @@ export async function saveClusterKeys(run: KeysRun): Promise<void> {
   const keys = Object.entries(entries ?? {}).flatMap(([name, text]) =>
     name.endsWith(".agekey") ? findKeys(text) : [],
   );
-  await saveOwnKeys(run, keys);
+  // A restored etcd has the keys from the time of its backup.
+  const former = keys.length === 0 ? [] : await readFormerKeys(run.store, "former-sops-keys");
+  await saveOwnKeys(
+    run,
+    keys.filter((key) => !includesKey(former, key)),
+  );
 }
 
 /** Reports the keys that are new in the store. */

@@ -34,6 +34,8 @@ export const settingsShape = z.object({
   retention: z.object({ count: z.int().exactOptional(), days: z.int().exactOptional() }),
   /** One or more, separated by spaces. */
   recipient: z.string(),
+  /** Those that a rotation has replaced. */
+  formerRecipients: z.array(z.string()).optional(),
   hypervisor: z.string().default(""),
   volumesKey: z.string().optional(),
   controlPlanes: z.array(z.object({ name: z.string(), address: z.string() })),

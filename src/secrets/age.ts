@@ -1,0 +1,30 @@
+import { Secret } from "../support/secret.ts";
+import { splitKeys } from "./former-keys.ts";
+
+/*
+ * An identity is one or more age keys, one on each line. All of them decrypt, and the first one encrypts.
+ */
+
+/** The public half of an identity: it encrypts, but cannot decrypt. */
+export async function deriveRecipient(identity: Secret): Promise<string> {
+  return (await import("age-encryption")).identityToRecipient(splitKeys(identity)[0]?.reveal() ?? "");
+}
+
+export async function generateKey(): Promise<Secret> {
+  return new Secret(await (await import("age-encryption")).generateIdentity());
+}
+
+/** @param recipient one or more, separated by spaces */
+export async function encryptAge(content: string | Uint8Array, recipient: string): Promise<Uint8Array> {
+  const encrypter = new (await import("age-encryption")).Encrypter();
+  for (const one of recipient.split(" ")) encrypter.addRecipient(one);
+  return encrypter.encrypt(content);
+}
+
+/** @throws Error if no key fits, or the content is damaged */
+export async function decryptAge(encrypted: Uint8Array, identity: Secret): Promise<Buffer> {
+  const decrypter = new (await import("age-encryption")).Decrypter();
+  for (const key of splitKeys(identity)) decrypter.addIdentity(key.reveal());
+  const { buffer, byteOffset, byteLength } = await decrypter.decrypt(encrypted);
+  return Buffer.from(buffer, byteOffset, byteLength);
+}
