@@ -36,6 +36,13 @@ export function warnOfHiddenFiles(paths: readonly string[]): readonly string[] {
   return [`Hidden files are not served and were left out: ${formatPaths(paths.toSorted())}`];
 }
 
+export function warnOfSimilarFolders(paths: readonly string[]): readonly string[] {
+  if (paths.length === 0) return [];
+  return [
+    `These folders differ only in case, so a build on macOS would merge them: ${formatPaths(paths.toSorted())}`,
+  ];
+}
+
 /** Files at the top of a repository for Git, people and other builders. */
 export const REPOSITORY_FILES: ReadonlySet<string> = new Set([
   ".dockerignore",

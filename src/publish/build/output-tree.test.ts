@@ -175,10 +175,26 @@ describe("the check for unsafe files in the output", () => {
     expect(refusal().message).toContain("tool (is setuid or setgid)");
   });
 
-  it("refuses names that differ in case only, of folders as well", async () => {
-    await put("Posts/a.html", "x");
-    await put("posts/b.html", "x");
+  it.each([
+    ["Logo.png", "logo.png"],
+    ["Posts/a.html", "posts/a.html"],
+    ["Posts", "posts/a.html"],
+  ])("refuses the file %s beside %s", async (one, other) => {
+    await put(one, "x");
+    await put(other, "x");
     expect(refusal()).toMatchObject({ code: "build/case-collision" });
+  });
+
+  it("publishes folders that differ only in case, with a warning", async () => {
+    await put("en/Talks/2025/slides.pdf", "x");
+    await put("en/talks/2025/index.html", "x");
+    const { files, warnings } = readOutput({ folder, machinePaths: [] });
+    expect(files.map(({ path }) => path)).toEqual([
+      "en/Talks/2025/slides.pdf",
+      "en/talks/2025/index.html",
+      "index.html",
+    ]);
+    expect(warnings).toEqual([expect.stringMatching(/only in case.*: en\/Talks, en\/talks$/)]);
   });
 
   it("accepts a redirect page whose path differs from its target only in case", async () => {
@@ -191,7 +207,7 @@ describe("the check for unsafe files in the output", () => {
   });
 
   it("detects names that differ only in Unicode normalization", () => {
-    expect(findCollisions(["caf\u00e9.html", "cafe\u0301.html", "tea.html"])).toHaveLength(1);
+    expect(findCollisions(["caf\u00e9.html", "cafe\u0301.html", "tea.html"]).faults).toHaveLength(1);
   });
 });
 

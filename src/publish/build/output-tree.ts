@@ -6,7 +6,7 @@ import { sha1 } from "../../support/sha1.ts";
 import { sha256 } from "../../support/sha256.ts";
 import { sniffMediaType } from "../pack/media-types.ts";
 import type { ReleaseFile } from "../release.ts";
-import { isIgnoredFile, warnOfHiddenFiles } from "./output-rules.ts";
+import { isIgnoredFile, warnOfHiddenFiles, warnOfSimilarFolders } from "./output-rules.ts";
 import { findSecrets, hasCredentialName, SECRET_FILE_RULE } from "./secret-rules.ts";
 
 export interface OutputFile extends ReleaseFile {
@@ -22,7 +22,7 @@ export interface OutputTree {
   readonly files: readonly OutputFile[];
   /** Links with a target inside the site. */
   readonly links: readonly { readonly path: string; readonly target: string }[];
-  /** Warnings about files that were left out. */
+  /** Warnings about files that were left out, and about folders that differ only in case. */
   readonly warnings: readonly string[];
 }
 
@@ -63,14 +63,18 @@ export function readOutput(options: OutputOptions): OutputTree {
   });
   // A redirect may differ from its target in case only: both lead to the same page.
   const own = found.files.filter((path) => !redirects.has(path));
-  found.faults.push(...findCollisions([...own, ...found.links.map(({ path }) => path)]));
+  const { faults, folders } = findCollisions([...own, ...found.links.map(({ path }) => path)]);
+  found.faults.push(...faults);
   const [first, ...others] = found.faults.toSorted((a, b) => byBytes(a.path, b.path));
   if (first !== undefined) throw outputError([first, ...others]);
   return {
     folder,
     files: files.toSorted(byPath),
     links: found.links.toSorted(byPath),
-    warnings: warnOfHiddenFiles(found.hidden.filter((path) => !isIgnoredFile(posix.basename(path)))),
+    warnings: [
+      ...warnOfHiddenFiles(found.hidden.filter((path) => !isIgnoredFile(posix.basename(path)))),
+      ...warnOfSimilarFolders(folders),
+    ],
   };
 }
 
@@ -184,28 +188,33 @@ function addLink(folder: string, path: string, { links, faults }: FoundOutput): 
   }
 }
 
-/** Finds names that differ in case only, also of folders: some file systems cannot hold both. */
-export function findCollisions(paths: readonly string[]): OutputFault[] {
+/**
+ * Finds names that differ only in case. Where the file system ignores case, a build would overwrite such a file, which
+ * is a fault. Such folders would only be merged.
+ */
+export function findCollisions(paths: readonly string[]): { faults: OutputFault[]; folders: string[] } {
+  const files = new Set(paths);
   const seen = new Map<string, string>();
   const faults = new Map<string, OutputFault>();
+  const folders = new Set<string>();
   for (const path of paths) {
     const parts = path.split("/");
     for (let length = 1; length <= parts.length; length += 1) {
       const name = parts.slice(0, length).join("/");
       const folded = name.normalize("NFC").toLowerCase();
-      const other = seen.get(folded);
-      if (other === undefined) seen.set(folded, name);
-      else if (other !== name) {
+      const other = seen.get(folded) ?? name;
+      seen.set(folded, other);
+      if (other === name) continue;
+      if (files.has(name) || files.has(other))
         faults.set(name, {
           code: "build/case-collision",
           path: name,
           why: `differs from ${other} only in case`,
         });
-        break;
-      }
+      else if (posix.basename(other) !== posix.basename(name)) folders.add(other).add(name);
     }
   }
-  return [...faults.values()];
+  return { faults: [...faults.values()], folders: [...folders] };
 }
 
 function byPath(a: { readonly path: string }, b: { readonly path: string }): number {
