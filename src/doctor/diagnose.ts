@@ -19,6 +19,7 @@ import { kubeletEnded } from "./diseases/kubelet-ended.ts";
 import { loadBalancerAddress } from "./diseases/load-balancer-address.ts";
 import { loadBalancerSilent } from "./diseases/load-balancer-silent.ts";
 import { missingConfig } from "./diseases/missing-config.ts";
+import { missingExtension } from "./diseases/missing-extension.ts";
 import { missingIssuer } from "./diseases/missing-issuer.ts";
 import { missingNamespace } from "./diseases/missing-namespace.ts";
 import { outOfMemory } from "./diseases/out-of-memory.ts";
@@ -76,6 +77,7 @@ export const diseases: readonly Disease[] = [
   fluxReference,
   fluxVariable,
   missingNamespace,
+  missingExtension,
   ...applicationDiseases,
   poolClash,
   poolReference,

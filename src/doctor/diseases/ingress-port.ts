@@ -4,6 +4,7 @@ import { selectMap, selectString } from "../manifests/fields.ts";
 import { fluxObjects } from "../manifests/flux-objects.ts";
 import type { Manifest } from "../manifests/manifest.ts";
 import { objectName } from "../manifests/manifest.ts";
+import { mayBePartial } from "../manifests/partial-objects.ts";
 import { type ServiceObject, services } from "../manifests/services.ts";
 import { isVariable } from "../manifests/variables.ts";
 import { editCommand } from "../remedy.ts";
@@ -86,6 +87,7 @@ function wrongPortDiagnosis(
   const { service: name, namespace, port } = backend;
   // An ExternalName Service accepts any port, listed or not.
   if (port === undefined || service.type === "ExternalName" || service.hasUnreadablePorts) return [];
+  if (input.at === undefined && mayBePartial(service.manifest)) return [];
   const fits = ({ port: number, name: text }: ServiceObject["ports"][number]) =>
     number === port || (!isGatewayRoute(manifest) && (text === port || `${number}` === port));
   // With use-annotation, the AWS controller reads the backend from an annotation.

@@ -1,13 +1,14 @@
 import type { DiagnosisBody, Disease } from "../disease.ts";
-import { isTrue, selectString, selectStrings } from "../manifests/fields.ts";
+import { selectString, selectStrings } from "../manifests/fields.ts";
 import { isLegacyKustomization } from "../manifests/flux-objects.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
 import {
-  type Inventory,
   checkFiles,
   findFluxApp,
+  type Inventory,
   isKustomization,
   isSuspended,
+  listImplicitNamespaces,
   locate,
   readNamespace,
 } from "../references/inventory.ts";
@@ -113,20 +114,4 @@ function listUsedNamespaces({ kind, body }: Manifest): readonly string[] {
     ...selectStrings(body, "metadata.namespace"),
     ...(installsHere ? selectStrings(body, "spec.targetNamespace") : []),
   ];
-}
-
-/** Namespaces that Helm or Argo CD creates on demand. */
-function listImplicitNamespaces({ body, namespace, appliedBy }: Manifest): readonly string[] {
-  if (isTrue(body, "spec.install.createNamespace") || isTrue(body, "spec.createNamespace"))
-    return selectStrings(body, "spec.targetNamespace");
-  return [
-    ...(createsDestination(body) ? selectStrings(body, "spec.destination.namespace") : []),
-    ...(createsDestination(appliedBy?.body) ? [namespace] : []),
-  ];
-}
-
-function createsDestination(app: unknown): boolean {
-  return ["spec", "spec.template.spec"].some((spec) =>
-    selectStrings(app, `${spec}.syncPolicy.syncOptions`).includes("CreateNamespace=true"),
-  );
 }

@@ -3,16 +3,19 @@ import { findCondition } from "../../kubernetes/model/meta.ts";
 import { countPods } from "../../kubernetes/model/rollout.ts";
 import { Jobs, WORKLOAD_KINDS } from "../../kubernetes/model/workload.ts";
 import { measureAge } from "../age.ts";
+import { findChartNeeds } from "../chart-needs.ts";
 import type { DiagnosisBody, Disease, DoctorInput } from "../disease.ts";
+import { listChartReleases } from "../manifests/chart-releases.ts";
 import { indexWarnings } from "../manifests/events.ts";
 import { selectMap, selectValues } from "../manifests/fields.ts";
 import { parseObject } from "../manifests/live-objects.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
+import { mayBePartial } from "../manifests/partial-objects.ts";
 import { podTemplates } from "../manifests/pods.ts";
-import { isSuspended, locate } from "../references/inventory.ts";
+import { isSuspended, locate, readNamespace } from "../references/inventory.ts";
 import { indexPolicies } from "../references/pod-admission.ts";
 import { findViolations } from "../references/pod-standards.ts";
-import { editCommand } from "../remedy.ts";
+import { editCommand, openCommand } from "../remedy.ts";
 
 const DENIED = /violates PodSecurity "([^"]+)": (.*)/s;
 const WORKLOADS: ReadonlySet<string> = new Set(["Deployment", "DaemonSet", "StatefulSet", "Job"]);
@@ -29,7 +32,7 @@ export const podSecurity: Disease = {
   title: "Pod Security rejects a workload's pods",
   requiredKinds: ["Deployment", "DaemonSet", "StatefulSet", "Event"],
   diagnose: (input) => {
-    if (input.at === undefined) return diagnoseFiles(input);
+    if (input.at === undefined) return [...diagnoseTemplates(input), ...diagnoseCharts(input)];
     const findWarnings = indexWarnings(input.manifests);
     return input.manifests
       .filter(({ kind }) => WORKLOADS.has(kind))
@@ -52,14 +55,16 @@ export const podSecurity: Disease = {
   },
 };
 
-function diagnoseFiles(input: DoctorInput): readonly DiagnosisBody[] {
+function diagnoseTemplates(input: DoctorInput): readonly DiagnosisBody[] {
   const findPolicy = indexPolicies(input);
   return podTemplates(input.manifests).flatMap(({ manifest }): DiagnosisBody[] => {
-    const policy = findPolicy(manifest);
+    const policy = findPolicy(readNamespace(manifest), manifest.appliedBy);
     if (policy === undefined) return [];
+    // The existing object may have the settings that restricted requires.
+    const level = mayBePartial(manifest) ? "baseline" : policy.level;
     const { kind, body, namespace } = manifest;
     const path = kind === "CronJob" ? "spec.jobTemplate.spec.template" : "spec.template";
-    const violations = findViolations(kind === "Pod" ? body : selectMap(body, path), policy);
+    const violations = findViolations(kind === "Pod" ? body : selectMap(body, path), { ...policy, level });
     if (violations.length === 0) return [];
     const isIdle = isSuspended(manifest) || selectValues(body, "spec.replicas").includes(0);
     return [
@@ -71,6 +76,32 @@ function diagnoseFiles(input: DoctorInput): readonly DiagnosisBody[] {
       },
     ];
   });
+}
+
+function diagnoseCharts(input: DoctorInput): readonly DiagnosisBody[] {
+  const findPolicy = indexPolicies(input);
+  return listChartReleases(input).flatMap(
+    ({ chart, namespace, values, manifest, object, origin }): DiagnosisBody[] => {
+      const needs = findChartNeeds(chart, values);
+      const policy = needs && findPolicy(namespace, manifest?.appliedBy);
+      if (needs === undefined || policy === undefined) return [];
+      // Values in other files may turn the pods off.
+      const isCertain =
+        policy.isCertain && needs.switch === undefined && !(manifest && isSuspended(manifest));
+      const alternative =
+        needs.switch === undefined ? "" : `, or set the chart's value ${needs.switch} to false`;
+      return [
+        {
+          severity: isCertain ? "critical" : "warning",
+          object,
+          message: `the chart needs Pod Security "privileged", but namespace ${namespace} enforces "${policy.level}"`,
+          evidence: [`${origin}: chart ${chart}: ${needs.reason}`, policy.evidence],
+          fix: `label namespace ${namespace} with pod-security.kubernetes.io/enforce: privileged${alternative}`,
+          command: openCommand(policy.origin ?? origin),
+        },
+      ];
+    },
+  );
 }
 
 /** A Deployment has the error in a condition. Other workloads have events, which outlast the error. */

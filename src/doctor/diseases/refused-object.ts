@@ -1,5 +1,6 @@
 import type { Disease, DiagnosisBody, DoctorInput } from "../disease.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
+import { mayBePartial } from "../manifests/partial-objects.ts";
 import { isVariable } from "../manifests/variables.ts";
 import { editCommand } from "../remedy.ts";
 import { listLeaves, textOf } from "../repository/objects.ts";
@@ -71,7 +72,7 @@ function checkManifest(
   const rules = found.some(isTypeError) ? [] : addReason("rule", checkObjectRules(manifest));
   const mismatches = [...found, ...rules]
     .filter(({ path }, index, all) => all.findIndex((one) => one.path === path) === index)
-    .filter((one) => !mayBePatched(input, manifest, one));
+    .filter((one) => !mayBePatched(input, manifest, one) && !(isOmission(one) && mayBePartial(manifest)));
   const rejected = mismatches.filter(
     (one) => isRejected(one, manifest, basis) && !isPlaceholder(manifest, one),
   );
@@ -96,6 +97,14 @@ function checkManifest(
       },
     ),
   ];
+}
+
+/** Whether the fields of an existing object can resolve a mismatch. They cannot supply the key of a list item. */
+function isOmission({ path, message }: Mismatch): boolean {
+  if (message === "is required") return !/^metadata\.|\]\.(?:name|containerPort|port|mountPath)$/.test(path);
+  return /^(?:is required when|needs |must not be empty|the pod has no volume)|(?:no such label|is not set)$/.test(
+    message,
+  );
 }
 
 /** Whether a parent that was not built with the object may add a missing field. */

@@ -1,5 +1,6 @@
 import type { DoctorInput, Disease, DiagnosisBody } from "../disease.ts";
 import { endpointsOf } from "../manifests/endpoints.ts";
+import { mayBePartial } from "../manifests/partial-objects.ts";
 import { type PodTemplate, podTemplates } from "../manifests/pods.ts";
 import { type ServiceObject, podsOf, services } from "../manifests/services.ts";
 import { isVariable } from "../manifests/variables.ts";
@@ -64,6 +65,7 @@ function isProved(
   const texts = [...Object.entries(selector), ...Object.entries(labels)].flat();
   return (
     nearMatch.name === manifest.name &&
+    !mayBePartial(nearMatch) &&
     !isVariable(texts.join(" ")) &&
     findUnseenObjects(input, manifest.namespace).length === 0
   );

@@ -1,4 +1,5 @@
 import type { DoctorInput, Disease, DiagnosisBody } from "../disease.ts";
+import { mayBePartial } from "../manifests/partial-objects.ts";
 import { isStillOpening, traceHops } from "../open-ports.ts";
 import type { Endpoint } from "../manifests/endpoints.ts";
 import { type PodTemplate, listDeclaredPorts, podTemplates } from "../manifests/pods.ts";
@@ -129,6 +130,7 @@ function checkDeclaredPorts(
     );
   const isNamed = typeof targetPort === "string";
   if (isNamed && pods.some(has)) return [];
+  if (input.at === undefined && pods.some(({ manifest }) => mayBePartial(manifest))) return [];
   const lacking = pods.filter((pod) => !has(pod) && (isNamed || listDeclaredPorts(pod).length > 0));
   const [first] = lacking;
   if (first === undefined) return [];

@@ -1,6 +1,6 @@
 import { APPS } from "../../platform/app-names.ts";
 import type { DiagnosisBody, DoctorInput } from "../disease.ts";
-import { isTrue, selectString } from "../manifests/fields.ts";
+import { isTrue, selectString, selectStrings } from "../manifests/fields.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
 import { openCommand } from "../remedy.ts";
 
@@ -65,4 +65,20 @@ export function locate(manifest: Manifest, detail: string, more: readonly string
     evidence: [`${manifest.origin}: ${detail}`, ...more],
     command: openCommand(manifest.origin),
   };
+}
+
+/** Namespaces that Helm or Argo CD creates on demand. */
+export function listImplicitNamespaces({ body, namespace, appliedBy }: Manifest): readonly string[] {
+  if (isTrue(body, "spec.install.createNamespace") || isTrue(body, "spec.createNamespace"))
+    return selectStrings(body, "spec.targetNamespace");
+  return [
+    ...(createsDestination(body) ? selectStrings(body, "spec.destination.namespace") : []),
+    ...(createsDestination(appliedBy?.body) ? [namespace] : []),
+  ];
+}
+
+function createsDestination(app: unknown): boolean {
+  return ["spec", "spec.template.spec"].some((spec) =>
+    selectStrings(app, `${spec}.syncPolicy.syncOptions`).includes("CreateNamespace=true"),
+  );
 }

@@ -1,7 +1,7 @@
 import type { DoctorInput } from "../disease.ts";
 import { selectMap, selectString, selectStrings, selectValues } from "../manifests/fields.ts";
 import type { Manifest } from "../manifests/manifest.ts";
-import { readNamespace } from "./inventory.ts";
+import { listImplicitNamespaces } from "./inventory.ts";
 import type { Policy } from "./pod-standards.ts";
 
 const ENFORCE = "pod-security.kubernetes.io/enforce";
@@ -9,13 +9,17 @@ const ENFORCE = "pod-security.kubernetes.io/enforce";
 export interface EnforcedPolicy extends Policy {
   /** Where the level comes from. */
   readonly evidence: string;
+  /** FILE:LINE of the label. */
+  readonly origin?: string;
   /** False if a machine config, a mutating policy or a second Namespace manifest may change the outcome. */
   readonly isCertain: boolean;
 }
 
-/** @returns a lookup for the Pod Security level that the files enforce on a workload */
-export function indexPolicies(input: DoctorInput): (workload: Manifest) => EnforcedPolicy | undefined {
-  const { manifests, roots = [] } = input;
+/** @returns a lookup for the Pod Security level that the files enforce in a namespace, on what `app` deploys */
+export function indexPolicies(
+  input: DoctorInput,
+): (namespace: string | undefined, app: Manifest | undefined) => EnforcedPolicy | undefined {
+  const { manifests, roots = [], elsewhere = [] } = input;
   const mayMutate = manifests.some(
     ({ kind, body }) =>
       /^(?:Assign|Mutating(?:Admission)?Policy)$/.test(kind) ||
@@ -23,8 +27,10 @@ export function indexPolicies(input: DoctorInput): (workload: Manifest) => Enfor
   );
   const sources = [...manifests, ...roots].flatMap(readNamespaceLabels);
   let hasDefault: boolean | undefined;
-  return (workload) => {
-    const namespace = readNamespace(workload);
+  const unlabeled = new Set(["default", ...manifests.flatMap(listImplicitNamespaces)]);
+  for (const { name } of elsewhere.flatMap(readNamespaceLabels))
+    if (name !== "default") unlabeled.delete(name);
+  return (namespace, app) => {
     // Talos exempts kube-system.
     if (namespace === undefined || namespace === "kube-system") return undefined;
     const own = sources.filter(({ name }) => name === namespace);
@@ -38,14 +44,15 @@ export function indexPolicies(input: DoctorInput): (workload: Manifest) => Enfor
       return {
         level,
         minor,
+        origin,
         evidence: `${origin}: ${ENFORCE}=${level}`,
         isCertain: !mayMutate && labeled.length === own.length,
       };
     }
-    if (own.length === 0 && namespace !== "default") return undefined;
+    if (own.length === 0 && !unlabeled.has(namespace)) return undefined;
     hasDefault ??= hasTalosDefault(input);
     // An ApplicationSet template may add the label.
-    if (!hasDefault || JSON.stringify(workload.appliedBy?.body ?? {}).includes(ENFORCE)) return undefined;
+    if (!hasDefault || JSON.stringify(app?.body ?? {}).includes(ENFORCE)) return undefined;
     const evidence = `namespace ${namespace} has no ${ENFORCE} label, and Talos enforces baseline by default`;
     return { level: "baseline", minor: Infinity, evidence, isCertain: false };
   };
@@ -74,6 +81,6 @@ function hasTalosDefault({ manifests, repository }: DoctorInput): boolean {
   return isTalos && !/admissionControl(?!ler)/i.test(JSON.stringify(documents));
 }
 
-function isCastleFile(body: unknown): boolean {
+export function isCastleFile(body: unknown): boolean {
   return selectValues(body, "hypervisor").length > 0;
 }

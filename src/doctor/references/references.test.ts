@@ -1,36 +1,6 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
-import { diagnose } from "../diagnose.ts";
-import { readPath } from "../repository/read.ts";
+import { test } from "vitest";
+import { type Case, define, expectFinding, type Files, plain } from "../../../test/fixtures/doctor-cases.ts";
 
-type Files = Readonly<Record<string, string>>;
-/** A title, the files, and a pattern for the only finding. Without a pattern, there must be none. */
-type Case = readonly [string, Files, RegExp?];
-
-async function expectFinding(rule: string, [, files, pattern]: Case) {
-  const folder = mkdtempSync(join(tmpdir(), "castle-references-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  for (const [name, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(folder, name)), { recursive: true });
-    writeFileSync(join(folder, name), text);
-  }
-  const { charts, diagnoses, unread } = await readPath(".", folder);
-  expect([...diagnoses, ...unread]).toEqual([]);
-  const found = charts.flatMap(diagnose).filter(({ disease }) => disease === rule);
-  expect(found.map((one) => `${one.severity} ${one.message} ${one.evidence.join()} ${one.fix}`)).toEqual(
-    [pattern ?? []].flat().map((one) => expect.stringMatching(one)),
-  );
-}
-
-const define =
-  (apiVersion: string, kind: string, field = "spec") =>
-  (id: string, content = "", metadata = "") => {
-    const [name, namespace] = id.split("/").reverse();
-    const head = `name: ${name}, ${namespace === undefined ? "" : `namespace: ${namespace}, `}${metadata}`;
-    return `---\napiVersion: ${apiVersion}\nkind: ${kind}\nmetadata: {${head}}\n${field}: {${content}}\n`;
-  };
 const kustomization = define("kustomize.toolkit.fluxcd.io/v1", "Kustomization");
 const release = define("helm.toolkit.fluxcd.io/v2", "HelmRelease");
 const oci = define("source.toolkit.fluxcd.io/v1", "OCIRepository");
@@ -46,7 +16,6 @@ const app = (name: string, spec = "") =>
     `flux-system/${name}`,
     `path: ./${name}, sourceRef: {kind: GitRepository, name: flux-system}, ${spec}`,
   );
-const plain = (...objects: string[]): Files => ({ "all.yaml": objects.join("") });
 /** A bootstrapped cluster with the apps `mail` and `infra`. */
 const flux = (mail: string, spec = "", infra = ""): Files => ({
   "root/apps.yaml": app("root") + app("mail", spec) + app("infra"),

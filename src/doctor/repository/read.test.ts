@@ -174,6 +174,21 @@ test("Helm charts are reported as not checked, and a plugin's kustomization is b
   expect(found).toEqual(["service-target-port: Service films/films"]);
 });
 
+test("local charts are counted once each, without subcharts and libraries", async () => {
+  const { unseen } = await read({
+    "release.yaml": `apiVersion: helm.toolkit.fluxcd.io/v2
+kind: HelmRelease
+metadata: {name: music, namespace: music}
+spec: {chart: {spec: {chart: ./charts/songs}}}`,
+    "charts/songs/Chart.yaml": "name: songs",
+    "charts/films/Chart.yaml": "name: films",
+    "charts/films/charts/database/Chart.yaml": "name: database",
+    "charts/common/Chart.yaml": "{name: common, type: library}",
+    "system/dns/Chart.yaml": "name: dns",
+  });
+  expect(unseen).toEqual(["3 Helm charts were not checked"]);
+});
+
 describe("what cannot be read is reported", () => {
   test.each([
     ["tabs", "kind: Service\n\tmetadata: {}", "repo/a.yaml:2 cannot be read"],
@@ -196,7 +211,10 @@ describe("what cannot be read is reported", () => {
       "talos/node.yaml": "{% for node in nodes %}\nname: {{ node }}\n{% endfor %}",
     });
     expect(unread).toEqual([]);
-    expect(unseen).toEqual([expect.stringContaining("repo/talos/node.yaml:1 is a template")]);
+    expect(unseen).toEqual([
+      expect.stringContaining("repo/talos/node.yaml:1 is a template"),
+      "1 Helm chart was not checked",
+    ]);
     expect(charts.flatMap(({ manifests }) => manifests)).toEqual([]);
   });
 });

@@ -1,6 +1,8 @@
 import { existsSync } from "node:fs";
-import { basename, dirname, extname, resolve } from "node:path";
+import { basename, dirname, extname, join, resolve } from "node:path";
+import { APPS } from "../../platform/app-names.ts";
 import type { DoctorInput, Diagnosis } from "../disease.ts";
+import { listChartReleases } from "../manifests/chart-releases.ts";
 import { parseHeredocs } from "../manifests/heredoc.ts";
 import {
   type LooseDocument,
@@ -9,7 +11,6 @@ import {
   manifestsOf,
   readYaml,
 } from "../manifests/manifest.ts";
-import { unseenObjects } from "../unseen.ts";
 import type { KustomizeProgram } from "./kustomize-program.ts";
 import { Kustomize } from "./kustomize.ts";
 import { type Cluster, render } from "./repository.ts";
@@ -72,7 +73,7 @@ export async function readPath(path: string, cwd: string, program?: KustomizePro
       ),
     }),
   );
-  unseen.push(...describeUnchecked(clusters, charts), ...(program?.notes ?? []));
+  unseen.push(...describeUnchecked(clusters, countCharts(files, yaml, charts)), ...(program?.notes ?? []));
   if (kustomize.usedFallback) unseen.push(FALLBACK_NOTE);
   return {
     charts: plain.others.length === 0 ? charts : [...charts, { manifests: [], others: plain.others }],
@@ -99,9 +100,23 @@ function collectPatches(files: SourceFiles): readonly string[] {
   }
 }
 
-function describeUnchecked(clusters: readonly Cluster[], inputs: readonly DoctorInput[]): readonly string[] {
-  const helm = inputs.flatMap(unseenObjects).filter(({ source }) => source.startsWith("Helm chart "));
-  const charts = new Set(helm.map(({ source, origin }) => `${source} ${origin}`)).size;
+/** Counts each installation of a chart, and each chart in the files that no manifest is known to install. */
+function countCharts(files: SourceFiles, yaml: readonly string[], inputs: readonly DoctorInput[]): number {
+  const releases = inputs.flatMap(listChartReleases).filter(({ manifest }) => manifest?.name !== APPS);
+  const installed = releases.map(({ chart }) => join("/", chart, "Chart.yaml"));
+  const local = yaml.filter((file) => {
+    if (basename(file) !== "Chart.yaml" || installed.some((path) => file.endsWith(path))) return false;
+    const isSubchart =
+      files.isFile(join(file, "../../../Chart.yaml")) && basename(join(file, "../..")) === "charts";
+    const chart = files.objects(file)[0]?.body;
+    return !isSubchart && chart?.["type"] !== "library" && chart?.["name"] !== APPS;
+  });
+  return (
+    new Set(releases.map(({ chart, object, origin }) => `${chart} ${object} ${origin}`)).size + local.length
+  );
+}
+
+function describeUnchecked(clusters: readonly Cluster[], charts: number): readonly string[] {
   const [first, ...more] = new Set(
     clusters.flatMap(({ uncertain }) => uncertain.map(({ origin }) => origin)),
   );
