@@ -131,7 +131,9 @@ export function formatUpResult(
       ...absent.map((node) => `${node} did not respond and was left as it is. Run castle up when it is on.`),
       ...(platform === undefined
         ? []
-        : [`Flux runs ${platform.revision}; sites ready after ${formatElapsed(platform.pages)}:`]),
+        : [
+            `Flux runs ${platform.revision}${urls.length === 0 ? "." : `; sites ready after ${formatElapsed(platform.pages)}:`}`,
+          ]),
       ...urls.map(
         (url, index) => `  ${url}${ingress === undefined ? "" : ` (${sites[index]?.host} at ${ingress})`}`,
       ),
