@@ -2,7 +2,7 @@ import { resolve } from "node:path";
 import { addApp, type AddedApp } from "../../lifecycle/apps/add-app.ts";
 import type { AppRun } from "../../lifecycle/apps/app-run.ts";
 import { parseChartReference } from "../../lifecycle/apps/chart-reference.ts";
-import type { ChartSettings } from "../../lifecycle/apps/manifests.ts";
+import type { ChartSettings, PodSecurityLevel } from "../../lifecycle/apps/manifests.ts";
 import { type Image, parseImage } from "../../lifecycle/apps/image.ts";
 import { assertValidName } from "../../lifecycle/apps/ownership.ts";
 import { describeRemoval } from "../../lifecycle/apps/plan-removal.ts";
@@ -35,6 +35,7 @@ interface AddFlags extends ChangeFlags, RegistryFlags {
   readonly port?: number;
   readonly values?: string;
   readonly volume?: readonly string[];
+  readonly podSecurity?: PodSecurityLevel;
   readonly allowPlainSecrets: boolean;
 }
 
@@ -71,14 +72,15 @@ export const add = createCommand(async (context, flags: AddFlags, name: string) 
 
 async function readSource(
   context: Context,
-  { image, chart, values, volume = [], allowPlainSecrets }: AddFlags,
+  { image, chart, values, volume = [], podSecurity, allowPlainSecrets }: AddFlags,
 ): Promise<Image | ChartSettings> {
-  if (image !== undefined && chart === undefined && values === undefined) return parseImage(image);
+  if (image !== undefined && chart === undefined && (values ?? podSecurity) === undefined)
+    return parseImage(image);
   if (image !== undefined || chart === undefined) {
     throw new CastleError("command/usage", {
       message:
         image !== undefined && chart === undefined
-          ? "--values needs --chart"
+          ? `${values === undefined ? "--pod-security" : "--values"} needs --chart`
           : "Specify either --image or --chart",
       hint: "castle app add --help",
     });
@@ -92,6 +94,7 @@ async function readSource(
   const reference = parseChartReference(chart);
   return {
     chart: reference,
+    podSecurity,
     values:
       values === undefined ? undefined : await readValues(resolve(context.cwd, values), allowPlainSecrets),
     insecure: context.insecureRegistries?.includes(reference.url.split("/")[2] ?? "") ?? false,

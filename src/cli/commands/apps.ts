@@ -75,6 +75,12 @@ const addCommand = buildCommand({
         variadic: true,
       },
       values: textFlag("FILE", "Values file for the chart"),
+      podSecurity: {
+        kind: "enum",
+        values: ["baseline", "privileged", "restricted"],
+        brief: "Pod Security level of a chart's namespace. Default: the current one, or baseline",
+        optional: true,
+      },
       allowPlainSecrets: switchFlag("Commit values that look like passwords"),
       ...insecureRegistryFlag,
       ...changeFlags,

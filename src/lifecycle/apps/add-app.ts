@@ -20,12 +20,14 @@ import {
   findPin,
   INGRESS_FILE,
   ingressName,
+  NAMESPACE_FILE,
   renderChartApp,
   renderImageApp,
   renderIngress,
   VOLUMES_FILE,
 } from "./manifests.ts";
 import { assertHostFree, assertNameFree, findOwned } from "./ownership.ts";
+import { retryRejectedPods, selectPodSecurity } from "./pod-security.ts";
 import { isInternalPort, isSecurePort, selectBackend } from "./ports.ts";
 import { type AppVolume, assertClaimsKept, assertDefaultClass } from "./volumes.ts";
 import { waitForAnswer } from "./wait-for-answer.ts";
@@ -59,12 +61,14 @@ export interface AddedApp {
  * Commits an application's manifests and waits until it responds. A second run continues where the first one stopped.
  * @throws CastleError app/…, gitops/…, kubernetes/…
  */
-export async function addApp(run: AppRun, request: ChartRequest | ImageRequest): Promise<AddedApp> {
+export async function addApp(run: AppRun, given: ChartRequest | ImageRequest): Promise<AddedApp> {
   const { api, castle, name, folder, signal } = run;
-  const host = request.host === undefined ? undefined : selectHost(castle, name, request.host);
+  const host = given.host === undefined ? undefined : selectHost(castle, name, given.host);
   await checkFlux(run);
   const [before, objects] = await Promise.all([readFolder(run), readClusterObjects(api, signal)]);
   await assertNameFree(run, objects);
+  const request =
+    "chart" in given ? { ...given, podSecurity: selectPodSecurity(run, given, before.files) } : given;
   if (host !== undefined) assertHostFree(run, objects, host);
   if ("image" in request) {
     assertClaimsKept(folder, before.files[VOLUMES_FILE], request.volumes);
@@ -87,6 +91,7 @@ export async function addApp(run: AppRun, request: ChartRequest | ImageRequest):
   await renewLabAccounts(run, api);
   const message = `${isNew ? "Add" : "Update"} the application ${name}`;
   const commit = await deploy(run, before, files, { id: "app", message });
+  if (!isNew && NAMESPACE_FILE in files) await retryRejectedPods(run);
   const ready = await waitUntilReady(run, earlier);
   const rest = "chart" in request ? await completeChart(run, { ...request, host }, ready.objects) : undefined;
   return {

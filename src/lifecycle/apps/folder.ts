@@ -3,7 +3,15 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { commitToTip } from "../../gitops/commit-to-tip.ts";
 import type { Repository, Tip } from "../../gitops/repository.ts";
 import { sha256 } from "../../support/sha256.ts";
-import { type Files, INGRESS_FILE, VOLUMES_FILE } from "./manifests.ts";
+import {
+  type Files,
+  INGRESS_FILE,
+  NAMESPACE_FILE,
+  POD_SECURITY_LEVELS,
+  type PodSecurityLevel,
+  renderNamespace,
+  VOLUMES_FILE,
+} from "./manifests.ts";
 
 const HEADER = /^# Created by castle .*\(checksum (\w+)\).*\n/;
 
@@ -23,6 +31,13 @@ export function isEdited(text: string): boolean {
 /** Whether the file was created with this content, even if it has been edited since. */
 function wasCreatedAs(text: string | undefined, body: string): boolean {
   return HEADER.exec(text ?? "")?.[1] === checksum(body);
+}
+
+/** The level that an earlier run gave the namespace. */
+export function findPodSecurity(name: string, existing: Files): PodSecurityLevel | undefined {
+  return POD_SECURITY_LEVELS.find((level) =>
+    wasCreatedAs(existing[NAMESPACE_FILE], renderNamespace(name, level)),
+  );
 }
 
 /** The files to write so that a folder has the wanted ones. @throws CastleError app/edited */

@@ -7,6 +7,7 @@ import type { AppVolume } from "./volumes.ts";
 /** File contents by path in an application's folder. */
 export type Files = Readonly<Record<string, string>>;
 
+export const NAMESPACE_FILE = "namespace.yaml";
 export const INGRESS_FILE = "ingress.yaml";
 export const VOLUMES_FILE = "volumes.yaml";
 
@@ -23,16 +24,25 @@ metadata:
   namespace: ${quote(namespace)}`;
 }
 
-function renderNamespace(name: string): string {
+export const POD_SECURITY_LEVELS = ["baseline", "privileged", "restricted"] as const;
+export type PodSecurityLevel = (typeof POD_SECURITY_LEVELS)[number];
+
+const LEVEL_NOTES: Readonly<Record<PodSecurityLevel, string>> = {
+  baseline: "baseline allows root in a container. Host paths and the host's network need privileged.",
+  privileged: "privileged allows everything: a pod in this namespace can take over its node.",
+  restricted: "restricted rejects pods that run as root, keep capabilities, or lack a seccomp profile.",
+};
+
+export function renderNamespace(name: string, level: PodSecurityLevel = "baseline"): string {
   return `# Deleting this file deletes the namespace and everything in it, including its volumes.
 apiVersion: v1
 kind: Namespace
 metadata:
   name: ${quote(name)}
   labels:
-    # baseline allows root in a container. Host paths and the host's network need privileged.
-    pod-security.kubernetes.io/enforce: baseline
-    pod-security.kubernetes.io/warn: baseline
+    # ${LEVEL_NOTES[level]}
+    pod-security.kubernetes.io/enforce: ${level}
+    pod-security.kubernetes.io/warn: ${level}
 `;
 }
 
@@ -71,7 +81,7 @@ export function renderImageApp(
   const hasVolumes = volumes.length > 0;
   const label = `app.kubernetes.io/name: ${quote(name)}`;
   return {
-    "namespace.yaml": renderNamespace(name),
+    [NAMESPACE_FILE]: renderNamespace(name),
     ...(hasVolumes
       ? { [VOLUMES_FILE]: volumes.map((volume) => renderClaim(name, volume)).join("---\n") }
       : {}),
@@ -126,6 +136,7 @@ export interface ChartSettings {
   readonly values: string | undefined;
   /** The OCI registry uses plain HTTP. */
   readonly insecure: boolean;
+  readonly podSecurity?: PodSecurityLevel | undefined;
 }
 
 export const SOURCE_KINDS = { oci: "OCIRepository", helm: "HelmRepository", git: "GitRepository" } as const;
@@ -142,7 +153,7 @@ export function findPin(files: Files): string | undefined {
 export function renderChartApp(name: string, settings: ChartSettings, pin?: string): Files {
   const { chart, values } = settings;
   return {
-    "namespace.yaml": renderNamespace(name),
+    [NAMESPACE_FILE]: renderNamespace(name, settings.podSecurity),
     ...(chart.kind === "local"
       ? {}
       : {

@@ -1,4 +1,5 @@
 import { diagnoseNamespace } from "../../doctor/diagnose-namespace.ts";
+import { POD_SECURITY_FIX } from "../../doctor/diseases/pod-security.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { CONTAINER_CREATING } from "../../kubernetes/image-pulls.ts";
 import { listUnreadyPods } from "../../kubernetes/unready-pods.ts";
@@ -41,7 +42,14 @@ export function waitUntilReady(run: AppRun, earlier: readonly { readonly message
         const next = `${folder} stays in Git: correct the files or the flags and run the command again, or undo it: castle app remove ${name}`;
         throw new CastleError("app/failed", {
           message: [`${found.object}: ${found.message}`, ...found.evidence].join("\n    "),
-          hint: [found.fix, next].filter(Boolean).join("\n  → "),
+          hint: [
+            found.fix === POD_SECURITY_FIX
+              ? `${found.fix}; for a chart that you trust: --pod-security privileged`
+              : found.fix,
+            next,
+          ]
+            .filter(Boolean)
+            .join("\n  → "),
         });
       }
       const pod = unready.find(({ owner }) => owner !== undefined);
