@@ -8,7 +8,7 @@ import { listPath } from "./model/kind.ts";
 
 /** What a node needs to pull one private image. */
 export interface PullLogin {
-  /** As the kubelet looks for it: `registry.lan/tazlab/blog`, or Docker Hub's own address. */
+  /** As the kubelet looks for it: `registry.lan/example/blog`, or Docker Hub's own address. */
   readonly scope: string;
   readonly username: string;
   readonly password: Secret;
