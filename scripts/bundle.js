@@ -1,4 +1,6 @@
 // Bundles src into dist, splitting at dynamic imports. See docs/decisions/bundle.md.
+import { spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
 import { cp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -15,6 +17,9 @@ const READ = [
   "src/doctor/schema/kubernetes.json",
   "src/doctor/schema/platform.json",
 ];
+
+/** `git archive`, which also makes the downloads of Git hosts, fills this in: see .gitattributes. */
+const ARCHIVED_COMMIT = "$Format:%H$";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const dist = join(root, "dist");
@@ -75,7 +80,20 @@ await build({
 for (const path of READ) {
   await cp(join(root, path), join(dist, path.split("/").at(-1)), { recursive: true });
 }
+await writeFile(join(dist, "commit.txt"), findCommit());
 for (const name of await readdir(dist)) {
   const { mtimeMs } = await stat(join(dist, name));
   if (Date.now() - mtimeMs > KEPT) await rm(join(dist, name), { recursive: true });
+}
+
+/** The commit for `castle --version`, with ".dirty" if tracked files have changed. Empty if it is unknown. */
+function findCommit() {
+  if (/^[\da-f]+$/.test(ARCHIVED_COMMIT)) return ARCHIVED_COMMIT.slice(0, 8);
+  // Without this check, Git would report a repository that contains the folder.
+  if (!existsSync(join(root, ".git"))) return "";
+  const git = (...args) => spawnSync("git", args, { cwd: root, encoding: "utf8" }).stdout?.trim() ?? "";
+  const commit = git("rev-parse", "--verify", "--quiet", "HEAD").slice(0, 8);
+  // npm may rewrite the lock file when it installs from a Git URL.
+  const changes = git("status", "--porcelain", "--untracked-files=no", "--", ".", ":!package-lock.json");
+  return commit === "" || changes === "" ? commit : `${commit}.dirty`;
 }
