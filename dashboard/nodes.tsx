@@ -63,7 +63,8 @@ function Machine({ node, isPlanned, now }: MachineProps) {
   );
 }
 
-function moodOf({ power, stage, kubernetes, silentSince }: DashboardNode): Mood {
+function moodOf({ power, maintenance, stage, kubernetes, silentSince }: DashboardNode): Mood {
+  if (maintenance === true) return "warning";
   if (power === "stopped" || power === "missing") return "bad";
   if (silentSince !== undefined) return "unknown";
   if (stage === "running" && kubernetes === "ready") return "good";
@@ -72,6 +73,7 @@ function moodOf({ power, stage, kubernetes, silentSince }: DashboardNode): Mood 
 
 function describe(node: DashboardNode, now: number): string {
   const { power, offSince, stage, kubernetes, silentSince } = node;
+  if (node.maintenance === true) return "In maintenance";
   if (silentSince !== undefined && power !== "stopped" && power !== "missing") {
     const before = stage === "unknown" || stage === "silent" ? "" : `; last seen ${stage}`;
     return `No status for ${formatSeconds(secondsSince(silentSince, now))}${before}`;

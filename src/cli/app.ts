@@ -15,6 +15,7 @@ import { healthCommand } from "./commands/health.ts";
 import { initCommand } from "./commands/init.ts";
 import { labRoutes } from "./commands/lab/routes.ts";
 import { loginCommand } from "./commands/login.ts";
+import { maintenanceRoutes, rebootCommand, startCommand, stopCommand } from "./commands/maintenance.ts";
 import {
   rebuildCommand,
   replaceCommand,
@@ -60,7 +61,6 @@ export const COMMAND_GROUPS: CommandGroups = {
     plan: planCommand,
     render: renderCommand,
     secrets: secretsRoutes,
-    rotate: rotateCommand,
     certs: certsCommand,
   },
   "Cluster management": {
@@ -72,6 +72,13 @@ export const COMMAND_GROUPS: CommandGroups = {
     reset: resetCommand,
     rebuild: rebuildCommand,
     leave: leaveCommand,
+  },
+  Maintenance: {
+    maintenance: maintenanceRoutes,
+    reboot: rebootCommand,
+    stop: stopCommand,
+    start: startCommand,
+    rotate: rotateCommand,
   },
   "Backups and storage": {
     backup: backupCommand,

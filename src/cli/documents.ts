@@ -9,7 +9,7 @@ import { ghostDocuments } from "./documents/ghosts.ts";
 import { labDocuments } from "./documents/lab.ts";
 import { downDocuments } from "./documents/down.ts";
 import { nodeChangeDocuments } from "./documents/moves.ts";
-import { operateDocuments } from "./documents/operate.ts";
+import { hostsInMaintenance, operateDocuments } from "./documents/operate.ts";
 import { platformDocuments, platformPlan, platformRaised, platformStatus } from "./documents/platform.ts";
 import { publishDocuments } from "./documents/publish.ts";
 import { secretDocuments } from "./documents/secrets.ts";
@@ -205,6 +205,7 @@ export const documents = {
     .object({
       castle: z.string(),
       healthy: z.boolean(),
+      maintenance: hostsInMaintenance.optional(),
       nodes: z.array(nodeStatus),
       etcd: z.object({ voters: z.array(z.string()), leader: z.string().optional() }),
       vip: z.object({

@@ -5,6 +5,7 @@ import type { Infrastructure } from "../lifecycle/infrastructure.ts";
 import { assertNotHandedOver, resolveReplaced } from "../lifecycle/infrastructure/adopted-machines.ts";
 import { createLabInfrastructure } from "../lifecycle/infrastructure/lab.ts";
 import { assertMachinesListed } from "../lifecycle/infrastructure/ledger/unlisted-machines.ts";
+import { assertNoMaintenance, findMaintenance } from "../lifecycle/infrastructure/maintenance.ts";
 import { createRackInfrastructure } from "../lifecycle/infrastructure/rack.ts";
 import { withCastleLock } from "../lifecycle/lock/castle-lock.ts";
 import { withLocalLock } from "../lifecycle/lock/local-lock.ts";
@@ -15,6 +16,8 @@ import { CILIUM_CHART_PART } from "../platform/cilium.ts";
 import { readGivenKeys } from "../secrets/own-keys.ts";
 import { listLabVms } from "../spec/driver.ts";
 import { getLab } from "../spec/lab.ts";
+import { abortAfter } from "../support/abort-after.ts";
+import { interruptible } from "../support/interruptible.ts";
 import { addScheduleUpdate } from "./backup-schedule.ts";
 import type { CastleContext } from "./context.ts";
 import { findInfrastructure, requireInfrastructure } from "./infrastructure.ts";
@@ -39,6 +42,8 @@ interface ChangeOptions {
   /** Milliseconds that a single wait may take, such as a node's boot. */
   readonly timeout?: number | undefined;
   readonly confirm?: CastleRun["confirm"];
+  /** No host may be in maintenance; by default, this depends on the verb. */
+  readonly needsAllNodes?: boolean | undefined;
 }
 
 /** Milliseconds: the firmware and the disks of a rack are slow. */
@@ -49,13 +54,23 @@ const EMULATION_FACTOR = 4;
 /** These commands need each machine under its own name. Replace, scale and shift check that while they plan. */
 const NAME_DEPENDENT: ReadonlySet<string> = new Set(["up", "rebuild", "restore", "upgrade", "ghosts"]);
 
+/** These commands start, wait for, or remove nodes that are off. */
+const NODE_CHANGES: ReadonlySet<string> = new Set([
+  ...NAME_DEPENDENT,
+  "replace",
+  "scale",
+  "shift",
+  "reset",
+  "leave",
+]);
+
 /**
  * Runs an operation that changes a cluster. It holds the cluster's locks, on this machine and among all operators, and
  * records every event in a journal. Every command that changes a cluster uses this function.
  */
 export async function changeCastle<T>(
   context: CastleContext,
-  { verb, overwrite, timeout, confirm }: ChangeOptions,
+  { verb, overwrite, timeout, confirm, needsAllNodes = NODE_CHANGES.has(verb) }: ChangeOptions,
   operation: (run: CastleRun) => Promise<T>,
 ): Promise<T> {
   const { castle, folder, env } = context;
@@ -82,7 +97,11 @@ export async function changeCastle<T>(
         timeout: timeout ?? fallback,
       };
       return withCastleLock({ run, verb, environment: env }, async (held) => {
-        const locked = await resolveReplaced(held);
+        const [locked, maintenance] = await Promise.all([
+          resolveReplaced(held),
+          needsAllNodes ? findMaintenance(held) : new Map<string, string>(),
+        ]);
+        assertNoMaintenance(maintenance, verb === "ghosts" ? "ghosts --cure" : verb);
         if (NAME_DEPENDENT.has(verb)) await assertMachinesListed(locked, { allowsDeleted: !isRaising });
         await saveOwnKeys(locked, keys);
         if (verb === "up" || verb === "rebuild") await warnOfLostDisks(recorded, locked);
@@ -90,6 +109,51 @@ export async function changeCastle<T>(
       });
     }),
   );
+}
+
+/**
+ * Like `changeCastle`, for an operation that cannot wait. If the locks or what they need are not available in time, it
+ * runs without them, and losing them does not end it.
+ * @param limits milliseconds from now: for the locks, and for everything including their release
+ */
+export async function changeCastleUrgently<T>(
+  context: CastleContext,
+  verb: string,
+  limits: { readonly lock: number; readonly total: number },
+  operation: (run: CastleRun) => Promise<T>,
+): Promise<T> {
+  const { castle, folder, report, signal } = context;
+  const late = new AbortController();
+  const timer = setTimeout(() => late.abort(), limits.lock);
+  const locking = abortAfter(AbortSignal.any([signal, late.signal]), Math.round(limits.total));
+  let begun: Promise<T> | undefined;
+  const begin = (run: CastleRun) => {
+    clearTimeout(timer);
+    return (begun ??= operation({ ...run, signal }));
+  };
+  try {
+    return await interruptible(locking, changeCastle({ ...context, signal: locking }, { verb }, begin));
+  } catch (error) {
+    clearTimeout(timer);
+    if (begun !== undefined) return begun;
+    if (signal.aborted) throw error;
+    const reason =
+      late.signal.aborted || !(error instanceof Error) ? "it was not available in time" : error.message;
+    const [home, infrastructure] = await Promise.all([
+      castleHome(folder, castle.name),
+      requireInfrastructure(context),
+    ]);
+    const programs = { terraform: UNUSED_TERRAFORM, talosctl: "talosctl" };
+    const run = createRun(context, {
+      home,
+      infrastructure,
+      programs,
+      store: openSecretStore(context, report),
+    });
+    await assertNotHandedOver(run);
+    report({ type: "warning", message: `Continuing without the cluster's lock: ${reason}` });
+    return begin(run);
+  }
 }
 
 /**

@@ -1,12 +1,16 @@
 import type { Examination } from "../doctor/examination.ts";
+import { selectObjects } from "../doctor/manifests/live-objects.ts";
 import type { PowerStates } from "../doctor/powered-off.ts";
+import { Nodes } from "../kubernetes/model/core.ts";
 import { homeOf } from "../lifecycle/home.ts";
 import type { Infrastructure } from "../lifecycle/infrastructure.ts";
 import { localKubeconfig } from "../lifecycle/infrastructure/client-config.ts";
+import { readMaintenance } from "../lifecycle/infrastructure/maintenance.ts";
 import { NodeClients } from "../lifecycle/infrastructure/node-clients.ts";
 import { readPowers } from "../lifecycle/infrastructure/power-control.ts";
 import type { StatusSources } from "../lifecycle/nodes/status.ts";
 import { examineCastle as examine } from "../lifecycle/up/examine-castle.ts";
+import type { Maintenance } from "../spec/maintenance.ts";
 import { readCredentials } from "../talos/talosconfig.ts";
 import { addStoredAccess, examineBackups } from "./backups.ts";
 import type { CastleContext } from "./context.ts";
@@ -59,14 +63,30 @@ export async function examineCastle(
       ),
       addStoredAccess(context, store).then(examineBackups),
     ]);
-    return {
-      ...examination,
-      backups,
-      powers: await readPowerStates(examination, infrastructure, signal),
-    };
+    const [powers, maintenance] = await Promise.all([
+      readPowerStates(examination, infrastructure, signal),
+      examineMaintenance(examination, infrastructure, signal),
+    ]);
+    return { ...examination, backups, powers, maintenance };
   } finally {
     clients?.close();
   }
+}
+
+/** Only if a node is off or cordoned. The Nodes answer if the hypervisor does not. */
+async function examineMaintenance(
+  { castle, nodes, cluster, objects }: Examination,
+  infrastructure: Infrastructure,
+  signal: AbortSignal,
+): Promise<Maintenance | undefined> {
+  const isCordoned = cluster.silent === undefined && cluster.nodes.some(({ unschedulable }) => unschedulable);
+  if (!isCordoned && nodes.every(({ silent }) => silent === undefined)) return undefined;
+  const registered = objects.silent === undefined ? selectObjects(objects.objects, Nodes) : undefined;
+  return readMaintenance(
+    { castle, infrastructure, signal },
+    () => Promise.resolve(registered),
+    POWER_TIMEOUT_MS,
+  );
 }
 
 /** Queries the hypervisor about the nodes that did not respond. Best effort: it may be down too. */

@@ -78,7 +78,17 @@ function describeNode(
   const { status, powerSince } = readings;
   const power = describePower(name, readings);
   const known = status.value?.nodes.find((one) => one.name === name);
-  const place = { name, role, pool, address, host, power, ...versionsOf(known) };
+  const isInMaintenance = status.value?.maintenance?.some(({ nodes }) => nodes.includes(name)) === true;
+  const place = {
+    name,
+    role,
+    pool,
+    address,
+    host,
+    power,
+    ...versionsOf(known),
+    ...(isInMaintenance && { maintenance: true }),
+  };
   const since = powerSince.get(name);
   if (power === "stopped" || power === "missing") {
     const off = { stage: "off", vip: false, kubernetes: "not-ready" } as const;

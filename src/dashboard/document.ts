@@ -66,6 +66,8 @@ export interface DashboardNode {
   readonly offSince?: string;
   /** When the node's status became unavailable; undefined if it is current. */
   readonly silentSince?: string;
+  /** Its host is in maintenance. */
+  readonly maintenance?: boolean;
   /** The Talos stage, or why it is unknown. */
   readonly stage: string;
   readonly etcd?: "leader" | "voter" | "learner";

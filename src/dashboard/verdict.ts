@@ -2,6 +2,7 @@ import { majority } from "../quorum/quorum-status.ts";
 import type { Castle } from "../spec/castle.ts";
 import { controlPlanes } from "../spec/control-planes.ts";
 import type { Finding } from "../doctor/finding.ts";
+import { adviseEndingMaintenance, describeMaintenance } from "../spec/maintenance.ts";
 import type { DashboardDocument, DashboardNode, DashboardVerdict } from "./document.ts";
 import type { Failure, Readings } from "./readings.ts";
 import { findRunning } from "./runs.ts";
@@ -19,7 +20,21 @@ export function judge(castle: Castle, known: Known, readings: Readings): Dashboa
   if (isNotRaised(readings))
     return { state: "unknown", text: `${name} has not been created`, fix: "castle up" };
   const off = known.nodes.filter(({ power }) => power === "stopped" || power === "missing");
-  if (off.length > 0) return judgeLoss(castle, off);
+  const maintenance = readings.status.value?.maintenance ?? [];
+  const planned = off.filter((node) => node.maintenance === true);
+  if (off.length > planned.length) return judgeLoss(castle, off);
+  if (maintenance.length > 0) {
+    const { consequence } = off.length === 0 ? {} : judgeLoss(castle, off);
+    const [text, fix] = [describeMaintenance(maintenance), adviseEndingMaintenance(maintenance)];
+    return (
+      judgeSilence(known, { ...readings, machines: {} }) ?? {
+        state: "warning",
+        text,
+        ...(consequence && { consequence }),
+        fix,
+      }
+    );
+  }
   return judgeSilence(known, readings) ?? judgeFindings(known.findings) ?? judgeStatus(name, known, readings);
 }
 

@@ -1,3 +1,4 @@
+import type { Maintenance } from "../spec/maintenance.ts";
 import type { ScheduleStatus } from "../volumes/schedule/status.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import type { EtcdMember, EtcdStatus } from "../talos/etcd.ts";
@@ -17,6 +18,7 @@ export interface Examination {
   readonly nodes: readonly NodeExamination[];
   /** Only for nodes that did not respond, and only if the hypervisor did. */
   readonly powers?: PowerStates | undefined;
+  readonly maintenance?: Maintenance | undefined;
   readonly cluster: ClusterExamination | { readonly silent: string };
   /** The objects that the rules inspect, as the API returns them. */
   readonly objects: ClusterObjects | { readonly silent: string };

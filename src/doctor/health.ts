@@ -1,3 +1,4 @@
+import { groupByHost, type Maintenance } from "../spec/maintenance.ts";
 import type { Check } from "./check.ts";
 import { apidReady } from "./checks/apid-ready.ts";
 import { applications } from "./checks/applications.ts";
@@ -78,6 +79,7 @@ export interface Health {
 
 /** Runs all checks on an examination. */
 export function judgeHealth(examination: Examination): Health {
+  const { maintenance = new Map<string, string>() } = examination;
   const applicable = checks.filter(({ appliesTo }) => appliesTo?.(examination.castle) ?? true);
   const results = applicable.map(({ id, title, requires, explainSkip, judge }): CheckResult => {
     const skipped = explainSkip?.(examination) ?? false;
@@ -86,10 +88,27 @@ export function judgeHealth(examination: Examination): Health {
     if ("unknown" in verdict) {
       return { id, title, verdict: "unknown", findings: [], unknown: verdict.unknown };
     }
-    const findings = explainByPower({ id, findings: verdict }, examination.powers);
+    const unexpected = verdict.filter(({ object }) => !maintenance.has(object));
+    const findings = explainByPower({ id, findings: unexpected }, examination.powers);
     return { id, title, verdict: findings.length === 0 ? "healthy" : "findings", findings };
   });
-  return { healthy: results.every(({ verdict }) => verdict === "healthy"), checks: results };
+  const all = maintenance.size === 0 ? results : [reportMaintenance(maintenance), ...results];
+  return { healthy: all.every(({ verdict }) => verdict === "healthy"), checks: all };
+}
+
+export const MAINTENANCE_CHECK = "maintenance";
+
+/** Replaces the findings about the nodes on these hosts. */
+function reportMaintenance(maintenance: Maintenance): CheckResult {
+  const findings = groupByHost(maintenance).map(
+    ({ host, nodes }): Finding => ({
+      severity: "warning",
+      object: host,
+      message: `it is in maintenance, and the cluster runs without ${nodes.join(", ")}`,
+      fix: `castle maintenance end ${host}`,
+    }),
+  );
+  return { id: MAINTENANCE_CHECK, title: "No host is in maintenance", verdict: "findings", findings };
 }
 
 /** Moves the findings of each application to a result of their own, with the id CHECK/APPLICATION. */

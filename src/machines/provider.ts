@@ -76,6 +76,13 @@ export interface PowerSwitch {
   on(node: CastleNode, signal: AbortSignal): Promise<void>;
   /** Shuts the machine down gracefully. @returns false if its power had to be cut */
   off(node: CastleNode, options: ShutdownOptions): Promise<boolean>;
+  /** The machines that are marked as in maintenance, under the names of their nodes. Their host may be off. */
+  listMaintenance(query: MachineQuery): Promise<readonly Machine[]>;
+  /**
+   * Sets or removes that mark. A marked machine does not start with its host.
+   * @throws CastleError infra/host-offline, infra/foreign-machine
+   */
+  setMaintenance(query: MachineQuery, node: CastleNode, isOn: boolean): Promise<void>;
 }
 
 export interface MachinePlan {

@@ -15,8 +15,11 @@ import type { ReportSources } from "../../lifecycle/ghosts/membership-report.ts"
 import { type GhostScan, scanForGhosts } from "../../lifecycle/ghosts/scan.ts";
 import { castleHome } from "../../lifecycle/home.ts";
 import { readLedger } from "../../lifecycle/infrastructure/ledger/ledger.ts";
+import { assertNoMaintenance } from "../../lifecycle/infrastructure/maintenance.ts";
+import { readSourcesMaintenance } from "../../lifecycle/nodes/status.ts";
 import { formatQuorum } from "../../quorum/quorum-status.ts";
 import type { Castle } from "../../spec/castle.ts";
+import { describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
@@ -34,10 +37,13 @@ interface GhostsFlags extends FileFlags, OutputFlags, YesFlags {
 export const findGhosts = createCommand(async (context, flags: GhostsFlags) => {
   const castleContext = await loadCastle(context, flags.file);
   const sources = await openReportSources(castleContext);
-  const scan = await scanForGhosts(sources);
-  return flags.cure && !flags.dryRun
-    ? cureCastleGhosts(castleContext, flags, { sources, scan })
-    : toGhostsResult(castleContext.castle, scan);
+  const [scan, maintenance] = await Promise.all([scanForGhosts(sources), readSourcesMaintenance(sources)]);
+  if (flags.cure) assertNoMaintenance(maintenance, "ghosts --cure");
+  if (flags.cure && !flags.dryRun) return cureCastleGhosts(castleContext, flags, { sources, scan });
+  const result = toGhostsResult(castleContext.castle, scan);
+  const note =
+    maintenance.size === 0 ? "" : `\n${describeMaintenance(groupByHost(maintenance))}, so no ghost is cured`;
+  return { ...result, text: result.text + note };
 });
 
 function toGhostsResult(castle: Castle, scan: GhostScan): ResultOf<"Ghosts"> {

@@ -3,7 +3,7 @@ import { examineCastle } from "../../context/examination.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import { runningVersions } from "../../doctor/examination.ts";
-import { type CheckResult, type Health, judgeHealth } from "../../doctor/health.ts";
+import { type CheckResult, type Health, judgeHealth, MAINTENANCE_CHECK } from "../../doctor/health.ts";
 import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
@@ -71,6 +71,8 @@ async function runChecks(context: Context, file: string): Promise<CheckedCastle>
 
 function describeHealth({ healthy, checks }: Health): string {
   if (healthy) return "is healthy";
+  const hosts = checks.find(({ id }) => id === MAINTENANCE_CHECK)?.findings.map(({ object }) => object);
+  if (hosts !== undefined) return `has ${hosts.join(" and ")} in maintenance`;
   const names = new Set(checks.flatMap(({ findings }) => findings.map(({ application }) => application)));
   return names.has(undefined) || checks.some(({ verdict }) => verdict === "unknown")
     ? "is not healthy"

@@ -4,6 +4,7 @@ import { keyRotations } from "../../context/rotate/keys.ts";
 import type { Rotation } from "../../context/rotate/rotation.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { assertNoMaintenance, findMaintenance } from "../../lifecycle/infrastructure/maintenance.ts";
 import { confirm } from "../confirm.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
@@ -29,16 +30,23 @@ export const rotateCredential = createCommand(async (context, flags: RotateFlags
   const rotation = findRotation(credential);
   const castleContext = await loadCastle(context, flags.file);
   const castle = castleContext.castle.name;
+  const { needsAllNodes } = rotation;
   const options = rotation.changesPlatform ? { overwrite: false } : {};
-  const plan = await inspectCastle(castleContext, options, (run) => rotation.plan(castleContext, run));
+  const plan = await inspectCastle(castleContext, options, async (run) => {
+    if (needsAllNodes && run !== undefined)
+      assertNoMaintenance(await findMaintenance(run), `rotate ${credential}`);
+    return rotation.plan(castleContext, run);
+  });
   const { steps, resumes } = plan;
   const what = `${resumes ? "finish the rotation of" : "rotate"} ${credential} of cluster ${castle}`;
   const list = steps.map((step, index) => `\n  ${index + 1}. ${step}`).join("");
   const done = !flags.dryRun && steps.length > 0;
   if (done) await confirm(context, flags.yes, `${what} (${steps.join("; ")})`);
   const notes = done
-    ? await changeCastle(castleContext, { verb: "rotate", timeout: flags.timeout, ...options }, (run) =>
-        rotation.apply({ ...castleContext, report: run.report, signal: run.signal }, run),
+    ? await changeCastle(
+        castleContext,
+        { verb: "rotate", timeout: flags.timeout, needsAllNodes, ...options },
+        (run) => rotation.apply({ ...castleContext, report: run.report, signal: run.signal }, run),
       )
     : plan.notes;
   const planned = steps.length === 0 ? "Nothing to rotate" : `This would ${what}:${list}`;

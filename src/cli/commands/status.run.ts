@@ -2,6 +2,7 @@ import { openStatusSources } from "../../context/examination.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { type CastleStatus, readCastleStatus } from "../../lifecycle/nodes/status.ts";
 import type { PlatformStatus } from "../../lifecycle/platform/status.ts";
+import { adviseEndingMaintenance, describeMaintenance } from "../../spec/maintenance.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
@@ -36,6 +37,7 @@ const ETCD_STAGES: ReadonlySet<string> = new Set(["booting", "running"]);
 function statusText({
   castle,
   healthy,
+  maintenance = [],
   nodes,
   etcd,
   vip,
@@ -55,7 +57,9 @@ function statusText({
     ...(hasPools ? [node.pool] : []),
     node.address,
     node.host,
-    node.machine,
+    maintenance.some((host) => host.nodes.includes(node.name))
+      ? `${node.machine}, in maintenance`
+      : node.machine,
     node.talos === "silent" ? "not responding" : node.talos,
     node.etcd ?? "-",
     node.vip ? "active" : "-",
@@ -63,7 +67,9 @@ function statusText({
     [node.talosVersion, node.kubeletVersion].filter((version) => version !== undefined).join(" / "),
   ]);
   return [
-    `Cluster ${castle} is ${healthy ? "healthy" : "not healthy"}`,
+    maintenance.length === 0
+      ? `Cluster ${castle} is ${healthy ? "healthy" : "not healthy"}`
+      : `Cluster ${castle}: ${describeMaintenance(maintenance)}. Next: ${adviseEndingMaintenance(maintenance)}`,
     `  etcd: ${etcd.voters.length} voters, leader ${etcd.leader ?? "none"}${withoutVote.length === 0 ? "" : `; not voting: ${withoutVote.join(", ")} (castle ghosts shows why)`}`,
     vip.off
       ? `  No VIP: the API is at ${vip.address}`

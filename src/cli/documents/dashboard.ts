@@ -35,6 +35,7 @@ const castle = z.object({
       address: z.string(),
       host: z.string(),
       power: z.enum(["running", "stopped", "missing", "unknown"]),
+      maintenance: z.boolean().optional().meta({ description: "Its host is in maintenance" }),
       offSince: time.optional(),
       silentSince: time.optional().meta({ description: "When the node's status became unavailable" }),
       stage: z.string().meta({ description: "The Talos stage, or why it is unknown" }),

@@ -4,6 +4,7 @@ import { Nodes } from "../../kubernetes/model/core.ts";
 import { objectPath } from "../../kubernetes/model/kind.ts";
 import { isReady } from "../../kubernetes/model/meta.ts";
 import { find, list } from "../../kubernetes/model/read.ts";
+import { MAINTENANCE_ANNOTATION } from "../infrastructure/maintenance.ts";
 
 /** Marks the nodes that castle has cordoned for any restart, so that it uncordons no others. */
 const MARK = "castle.dev/upgrade";
@@ -21,10 +22,24 @@ export async function cordonNode(
   return { isReady: isReady(node) };
 }
 
-/** Names of the nodes that castle has cordoned, also in an earlier run. */
+/** Names of the nodes that castle has cordoned, also in an earlier run, without those in maintenance. */
 export async function listCordoned(api: KubernetesApi, signal: AbortSignal): Promise<readonly string[]> {
   const nodes = await list(api, Nodes, { signal });
-  return nodes.flatMap(({ metadata }) => (MARK in metadata.annotations ? metadata.name : []));
+  return nodes.flatMap(({ metadata: { name, annotations } }) =>
+    MARK in annotations && !(MAINTENANCE_ANNOTATION in annotations) ? name : [],
+  );
+}
+
+/** Removes the record of a maintenance from the Nodes, which stay cordoned. @param names by default all */
+export async function unmarkMaintenance(
+  api: KubernetesApi,
+  signal: AbortSignal,
+  names?: readonly string[],
+): Promise<void> {
+  for (const { metadata } of await list(api, Nodes, { signal })) {
+    if (MAINTENANCE_ANNOTATION in metadata.annotations && (names?.includes(metadata.name) ?? true))
+      await patchNode(api, metadata.name, { annotations: { [MAINTENANCE_ANNOTATION]: null } }, signal);
+  }
 }
 
 /** Uncordons a node, but only if castle cordoned it. */

@@ -5,6 +5,7 @@ import { formatId, hasLabels, isTerminating, matchesSelector } from "../../kuber
 import { type Pod, Pods } from "../../kubernetes/model/pod.ts";
 import { type Api, list } from "../../kubernetes/model/read.ts";
 import { isMovable } from "../../kubernetes/node-removal.ts";
+import { MAINTENANCE_ANNOTATION } from "../infrastructure/maintenance.ts";
 
 type Budget = ObjectOf<typeof PodDisruptionBudgets>;
 
@@ -114,8 +115,14 @@ function isStorage({ spec }: Budget): boolean {
   return spec.selector?.matchLabels["longhorn.io/component"] !== undefined;
 }
 
-function isStranded(pod: Pod, nodes: readonly Node[]): boolean {
-  return !nodes.some((node) => node.metadata.name !== pod.spec.nodeName && fits(pod, node));
+/** Whether none of the other nodes can run the pod. */
+export function isStranded(pod: Pod, nodes: readonly Node[]): boolean {
+  return !nodes.some(
+    (node) =>
+      node.metadata.name !== pod.spec.nodeName &&
+      !(MAINTENANCE_ANNOTATION in node.metadata.annotations) &&
+      fits(pod, node),
+  );
 }
 
 function canLose({ status: { expectedPods, desiredHealthy } }: Budget, lost: readonly Pod[]): boolean {

@@ -42,7 +42,7 @@ export async function withDrainedNode(
  * Longhorn deletes its budget when the node is cordoned and the pods that use its volumes have terminated. On a single
  * node no budget can be satisfied, so the drain only stops the pods gracefully.
  */
-async function drainNode(run: DrainRun, api: KubernetesApi, name: string): Promise<void> {
+export async function drainNode(run: DrainRun, api: KubernetesApi, name: string): Promise<void> {
   const { signal, timeout, report, ignoredBudgets = [], healthyBudgets = new Set() } = run;
   for (const id of await listHealthyBudgets(api, signal)) healthyBudgets.add(id);
   // A workload that is only recovering from an earlier drain keeps its protection.
@@ -112,7 +112,7 @@ function blockedError(
     hint:
       ids.length === 0
         ? "check the pods' finalizers and grace periods, then run the same command again, if necessary with a longer --timeout"
-        : `run a replica on another node, or wait longer with --timeout; to accept the downtime, run castle up or castle upgrade with --ignore-budgets ${[...new Set([...ignoredBudgets, ...ids])].join(",")}`,
+        : `run a replica on another node, or wait longer with --timeout; to accept the downtime, run castle up, upgrade, reboot or maintenance start with --ignore-budgets ${[...new Set([...ignoredBudgets, ...ids])].join(",")}`,
     details: { node, pods, budgets: ids },
   });
 }

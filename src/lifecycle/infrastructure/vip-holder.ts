@@ -46,11 +46,13 @@ export function interruptionOrder<Node extends Pick<CastleNode, "name" | "role">
 /**
  * Makes a control plane release the VIP while its etcd still runs. After it has left etcd, it can no longer resign, and
  * the VIP is unreachable until its lease expires. Best effort: if this fails, the VIP is down for up to a minute.
+ * @param stays the node remains a control plane: Talos restores its configuration, and it is then the last candidate
  */
 export async function handOverVip(
   run: VipContext,
   clients: NodeClients,
   node: CastleNode,
+  stays = false,
 ): Promise<StepResult> {
   const { signal } = run;
   if ((await findVipHolder(run, clients))?.name !== node.name) return { detail: "held by another node" };
@@ -58,7 +60,10 @@ export async function handOverVip(
     const client = await clients.trusted(node);
     const config = await activeConfig(client, { signal, deadline: ANSWER_TIMEOUT_MS });
     if (config === undefined) return { detail: "the node is not configured", incomplete: true };
-    await applyConfig(client, withoutVip(config), { mode: "NO_REBOOT", signal });
+    const mode = stays
+      ? ({ mode: "TRY", tryTimeout: TAKEOVER_TIMEOUT_MS } as const)
+      : ({ mode: "NO_REBOOT" } as const);
+    await applyConfig(client, withoutVip(config), { ...mode, signal });
   } catch (error) {
     if (!isFailure(error)) throw error;
     return { detail: error.message, incomplete: true };

@@ -1,3 +1,5 @@
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { list } from "../../kubernetes/model/read.ts";
 import { controlPlanes, apiAddress } from "../../spec/control-planes.ts";
 import { needsAgent } from "../../doctor/pod-network.ts";
 import { CastleError } from "../../errors/castle-error.ts";
@@ -5,12 +7,14 @@ import { KubernetesApi } from "../../kubernetes/api.ts";
 import { type AgentCount, readNetworkAgents } from "../../kubernetes/network-agents.ts";
 import { type ClusterNode, createClusterReader } from "../../kubernetes/cluster.ts";
 import type { Castle, CastleNode, Role } from "../../spec/castle.ts";
+import { groupByHost, type HostInMaintenance, type Maintenance } from "../../spec/maintenance.ts";
 import type { Secret } from "../../support/secret.ts";
 import { etcdMembers, etcdStatus } from "../../talos/etcd.ts";
 import { getVersion } from "../../talos/machine.ts";
 import { machineState } from "../../talos/stage.ts";
 import { holdsAddress } from "../../talos/vip.ts";
 import type { Infrastructure } from "../infrastructure.ts";
+import { readMaintenance } from "../infrastructure/maintenance.ts";
 import { readPowers } from "../infrastructure/power-control.ts";
 import { type PlatformStatus, readPlatformStatus } from "../platform/status.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
@@ -40,6 +44,8 @@ export interface CastleStatus {
   readonly castle: string;
   /** Everything is healthy and matches the spec. */
   readonly healthy: boolean;
+  /** Absent: no host is in maintenance. */
+  readonly maintenance?: readonly HostInMaintenance[];
   readonly nodes: readonly NodeStatus[];
   readonly etcd: { readonly voters: readonly string[]; readonly leader: string | undefined };
   readonly vip: { readonly address: string; readonly holder: string | undefined; readonly off?: true };
@@ -64,7 +70,8 @@ export interface StatusSources {
 /** The current state of the cluster, from all sources in parallel. Those that do not respond are reported as silent. */
 export async function readCastleStatus(sources: StatusSources): Promise<CastleStatus> {
   const { castle } = sources;
-  const [machines, talos, [cluster, podNetwork, platform] = []] = await Promise.all([
+  const [maintenance, machines, talos, [cluster, podNetwork, platform] = []] = await Promise.all([
+    readSourcesMaintenance(sources),
     readPowers(sources, castle.nodes),
     readTalos(sources),
     readKubernetes(sources),
@@ -95,7 +102,9 @@ export async function readCastleStatus(sources: StatusSources): Promise<CastleSt
   const holder = nodes.find(({ vip }) => vip)?.name;
   return {
     castle: castle.name,
+    ...(maintenance.size > 0 && { maintenance: groupByHost(maintenance) }),
     healthy:
+      maintenance.size === 0 &&
       nodes.every(
         (node) => node.machine === "running" && node.talos === "running" && node.kubernetes === "ready",
       ) &&
@@ -110,6 +119,19 @@ export async function readCastleStatus(sources: StatusSources): Promise<CastleSt
     ...(podNetwork === undefined ? {} : { podNetwork }),
     ...(platform === undefined ? {} : { platform }),
   };
+}
+
+export function readSourcesMaintenance(sources: Omit<StatusSources, "now">): Promise<Maintenance> {
+  const { kubeconfig, signal } = sources;
+  return readMaintenance(sources, async () => {
+    const api = kubeconfig && new KubernetesApi(kubeconfig);
+    return (
+      api &&
+      list(api, Nodes, { signal })
+        .catch(ignoreFailure)
+        .finally(() => api.close())
+    );
+  });
 }
 
 function isNetworkReady({ network }: Castle, agents: AgentCount | undefined): boolean {

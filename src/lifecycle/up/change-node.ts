@@ -22,7 +22,7 @@ import { restartMachine } from "./restart-machine.ts";
 /** Talos restarts services a moment after it has accepted a change. */
 const STABLE_PERIOD_MS = 4_000;
 /** Milliseconds for Talos to stop its pods and etcd. */
-const SHUTDOWN_TIMEOUT_MS = 180_000;
+export const SHUTDOWN_TIMEOUT_MS = 180_000;
 
 export interface ChangeContext {
   readonly run: CastleRun;
@@ -31,6 +31,8 @@ export interface ChangeContext {
   readonly stablePeriod?: number;
   /** Stores a current kubeconfig. Called only while the Kubernetes API works. */
   readonly beforeDrain?: () => Promise<unknown>;
+  /** For a node that is less healthy afterward; by default, to correct castle.yaml. */
+  readonly hint?: string;
 }
 
 /**
@@ -60,7 +62,9 @@ export async function changeNode(
       other.name === node.name
         ? ["apid", ...passed(other)]
         : passed(other).filter((check) => check !== "staticPods");
-    const hint = `the change was applied to ${node.name}: revert or correct it in castle.yaml and run castle up; castle doctor shows the cause`;
+    const hint =
+      context.hint ??
+      `the change was applied to ${node.name}: revert or correct it in castle.yaml and run castle up; castle doctor shows the cause`;
     await waitForChecks(run, clients, { required, stablePeriod, step, hint });
     await assertApplied(context, node, change);
   };

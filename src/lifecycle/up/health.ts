@@ -78,6 +78,7 @@ const UNREADY_INTERVAL_MS = 5_000;
 export async function waitUntilHealthy(
   run: Pick<CastleRun, "report">,
   all: ExaminationSources & Pick<CastleRun, "absentNodes">,
+  { awaitsWorkloads = false } = {},
 ): Promise<StepResult> {
   const sources = omitAbsent(all);
   const awaited = new Set(SELF_HEALING_CHECKS);
@@ -95,7 +96,8 @@ export async function waitUntilHealthy(
     const { checks } = judgeHealth(await examineCastle({ ...sources, onlyIngress: true }, false));
     examinedAt = performance.now();
     waiting = splitByApplication(checks).filter(
-      ({ id, verdict }) => awaited.has(id) && verdict !== "healthy",
+      ({ id, verdict }) =>
+        (awaited.has(id) || (awaitsWorkloads && id.split("/")[0] === "workloads")) && verdict !== "healthy",
     );
     run.report({ type: "progress", id: "healthy", message: reasons(waiting) });
     // The installation of the platform has already waited for the user's own load balancer.

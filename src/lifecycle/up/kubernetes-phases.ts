@@ -4,6 +4,7 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { describeApiAddress } from "../../spec/control-planes.ts";
 import { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { unmarkMaintenance } from "../drain/cordon.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { markCompleted } from "../infrastructure/ledger/unfinished.ts";
 import { FluxWatcher } from "../platform/flux/flux-wait.ts";
@@ -60,6 +61,8 @@ export async function raiseApi(
 
 /** Clears what a failed or interrupted run has left: cordons, and pods that wait to pull their image again. */
 async function resumeCluster(run: CastleRun, api: KubernetesApi): Promise<void> {
+  // A backup may have been created during a maintenance.
+  await withApiRetry(run, () => unmarkMaintenance(api, run.signal));
   await uncordonLeftovers(run);
   // The installation of the platform retries the pulls itself.
   if (run.platform === undefined)

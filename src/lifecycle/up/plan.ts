@@ -12,6 +12,7 @@ import { readCredentials } from "../../talos/talosconfig.ts";
 import type { ScheduleChange } from "../../volumes/schedule/status.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { planMachines } from "../infrastructure/machines.ts";
+import { explainMaintenance, findMaintenance } from "../infrastructure/maintenance.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { resolveZones } from "../infrastructure/zones.ts";
 import { getNodeConfig } from "./identity.ts";
@@ -74,6 +75,15 @@ export interface CastlePlan extends MachinePlan {
 
 /** The changes that `up` would make. Queries the hypervisor and the nodes, and changes neither. */
 export async function planCastle(run: CastleRun): Promise<CastlePlan> {
+  const maintenance = await findMaintenance(run);
+  if (maintenance.size > 0) {
+    const { message, hint } = explainMaintenance(maintenance, "up");
+    return {
+      machines: { ...EMPTY_PLAN, refusal: `${message}; ${hint}`, clean: false },
+      faults: [],
+      nodes: [],
+    };
+  }
   const [plan, platform, backupSchedule] = await Promise.all([
     planMachinesAndNodes(run),
     run.platform === undefined ? undefined : planPlatform(run, run.platform),

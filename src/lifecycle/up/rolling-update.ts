@@ -25,7 +25,7 @@ export interface RollResult {
 
 /**
  * Updates configured nodes to the spec, one at a time. The cluster need not be healthy, because the change may be the
- * fix: it only must not get worse. Unhealthy nodes come first, and the holder of the VIP is the last control plane.
+ * fix: it only must not get worse.
  * @param nodes all by default; the control planes that are not among them must be up to date
  */
 export async function rollChanges(
@@ -72,8 +72,9 @@ export async function syncGuestAgent(
   await runStep(run.report, step, () => changeNode({ run, clients }, node, change, step.id));
 }
 
-async function orderNodes(
-  { run, clients, quietPeriod = QUIET_PERIOD_MS }: RollContext,
+/** Unhealthy nodes come first, and the holder of the VIP is the last control plane. */
+export async function orderNodes(
+  { run, clients, quietPeriod = QUIET_PERIOD_MS }: Omit<RollContext, "configs">,
   nodes: readonly CastleNode[],
 ): Promise<readonly CastleNode[]> {
   const [first] = nodes;

@@ -29,6 +29,7 @@ import { deleteDisks } from "./storage/changes.ts";
 import { detachCsiDisks } from "./storage/csi.ts";
 import { assertDisksOutliveMachines, ensureDataDisks } from "./storage/data-disks.ts";
 import { readDiskInventory } from "./storage/inventory.ts";
+import { listMaintenance, setMaintenance } from "./maintenance-tags.ts";
 
 /** Virtual machines behind a Proxmox API, on real hosts or in a lab. @throws CastleError infra/token-missing */
 export function createProxmoxProvider(connection: ProxmoxConnection): MachineProvider {
@@ -49,6 +50,8 @@ export function createProxmoxProvider(connection: ProxmoxConnection): MachinePro
     power: {
       on: (node, signal) => powerOn(client, node, signal),
       off: (node, options) => shutDown(client, node, options),
+      listMaintenance: (query) => listMaintenance(connect(query)),
+      setMaintenance: (query, node, isOn) => setMaintenance(connect(query), node, isOn),
     },
     manager: createManager(connection, client, connect),
     disks: {

@@ -1,0 +1,100 @@
+import { buildCommand, buildRouteMap } from "@stricli/core";
+import type { CommandLine } from "../context.ts";
+import {
+  aliasesWithYes,
+  dryRunFlag,
+  fileFlag,
+  ignoreBudgetsFlag,
+  machineTimeoutFlag,
+  outputFlag,
+  yesFlag,
+} from "../flags.ts";
+
+const commonFlags = { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag, ...machineTimeoutFlag } as const;
+const host = {
+  kind: "tuple",
+  parameters: [{ brief: "A Proxmox host, or a physical node", parse: String, placeholder: "HOST" }],
+} as const;
+
+export const maintenanceRoutes = buildRouteMap<string, CommandLine>({
+  docs: { brief: "Take a host out of service, and bring it back" },
+  routes: {
+    start: buildCommand({
+      docs: {
+        brief: "Drain the nodes on a host and shut them down",
+        fullDescription:
+          "Checks that etcd keeps its quorum without the host, and asks for confirmation if applications will stop. Moves the VIP and the ingress address, drains the nodes, and shuts their machines down. They stay off when the host restarts. The host itself is not changed.",
+      },
+      parameters: {
+        positional: host,
+        flags: { ...commonFlags, ...ignoreBudgetsFlag },
+        aliases: aliasesWithYes,
+      },
+      loader: async () => (await import("./maintenance.run.ts")).startHostMaintenance,
+    }),
+    end: buildCommand({
+      docs: { brief: "Start the nodes on a host, and wait until the cluster is healthy" },
+      parameters: { positional: host, flags: commonFlags, aliases: aliasesWithYes },
+      loader: async () => (await import("./maintenance.run.ts")).endHostMaintenance,
+    }),
+  },
+});
+
+export const rebootCommand = buildCommand({
+  docs: {
+    brief: "Restart nodes, one at a time",
+    fullDescription:
+      "Checks the quorum of etcd, drains a node, restarts it, and waits for its health before the next one. A virtual machine that hangs is powered off and on.",
+  },
+  parameters: {
+    positional: {
+      kind: "array",
+      parameter: { brief: "Names or addresses; by default all nodes", parse: String, placeholder: "NODE" },
+    },
+    flags: { ...commonFlags, ...ignoreBudgetsFlag },
+    aliases: aliasesWithYes,
+  },
+  loader: async () => (await import("./maintenance.run.ts")).rebootCastle,
+});
+
+/** Seconds. A node needs some of them to stop its services. */
+const DEADLINE = { min: 30, max: 86_400 };
+
+function parseDeadline(text: string): number {
+  const [, number = "", unit = ""] = /^(\d{1,6})([smh]?)$/i.exec(text) ?? [];
+  const seconds = Number(number) * ({ m: 60, h: 3_600 }[unit.toLowerCase()] ?? 1);
+  if (seconds >= DEADLINE.min && seconds <= DEADLINE.max) return seconds * 1000;
+  throw new SyntaxError(`specify ${DEADLINE.min} to ${DEADLINE.max} seconds, such as 180 or 3m`);
+}
+
+export const stopCommand = buildCommand({
+  docs: {
+    brief: "Shut down the whole cluster cleanly, keeping all data",
+    fullDescription:
+      "Stops the applications, then the workers with their storage, then the control planes. castle start brings the cluster back, and so do hosts that start its machines when they boot.\n\nWith --deadline, as in a UPS hook, it asks no question, does not wait for another command's lock, and cuts the power of the machines that are not off in time.",
+  },
+  parameters: {
+    flags: {
+      ...commonFlags,
+      deadline: {
+        kind: "parsed",
+        parse: parseDeadline,
+        brief: "Time within which all machines are off",
+        placeholder: "SECONDS",
+        optional: true,
+      },
+    },
+    aliases: aliasesWithYes,
+  },
+  loader: async () => (await import("./maintenance.run.ts")).stopCastle,
+});
+
+export const startCommand = buildCommand({
+  docs: {
+    brief: "Start a stopped cluster, and wait until it is healthy",
+    fullDescription:
+      "Starts the control planes and then the workers, except those in maintenance. Unlike castle up, it applies no change from castle.yaml.",
+  },
+  parameters: { flags: commonFlags, aliases: aliasesWithYes },
+  loader: async () => (await import("./maintenance.run.ts")).startCastle,
+});

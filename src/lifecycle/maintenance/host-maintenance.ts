@@ -1,0 +1,242 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { runStep } from "../../journal/step.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { find } from "../../kubernetes/model/read.ts";
+import {
+  formatQuorum,
+  getQuorumStatus,
+  hasQuorum,
+  type QuorumStatus,
+  type Voter,
+} from "../../quorum/quorum-status.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
+import { adviseEndingMaintenance, describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { cordonNode, patchNode, uncordonNode, unmarkMaintenance } from "../drain/cordon.ts";
+import { drainNode } from "../drain/drain-node.ts";
+import {
+  type ClusterAccess,
+  queryRunningCluster,
+  withApiRetry,
+  withClusterAccess,
+} from "../infrastructure/cluster-access.ts";
+import { openDirectApi } from "../infrastructure/direct-api.ts";
+import { findMember, readEtcdMembership } from "../infrastructure/etcd/membership.ts";
+import { listMachines } from "../infrastructure/machines.ts";
+import { findMaintenance, MAINTENANCE_ANNOTATION } from "../infrastructure/maintenance.ts";
+import { NodeClients } from "../infrastructure/node-clients.ts";
+import { getShare } from "../infrastructure/providers.ts";
+import { findVipHolder, handOverVip } from "../infrastructure/vip-holder.ts";
+import { SHUTDOWN_TIMEOUT_MS } from "../up/change-node.ts";
+import type { ExaminationSources } from "../up/examine-castle.ts";
+import { findOutages, type Outage } from "./outages.ts";
+import { assertAllOff, shutDownNode } from "./shut-down-node.ts";
+import { startNodes } from "./start-nodes.ts";
+
+export interface HostPlan {
+  readonly host: string;
+  /** Those whose machines are there now, which castle.yaml may place elsewhere. */
+  readonly nodes: readonly CastleNode[];
+  readonly isInMaintenance: boolean;
+}
+
+/** @param name a host of the hypervisor, or a physical node @throws CastleError command/usage */
+export async function findHost(run: CastleRun, name: string): Promise<HostPlan> {
+  const { castle } = run;
+  const [machines, maintenance] = await Promise.all([listMachines(run), findMaintenance(run)]);
+  const locate = ({ metal, vmid, host }: CastleNode) =>
+    (metal ? undefined : machines.find((machine) => machine.vmid === vmid))?.host ?? host;
+  const hosts = [...new Set([...castle.hypervisor.hosts, ...castle.nodes.map(locate)])];
+  const host = hosts.find((one) => one.toLowerCase() === name.toLowerCase());
+  if (host === undefined) {
+    const node = castle.nodes.find((one) => one.name === name.toLowerCase());
+    throw new CastleError("command/usage", {
+      message:
+        node === undefined
+          ? `Cluster ${castle.name} has no host ${JSON.stringify(name.slice(0, 70))}`
+          : `${node.name} is a node on the host ${locate(node)}`,
+      hint:
+        node === undefined
+          ? `specify one of ${hosts.join(", ")}`
+          : `specify the host, or restart only this node: castle reboot ${node.name}`,
+    });
+  }
+  const nodes = castle.nodes.filter((node) => locate(node) === host);
+  return { host, nodes, isInMaintenance: nodes.some((node) => maintenance.has(node.name)) };
+}
+
+export interface MaintenancePlan extends HostPlan {
+  /** etcd without these nodes. */
+  readonly quorum: QuorumStatus;
+  readonly outages: readonly Outage[];
+}
+
+/** @throws CastleError command/usage, lifecycle/quorum, kubernetes/unreachable */
+export async function planMaintenance(run: CastleRun, name: string): Promise<MaintenancePlan> {
+  const plan = await findHost(run, name);
+  const quorum = await withClusterAccess(run, ({ clients }) => assertQuorumWithout(run, clients, plan));
+  const names = plan.nodes.map((node) => node.name);
+  return {
+    ...plan,
+    quorum,
+    outages: await withApiWithout(run, plan, (api) => findOutages(api, names, run.signal)),
+  };
+}
+
+/** A control plane in maintenance does not count even while it runs, because its host may go down at any time. */
+async function assertQuorumWithout(
+  run: CastleRun,
+  clients: NodeClients,
+  { host, nodes }: HostPlan,
+): Promise<QuorumStatus> {
+  const [membership, all] = await Promise.all([readEtcdMembership(run, clients), findMaintenance(run)]);
+  const others = groupByHost(all).filter((other) => other.host !== host);
+  if (membership === undefined) {
+    throw new CastleError("lifecycle/quorum", {
+      message: `${host} cannot go into maintenance: etcd has no quorum, or no control plane is reachable`,
+      hint: "castle status shows which machines are off, and castle start starts them",
+    });
+  }
+  const leaving = run.castle.nodes.filter((node) => nodes.includes(node) || all.has(node.name));
+  const countWithout = (absent: readonly CastleNode[], isHealthy: (voter: Voter) => boolean) => {
+    const ids = new Set(absent.map((node) => findMember(membership, node)?.id));
+    const voters = membership.electorate.voters.map((voter) => ({
+      id: voter.id,
+      healthy: isHealthy(voter) && !ids.has(voter.id),
+    }));
+    return getQuorumStatus({ voters, learners: [] });
+  };
+  const quorum = countWithout(leaving, ({ healthy }) => healthy);
+  if (hasQuorum(quorum)) return quorum;
+  const isEverPossible = hasQuorum(countWithout(nodes, () => true));
+  const otherwise =
+    others.length > 0
+      ? adviseEndingMaintenance(others)
+      : "first recover the control planes that do not respond: castle status";
+  throw new CastleError("lifecycle/quorum", {
+    message: `${host} cannot go into maintenance: etcd would lose its quorum (${formatQuorum(quorum)})${others.length === 0 ? "" : `; ${describeMaintenance(others)}`}`,
+    hint: isEverPossible
+      ? otherwise
+      : "etcd depends on this host, so shut down the whole cluster: castle stop, and later castle start",
+    details: { host, during: quorum },
+  });
+}
+
+async function withApiWithout<T>(
+  run: CastleRun,
+  { nodes }: HostPlan,
+  work: (api: KubernetesApi) => Promise<T>,
+): Promise<T> {
+  const api = await openDirectApi(
+    run,
+    controlPlanes(run.castle).filter((node) => !nodes.includes(node)),
+  );
+  return work(api).finally(() => api.close());
+}
+
+/**
+ * Takes a host's nodes out of service. If one cannot be drained, all of them go back into service.
+ * @throws CastleError lifecycle/quorum, lifecycle/drain-blocked, lifecycle/still-running
+ */
+export function startMaintenance(run: CastleRun, plan: HostPlan): Promise<void> {
+  return withClusterAccess(run, (access) =>
+    withApiWithout(run, plan, async (api) => {
+      try {
+        await vacateHost(run, { ...access, api }, plan);
+      } catch (error) {
+        if (isFailure(error) && !plan.isInMaintenance)
+          await cancelMaintenance(run, api, plan).catch(ignoreFailure);
+        throw error;
+      }
+      assertAllOff(
+        await Promise.all(plan.nodes.map((node) => shutDownNode(run, access, node, SHUTDOWN_TIMEOUT_MS))),
+      );
+    }),
+  );
+}
+
+async function vacateHost(
+  run: CastleRun,
+  { clients, api }: ClusterAccess & { readonly api: KubernetesApi },
+  plan: HostPlan,
+): Promise<void> {
+  const { report, signal } = run;
+  const { host, nodes } = plan;
+  await runStep(report, { id: "maintenance", title: `${host}: marked and cordoned` }, async () => {
+    await setMarks(run, nodes, true);
+    for (const { name } of nodes) {
+      await withApiRetry(run, async () => {
+        if ((await find(api, Nodes, { name, signal })) === undefined) return;
+        await patchNode(api, name, { annotations: { [MAINTENANCE_ANNOTATION]: host } }, signal);
+        await cordonNode(api, name, signal);
+      });
+    }
+    return undefined;
+  });
+  // The next candidate may be on this host too.
+  for (const _ of nodes.filter(({ role }) => role === "controlplane")) {
+    const holder = await findVipHolder(run, clients);
+    if (holder === undefined || !nodes.includes(holder)) break;
+    await runStep(report, { id: `vip-${holder.name}`, title: `${holder.name}: VIP released` }, () =>
+      handOverVip(run, clients, holder, true),
+    );
+  }
+  for (const { name } of nodes) {
+    await runStep(report, { id: `drain-${name}`, title: `${name}: drained, ingress first` }, async () => {
+      await withApiRetry(run, () => drainNode(run, api, name));
+      return undefined;
+    });
+  }
+  // The drains may have taken minutes.
+  await assertQuorumWithout(run, clients, plan);
+}
+
+async function cancelMaintenance(
+  run: CastleRun,
+  api: KubernetesApi,
+  { host, nodes }: HostPlan,
+): Promise<void> {
+  await runStep(run.report, { id: "cancel", title: `${host}: back in service` }, async () => {
+    await setMarks(run, nodes, false);
+    await unmarkMaintenance(
+      api,
+      run.signal,
+      nodes.map(({ name }) => name),
+    );
+    for (const { name } of nodes) await uncordonNode(api, name, run.signal);
+    return undefined;
+  });
+}
+
+async function setMarks(run: CastleRun, nodes: readonly CastleNode[], isOn: boolean): Promise<void> {
+  for (const node of nodes) {
+    const { provider, run: own } = await getShare(run, node);
+    await provider.power?.setMaintenance(own, node, isOn);
+  }
+}
+
+/**
+ * Brings a host's nodes back. The marks are removed first, so that a node that never returns can be replaced.
+ * @throws CastleError infra/host-offline, lifecycle/not-started, lifecycle/timed-out
+ */
+export async function endMaintenance(
+  run: CastleRun,
+  { host, nodes }: HostPlan,
+  environment: ExaminationSources["environment"],
+): Promise<void> {
+  await runStep(run.report, { id: "maintenance", title: `${host}: marks removed` }, async () => {
+    await setMarks(run, nodes, false);
+    await queryRunningCluster(run, (api, signal) =>
+      unmarkMaintenance(
+        api,
+        signal,
+        nodes.map(({ name }) => name),
+      ),
+    );
+    return undefined;
+  });
+  await startNodes(run, nodes, environment);
+}

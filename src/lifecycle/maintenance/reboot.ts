@@ -1,0 +1,120 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import { runStep } from "../../journal/step.ts";
+import { machineAddress } from "../../machines/address.ts";
+import { describeChange } from "../../machines/plan.ts";
+import { assessStep } from "../../quorum/plan.ts";
+import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { hasGuestAgent } from "../../spec/driver.ts";
+import { describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { withClusterAccess } from "../infrastructure/cluster-access.ts";
+import { findMember, readEtcdMembership } from "../infrastructure/etcd/membership.ts";
+import { planMachineChange } from "../infrastructure/machines.ts";
+import { assertNoMaintenance, findMaintenance } from "../infrastructure/maintenance.ts";
+import { NodeClients } from "../infrastructure/node-clients.ts";
+import { findVipHolder, interruptionOrder } from "../infrastructure/vip-holder.ts";
+import { changeNode, uncordonLeftovers } from "../up/change-node.ts";
+import { type NodeChange, planNodeChange } from "../up/node-change.ts";
+import { listChecks, waitForChecks } from "../up/node-health.ts";
+import { orderNodes } from "../up/rolling-update.ts";
+import { withSilencedAlerts } from "../upgrade/silence-alerts.ts";
+
+export interface RebootPlan {
+  readonly nodes: readonly CastleNode[];
+  readonly notes: readonly string[];
+}
+
+/**
+ * @param names empty: all nodes that are not in maintenance
+ * @throws CastleError command/usage, lifecycle/in-maintenance
+ */
+export async function planReboot(run: CastleRun, names: readonly string[]): Promise<RebootPlan> {
+  const { castle } = run;
+  const named = names.map((name) => findNode(castle, name));
+  const maintenance = await findMaintenance(run);
+  assertNoMaintenance(
+    new Map([...maintenance].filter(([name]) => named.some((node) => node.name === name))),
+    "reboot",
+  );
+  const wanted =
+    named.length > 0 ? [...new Set(named)] : castle.nodes.filter(({ name }) => !maintenance.has(name));
+  return withClusterAccess(run, async ({ clients }) => {
+    const [holder, ...notes] = await Promise.all([
+      findVipHolder(run, clients),
+      ...wanted.map((node) => describeEffects(run, clients, node)),
+    ]);
+    const skipped =
+      named.length === 0 && maintenance.size > 0
+        ? [`${describeMaintenance(groupByHost(maintenance))}, and stays off`]
+        : [];
+    return { nodes: interruptionOrder(wanted, holder?.name), notes: [...skipped, ...notes.flat()] };
+  });
+}
+
+function findNode({ name: castle, nodes }: Castle, name: string): CastleNode {
+  const node = nodes.find((one) => [one.name, one.address].includes(name.toLowerCase()));
+  if (node !== undefined) return node;
+  throw new CastleError("command/usage", {
+    message: `Cluster ${castle} has no node ${JSON.stringify(name.slice(0, 70))}`,
+    hint: `specify some of ${nodes.map((one) => one.name).join(", ")}`,
+  });
+}
+
+async function describeEffects(
+  run: CastleRun,
+  clients: NodeClients,
+  node: CastleNode,
+): Promise<readonly string[]> {
+  const { machine } = await planRestart(run, clients, node);
+  const membership = node.role === "worker" ? undefined : await readEtcdMembership(run, clients);
+  const member = membership && findMember(membership, node);
+  const step = member && assessStep(membership.electorate, { kind: "interrupt", member: member.id });
+  return [
+    ...(step === undefined || step.verdict === "safe"
+      ? []
+      : [`${node.name}${step.verdict === "refused" ? " cannot restart now" : ""}: ${step.reason}`]),
+    ...(machine === undefined
+      ? []
+      : [`${node.name} also gets its pending change from castle.yaml: ${describeChange(machine)}`]),
+  ];
+}
+
+/** Its machine configuration stays as it is. A node that hangs is restarted too. */
+async function planRestart(run: CastleRun, clients: NodeClients, node: CastleNode): Promise<NodeChange> {
+  const change = await planNodeChange(run, clients, node, {}).catch(ignoreFailure);
+  if (change !== undefined) return { ...change, restarts: true };
+  // It may run the guest agent, and then does not boot without the device.
+  const withoutAgent = await planMachineChange(run, node, { guestAgent: false });
+  const guestAgent = hasGuestAgent(node) || withoutAgent?.attributes.includes("agent") === true;
+  const machine = await planMachineChange(run, node, { guestAgent });
+  const unchanged = { differences: [], config: undefined, deferred: undefined, plainVolumes: [] };
+  return { talos: run.castle.talos.version, guestAgent, machine, ...unchanged, restarts: true };
+}
+
+/**
+ * Restarts nodes one at a time, as `up` does for a change.
+ * @returns them in the order of their restarts
+ * @throws CastleError lifecycle/quorum, lifecycle/drain-blocked, lifecycle/timed-out
+ */
+export function rebootNodes(run: CastleRun, nodes: readonly CastleNode[]): Promise<readonly CastleNode[]> {
+  return withClusterAccess(run, async ({ clients, api }) => {
+    const context = { run, clients, hint: "castle doctor shows the cause" };
+    const ordered = await orderNodes(context, nodes);
+    for (const node of ordered) {
+      const id = `restart-${machineAddress(node.name)}`;
+      const restart = async () => changeNode(context, node, await planRestart(run, clients, node), id);
+      await runStep(run.report, { id, title: `${node.name}: restarted` }, () =>
+        api === undefined ? restart() : withSilencedAlerts({ run, api }, node, restart),
+      );
+    }
+    // A node that hung had no checks to pass again.
+    const required = (node: CastleNode) => (nodes.includes(node) ? listChecks(node) : []);
+    await runStep(run.report, { id: "healthy", title: "Restarted nodes are healthy" }, async () => {
+      await waitForChecks(run, clients, { required, stablePeriod: 0, step: "healthy", hint: context.hint });
+      await uncordonLeftovers(run);
+      return undefined;
+    });
+    return ordered;
+  });
+}

@@ -1,0 +1,175 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { runStep } from "../../journal/step.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { list } from "../../kubernetes/model/read.ts";
+import { majority } from "../../quorum/quorum-status.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
+import { known } from "../../spec/known.ts";
+import { describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
+import { poll } from "../../support/poll.ts";
+import { machineState } from "../../talos/stage.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { cordonNode, uncordonNode, unmarkMaintenance } from "../drain/cordon.ts";
+import { localKubeconfig } from "../infrastructure/client-config.ts";
+import { type ClusterAccess, withApiRetry, withClusterAccess } from "../infrastructure/cluster-access.ts";
+import { openDirectApi } from "../infrastructure/direct-api.ts";
+import { listMachines } from "../infrastructure/machines.ts";
+import { findMaintenance } from "../infrastructure/maintenance.ts";
+import { NodeClients } from "../infrastructure/node-clients.ts";
+import { omitAbsent } from "../infrastructure/physical/absent-nodes.ts";
+import type { ExaminationSources } from "../up/examine-castle.ts";
+import { waitUntilHealthy } from "../up/health.ts";
+import { startStoppedKubelets } from "../up/kubelets.ts";
+import { allNodesReady } from "../up/kubernetes.ts";
+import { waitForChecks } from "../up/node-health.ts";
+
+/**
+ * Starts nodes, control planes first, and waits for health. A machine that does not start does not hold up the others.
+ * @throws CastleError lifecycle/not-started, lifecycle/timed-out
+ */
+export function startNodes(
+  original: CastleRun,
+  nodes: readonly CastleNode[],
+  environment: ExaminationSources["environment"],
+): Promise<void> {
+  return withClusterAccess(original, async (access) => {
+    const { clients } = access;
+    const { castle, report, signal } = original;
+    const absentNodes = new Set(castle.nodes.filter((node) => !nodes.includes(node)).map(({ name }) => name));
+    const run = { ...original, absentNodes };
+    const failures: CastleError[] = [];
+    const start = async (node: CastleNode) => {
+      try {
+        await powerOn(run, access, node);
+      } catch (error) {
+        if (!isFailure(error)) throw error;
+        failures.push(error);
+        absentNodes.add(node.name);
+      }
+    };
+    const planes = nodes.filter(({ role }) => role === "controlplane");
+    const workers = nodes.filter(({ role }) => role === "worker");
+    await Promise.all(planes.map(start));
+    if (controlPlanes(castle).length - failures.length < majority(controlPlanes(castle).length))
+      throw combineFailures(failures);
+    const api = await openDirectApi(run, controlPlanes(castle));
+    const ended = new AbortController();
+    // An interrupted stop may have stopped them.
+    const kubelets = startStoppedKubelets(omitAbsent(run), clients, AbortSignal.any([signal, ended.signal]));
+    try {
+      await runStep(report, { id: "api", title: "Kubernetes API" }, () =>
+        cordonStopped(run, { ...access, api }, workers),
+      );
+      await Promise.all(workers.map(start));
+      await waitForNodes(run, clients, api);
+    } finally {
+      ended.abort();
+      await kubelets.catch(() => undefined);
+      api.close();
+    }
+    if (failures.length > 0) throw combineFailures(failures);
+    await waitForHealth(original, clients, environment);
+  });
+}
+
+/** Milliseconds for a physical machine that was not switched on before this command. */
+const PHYSICAL_GRACE_MS = 5_000;
+
+/** @throws CastleError */
+async function powerOn(run: CastleRun, { clients, power }: ClusterAccess, node: CastleNode): Promise<void> {
+  const { report, signal, timeout } = run;
+  const { name } = node;
+  await runStep(report, { id: `start-${name}`, title: `${name}: started` }, async () => {
+    if (node.metal !== undefined) {
+      const responds = async () =>
+        machineState(await clients.trusted(node), { signal, deadline: PHYSICAL_GRACE_MS }).catch(
+          ignoreFailure,
+        );
+      if ((await responds()) !== undefined) return { detail: "was running" };
+      report({ type: "warning", message: `Switch on ${name}: castle cannot start a physical machine` });
+      // A worker responds only once the control planes do, which have been awaited by now.
+      const onTimeout = () =>
+        new CastleError("lifecycle/not-started", {
+          message: `${name} did not respond within ${timeout / 1000} s`,
+          hint: "switch it on, then run the same command again",
+        });
+      await poll(responds, { interval: 1_000, timeout, signal, onTimeout });
+      return undefined;
+    }
+    const isOwn = (await listMachines(run)).some(({ vmid }) => vmid === node.vmid);
+    const state = isOwn ? await power.state(node) : "missing";
+    if (state === "running") return { detail: "was running" };
+    if (state === "stopped") return power.on(node).then(() => undefined);
+    throw new CastleError("lifecycle/not-started", {
+      message: state === "missing" ? `${name} has no machine` : `The host of ${name} is offline`,
+      hint:
+        state === "missing"
+          ? `castle plan shows what is missing; castle replace ${name} creates a new machine`
+          : "power on the host, then run the same command again",
+    });
+  });
+}
+
+/** Otherwise the first worker that is Ready would get all pending pods. */
+async function cordonStopped(
+  run: CastleRun,
+  { api, power }: ClusterAccess & { readonly api: KubernetesApi },
+  workers: readonly CastleNode[],
+): Promise<undefined> {
+  const { signal } = run;
+  const patient = { signal, timeout: 2 * run.timeout };
+  await withApiRetry(patient, () => list(api, Nodes, { signal }));
+  for (const node of workers)
+    if ((await power.state(node).catch(ignoreFailure)) === "stopped")
+      await withApiRetry(run, () => cordonNode(api, node.name, signal));
+  return undefined;
+}
+
+async function waitForNodes(run: CastleRun, clients: NodeClients, api: KubernetesApi): Promise<void> {
+  const { report, signal } = run;
+  const started = omitAbsent(run);
+  const uncordon = () =>
+    withApiRetry(run, async () => {
+      const names = started.castle.nodes.map(({ name }) => name);
+      await unmarkMaintenance(api, signal, names);
+      for (const name of names) await uncordonNode(api, name, signal);
+    });
+  await runStep(report, { id: "nodes", title: "Nodes Ready and schedulable" }, async () => {
+    const ready = await allNodesReady(run, clients, api).catch(async (error: unknown) => {
+      if (isFailure(error)) await uncordon().catch(ignoreFailure);
+      throw error;
+    });
+    await uncordon();
+    await waitForChecks(started, clients, {
+      stablePeriod: 0,
+      step: "nodes",
+      hint: "castle doctor shows the cause",
+    });
+    return ready;
+  });
+}
+
+async function waitForHealth(
+  run: CastleRun,
+  clients: NodeClients,
+  environment: ExaminationSources["environment"],
+): Promise<void> {
+  const step = { id: "healthy", title: "Health checks pass" };
+  const maintenance = await findMaintenance(run);
+  if (maintenance.size > 0)
+    return run.report({ type: "skipped", ...step, reason: describeMaintenance(groupByHost(maintenance)) });
+  const kubeconfig = await localKubeconfig(run, known(await run.store.get("kubeconfig")));
+  await runStep(run.report, step, () =>
+    waitUntilHealthy(run, { ...run, clients, environment, kubeconfig }, { awaitsWorkloads: true }),
+  );
+}
+
+function combineFailures(failures: readonly CastleError[]): CastleError {
+  return new CastleError("lifecycle/not-started", {
+    message: failures.map(({ message }) => message).join("; "),
+    hint: [...new Set(failures.flatMap(({ hint }) => hint ?? []))].join("; ") || "castle status",
+  });
+}
