@@ -10,7 +10,7 @@ export const coreSuite: Suite = {
   tests: [
     "{src,bench}/**/*",
     "test/unit/!(package)",
-    "test/contract/{talosctl,validate,platform,backup-shelves,kubernetes-client,operators-lock}",
+    "test/contract/{talosctl,validate,platform,backup-shelves,kubernetes-client,maintenance,operators-lock}",
     "test/contract/hypervisor-{api,disks,kill,power,recording,storage,strict}",
     "test/contract/publish/{source,vendor-registries}",
     "test/e2e/castle",

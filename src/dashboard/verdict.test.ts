@@ -80,3 +80,26 @@ it("an unreachable hypervisor is only a warning, and an outdated status does not
     text: failed.reason,
   });
 });
+
+it("a host in maintenance is a warning, unless another machine is off too", () => {
+  const status = { value: { ...readStatus(), maintenance: [{ host: "pve2", nodes: ["fortress-cp-2"] }] } };
+  const judgeWithout = (...off: string[]) =>
+    judge({
+      status,
+      machines: {
+        value: new Map(
+          fortress.nodes.map(({ name }) => [name, { power: off.includes(name) ? "stopped" : "running" }]),
+        ),
+      },
+    });
+  expect(judgeWithout("fortress-cp-2")).toEqual({
+    state: "warning",
+    text: "pve2 is in maintenance (fortress-cp-2)",
+    consequence: "one more failure will stop the Kubernetes API",
+    fix: "castle maintenance end pve2",
+  });
+  expect(judgeWithout("fortress-cp-2", "fortress-cp-3")).toMatchObject({
+    state: "critical",
+    fix: "castle start",
+  });
+});

@@ -22,7 +22,9 @@ export function judge(castle: Castle, known: Known, readings: Readings): Dashboa
   const off = known.nodes.filter(({ power }) => power === "stopped" || power === "missing");
   const maintenance = readings.status.value?.maintenance ?? [];
   const planned = off.filter((node) => node.maintenance === true);
-  if (off.length > planned.length) return judgeLoss(castle, off);
+  // castle up refuses to run during a maintenance.
+  if (off.length > planned.length)
+    return { ...judgeLoss(castle, off), ...(maintenance.length > 0 && { fix: "castle start" }) };
   if (maintenance.length > 0) {
     const { consequence } = off.length === 0 ? {} : judgeLoss(castle, off);
     const [text, fix] = [describeMaintenance(maintenance), adviseEndingMaintenance(maintenance)];

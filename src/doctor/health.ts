@@ -89,7 +89,10 @@ export function judgeHealth(examination: Examination): Health {
       return { id, title, verdict: "unknown", findings: [], unknown: verdict.unknown };
     }
     const unexpected = verdict.filter(({ object }) => !maintenance.has(object));
-    const findings = explainByPower({ id, findings: unexpected }, examination.powers);
+    // castle up refuses to run during a maintenance.
+    const findings = explainByPower({ id, findings: unexpected }, examination.powers).map((finding) =>
+      maintenance.size > 0 && finding.fix === "castle up" ? { ...finding, fix: "castle start" } : finding,
+    );
     return { id, title, verdict: findings.length === 0 ? "healthy" : "findings", findings };
   });
   const all = maintenance.size === 0 ? results : [reportMaintenance(maintenance), ...results];

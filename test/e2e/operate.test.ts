@@ -3,6 +3,8 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { documents } from "../../src/cli/documents.ts";
+import { homeOf } from "../../src/lifecycle/home.ts";
+import { withLocalLock } from "../../src/lifecycle/lock/local-lock.ts";
 import { killCommand } from "../fixtures/kill-command.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { BlogCastle } from "./blog-castle.ts";
@@ -77,9 +79,9 @@ describe.skipIf(!canRunLab)("a cluster on three hosts in its second year", () =>
     expect((await readStatus(other)).maintenance).toEqual([{ host, nodes }]);
     for (const command of ["status", "health", "plan"]) {
       const { exitCode, stdout } = await other.try(command);
-      console.log(stdout);
       expect([exitCode, stdout]).toEqual([3, expect.stringContaining(`castle maintenance end ${host}`)]);
     }
+    expect(await other.run("dashboard", "-o", "json")).toContain(`${host} is in maintenance`);
     await expectError(other, "lifecycle/in-maintenance", "up");
     await expectError(other, "lifecycle/in-maintenance", "ghosts", "--cure", "--yes");
     await expectError(other, "lifecycle/in-maintenance", "reboot", nodes[0] ?? "");
@@ -206,10 +208,12 @@ describe.skipIf(!canRunLab)("a cluster on three hosts in its second year", () =>
     await database.expectIntact();
   });
 
-  it("stops before a deadline despite a pod that refuses to go, and returns when the machines are powered on", async () => {
-    const { nodes } = await database.whileWriting(async () =>
-      documents.CastleStopped.parse(JSON.parse(await show("stop", "--deadline", "120", "-o", "json"))),
-    );
+  it("stops before a deadline despite a lock and a pod that refuses to go, and returns when the machines are powered on", async () => {
+    const stop = () =>
+      withLocalLock(homeOf(castle.folder, castle.name).lock, "backup", () =>
+        show("stop", "--deadline", "120", "-o", "json"),
+      );
+    const { nodes } = documents.CastleStopped.parse(JSON.parse(await database.whileWriting(stop)));
     expect(nodes.map(({ outcome }) => outcome)).toEqual(nodes.map(() => "shut down"));
     await Promise.all(nodes.map(({ name }) => castle.run("lab", "power", "on", name)));
     await expectCleanShutdown();

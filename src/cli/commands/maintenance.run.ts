@@ -158,7 +158,7 @@ export const stopCastle = createCommand(
     if (deadline === undefined) {
       await confirm(context, flags.yes, what);
       nodes = await changeCastle(castleContext, { verb: "stop", timeout: flags.timeout }, (run) =>
-        stopCluster(run, () => run.timeout),
+        stopCluster(run, (phase) => (phase === "end" ? Infinity : run.timeout)),
       );
     } else {
       // performance.now() counts from the start of the process.

@@ -54,6 +54,20 @@ export const operateDocuments = {
   CastleStarted: z
     .object({ castle: z.string(), done, nodes, maintenance: hostsInMaintenance, warnings })
     .meta({ description: "castle start" }),
+  CredentialIssued: z
+    .object({
+      castle: z.string(),
+      credential: z.enum(["kubeconfig", "talosconfig"]),
+      role: z.string(),
+      user: z.string(),
+      expires: z.iso.datetime(),
+      lan: z.boolean(),
+      dryRun: z.boolean(),
+      file: z.string().optional().meta({ description: "Mode 0600; absent in a dry run" }),
+    })
+    .meta({
+      description: "castle kubeconfig --role and castle talosconfig --role: the file, not its content",
+    }),
   CredentialRotated: z
     .object({
       castle: z.string(),

@@ -1,3 +1,4 @@
+import { CastleError } from "../../errors/castle-error.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { withServer } from "../../kubernetes/kubeconfig.ts";
 import type { CastleNode } from "../../spec/castle.ts";
@@ -28,6 +29,11 @@ export async function openDirectApi(
   const endpoints = await Promise.all(nodes.map(({ address }) => infrastructure.reach(address, API_PORT)));
   const [first = "", ...rest] = endpoints.map(({ host, port }) => `https://${host}:${port}`);
   const kubeconfig = await store.get("kubeconfig");
-  if (kubeconfig === undefined) throw new Error("expected a kubeconfig for a running cluster");
+  if (kubeconfig === undefined) {
+    throw new CastleError("lifecycle/not-raised", {
+      message: `${store.description} has no kubeconfig: the cluster was never completely created`,
+      hint: "castle up",
+    });
+  }
   return new KubernetesApi(withServer(kubeconfig, first, rest));
 }

@@ -41,70 +41,85 @@ export type StopClock = (phase: keyof typeof STOP_SHARES) => number;
  * no mark, so the cluster also comes back when the hosts start its machines after a power failure.
  */
 export function stopCluster(run: CastleRun, remaining: StopClock): Promise<readonly NodeShutdown[]> {
-  const { castle, report, signal } = run;
-  return withClusterAccess(run, async (access) => {
-    const api = access.api && (await openDirectApi(run, controlPlanes(castle)));
-    /** @returns whether it has succeeded */
-    const attempt = async (
-      step: Step,
-      limit: number,
-      work: (api: KubernetesApi, until: AbortSignal) => Promise<StepResult | undefined>,
-    ) => {
-      const until = abortAfter(signal, Math.round(limit));
-      const result = await runStep(report, step, async () => {
-        try {
-          return api && (await interruptible(until, work(api, until)));
-        } catch (error) {
-          if (signal.aborted) throw error;
-          const detail = until.aborted || !(error instanceof Error) ? "not finished in time" : error.message;
-          return { detail, incomplete: true };
-        }
-      });
-      return result?.incomplete !== true;
-    };
+  const { castle, report } = run;
+  const signal = limit(run.signal, remaining("end"));
+  return withClusterAccess({ ...run, signal }, async (access) => {
     const shutDown = (role: Role) =>
       Promise.all(
         castle.nodes
           .filter((node) => node.role === role)
-          .map((node) => shutDownNode(run, access, node, remaining("machines"))),
+          .map((node) =>
+            shutDownNode({ ...run, signal }, access, node, remaining("machines")).catch(
+              (error: unknown): NodeShutdown => {
+                if (run.signal.aborted || !signal.aborted) throw error;
+                return { name: node.name, outcome: "failed", reason: "the deadline has passed" };
+              },
+            ),
+          ),
       );
+    const api = await openDirectApi(run, controlPlanes(castle));
     try {
       const isCordoned = await attempt(
-        { id: "cordon", title: "Nodes cordoned" },
+        run,
+        STEPS.cordon,
         Math.min(API_TIMEOUT_MS, remaining("applications")),
-        async (api, until) => {
+        async (until) => {
           await Promise.all(castle.nodes.map(({ name }) => cordonNode(api, name, until)));
           return undefined;
         },
       );
-      const step = { id: "applications", title: "Applications stopped" };
       if (isCordoned) {
-        await attempt(step, remaining("applications"), (api, until) =>
+        await attempt(run, STEPS.applications, remaining("applications"), (until) =>
           stopApplications({ report, signal: until }, api, remaining("applications") - KILL_MARGIN_MS),
         );
       }
       const workers = shutDown("worker");
-      await interruptible(abortAfter(signal, Math.round(remaining("workers"))), workers).catch(() =>
-        signal.throwIfAborted(),
+      await interruptible(limit(run.signal, remaining("workers")), workers).catch(() =>
+        run.signal.throwIfAborted(),
       );
-      const limit = Math.min(API_TIMEOUT_MS, remaining("machines") / 4);
       const isReleased = await attempt(
-        { id: "uncordon", title: "Nodes schedulable from their next start" },
-        limit,
-        (api, until) => releaseNodes({ castle, signal: until }, access.clients, api),
+        run,
+        STEPS.uncordon,
+        Math.min(API_TIMEOUT_MS, remaining("machines") / 4),
+        (until) => releaseNodes({ castle, signal: until }, access.clients, api),
       );
-      if (isCordoned && !isReleased) {
-        report({
-          type: "warning",
-          message: "The nodes may stay cordoned, so applications do not start by themselves",
-          hint: "castle start",
-        });
-      }
+      const message = "The nodes may stay cordoned, so applications do not start by themselves";
+      if (isCordoned && !isReleased) report({ type: "warning", message, hint: "castle start" });
       return (await Promise.all([workers, shutDown("controlplane")])).flat();
     } finally {
-      api?.close();
+      api.close();
     }
   });
+}
+
+const STEPS = {
+  cordon: { id: "cordon", title: "Nodes cordoned" },
+  applications: { id: "applications", title: "Applications stopped" },
+  uncordon: { id: "uncordon", title: "Nodes schedulable from their next start" },
+} as const;
+
+function limit(signal: AbortSignal, timeout: number): AbortSignal {
+  return timeout === Infinity ? signal : abortAfter(signal, Math.round(timeout));
+}
+
+/** Runs a step that may fail or time out. @returns whether it has succeeded */
+async function attempt(
+  { report, signal }: CastleRun,
+  step: Step,
+  timeout: number,
+  work: (until: AbortSignal) => Promise<StepResult | undefined>,
+): Promise<boolean> {
+  const until = limit(signal, timeout);
+  const result = await runStep(report, step, () =>
+    interruptible(until, work(until)).catch((error: unknown) => {
+      if (signal.aborted) throw error;
+      return {
+        detail: until.aborted || !(error instanceof Error) ? "not finished in time" : error.message,
+        incomplete: true,
+      };
+    }),
+  );
+  return result?.incomplete !== true;
 }
 
 const NOT_READY = "node.kubernetes.io/not-ready";
