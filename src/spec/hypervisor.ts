@@ -18,6 +18,8 @@ export interface ProxmoxHypervisor {
   /** Where the Talos image is downloaded to; its content types must include `import`. */
   readonly imageDatastore: string;
   readonly bridge: string;
+  /** The resource pool of the machines and the lock. */
+  readonly pool?: string | undefined;
   /** PEM of the authority that signed the endpoint's certificate; absent: the authorities that this machine trusts. */
   readonly ca?: string;
   readonly insecure: boolean;

@@ -83,7 +83,8 @@ function resolveHypervisor({ castle, hypervisor }: Spec): Hypervisor {
   if (hypervisor === "none")
     return { kind: "none", hosts: [], datastore: "", imageDatastore: "", bridge: "" };
   if (hypervisor !== "lab" && hypervisor.proxmox !== undefined) {
-    const { endpoint, node, nodes, datastore, imageDatastore, bridge, ca, insecure } = hypervisor.proxmox;
+    const { endpoint, node, nodes, datastore, imageDatastore, bridge, pool, ca, insecure } =
+      hypervisor.proxmox;
     return {
       kind: "proxmox",
       endpoint: endpoint.replace(/\/$/, ""),
@@ -91,6 +92,7 @@ function resolveHypervisor({ castle, hypervisor }: Spec): Hypervisor {
       datastore: datastore ?? "local-lvm",
       imageDatastore: imageDatastore ?? "local",
       bridge: bridge ?? "vmbr0",
+      ...(pool === undefined ? {} : { pool }),
       ...(ca === undefined ? {} : { ca }),
       insecure: insecure ?? false,
     };

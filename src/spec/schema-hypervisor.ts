@@ -33,6 +33,14 @@ const proxmoxSection = section({
     .describe("The storage for the Talos image; its content types must include import. Default: local.")
     .optional(),
   bridge: bridgeName.describe("The bridge that the machines are attached to. Default: vmbr0.").optional(),
+  pool: text(
+    /^[A-Za-z][-\w.]{0,63}(?:\/[A-Za-z][-\w.]{0,63})?$/,
+    "the name of a resource pool, such as castle or teams/castle",
+  )
+    .describe(
+      "An existing resource pool for the machines and the lock, so that the token can be limited to it. Default: none.",
+    )
+    .optional(),
   ca: rootCertificates
     .describe(
       "The CA that signed the endpoint's certificate: the contents of /etc/pve/pve-root-ca.pem on a Proxmox host. Default: the CAs that this machine trusts.",

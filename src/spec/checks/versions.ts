@@ -1,3 +1,4 @@
+import { isOlder } from "../../support/version.ts";
 import type { Draft } from "../draft.ts";
 import type { Path } from "../fault.ts";
 import {
@@ -6,10 +7,13 @@ import {
   defaultKubernetes,
   kubernetesOfTalos,
   majorMinor,
+  minorOf,
+  runsKubernetes,
 } from "../versions.ts";
 
 const TALOS: Path = ["talos", "version"];
 const KUBERNETES: Path = ["kubernetes", "version"];
+const TOO_NEW = `update castle first: this one supports up to Talos 1.${minorOf(DEFAULT_TALOS)} and Kubernetes 1.${minorOf(DEFAULT_KUBERNETES)}`;
 
 /** Checks that castle supports the Talos version and that it is compatible with the Kubernetes version. */
 export function checkVersions(draft: Draft): void {
@@ -22,7 +26,8 @@ export function checkVersions(draft: Draft): void {
   if (span === undefined) {
     const known = [...kubernetesOfTalos.keys()].map((known) => `1.${known}`);
     const message = `talos.version is ${talos}, expected one of Talos ${known.join(", ")}`;
-    draft.fault(TALOS, { message, hint: `castle is tested with ${DEFAULT_TALOS}` });
+    const hint = isOlder(DEFAULT_TALOS, talos) ? TOO_NEW : `castle is tested with ${DEFAULT_TALOS}`;
+    draft.fault(TALOS, { message, hint });
     return;
   }
   if (kubernetes === undefined) return;
@@ -38,9 +43,14 @@ export function checkVersions(draft: Draft): void {
     });
   } else {
     const message = `kubernetes.version is ${kubernetes}, expected ${fitting} with Talos ${talos}`;
-    draft.fault(KUBERNETES, {
-      message,
-      hint: `Talos ${DEFAULT_TALOS} and Kubernetes ${DEFAULT_KUBERNETES} are compatible`,
-    });
+    draft.fault(KUBERNETES, { message, hint: suggestTalos(talos, kubernetes) });
   }
+}
+
+function suggestTalos(talos: string, kubernetes: string): string {
+  const needed = [...kubernetesOfTalos.keys()].find((minor) => runsKubernetes(`v1.${minor}.0`, kubernetes));
+  if (needed === undefined && isOlder(DEFAULT_KUBERNETES, kubernetes)) return TOO_NEW;
+  return needed !== undefined && needed > minorOf(talos)
+    ? `upgrade to Talos 1.${needed} or later first, or change both versions together`
+    : `Talos ${DEFAULT_TALOS} and Kubernetes ${DEFAULT_KUBERNETES} are compatible`;
 }
