@@ -62,7 +62,7 @@ export function createRackInfrastructure(
 }
 
 function connectTo(hypervisor: ProxmoxHypervisor, token: () => Secret): ProxmoxConnection {
-  const { endpoint, hosts, datastore, imageDatastore, bridge } = hypervisor;
+  const { endpoint, hosts, datastore, imageDatastore, bridge, pool } = hypervisor;
   return {
     endpoint,
     get token() {
@@ -73,6 +73,7 @@ function connectTo(hypervisor: ProxmoxHypervisor, token: () => Secret): ProxmoxC
     datastore,
     imageDatastore,
     bridge,
+    pool,
   };
 }
 

@@ -10,8 +10,7 @@ import type { Secret } from "../../support/secret.ts";
 import type { Machine } from "../provider.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { parseTags } from "./ownership.ts";
-import { pveumLines } from "./privileges.ts";
-import { connectionFailure, quoteTaskLog, tokenRejected } from "./proxmox-failure.ts";
+import { connectionFailure, quoteTaskLog, responseFailure } from "./proxmox-failure.ts";
 import {
   GuestsResponse,
   type InterfaceResponse,
@@ -47,7 +46,7 @@ export interface Guest extends Machine {
 /** Hosts by name; `offline`: off, or cut off from the others. */
 export type Hosts = ReadonlyMap<string, "online" | "offline">;
 
-export type ApiAccess = Pick<ProxmoxConnection, "endpoint" | "token" | "trust">;
+export type ApiAccess = Pick<ProxmoxConnection, "endpoint" | "token" | "trust" | "pool">;
 
 /** A cluster on a Proxmox API, with an open client. */
 export interface ProxmoxQuery {
@@ -133,7 +132,7 @@ export class ProxmoxClient {
 
   /** The machine's power state and its CPU and memory usage. */
   load(host: string, vmid: number, signal?: AbortSignal): Promise<MachineStatusResponse | undefined> {
-    return this.#find(`nodes/${host}/qemu/${vmid}/status/current`, MachineStatusResponse, signal);
+    return this.#find({ host, vmid }, "status/current", MachineStatusResponse, signal);
   }
 
   /** @param view `next` includes the changes that are pending until the machine's next start */
@@ -163,7 +162,7 @@ export class ProxmoxClient {
 
   /** The machine's own configuration, which is newer than the cluster's list; undefined: it does not exist. */
   async machine(host: string, vmid: number, signal?: AbortSignal): Promise<Machine | undefined> {
-    const config = await this.#find(`nodes/${host}/qemu/${vmid}/config`, MachineConfigResponse, signal);
+    const config = await this.#find({ host, vmid }, "config", MachineConfigResponse, signal);
     // It may have been migrated.
     if (config === undefined) return (await this.machines(signal)).find((machine) => machine.vmid === vmid);
     return { vmid, host, name: config.name ?? "", tags: parseTags(config.tags) };
@@ -171,7 +170,7 @@ export class ProxmoxClient {
 
   /** Whether the guest agent is enabled in the machine's configuration. It may still not respond. */
   async hasAgent(host: string, vmid: number, signal?: AbortSignal): Promise<boolean> {
-    const config = await this.#find(`nodes/${host}/qemu/${vmid}/config`, MachineConfigResponse, signal);
+    const config = await this.#find({ host, vmid }, "config", MachineConfigResponse, signal);
     return /^(enabled=)?1(,|$)/.test(config?.agent ?? "");
   }
 
@@ -204,7 +203,7 @@ export class ProxmoxClient {
   ): Promise<string> {
     const path = `nodes/${host}/${vmid === undefined ? "" : `qemu/${vmid}/`}${action}`;
     const response = await this.#send(path, signal, method, form);
-    if (!response.ok) throw await this.#failure(path, response);
+    if (!response.ok) throw await responseFailure(this.#connection, path, response);
     const task = this.#parse(path, z.string().nullable(), await response.json());
     if (task?.startsWith("UPID:") !== true) return "OK";
     const look = async () => {
@@ -289,17 +288,36 @@ export class ProxmoxClient {
   /** Reads any path of the API. */
   async get<T>(path: string, answer: z.ZodType<T>, signal?: AbortSignal): Promise<T> {
     const response = await this.#send(path, signal);
-    if (!response.ok) throw await this.#failure(path, response);
+    if (!response.ok) throw await responseFailure(this.#connection, path, response);
     // Another web server may answer with HTML.
     return this.#parse(path, answer, parseJson(await response.text()));
   }
 
-  async #find<T>(path: string, answer: z.ZodType<T>, signal?: AbortSignal): Promise<T | undefined> {
+  /** Whether no guest has this ID, including those that the token may not see. */
+  async isIdFree(vmid: number, signal?: AbortSignal): Promise<boolean> {
+    return this.get(`cluster/nextid?vmid=${vmid}`, z.unknown(), signal).then(
+      () => true,
+      (error: unknown) => {
+        if (error instanceof CastleError && error.details["status"] === 400) return false;
+        throw error;
+      },
+    );
+  }
+
+  async #find<T>(
+    { host, vmid }: Pick<Machine, "host" | "vmid">,
+    below: string,
+    answer: z.ZodType<T>,
+    signal?: AbortSignal,
+  ): Promise<T | undefined> {
+    const path = `nodes/${host}/qemu/${vmid}/${below}`;
     const response = await this.#send(path, signal);
     if (response.ok) return this.#parse(path, answer, await response.json());
     const missing = response.status === 404 || /does not exist/i.test(response.statusText);
-    const failure = await this.#failure(path, response);
+    const failure = await responseFailure(this.#connection, path, response);
     if (missing || /does not exist/i.test(failure.message)) return undefined;
+    // A machine that does not exist is in no pool, so a token that is limited to one is refused.
+    if (response.status === 403 && (await this.isIdFree(vmid, signal))) return undefined;
     throw failure;
   }
 
@@ -307,7 +325,7 @@ export class ProxmoxClient {
   async #change(path: string, { method, form, signal, already }: Change): Promise<"done" | "already"> {
     const response = await this.#send(path, signal, method, form);
     if (response.ok) return "done";
-    const failure = await this.#failure(path, response);
+    const failure = await responseFailure(this.#connection, path, response);
     if (already.test(`${response.statusText} ${failure.message}`)) return "already";
     throw failure;
   }
@@ -337,22 +355,6 @@ export class ProxmoxClient {
     if (parsed.success) return parsed.data.data;
     const message = `${this.#connection.endpoint} returned an unexpected response to ${path}`;
     throw new CastleError("infra/api-failed", { message, cause: parsed.error });
-  }
-
-  async #failure(path: string, response: Response): Promise<CastleError> {
-    const { endpoint } = this.#connection;
-    const text = (await response.text()).slice(0, 500);
-    if (response.status === 401) return tokenRejected(endpoint);
-    const details = { path, status: response.status };
-    if (response.status === 403) {
-      const message = `the API token is not allowed to call ${path} on ${endpoint}: ${response.statusText}`;
-      const tokenId = this.#token.reveal().replace(/=.*$/s, "");
-      const hint = ["as root on a Proxmox host:", ...pveumLines(tokenId, {}, [])].join("\n");
-      return new CastleError("infra/permission-denied", { message, hint, details });
-    }
-    const message =
-      `${endpoint} responded to ${path} with ${response.status} ${response.statusText} ${text}`.trimEnd();
-    return new CastleError("infra/api-failed", { message, details });
   }
 }
 

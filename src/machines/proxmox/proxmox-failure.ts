@@ -1,5 +1,8 @@
 import { platform } from "node:process";
 import { CastleError } from "../../errors/castle-error.ts";
+import type { Response } from "undici";
+import type { ProxmoxConnection } from "./connection.ts";
+import { pveumLines } from "./privileges.ts";
 
 const CERTIFICATE_CODES = new Set([
   "DEPTH_ZERO_SELF_SIGNED_CERT",
@@ -84,4 +87,27 @@ function codeOf(error: unknown): string | undefined {
 export function quoteTaskLog(exitStatus: string, log: readonly { readonly t: string }[]): string {
   const lines = log.map(({ t }) => t).filter((line) => !line.startsWith("TASK ") && line !== "no content");
   return lines.length === 0 ? exitStatus : `${exitStatus} (its log ends with: ${lines.slice(-3).join("; ")})`;
+}
+
+/** Translates a response with an error status. */
+export async function responseFailure(
+  { endpoint, token, pool }: Pick<ProxmoxConnection, "endpoint" | "token" | "pool">,
+  path: string,
+  response: Response,
+): Promise<CastleError> {
+  const text = (await response.text()).slice(0, 500);
+  if (response.status === 401) return tokenRejected(endpoint);
+  const details = { path, status: response.status };
+  if (response.status === 403) {
+    const message = `the API token is not allowed to call ${path} on ${endpoint}: ${response.statusText}`;
+    const tokenId = token.reveal().replace(/=.*$/s, "");
+    const hint =
+      pool === undefined
+        ? ["as root on a Proxmox host:", ...pveumLines(tokenId, {}, [])].join("\n")
+        : "castle plan shows what the token lacks";
+    return new CastleError("infra/permission-denied", { message, hint, details });
+  }
+  const message =
+    `${endpoint} responded to ${path} with ${response.status} ${response.statusText} ${text}`.trimEnd();
+  return new CastleError("infra/api-failed", { message, details });
 }
