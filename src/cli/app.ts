@@ -1,5 +1,5 @@
 import { buildApplication } from "@stricli/core";
-import manifest from "../../package.json" with { type: "json" };
+import { describeVersion } from "./version.ts";
 import { kubeconfigCommand, talosconfigCommand } from "./commands/access.ts";
 import { adoptCommand, leaveCommand } from "./commands/adopt.ts";
 import { appRoutes, appsCommand } from "./commands/apps.ts";
@@ -114,7 +114,7 @@ const root = buildGroupedRoutes(
 
 export const app = buildApplication(root, {
   name: "castle",
-  versionInfo: { currentVersion: manifest.version },
+  versionInfo: { currentVersion: describeVersion() },
   scanner: { caseStyle: "allow-kebab-for-camel", allowArgumentEscapeSequence: true },
   documentation: { disableAnsiColor: false },
 });

@@ -68,7 +68,7 @@ interface ChartSources {
 /** Images that castle builds itself, and the spec's registry from which the nodes pull them. */
 export interface OwnImages {
   readonly registry: RegistryClient;
-  /** The folder of each image's OCI layout, by the image's full name: `registry.lan/tazlab/exporter:v1`. */
+  /** The folder of each image's OCI layout, by the image's full name: `registry.lan/example/exporter:v1`. */
   readonly layouts: ReadonlyMap<string, string>;
 }
 

@@ -1,7 +1,7 @@
-import { cp } from "node:fs/promises";
+import { cp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { documents } from "../../src/cli/documents.ts";
 import { homeOf } from "../../src/lifecycle/home.ts";
 import { withLocalLock } from "../../src/lifecycle/lock/local-lock.ts";
@@ -74,6 +74,7 @@ describe.skipIf(!canRunLab)("a cluster on three hosts in its second year", () =>
   async function expectMaintenance(host: string): Promise<void> {
     const nodes = (await listNodes(host)).map(({ name }) => name);
     const other = await castle.elsewhere();
+    onTestFinished(() => rm(other.folder, { recursive: true }));
     for (const name of ["config", `${castle.name}.secrets.age`])
       await cp(join(castle.folder, name), join(other.folder, name), { recursive: true });
     expect((await readStatus(other)).maintenance).toEqual([{ host, nodes }]);

@@ -20,7 +20,10 @@ import { listChecks, waitForChecks } from "../up/node-health.ts";
 import { orderNodes } from "../up/rolling-update.ts";
 import { withSilencedAlerts } from "../upgrade/silence-alerts.ts";
 
-export interface RebootPlan {
+/** Milliseconds without an improvement after which a node counts as unhealthy. It is restarted either way. */
+const QUIET_PERIOD_MS = 3_000;
+
+interface RebootPlan {
   readonly nodes: readonly CastleNode[];
   readonly notes: readonly string[];
 }
@@ -99,22 +102,22 @@ async function planRestart(run: CastleRun, clients: NodeClients, node: CastleNod
  */
 export function rebootNodes(run: CastleRun, nodes: readonly CastleNode[]): Promise<readonly CastleNode[]> {
   return withClusterAccess(run, async ({ clients, api }) => {
-    const context = { run, clients, hint: "castle doctor shows the cause" };
+    const context = { run, clients, quietPeriod: QUIET_PERIOD_MS, hint: "castle doctor shows the cause" };
     const ordered = await orderNodes(context, nodes);
     for (const node of ordered) {
-      const id = `restart-${machineAddress(node.name)}`;
-      const restart = async () => changeNode(context, node, await planRestart(run, clients, node), id);
-      await runStep(run.report, { id, title: `${node.name}: restarted` }, () =>
+      const step = `restart-${machineAddress(node.name)}`;
+      const restart = async () => {
+        const result = await changeNode(context, node, await planRestart(run, clients, node), step);
+        // A node that hung had no checks to pass again.
+        const required = (other: CastleNode) => (other === node ? listChecks(node) : []);
+        await waitForChecks(run, clients, { required, stablePeriod: 0, step, hint: context.hint });
+        return result;
+      };
+      await runStep(run.report, { id: step, title: `${node.name}: restarted` }, () =>
         api === undefined ? restart() : withSilencedAlerts({ run, api }, node, restart),
       );
     }
-    // A node that hung had no checks to pass again.
-    const required = (node: CastleNode) => (nodes.includes(node) ? listChecks(node) : []);
-    await runStep(run.report, { id: "healthy", title: "Restarted nodes are healthy" }, async () => {
-      await waitForChecks(run, clients, { required, stablePeriod: 0, step: "healthy", hint: context.hint });
-      await uncordonLeftovers(run);
-      return undefined;
-    });
+    await uncordonLeftovers(run);
     return ordered;
   });
 }

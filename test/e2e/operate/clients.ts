@@ -23,7 +23,7 @@ export async function withClients(blog: BlogCastle, prefix: string, action: () =
   const answers: (ProbeAnswer & { name: string })[] = stdout.split("\n").map((line) => JSON.parse(line));
   const writes = summarize(answers);
   const describe = ({ lost, failures, ...rest }: typeof writes) =>
-    `${lost} of ${rest.answers.length} failed ${JSON.stringify(failures)}, longest gap ${Math.round(rest.gap)} ms`;
+    `${lost} of ${rest.answers.length} failed ${JSON.stringify(failures)}, ${rest.answers.filter(({ at, end }) => end - at > 1_000).length} took over 1 s, longest gap ${Math.round(rest.gap)} ms`;
   console.log(`${prefix}: reads ${describe(reads)}; writes ${describe(writes)}`);
   const failed = [...reads.answers, ...answers].filter((answer) => answer.outcome !== "200");
   if (failed.length > 0 && failed.length < 20)
