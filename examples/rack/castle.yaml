@@ -30,7 +30,10 @@ nodes:
       - machine: { nodeLabels: { disk: fast } }
 
 talos:
+  # renovate: datasource=github-releases depName=siderolabs/talos
   version: v1.14.1
   extensions: [siderolabs/qemu-guest-agent]
 
-kubernetes: { version: v1.37.3 }
+kubernetes:
+  # renovate: datasource=docker depName=ghcr.io/siderolabs/kubelet
+  version: v1.37.3

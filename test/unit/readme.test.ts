@@ -7,7 +7,7 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 const pages = readdirSync(join(root, "docs"), { encoding: "utf8", recursive: true })
   .filter((file) => file.endsWith(".md"))
   .map((file) => `docs/${file}`)
-  .concat("README.md", "CONTRIBUTING.md", "SECURITY.md");
+  .concat("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md");
 const read = (page: string) => readFileSync(join(root, page), "utf8");
 
 /** Without blocks of code, whose brackets are no links. */

@@ -1,0 +1,25 @@
+import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { diagnose } from "../../src/doctor/diagnose.ts";
+import { readPath } from "../../src/doctor/repository/read.ts";
+
+test("the doctor finds nothing in the manifests of docs/outside-access.md", async () => {
+  const page = await readFile(new URL("../../docs/outside-access.md", import.meta.url), "utf8");
+  const folder = await mkdtemp(join(tmpdir(), "castle-outside-"));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  for (const [, file = "", text = ""] of page.matchAll(/^ {3}# (\S+\.yaml)\n([\s\S]*?)^ {3}```/gm)) {
+    await mkdir(dirname(join(folder, file)), { recursive: true });
+    await writeFile(join(folder, file), text.replaceAll(/^ {3}/gm, ""));
+  }
+  await writeFile(
+    join(folder, "tunnel/secret.yaml"),
+    "{apiVersion: v1, kind: Secret, metadata: {name: tunnel}}",
+  );
+
+  const { charts, diagnoses, unread } = await readPath(".", folder);
+  const workloads = charts.flatMap(({ manifests }) => manifests).filter(({ kind }) => kind === "Deployment");
+  expect(workloads.map(({ namespace }) => namespace).toSorted()).toEqual(["tailnet", "tunnel"]);
+  expect([...diagnoses, ...unread, ...charts.flatMap(diagnose)]).toEqual([]);
+});
