@@ -15,12 +15,17 @@ import { exists } from "../support/exists.ts";
 import { formatBytes } from "../support/format.ts";
 
 const MIB = 1024 ** 2;
-/** The minimum memory for a lab. Its machines only consume what they use, not their configured size. */
+/**
+ * The minimum memory for a lab. Its machines only consume what they use, not their configured size: 2.6 GiB for three
+ * control planes and two workers, and 4.1 GiB with the platform (docs/performance.md).
+ */
 const MEMORY = {
   host: 512 * MIB,
-  controlPlane: 640 * MIB,
-  worker: 256 * MIB,
-  platform: 512 * MIB,
+  controlPlane: 704 * MIB,
+  worker: 288 * MIB,
+  platform: 768 * MIB,
+  /** Each API server caches the definitions and objects of the platform. */
+  platformPerControlPlane: 256 * MIB,
   cilium: 512 * MIB,
   /** A virtual machine's own kernel and file cache, and QEMU. */
   vm: 1536 * MIB,
@@ -70,12 +75,10 @@ export function assertMemory(
   total = Math.min(totalmem(), constrainedMemory() || Infinity),
 ): void {
   const agent = network.cni === "cilium" ? MEMORY.cilium : 0;
+  const controlPlane = MEMORY.controlPlane + (gitops === undefined ? 0 : MEMORY.platformPerControlPlane);
   const wanted = nodes.reduce(
     (sum, { role, driver }) =>
-      sum +
-      agent +
-      (driver === "qemu" ? MEMORY.vm : 0) +
-      (role === "worker" ? MEMORY.worker : MEMORY.controlPlane),
+      sum + agent + (driver === "qemu" ? MEMORY.vm : 0) + (role === "worker" ? MEMORY.worker : controlPlane),
     MEMORY.host + (gitops === undefined ? 0 : MEMORY.platform),
   );
   if (total >= wanted) return;
