@@ -3,6 +3,7 @@ import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join, relative, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import manifest from "../../package.json" with { type: "json" };
 import { partsCatalogue } from "../../src/parts/catalogue.ts";
 import { recipeKeys } from "../../src/parts/recipe-key.ts";
 import { run } from "../../src/support/run.ts";
@@ -46,6 +47,7 @@ const PLACES = [
 const folder = await mkdtemp(join(tmpdir(), "castle-package-"));
 const [checkout, unpacked] = [join(folder, "checkout"), join(folder, "package")];
 const castle = (...args: string[]) => run(join(unpacked, "bin/castle.js"), args, { cwd: folder });
+const git = (...args: string[]) => run("git", args, { cwd: checkout });
 let sources: readonly string[];
 
 function listFiles(root: string): readonly string[] {
@@ -56,6 +58,9 @@ function listFiles(root: string): readonly string[] {
 
 beforeAll(async () => {
   sources = await copyCheckout(checkout);
+  await git("init");
+  await git("add", "scripts", ".gitattributes");
+  await git("-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "-m", "Add the scripts");
   const planted = PLACES.flatMap((place) => LEFTOVERS.map((file) => join(place, file)));
   for (const file of [...planted, "examples/blog-src/content/draft.md", "examples/mine/castle.yaml"]) {
     await mkdir(dirname(join(checkout, file)), { recursive: true });
@@ -103,4 +108,21 @@ test("the examples and a new spec are valid, and name the package's schema", asy
     expect(url.pathname).toContain(unpacked);
     expect(JSON.parse(readFileSync(url, "utf8"))).toHaveProperty("title", "castle.yaml");
   }
+});
+
+test("castle --version names the commit that was packed", async () => {
+  const commit = (await git("rev-parse", "HEAD")).stdout.slice(0, 8);
+  expect((await castle("--version")).stdout.trim()).toBe(`${manifest.version}+${commit}`);
+});
+
+test("a build outside Git differs only in the commit, so that a new commit restarts nothing", async () => {
+  await rm(join(checkout, ".git"), { recursive: true });
+  await run("node", ["scripts/bundle.js"], { cwd: checkout });
+  const read = (root: string, file: string) => readFileSync(join(root, "dist", file));
+  const changed = listFiles(join(unpacked, "dist")).filter(
+    (file) => !read(unpacked, file).equals(read(checkout, file)),
+  );
+  expect(changed).toEqual(["commit.txt"]);
+  const { stdout } = await run("node", ["bin/castle.js", "--version"], { cwd: checkout });
+  expect(stdout.trim()).toBe(manifest.version);
 });
