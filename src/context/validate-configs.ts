@@ -2,12 +2,13 @@ import { readFile } from "node:fs/promises";
 import { join, relative, resolve } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import { homeOf } from "../lifecycle/home.ts";
-import type { Castle } from "../spec/castle.ts";
+import type { Castle, UserPatch } from "../spec/castle.ts";
 import { readDocument } from "../spec/document.ts";
 import { formatFaults } from "../spec/fault-text.ts";
-import { type Fault, formatPath, withoutCredentials } from "../spec/fault.ts";
+import { type Fault, formatPath, type Path, withoutCredentials } from "../spec/fault.ts";
 import { hasLabServices } from "../spec/lab.ts";
 import { explainPlaceholder } from "../spec/patch-leftovers.ts";
+import { findStrayCharacter } from "../spec/stray-characters.ts";
 import { placePatch } from "../spec/user-patches.ts";
 import type { SpecWarning } from "../spec/warnings.ts";
 import { openScratch } from "../support/scratch-folder.ts";
@@ -19,6 +20,10 @@ import { type ConfigFault, findConfigFaults, listDistinctConfigs } from "../talo
 import type { CastleContext } from "./context.ts";
 import { findInstalledTalosctl, findTalosctl } from "./programs.ts";
 import { assertUnlocked, listLocked } from "../spec/locked-files.ts";
+import { valueAt } from "../spec/config-tree.ts";
+import { describeMistake, findMistakes } from "../spec/mistakes/find-mistakes.ts";
+
+type SpecSource = Pick<CastleContext, "castle" | "text" | "path" | "folder" | "cwd">;
 
 /**
  * Validates the machine configurations with talosctl, unless it has accepted the same ones before.
@@ -27,6 +32,7 @@ import { assertUnlocked, listLocked } from "../spec/locked-files.ts";
 export async function assertConfigsValid(context: CastleContext): Promise<void> {
   const { castle, folder } = context;
   assertUnlocked(castle);
+  assertNoMistakes(context);
   const record = join(homeOf(folder, castle.name).folder, "validated");
   const configs = listDistinctConfigs(castle, predictEnvironment(castle));
   const digest = sha256(JSON.stringify([castle.talos.version, castle.kubernetes.version, configs]));
@@ -41,6 +47,7 @@ export async function assertConfigsValid(context: CastleContext): Promise<void> 
  * @throws CastleError spec/invalid
  */
 export async function validateConfigsIfPossible(context: CastleContext): Promise<readonly SpecWarning[]> {
+  assertNoMistakes(context);
   const locked = listLocked(context.castle).map(({ message, hint }) => ({
     id: "configs-not-validated",
     message: `the machine configurations and their patches were not checked: ${message}`,
@@ -62,6 +69,24 @@ export async function validateConfigsIfPossible(context: CastleContext): Promise
   ];
 }
 
+/**
+ * Rejects the settings that pass every validator, but are certain to fail. Needs no program. Commands that only read a
+ * cluster or take it down do not call it, so they work with such a file.
+ * @throws CastleError spec/invalid
+ */
+export function assertNoMistakes(context: SpecSource): void {
+  const faults = findMistakes(context.castle)
+    .filter(({ isCertain }) => isCertain)
+    .map((mistake) => {
+      const { source, paths = [], hint } = mistake;
+      const { value } = readDocument(context.text);
+      const path = paths.find((one) => valueAt(value, one) !== undefined) ?? paths.at(-1) ?? [];
+      const message = withoutCredentials(describeMistake(context.castle, mistake));
+      return { ...locateSetting(context, source?.origin, source?.keys ?? path), message, hint };
+    });
+  throwFaults(faults);
+}
+
 async function runValidator(context: CastleContext, talosctl: string): Promise<void> {
   const { castle, signal } = context;
   const scratch = await openScratch("validate");
@@ -74,10 +99,12 @@ async function runValidator(context: CastleContext, talosctl: string): Promise<v
 }
 
 function assertNoFaults(context: CastleContext, found: readonly ConfigFault[]): void {
+  throwFaults(found.map((fault) => placeFault(context, fault)));
+}
+
+function throwFaults(found: readonly Fault[]): void {
   if (found.length === 0) return;
-  const faults = found
-    .map((fault) => placeFault(context, fault))
-    .toSorted((one, other) => one.file.localeCompare(other.file) || one.line - other.line);
+  const faults = found.toSorted((one, other) => one.file.localeCompare(other.file) || one.line - other.line);
   throw new CastleError("spec/invalid", {
     // Without the lines themselves: a patch may contain a password.
     message: formatFaults(faults, ""),
@@ -96,9 +123,23 @@ function predictEnvironment(castle: Castle): NodeEnvironment {
 
 function placeFault(context: CastleContext, fault: ConfigFault): Fault {
   const { node, origin, keys, by, reason } = fault;
-  const hint = (origin && explainPlaceholder(context.castle, origin, keys)) ?? fault.hint;
+  const stray = findStrayCharacter(keys.join());
+  const hint = stray
+    ? `this key has ${stray.name}: ${stray.hint}`
+    : ((origin && explainPlaceholder(context.castle, origin, keys)) ?? fault.hint);
+  const place = locateSetting(context, origin, keys);
+  return {
+    ...place,
+    message: withoutCredentials(
+      `${by} rejects ${place.path || "the machine configuration"} for ${node}: ${reason}`,
+    ),
+    ...(hint === undefined ? {} : { hint }),
+  };
+}
+
+/** @param keys inside the patch; without one, inside castle.yaml */
+function locateSetting(context: SpecSource, origin: UserPatch["origin"] | undefined, keys: Path) {
   const path = [...(origin?.path ?? []), ...keys];
-  const subject = path.length === 0 ? "the machine configuration" : formatPath(path);
   const absolute = origin?.file === undefined ? context.path : resolve(context.folder, origin.file);
   const file = relative(context.cwd, absolute);
   return {
@@ -106,7 +147,5 @@ function placeFault(context: CastleContext, fault: ConfigFault): Fault {
     ...((origin && placePatch(context.castle, origin, keys)) ??
       readDocument(context.text).place(path, "key")),
     path: withoutCredentials(formatPath(path)),
-    message: withoutCredentials(`${by} rejects ${subject} for ${node}: ${reason}`),
-    ...(hint === undefined ? {} : { hint }),
   };
 }

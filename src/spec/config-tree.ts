@@ -55,3 +55,11 @@ export function mergeTrees(earlier: MachinePatch, later: MachinePatch): MachineP
   });
   return { ...earlier, ...Object.fromEntries(merged) };
 }
+
+/** Also reads the items of lists. */
+export function valueAt(value: unknown, path: readonly PropertyKey[]): unknown {
+  return path.reduce<unknown>((inner, step) => {
+    if (typeof inner !== "object" || inner === null || !Object.hasOwn(inner, step)) return undefined;
+    return Reflect.get(inner, step);
+  }, value);
+}

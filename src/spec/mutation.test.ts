@@ -55,9 +55,9 @@ function write({ kind, net, controlPlanes, workers }: Variant): string {
     `  pool: ${net}.100-${net}.120`,
     "sites:",
     "  - name: blog",
-    "    host: blog.tazlab.net",
+    "    host: blog.example.org",
     "    source: ../blog-src",
-    "    image: registry.lan/tazlab/blog",
+    "    image: registry.lan/home/blog",
   ].join("\n")}\n`;
 }
 
@@ -177,7 +177,7 @@ const mutations: Readonly<Record<string, Mutation>> = {
   "pool holds nodes": set("pool", ({ net }) => `${net}.11-${net}.120`),
   "pool outside": set("pool", "172.31.9.100-172.31.9.120"),
   "pool one address": set("pool", ({ net }) => `${net}.100`),
-  "image with a static tag": set("image", "registry.lan/tazlab/blog:latest"),
+  "image with a static tag": set("image", "registry.lan/home/blog:latest"),
   "site without dots": set("host", "blog"),
   "tab in front": { find: /^ {2}vip:/m, replace: () => "\tvip:", at: /^\tvip:/m },
   "line too far to the right": { find: /^ {2}vip:/m, replace: () => "     vip:", at: /^ {5}vip:/m },

@@ -14,6 +14,7 @@ import { outline } from "./outline.ts";
 import { addPodNetwork } from "./resolve-pod-network.ts";
 import { resolve } from "./resolve.ts";
 import { type Spec, specSchema } from "./schema.ts";
+import { blameStrayCharacter } from "./stray-characters.ts";
 import { reportIssues } from "./structure.ts";
 import type { SpecFiles } from "./references.ts";
 import { checkPatchLists } from "./user-patches.ts";
@@ -35,6 +36,16 @@ export type ParsedSpec =
  * them.
  */
 export function parseSpec(text: string, file: string, files: SpecFiles = new Map()): ParsedSpec {
+  const parsed = parseText(text, file, files);
+  if (!("faults" in parsed)) return parsed;
+  const faults = blameStrayCharacter({ text, file }, parsed.faults, (plain) => {
+    const other = parseText(plain, file, files);
+    return "faults" in other ? other.faults : [];
+  });
+  return { ...parsed, faults };
+}
+
+function parseText(text: string, file: string, files: SpecFiles): ParsedSpec {
   const document = readDocument(text);
   const draft = new Draft(document, file, files);
   for (const fault of document.faults) draft.faultAt(fault, fault.path ?? [], fault);

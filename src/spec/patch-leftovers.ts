@@ -1,5 +1,6 @@
 import type { Castle, UserPatch } from "./castle.ts";
 import { formatPath, type Path, withoutCredentials } from "./fault.ts";
+import { findStrayCharacter } from "./stray-characters.ts";
 import { isInScript } from "./values.ts";
 import type { SpecWarning } from "./warnings.ts";
 import { findPlaceholder, PLACEHOLDER_HINT } from "./yaml-documents.ts";
@@ -8,13 +9,13 @@ import { findPlaceholder, PLACEHOLDER_HINT } from "./yaml-documents.ts";
 function listValues({ talos, nodes }: Castle) {
   return [...new Set([talos, ...nodes].flatMap(({ patches }) => patches))]
     .filter(({ encrypted }) => !encrypted)
-    .flatMap(({ content, origin }) => flatten(content, []).map((leaf) => ({ ...leaf, origin })));
+    .flatMap(({ content, origin }) => listLeaves(content, []).map((leaf) => ({ ...leaf, origin })));
 }
 
-function flatten(value: unknown, keys: Path): readonly { value: unknown; keys: Path }[] {
+export function listLeaves(value: unknown, keys: Path): readonly { value: unknown; keys: Path }[] {
   if (typeof value !== "object" || value === null) return [{ value, keys }];
   return Object.entries(value).flatMap(([key, child]) =>
-    flatten(child, [...keys, Array.isArray(value) ? Number(key) : key]),
+    listLeaves(child, [...keys, Array.isArray(value) ? Number(key) : key]),
   );
 }
 
@@ -66,4 +67,20 @@ export function findDecimalPermissions(castle: Castle): SpecWarning | undefined 
     message: `${describePlace(found.origin, found.keys)} is read as a decimal number`,
     hint: `write 0o${String(found.value)}`,
   };
+}
+
+/** Helm ignores a key that it does not know. */
+export function findStrayValueKey({ network, bootstrap = [] }: Castle): SpecWarning | undefined {
+  const key = [network.cilium, network.bootstrap?.chart, ...bootstrap.map(({ chart }) => chart)]
+    .flatMap((chart) => listLeaves(chart?.values, []))
+    .map(({ keys }) => formatPath(keys))
+    .find((path) => findStrayCharacter(path) !== undefined);
+  const stray = findStrayCharacter(key ?? "");
+  return (
+    stray && {
+      id: "stray-character",
+      message: `Helm ignores ${key}: the key has ${stray.name}`,
+      hint: stray.hint,
+    }
+  );
 }

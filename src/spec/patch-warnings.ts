@@ -1,15 +1,15 @@
 import { isUsable, parseAddress, parseCidr } from "./address.ts";
 import type { Castle, CastleNode, UserPatch } from "./castle.ts";
 import { getAt, getList, getMapping, isDeletion } from "./config-tree.ts";
-import { formatPath } from "./fault.ts";
 import { choosesKubeletAddress, KUBELET_SUBNETS } from "./patched-subnets.ts";
 import { canTalosSetLabel } from "./node-labels.ts";
 import { listUserPatches, translatePatch } from "./patch-translation.ts";
-import { isJsonPatch } from "./user-patches.ts";
+import { formatOrigin, isJsonPatch } from "./user-patches.ts";
 import type { SpecWarning } from "./warnings.ts";
 import { STORAGE_WWN, SYSTEM_DISK_LINK } from "./identity.ts";
 import { isContainer } from "./driver.ts";
 import { minorOf } from "./versions.ts";
+import { OTHER_DISK, parseVolumeSize } from "./volume-documents.ts";
 
 interface Rule {
   readonly id: string;
@@ -18,8 +18,6 @@ interface Rule {
   readonly check: (patch: unknown, node: CastleNode, castle: Castle) => string | false;
 }
 
-const OTHER_DISK =
-  /!\s*system_disk|system_disk\s*==\s*false|\/dev\/(sd[b-z]|vd|nvme)|==\s*["']nvme|scsi[1-9]/;
 /** Images since this Talos have an EFI partition, which a BIOS machine deletes on its first boot. */
 const DUAL_BOOT_MINOR = 10;
 /** What STATE leaves of that partition. */
@@ -212,8 +210,7 @@ export function findPatchWarnings(castle: Castle): readonly SpecWarning[] {
     for (const { node, patch, origin } of patches) {
       const message = check(patch, node, castle);
       if (message === false) continue;
-      const place = origin.file === undefined ? formatPath(origin.path) : `${origin.file}:${origin.line}`;
-      return [{ id, message: `${place}: ${message}`, hint }];
+      return [{ id, message: `${formatOrigin(origin)}: ${message}`, hint }];
     }
     return [];
   });
@@ -244,9 +241,7 @@ function fitsBeforeBoot(patch: unknown): boolean {
   const match = getAt(diskSelector, "match") ?? (kind === "VolumeConfig" && "system_disk");
   const isOnSystemDisk = typeof match === "string" && /^(?:system_disk|true)\s*(?:$|&&)/.test(match);
   if (!kind.endsWith("VolumeConfig") || !isOnSystemDisk) return false;
-  const size = /^([\d.]+) ?(?:([kmgt])(i?))?b?$/i.exec(String(kind === "VolumeConfig" ? maxSize : minSize));
-  const [, digits, unit = " ", binary] = size ?? [];
-  return Number(digits) * (binary ? 1024 : 1000) ** " kmgt".indexOf(unit.toLowerCase()) <= BOOT_GAP_BYTES;
+  return parseVolumeSize(kind === "VolumeConfig" ? maxSize : minSize) <= BOOT_GAP_BYTES;
 }
 
 function listSetKeys(patch: unknown, path: string): readonly string[] {

@@ -5,6 +5,7 @@ import { Draft } from "./draft.ts";
 import type { Fault } from "./fault.ts";
 import { siteSection } from "./schema.ts";
 import { gitopsSection } from "./schema-gitops.ts";
+import { blameStrayCharacter } from "./stray-characters.ts";
 import { reportIssues } from "./structure.ts";
 
 /** Sites and their manifests without a cluster definition. Works with any cluster that Flux manages. */
@@ -40,6 +41,16 @@ export function isPublication(text: string): boolean {
 
 /** Parses a file that has only sites. Returns all faults together, as for a full castle.yaml. */
 export function parsePublication(text: string, file: string): ParsedPublication {
+  const parsed = parseText(text, file);
+  if (!("faults" in parsed)) return parsed;
+  const faults = blameStrayCharacter({ text, file }, parsed.faults, (plain) => {
+    const other = parseText(plain, file);
+    return "faults" in other ? other.faults : [];
+  });
+  return { faults };
+}
+
+function parseText(text: string, file: string): ParsedPublication {
   const document = readDocument(text);
   const draft = new Draft(document, file);
   for (const fault of document.faults) draft.faultAt(fault, fault.path ?? [], fault);

@@ -14,7 +14,7 @@ const repository = text(
     const address = typeof input === "string" ? input : "";
     if (address.startsWith("git://"))
       return "its https:// or ssh:// address: Flux does not support the git:// protocol";
-    return `the address of a Git repository${address.includes("@") ? " without a username or password" : ""}, such as https://git.lan/tazlab-k8s.git`;
+    return `the address of a Git repository${address.includes("@") ? " without a username or password" : ""}, such as https://git.lan/cluster.git`;
   },
 );
 

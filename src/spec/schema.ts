@@ -190,7 +190,7 @@ export const siteSection = section({
   name: text(labelPattern, "lower-case letters, digits and dashes, such as blog").describe(
     "The site's name in commands and in Kubernetes.",
   ),
-  host: text(siteHostPattern, "a host name such as blog.tazlab.net").describe(
+  host: text(siteHostPattern, "a host name such as blog.example.org").describe(
     "The host name at which the site is served.",
   ),
   source: text(/\S/, "the folder of the site's source, such as ../blog-src")
@@ -199,7 +199,7 @@ export const siteSection = section({
   image: text(imagePattern, (input) =>
     typeof input === "string" && /[:@][^/]*$/.test(input)
       ? `no tag and no digest (${input.replace(/[:@][^/]*$/, "")}): every release is tagged with its commit`
-      : "the name of an image, such as registry.lan/tazlab/blog",
+      : "the name of an image, such as registry.lan/home/blog",
   )
     .describe(
       "The image repository for the site's releases, without a tag. Lab default: registry.lan/CASTLE/NAME.",
@@ -267,7 +267,7 @@ export const specSchema = section({
       "The Git repository that defines everything that runs in the cluster; without it castle only installs the nodes. In a lab it also adds a load balancer, an ingress with certificates and a site.",
     )
     .optional(),
-  registry: text(imagePattern, "a registry and a folder in it, without a tag, such as registry.lan/tazlab")
+  registry: text(imagePattern, "a registry and a folder in it, without a tag, such as registry.lan/home")
     .describe(
       "The registry folder for castle's own images (exporter, placeholder, vip-warden), from which the nodes pull them. Lab default: the lab's own registry. Required on Proxmox with sites or monitoring.",
     )

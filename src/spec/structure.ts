@@ -1,8 +1,9 @@
 import type { z } from "zod";
-import type { Draft } from "./draft.ts";
+import type { Draft, FaultText } from "./draft.ts";
 import { formatPath, type Path, withoutCredentials } from "./fault.ts";
 import { knownKeys, sectionsWith } from "./known-keys.ts";
 import { nearest } from "./nearest.ts";
+import { valueAt } from "./config-tree.ts";
 
 type Issue = z.core.$ZodIssue;
 
@@ -21,7 +22,7 @@ export function reportIssues(issues: readonly Issue[], value: unknown, draft: Dr
       const message = `${formatValue(path.at(-1))} in ${formatPath(path.slice(0, -1))} is not a valid name, expected ${issue.issues[0]?.message}`;
       draft.fault(path, { message, part: "key" });
     } else {
-      draft.fault(path, { message: wrongValue(path, valueAt(value, path), issue.message) });
+      draft.fault(path, describeWrongValue(path, valueAt(value, path), issue));
     }
   }
   for (const issue of flat) {
@@ -93,10 +94,21 @@ function reportUnknown(
   }
 }
 
-function wrongValue(path: Path, value: unknown, expected: string): string {
+function describeWrongValue(path: Path, value: unknown, issue: Issue): FaultText {
   const name = path.length === 0 ? "the file" : formatPath(path);
-  if (value === null) return `${name} is empty, expected ${expected}`;
-  return `${name} is ${formatValue(value)}, expected ${expected}`;
+  const expected = `expected ${issue.message}`;
+  if (value === null) return { message: `${name} is empty, ${expected}` };
+  if (typeof value === "string" && isQuoted(value, issue))
+    return { message: `${name} is the text "${value}", ${expected}`, hint: "remove the quotes" };
+  return { message: `${name} is ${formatValue(value)}, ${expected}` };
+}
+
+/** Whether the text would have the expected type without its quotes. */
+function isQuoted(text: string, issue: Issue): boolean {
+  if (issue.code === "invalid_union") return issue.errors.flat().some((inner) => isQuoted(text, inner));
+  if (issue.code !== "invalid_type") return false;
+  if (issue.expected === "boolean") return /^(?:true|false)$/i.test(text);
+  return ["number", "int"].includes(issue.expected) && /^[-+]?\d+(?:\.\d+)?$/.test(text);
 }
 
 function formatValue(value: unknown): string {
@@ -109,11 +121,4 @@ function formatValue(value: unknown): string {
 
 function toPath(path: readonly PropertyKey[]): Path {
   return path.map((step) => (typeof step === "number" ? step : String(step)));
-}
-
-function valueAt(value: unknown, path: readonly PropertyKey[]): unknown {
-  return path.reduce<unknown>((inner, step) => {
-    if (typeof inner !== "object" || inner === null || !Object.hasOwn(inner, step)) return undefined;
-    return Reflect.get(inner, step);
-  }, value);
 }

@@ -49,7 +49,7 @@ describe("a patch file", () => {
     ["a: 1\nb: *hunter2", /p.yaml:2:4: this alias/],
     ["a: !hunter2", /p.yaml:1:4: the YAML cannot be read/],
     ["a: hunter2\na: 2", /p.yaml:2:1: .*duplicate key/],
-    ["a:\u00A0hunter2\nb: 1", /non-breaking space/],
+    ["a:\u00A0hunter2\nb: 1", /no-break space/],
     ["```yaml\na: 1\n```", /Markdown fence/],
     ["hunter2", /is a single value/],
     ["- { op: add, path: machine, value: hunter2 }", /operation 1 has no valid path/],

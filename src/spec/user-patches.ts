@@ -171,3 +171,7 @@ export function reportPatch(
   if (file === undefined) draft.faultUnquoted(path, text);
   else draft.faultIn(file, path, { ...text, line, column: 1 });
 }
+
+export function formatOrigin({ path, file, line }: UserPatch["origin"]): string {
+  return file === undefined ? formatPath(path) : `${file}:${line}`;
+}

@@ -10,7 +10,7 @@ it.each([
   ["letsencrypt-staging", "blog.home.arpa", true],
   ["letsencrypt", "blog.example.org", true],
   ["https://acme-v02.api.letsencrypt.org/directory", "blog.internal", true],
-  ["letsencrypt", "lan.tazlab.net", false],
+  ["letsencrypt", "lan.my-home.net", false],
   ["https://ca.lan:9000/dir", "blog.lan", false],
   ["https://192.168.1.2/dir", "blog.lan", false],
 ])("%s cannot certify %s: %s", (acme, host, warns) => {

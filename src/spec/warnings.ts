@@ -10,9 +10,10 @@ import {
 import { findPatchedEndpoint } from "./patch-facts.ts";
 import { findPatchWarnings } from "./patch-warnings.ts";
 import type { Castle } from "./castle.ts";
-import { findDecimalPermissions, findLeftPlaceholders } from "./patch-leftovers.ts";
+import { findDecimalPermissions, findLeftPlaceholders, findStrayValueKey } from "./patch-leftovers.ts";
 import { listStorageNodes, listWorkloadNodes } from "./workload-nodes.ts";
 import { listContainers } from "./driver.ts";
+import { listMistakeWarnings } from "./mistakes/find-mistakes.ts";
 
 /** Valid settings that the user should know about before creating the cluster. */
 export interface SpecWarning {
@@ -45,10 +46,11 @@ export function warnings(castle: Castle): readonly SpecWarning[] {
     findPrivateNames,
     findLeftPlaceholders,
     findDecimalPermissions,
+    findStrayValueKey,
   ]
     .map((look) => look(castle))
     .filter((warning) => warning !== undefined)
-    .concat(findPatchWarnings(castle), findBootstrapWarnings(castle));
+    .concat(listMistakeWarnings(castle), findPatchWarnings(castle), findBootstrapWarnings(castle));
 }
 
 /** 1.10 and 1.12 unmounted user volumes when the kubelet restarted; in 1.13 it missed those that were mounted later. */

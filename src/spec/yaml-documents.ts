@@ -2,6 +2,7 @@ import { type Document, isMap, isPair, isScalar, LineCounter, parseAllDocuments,
 import { explainYamlError, findBrokenAlias, findDuplicates, offsetOf, type Place } from "./document.ts";
 import type { FaultText } from "./draft.ts";
 import type { Path } from "./fault.ts";
+import { findStrayCharacter } from "./stray-characters.ts";
 
 export interface YamlDocument {
   readonly value: unknown;
@@ -9,6 +10,7 @@ export interface YamlDocument {
   readonly place: (path: Path) => Place;
 }
 
+type Reader = "talos" | "kubernetes";
 type Problem = FaultText & { readonly offset: number };
 
 export const PLACEHOLDER_HINT = `castle fills in only "\${NAME}" and "\${secret:NAME}" in strings: add quotes, write the value, or render the file first`;
@@ -16,7 +18,7 @@ export const PLACEHOLDER_HINT = `castle fills in only "\${NAME}" and "\${secret:
 /** The documents of a text without the empty ones, or its first fault. A fault quotes no value: it may be a secret. */
 export function readYamlDocuments(
   text: string,
-  reader: "talos" | "kubernetes",
+  reader: Reader,
 ): { readonly documents: readonly YamlDocument[] } | (Place & FaultText) {
   const lineCounter = new LineCounter();
   const at = (offset: number): Place => {
@@ -30,7 +32,7 @@ export function readYamlDocuments(
     merge: true,
     uniqueKeys: false,
   })) {
-    const problem = findProblem(document, text);
+    const problem = findProblem(document, text, reader);
     if (problem !== undefined) return { ...problem, ...at(problem.offset) };
     const place = (path: Path) => at(offsetOf(document, path, "key"));
     correctScalars(document, reader);
@@ -47,16 +49,14 @@ export function readYamlDocuments(
   return { documents };
 }
 
-/** Artifacts of copying a patch from a web page. */
-const PASTED = [
-  [/\u00A0/, "a non-breaking space", "replace it with an ordinary space"],
-  [/^```/, "a Markdown fence", "remove the line"],
-] as const;
-
-function findProblem(document: Document, text: string): Problem | undefined {
+function findProblem(document: Document, text: string, reader: Reader): Problem | undefined {
   const error = document.errors[0] ?? document.warnings.find(({ code }) => code === "TAG_RESOLVE_FAILED");
   const again = error === undefined ? findDuplicates(document)[0]?.again : undefined;
-  const offset = error?.pos[0] ?? again ?? findMappingAsKey(document);
+  const offset =
+    error?.pos[0] ??
+    again ??
+    findMappingAsKey(document) ??
+    (reader === "talos" ? findStrayKey(document) : undefined);
   if (offset === undefined) {
     const alias = findBrokenAlias(document);
     const hint = "put quotes around a value that begins with *";
@@ -67,8 +67,10 @@ function findProblem(document: Document, text: string): Problem | undefined {
   if (placeholder !== undefined) {
     return { offset, message: `${placeholder} is a template placeholder`, hint: PLACEHOLDER_HINT };
   }
-  const pasted = PASTED.find(([pattern]) => pattern.test(line));
-  if (pasted !== undefined) return { offset, message: `this line has ${pasted[1]}`, hint: pasted[2] };
+  const stray = findStrayCharacter(line);
+  if (stray !== undefined) return { offset, message: `this line has ${stray.name}`, hint: stray.hint };
+  if (line.startsWith("```"))
+    return { offset, message: "this line has a Markdown fence", hint: "remove the line" };
   const code = error?.code ?? (again === undefined ? "NON_STRING_KEY" : "DUPLICATE_KEY");
   const { description = code.toLowerCase().replaceAll("_", " "), hint } = explainYamlError(code);
   return { offset, message: `the YAML cannot be read: ${description}`, ...(hint && { hint }) };
@@ -80,6 +82,18 @@ function findMappingAsKey(document: Document): number | undefined {
   visit(document, {
     Pair(_, { key }) {
       if (isMap(key)) offset ??= key.range?.[0];
+    },
+  });
+  return offset;
+}
+
+/** With a no-break space before a key or after its colon, the YAML is valid but means something else. */
+function findStrayKey(document: Document): number | undefined {
+  let offset: number | undefined;
+  visit(document, {
+    Scalar(position, { type, source = "", range }) {
+      const key = position === "key" ? source : /^\W?[\w./-]+:[^ ]|^-[^ ]/.exec(source)?.[0];
+      if (type === "PLAIN" && findStrayCharacter(key ?? "") !== undefined) offset ??= range?.[0];
     },
   });
   return offset;
@@ -100,7 +114,7 @@ const BITS_KEY = /(?:permissions|mode|mark|mask|xor|^value)$/i;
  * Go's YAML differs from YAML 1.2: 0644 is octal, and a text field gets 1.10 as it is written. For Kubernetes and Helm,
  * yes, no, on and off are booleans too.
  */
-function correctScalars(document: Document, reader: "talos" | "kubernetes"): void {
+function correctScalars(document: Document, reader: Reader): void {
   visit(document, {
     Scalar(position, scalar, ancestors) {
       const { value, source = "", type, tag } = scalar;

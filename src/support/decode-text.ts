@@ -7,10 +7,11 @@ export function detectEncoding([first, second]: Uint8Array): "utf-8" | "utf-16le
 
 /**
  * Decodes UTF-8, or UTF-16 with or without a BOM, as PowerShell's `>` and older editors write it. Anything else is
- * decoded as UTF-8 with replacement characters.
+ * decoded as UTF-8 with replacement characters. If all lines end with CR alone, they get LF instead.
  */
 export function decodeText(bytes: Uint8Array): string {
   const encoding = detectEncoding(bytes);
   // Preserves the BOM in case castle writes the file back.
-  return new TextDecoder(encoding, { ignoreBOM: encoding === "utf-8" }).decode(bytes);
+  const text = new TextDecoder(encoding, { ignoreBOM: encoding === "utf-8" }).decode(bytes);
+  return /\n(?!$)/.test(text) ? text : text.replaceAll(/\r(?!\r*\n)/g, "\n");
 }

@@ -1,7 +1,6 @@
 import type { Finding } from "../../doctor/finding.ts";
 import type { CheckResult } from "../../doctor/health.ts";
 import { assessStep } from "../../quorum/plan.ts";
-import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { isContainer } from "../../spec/driver.ts";
 import { minorOf } from "../../spec/versions.ts";
@@ -9,19 +8,16 @@ import { formatBytes } from "../../support/format.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { ignoresKernelArgs } from "../../talos/config-text.ts";
 import { readDiskSpace } from "../../talos/free-space.ts";
-import { kubeletSpecs, staticPods } from "../../talos/kubernetes-components.ts";
-import { getResource } from "../../talos/resources.ts";
 import { hasSecureBoot } from "../../talos/extensions.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { findMember, readEtcdMembership } from "../infrastructure/etcd/membership.ts";
 import { findBarePods } from "./bare-pods.ts";
-import { CONTROL_PLANE_COMPONENTS } from "./components.ts";
 import { findRemovedApis } from "./deprecated-apis.ts";
 import { findBlockingBudgets } from "../drain/disruption-budgets.ts";
 import { findRequiredProblems } from "./health.ts";
 import type { UpgradeStep } from "./path.ts";
-import { findRemovedArguments } from "./removals.ts";
+import { findUnsupportedSettings } from "./removals.ts";
 import { hasSplitUpgrade } from "./talos-installer.ts";
 import { requireApi } from "./running-versions.ts";
 import { isSingleNode } from "../../spec/workload-nodes.ts";
@@ -54,7 +50,7 @@ export async function findObstacles(
   const findings = await Promise.all([
     findQuorumProblems(run, access),
     findFullDisks(run, access),
-    findRemovedSettings(run, access, kubernetes),
+    findRemovedSettings(run, access, steps),
     kubernetes.length === 0 ? [] : findRemovedApis(run, Math.max(...kubernetes.map(minorOf))),
     findIgnoredKernelArgs(run, access, steps),
     findSecureBootChanges(run, access, steps),
@@ -98,47 +94,19 @@ async function findFullDisks(run: CastleRun, { clients }: Access): Promise<reado
   return found.flat();
 }
 
-/** Components do not start with a flag or a feature gate that their new version does not support. */
+/** The nodes' settings must fit every step, and castle.yaml must stay valid with the last one. */
 async function findRemovedSettings(
-  run: CastleRun,
+  { castle, signal }: CastleRun,
   { clients }: Access,
-  versions: readonly string[],
+  steps: readonly UpgradeStep[],
 ): Promise<readonly Finding[]> {
-  if (versions.length === 0) return [];
   const found = await Promise.all(
-    run.castle.nodes.map(async (node) => {
-      const commands = await readCommands(run, clients, node);
-      return commands.flatMap(({ component, args }) =>
-        versions.flatMap((version) =>
-          findRemovedArguments(component, args, minorOf(version)).map(
-            (removed): Finding => ({
-              severity: "critical",
-              object: `${component} on ${node.name}`,
-              message: `it is started with ${removed}, which Kubernetes ${version} no longer supports`,
-              fix: "remove it from talos.patches and the node's patches in castle.yaml, then: castle up",
-            }),
-          ),
-        ),
-      );
+    castle.nodes.map(async (node) => {
+      const config = await activeConfig(await clients.trusted(node), { signal });
+      return findUnsupportedSettings(castle, node, config ?? "", steps);
     }),
   );
   return found.flat();
-}
-
-async function readCommands({ signal }: CastleRun, clients: Access["clients"], node: CastleNode) {
-  const client = await clients.trusted(node);
-  const components = node.role === "controlplane" ? CONTROL_PLANE_COMPONENTS : [];
-  const [kubelet, ...pods] = await Promise.all([
-    getResource(client, kubeletSpecs, "kubelet", { signal }),
-    ...components.map((component) => getResource(client, staticPods, component, { signal })),
-  ]);
-  return [
-    { component: "kubelet", args: kubelet?.spec.args ?? [] },
-    ...components.map((component, index) => ({
-      component,
-      args: pods[index]?.spec.spec.containers.flatMap(({ command = [] }) => command) ?? [],
-    })),
-  ];
 }
 
 /** The upgrade calls of Talos 1.13 and newer write the boot loader of an older configuration without these. */

@@ -1,15 +1,50 @@
 import { expect, it } from "vitest";
-import { findRemovedArguments } from "./removals.ts";
+import { parseCastle, RACK_SPEC } from "../../../test/fixtures/rack-spec.ts";
+import { known } from "../../spec/known.ts";
+import { findUnsupportedSettings } from "./removals.ts";
 
-it("finds flags and feature gates that the next version has removed", () => {
-  const args = [
-    "--pod-infra-container-image=pause:3.9",
-    "--feature-gates=SizeMemoryBackedVolumes=true,Other=true",
-  ];
-  expect(findRemovedArguments("kubelet", args, 35)).toEqual([
-    "--pod-infra-container-image",
-    "feature gate SizeMemoryBackedVolumes",
+function find(config: string, versions: readonly string[], patches = "") {
+  const castle = parseCastle(
+    `${RACK_SPEC}kubernetes: { version: v1.34.4 }\ntalos: { version: v1.14.1, patches: [${patches}] }`,
+  );
+  const steps = versions.map((to) => ({ product: "kubernetes" as const, to }));
+  return findUnsupportedSettings(castle, known(castle.nodes[0]), config, steps).map(
+    ({ object, message }) => `${object}: ${message}`,
+  );
+}
+
+const apiServer = (gates: string) =>
+  `cluster: { apiServer: { image: "kube-apiserver:v1.34.4", extraArgs: { feature-gates: "${gates}" } } }`;
+
+it("reports a removed gate once, with the first version that lacks it", () => {
+  expect(find(apiServer("UserNamespacesPodSecurityStandards=true"), ["v1.35.12", "v1.36.8"])).toEqual([
+    "kube-apiserver on home-cp-1: kube-apiserver v1.35.12 does not start: Kubernetes 1.35 removed the feature gate UserNamespacesPodSecurityStandards",
   ]);
-  expect(findRemovedArguments("kubelet", args, 36)).toEqual([]);
-  expect(findRemovedArguments("kube-scheduler", args, 35)).toEqual(["feature gate SizeMemoryBackedVolumes"]);
+});
+
+it("accepts a gate that the new versions have", () => {
+  expect(find(apiServer("UserNamespacesHostNetworkSupport=true"), ["v1.35.12", "v1.37.3"])).toEqual([]);
+});
+
+it("reports a gate that a later step locks, and a removed flag", () => {
+  const config = `{ apiVersion: v1alpha1, kind: KubeletConfig, config: { featureGates: { ProcMountType: false } } }
+---
+machine: { kubelet: { extraArgs: { event-storage-age-limit: default=0 } } }`;
+  expect(find(config, ["v1.35.12"])).toEqual([]);
+  expect(find(config, ["v1.35.12", "v1.36.8", "v1.37.3"])).toEqual([
+    expect.stringMatching(/v1\.36\.8 .* ProcMountType is locked to true/),
+    expect.stringMatching(/v1\.37\.3 .* --event-storage-age-limit/),
+  ]);
+});
+
+it("reports a kubelet field that would fail at the restart", () => {
+  expect(find("machine: { kubelet: { extraConfig: { maxPod: 200 } } }", ["v1.35.12"])).toEqual([
+    expect.stringMatching(/^kubelet on home-cp-1: .* maxPod is not a field/),
+  ]);
+});
+
+it("reports a gate that castle.yaml has but the node does not have yet", () => {
+  expect(find("", ["v1.37.3"], apiServer("SidecarContainers=true"))).toEqual([
+    expect.stringContaining("1.37 removed the feature gate SidecarContainers"),
+  ]);
 });

@@ -42,7 +42,7 @@ function checkVip(draft: Draft): void {
 /** Checks the required keys of optional sections and of each site. */
 function checkPlatform(draft: Draft): void {
   const sections: readonly (readonly [Path, string, string])[] = [
-    [["gitops"], "repository", "the address of a Git repository, such as https://git.lan/tazlab-k8s.git"],
+    [["gitops"], "repository", "the address of a Git repository, such as https://git.lan/cluster.git"],
     [["loadBalancer"], "pool", "FIRST-LAST, such as 192.168.1.230-192.168.1.239"],
     [
       ["ingress", "tls"],
@@ -53,7 +53,7 @@ function checkPlatform(draft: Draft): void {
       (site) =>
         [
           [site, "source", "the folder of the site's source, such as ../blog-src"],
-          [site, "image", "the name of an image, such as registry.lan/tazlab/blog"],
+          [site, "image", "the name of an image, such as registry.lan/home/blog"],
         ] as const,
     ),
   ];
@@ -71,7 +71,7 @@ function checkRegistry(draft: Draft): void {
   reportMissing(
     draft,
     ["registry"],
-    "the registry folder for castle's own images, such as registry.lan/tazlab",
+    "the registry folder for castle's own images, such as registry.lan/home",
   );
 }
 

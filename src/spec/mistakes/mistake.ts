@@ -1,0 +1,25 @@
+import type { Castle, CastleNode } from "../castle.ts";
+import type { Path } from "../fault.ts";
+import type { NodeConfig } from "./node-config.ts";
+
+/** A setting that Talos, Helm and Proxmox accept, but with which a node or the cluster does not work. */
+export interface Mistake {
+  /** Stable, kebab-case. */
+  readonly id: string;
+  readonly message: string;
+  readonly hint: string;
+  /** It fails in any case, so it is an error instead of a warning. */
+  readonly isCertain?: boolean;
+  /** Words that occur in the keys or the value of the setting in a patch. */
+  readonly words?: readonly string[];
+  /** Where castle.yaml may have the setting, the most specific first. */
+  readonly paths?: readonly Path[];
+}
+
+export interface Subject {
+  readonly castle: Castle;
+  readonly node: CastleNode;
+  readonly config: NodeConfig;
+  /** A value for a message; *** if it may be a secret. */
+  readonly quote: (value: unknown) => string;
+}
