@@ -10,8 +10,16 @@ import { createClaim, runOnVolume } from "./volumes/small-volume.ts";
 
 const NODES = "nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }\nstorage: { size: 1GiB }\n";
 const BACKUP = 'backup: { to: s3://backups/trust, schedule: "0 3 * * *", keep: 5 }\n';
-const FIREWALL =
-  "talos: { patches: [{ apiVersion: v1alpha1, kind: NetworkDefaultActionConfig, ingress: block }] }\n";
+/** Only a warning, because castle might run in that network. */
+const FIREWALL = `talos:
+  patches:
+    - { apiVersion: v1alpha1, kind: NetworkDefaultActionConfig, ingress: block }
+    - apiVersion: v1alpha1
+      kind: NetworkRuleConfig
+      name: apid
+      portSelector: { ports: [50000], protocol: tcp }
+      ingress: [{ subnet: 192.0.2.0/24 }]
+`;
 
 describe.skipIf(!canRunLab)("a cluster with data that matters", () => {
   let castle: CastleCommand;

@@ -18,7 +18,7 @@ const apiServer = (gates: string) =>
 
 it("reports a removed gate once, with the first version that lacks it", () => {
   expect(find(apiServer("UserNamespacesPodSecurityStandards=true"), ["v1.35.12", "v1.36.8"])).toEqual([
-    "kube-apiserver on home-cp-1: kube-apiserver v1.35.12 does not start: Kubernetes 1.35 removed the feature gate UserNamespacesPodSecurityStandards",
+    "kube-apiserver on home-cp-1: it is started with feature gate UserNamespacesPodSecurityStandards, which Kubernetes v1.35.12 no longer supports",
   ]);
 });
 
@@ -33,7 +33,7 @@ machine: { kubelet: { extraArgs: { event-storage-age-limit: default=0 } } }`;
   expect(find(config, ["v1.35.12"])).toEqual([]);
   expect(find(config, ["v1.35.12", "v1.36.8", "v1.37.3"])).toEqual([
     expect.stringMatching(/v1\.36\.8 .* ProcMountType is locked to true/),
-    expect.stringMatching(/v1\.37\.3 .* --event-storage-age-limit/),
+    expect.stringMatching(/--event-storage-age-limit, which Kubernetes v1\.37\.3/),
   ]);
 });
 
@@ -45,6 +45,6 @@ it("reports a kubelet field that would fail at the restart", () => {
 
 it("reports a gate that castle.yaml has but the node does not have yet", () => {
   expect(find("", ["v1.37.3"], apiServer("SidecarContainers=true"))).toEqual([
-    expect.stringContaining("1.37 removed the feature gate SidecarContainers"),
+    expect.stringContaining("SidecarContainers, which Kubernetes v1.37.3"),
   ]);
 });

@@ -22,7 +22,17 @@ export function findUnsupportedSettings(
   const check = (patches: readonly UserPatch[], count: number) => {
     const versions = Object.fromEntries(steps.slice(0, count).map(({ product, to }) => [product, to]));
     const subject = createSubject(withVersions(castle, versions), node, patches);
-    return checkComponents(subject, versions["kubernetes"]).filter(({ isCertain }) => isCertain);
+    const kubernetes = versions["kubernetes"];
+    return checkComponents(subject, kubernetes)
+      .filter(({ isCertain }) => isCertain)
+      .map((mistake) =>
+        mistake.removed === undefined || kubernetes === undefined
+          ? mistake
+          : {
+              ...mistake,
+              message: `it is started with ${mistake.removed}, which Kubernetes ${kubernetes} no longer supports`,
+            },
+      );
   };
   const found = [
     // Until its first step, Kubernetes has the versions of the node's images.

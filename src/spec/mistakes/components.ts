@@ -73,7 +73,12 @@ function checkFlags({ name, version, flags }: Component): readonly Mistake[] {
     const [, , removed = Infinity] =
       REMOVED_FLAGS.find(([of, names]) => of === name && names.test(flag)) ?? [];
     if (removed <= minorOf(version))
-      return { ...found, message: `Kubernetes 1.${removed} removed the flag --${flag}`, hint: "remove it" };
+      return {
+        ...found,
+        message: `Kubernetes 1.${removed} removed the flag --${flag}`,
+        hint: "remove it",
+        removed: `--${flag}`,
+      };
     if (!/^-|[A-Z]/.test(flag)) return [];
     const meant = flag.replaceAll(/(?<=[a-z])(?=[A-Z])/g, "-").replace(/^-+/, "");
     const hint = `extraArgs takes flags in lower case and without leading dashes, such as ${meant.toLowerCase()}`;
@@ -135,6 +140,7 @@ function explainUnknown({ version, quote }: Component, name: string, gates: Read
     return {
       message: `Kubernetes 1.${lifetime.removed} removed the feature gate ${name}`,
       hint: "remove it",
+      removed: `feature gate ${name}`,
     };
   return {
     message: `the feature gate ${name} needs Kubernetes 1.${lifetime.added} or newer`,

@@ -106,7 +106,6 @@ export function checkComponents(
 
 /** The first value that has all the words in the last patch with one. A merged configuration does not record this. */
 function findSource(patches: readonly UserPatch[], words: readonly string[]): FoundMistake["source"] {
-  const normalize = (text: string) => text.toLowerCase().replaceAll("_", "-");
   for (const { content, origin } of patches.toReversed()) {
     const leaf = listLeaves(content, []).find(({ keys, value }) => {
       const start = isJsonPatch(content)
@@ -119,4 +118,8 @@ function findSource(patches: readonly UserPatch[], words: readonly string[]): Fo
     if (leaf !== undefined) return { origin, keys: leaf.keys };
   }
   return undefined;
+}
+
+function normalize(text: string): string {
+  return text.toLowerCase().replaceAll("_", "-");
 }

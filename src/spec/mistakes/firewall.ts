@@ -30,10 +30,12 @@ export function checkFirewall(subject: Subject): readonly Mistake[] {
   );
   const rules = listDocuments(config, "NetworkRuleConfig");
   if (!blocks && rules.length === 0) return [];
-  const isOpen = (port: Port, allows: (source: unknown) => boolean) =>
-    rules
+  const isOpen = (port: Port, allows: (source: unknown) => boolean) => {
+    const verdicts = rules
       .filter((rule) => selectsPort(rule, port))
-      [blocks ? "some" : "every"]((rule) => getList(rule, "ingress").some(allows));
+      .map((rule) => getList(rule, "ingress").some(allows));
+    return blocks ? verdicts.includes(true) : !verdicts.includes(false);
+  };
   const { cidr } = castle.network;
   const words = blocks ? ["NetworkDefaultActionConfig", "ingress"] : ["NetworkRuleConfig", "ports"];
   const apid = { protocol: "tcp", port: APID_PORT } as const;
@@ -46,7 +48,7 @@ export function checkFirewall(subject: Subject): readonly Mistake[] {
     );
     found.push({
       id: "firewall-blocks-talos",
-      message: `the firewall closes the Talos API (TCP ${APID_PORT}) to ${isCertain ? "everyone, so castle could not even take this patch back" : `${cidr}, so castle must run in a network that the rules allow`}`,
+      message: `the firewall closes the Talos API (TCP ${APID_PORT}) to ${isCertain ? "everyone, so castle cannot manage the node" : `${cidr}, so castle must run in a network that the rules allow`}`,
       hint: `allow TCP ${APID_PORT}-50001 in a NetworkRuleConfig, from ${cidr} and from where castle runs`,
       isCertain,
       words,
@@ -82,10 +84,9 @@ function selectsPort(rule: MachinePatch, { protocol, port }: Port): boolean {
 /** Whether an entry of `ingress` allows some address of this subnet. */
 function reachesFrom(source: unknown, subnet: string): boolean {
   const except = String(getAt(source, "except"));
-  const lengthOf = (text: string) => Number(text.split("/")[1] ?? 32);
   return (
     subnetsOverlap(String(getAt(source, "subnet")), subnet) &&
-    !(containsAddress(except, subnet) && lengthOf(except) <= lengthOf(subnet))
+    !(containsAddress(except, subnet) && readPrefix(except) <= readPrefix(subnet))
   );
 }
 
@@ -136,4 +137,8 @@ function findTunnelPort({ castle }: Subject): number | undefined {
     .flatMap(({ patches }) => patches)
     .some(({ content }) => (getAt(content, "backendType") ?? getAt(content, "backendPort")) !== undefined);
   return castle.network.cni === "flannel" && !hasOwnBackend ? 4789 : undefined;
+}
+
+function readPrefix(subnet: string): number {
+  return Number(subnet.split("/")[1] ?? 32);
 }

@@ -68,13 +68,11 @@ function listPatchUses({ config }: Subject): readonly Use[] {
     ...listDocuments(config, "SysctlConfig").map((document) => getMapping(document, "params")),
   ];
   const names = [
-    ...listInterfaces(config)
-      .filter((link) => getAt(link, "ignore") !== true)
-      .flatMap((link) => [
-        getAt(link, "interface"),
-        ...getList(link, "bond.interfaces"),
-        ...getList(link, "bridge.interfaces"),
-      ]),
+    ...listInterfaces(config).flatMap((link) => [
+      getAt(link, "ignore") === true ? undefined : getAt(link, "interface"),
+      ...getList(link, "bond.interfaces"),
+      ...getList(link, "bridge.interfaces"),
+    ]),
     ...listDocuments(config, "LinkConfig", "DHCPv4Config", "DHCPv6Config", "EthernetConfig").map(
       ({ name }) => name,
     ),

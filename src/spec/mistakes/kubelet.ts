@@ -120,10 +120,6 @@ function checkAmounts(settings: MachinePatch): readonly Problem[] {
     fields.flatMap((field) =>
       Object.entries(getMapping(settings, field)).map(([key, value]) => ({ field, key, value })),
     );
-  const checkQuantity = (keys: readonly string[], value: unknown) =>
-    typeof value !== "string" || QUANTITY.test(value)
-      ? []
-      : [{ keys, text: "must be a quantity, such as 500m, 512Mi or 2Gi" }];
   return [
     ...checkQuantity(["containerLogMaxSize"], settings["containerLogMaxSize"] || undefined),
     ...listEntries("systemReserved", "kubeReserved").flatMap(({ field, key, value }) =>
@@ -140,6 +136,11 @@ function checkAmounts(settings: MachinePatch): readonly Problem[] {
       return /^[\d.]+%$/.test(String(value)) ? [] : checkQuantity(keys, value);
     }),
   ];
+}
+
+function checkQuantity(keys: readonly string[], value: unknown): readonly Problem[] {
+  if (typeof value !== "string" || QUANTITY.test(value)) return [];
+  return [{ keys, text: "must be a quantity, such as 500m, 512Mi or 2Gi" }];
 }
 
 /** Fields whose limit is another field, of which users often set only one. */

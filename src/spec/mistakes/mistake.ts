@@ -10,6 +10,8 @@ export interface Mistake {
   readonly hint: string;
   /** It fails in any case, so it is an error instead of a warning. */
   readonly isCertain?: boolean;
+  /** The flag or feature gate, if the mistake is that this version of Kubernetes no longer has it. */
+  readonly removed?: string;
   /** Words that occur in the keys or the value of the setting in a patch. */
   readonly words?: readonly string[];
   /** Where castle.yaml may have the setting, the most specific first. */

@@ -40,7 +40,7 @@ describe("Cilium's values", () => {
     [pool("10.100.0.0/16"), /^warning: .*the network of the Services/],
     [
       { ...pool("172.20.0.0/16"), workers: "nics: [{ bridge: vmbr1, addresses: [172.20.9.1/24] }]" },
-      /^warning: .*172\.20\.9\.1/,
+      /^warning: .*172\.20\.9\.0\/24/,
     ],
   ])("reports %j", (additions, expected) => {
     expect(listMistakes(additions)).toEqual([expect.stringMatching(expected)]);
@@ -63,7 +63,7 @@ describe("subnets", () => {
   it.each<[Additions, RegExp]>([
     [
       { workers: "nics: [{ bridge: vmbr1, addresses: [10.111.3.2/24] }]" },
-      /^warning: .*10\.111\.3\.2\/24 overlaps 10\.96\.0\.0\/12/,
+      /^warning: .*10\.111\.3\.0\/24 overlaps 10\.96\.0\.0\/12/,
     ],
     [
       { workers: "nics: [{ bridge: vmbr1, addresses: [10.200.0.2/9] }]" },
@@ -72,7 +72,7 @@ describe("subnets", () => {
     [{ network: "dns: [10.100.0.53]" }, /the name server 10\.100\.0\.53 overlaps/],
     [
       card("interface: eth0, vlans: [{ vlanId: 7, addresses: [10.99.0.4/24] }]"),
-      /the link with 10\.99\.0\.4/,
+      /a link's address 10\.99\.0\.4/,
     ],
     [
       card("interface: eth0, routes: [{ network: 10.101.0.0/16, gateway: 10.0.2.2 }]"),

@@ -4,6 +4,7 @@ import { findClusterDns, findPatchedSubnets } from "../patch-facts.ts";
 import { listUserPatches } from "../patch-translation.ts";
 import type { Mistake, Subject } from "./mistake.ts";
 import { listDocuments, listInterfaces } from "./node-config.ts";
+import { formatAddress, parseCidr } from "../address.ts";
 
 /** @param subnet IPv4 or IPv6; an address without a prefix length is a subnet of its own */
 export function containsAddress(subnet: unknown, text: string): boolean {
@@ -41,8 +42,10 @@ export function listUsedSubnets({ castle, node, config }: Subject): readonly Use
   const { v1alpha1, documents } = config;
   const { dns, ntp } = castle.network;
   const groups = {
-    "the network card with": node.nics.map(({ address }) => address),
-    "the link with": [...listInterfaces(config), ...documents].flatMap((link) => [
+    "a card's network": node.nics
+      .flatMap(({ address = "" }) => parseCidr(address) ?? [])
+      .map(({ base, prefix }) => `${formatAddress(base)}/${prefix}`),
+    "a link's address": [...listInterfaces(config), ...documents].flatMap((link) => [
       ...getList(link, "addresses"),
       getAt(link, "cidr"),
     ]),
