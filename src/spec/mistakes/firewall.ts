@@ -34,7 +34,7 @@ export function checkFirewall(subject: Subject): readonly Mistake[] {
     const verdicts = rules
       .filter((rule) => selectsPort(rule, port))
       .map((rule) => getList(rule, "ingress").some(allows));
-    return blocks ? verdicts.includes(true) : !verdicts.includes(false);
+    return blocks ? verdicts.some(Boolean) : verdicts.every(Boolean);
   };
   const { cidr } = castle.network;
   const words = blocks ? ["NetworkDefaultActionConfig", "ingress"] : ["NetworkRuleConfig", "ports"];
