@@ -1,8 +1,9 @@
 import { CastleError } from "../errors/castle-error.ts";
+import { formerName, type SecretStore } from "../secrets/store.ts";
 import type { Castle } from "../spec/castle.ts";
 import { minorOf, runsKubernetes } from "../spec/versions.ts";
-import type { ClusterIdentity } from "../talos/cluster-identity.ts";
-import type { Manifest } from "./contents.ts";
+import { type ClusterIdentity, clusterIdentity } from "../talos/cluster-identity.ts";
+import type { BackupContents, Manifest } from "./contents.ts";
 
 /** The age at which a restore requires --allow-old. */
 const MAX_AGE_DAYS = 7;
@@ -115,4 +116,22 @@ function assertRecent({ name, manifest }: RestoreCandidate, { newest, now }: Res
 /** Whether a backup is so old that a restore needs --allow-old. */
 export function isOld(taken: Date, now: Date): boolean {
   return now.getTime() - taken.getTime() > MAX_AGE_DAYS * DAY_MS;
+}
+
+/**
+ * Finds out which of two different bundles of one cluster has its current CAs. A rotation keeps the cluster's ID, and
+ * archives the bundle that it replaces.
+ * @returns undefined if no rotation leads from one to the other
+ */
+export async function findRotated(
+  store: Pick<SecretStore, "get">,
+  backup: BackupContents["secrets"],
+): Promise<"store" | "backup" | undefined> {
+  const [stored, backedUp] = [await store.get("talos-secrets"), backup.get("talos-secrets")];
+  if (stored === undefined || backedUp === undefined || stored.reveal() === backedUp.reveal())
+    return undefined;
+  const isStoreNewer = (await store.get(formerName(backedUp))) !== undefined;
+  if (!isStoreNewer && !backup.has(formerName(stored))) return undefined;
+  if (clusterIdentity(stored).id !== clusterIdentity(backedUp).id) return undefined;
+  return isStoreNewer ? "store" : "backup";
 }

@@ -44,6 +44,33 @@ export function buildKubeconfig({ cluster, user }: KubeconfigEntries): Secret {
   return new Secret(stringify(document));
 }
 
+/** A kubeconfig for the same cluster, with one user who has this client certificate. All values are PEM. */
+export function withClientCertificate(
+  kubeconfig: Secret,
+  user: string,
+  {
+    authority,
+    certificate,
+    key,
+  }: { readonly authority: string; readonly certificate: string; readonly key: Secret },
+): Secret {
+  const [found] = kubeconfigShape.safeParse(parse(kubeconfig.reveal())).data?.clusters ?? [];
+  if (found === undefined)
+    throw new CastleError("kubernetes/kubeconfig", { message: "The kubeconfig has no cluster" });
+  const name = `${user}@${found.name}`;
+  const document = {
+    apiVersion: "v1",
+    kind: "Config",
+    "current-context": name,
+    contexts: [{ name, context: { cluster: found.name, namespace: "default", user: name } }],
+    clusters: [{ ...found, cluster: { ...found.cluster, "certificate-authority-data": btoa(authority) } }],
+    users: [
+      { name, user: { "client-certificate-data": btoa(certificate), "client-key-data": btoa(key.reveal()) } },
+    ],
+  };
+  return new Secret(stringify(document, { lineWidth: 0 }));
+}
+
 /**
  * The same kubeconfig with every cluster's server replaced, for example by a forward on the loopback.
  * @param server https://host:port

@@ -1,4 +1,4 @@
-import { parseAllDocuments } from "yaml";
+import { parseAllDocuments, stringify } from "yaml";
 import type { MachinePatch } from "../spec/castle.ts";
 import { getAt, getList, isMapping, omitAt, setAt } from "../spec/config-tree.ts";
 import { API_PORT } from "../spec/control-planes.ts";
@@ -16,6 +16,14 @@ export function splitDocuments(config: string): readonly MachinePatch[] {
 /** JSON is valid YAML, and its strings cannot be mistaken for numbers. */
 export function joinDocuments(documents: readonly MachinePatch[]): Secret {
   return new Secret(documents.map((document) => JSON.stringify(document)).join("\n---\n"));
+}
+
+/** Go reads some unquoted words as YAML 1.1 does. */
+const YAML_OPTIONS = { compat: "yaml-1.1", indent: 4, lineWidth: 0, aliasDuplicateObjects: false } as const;
+
+/** Like `joinDocuments`, for a configuration that people read. */
+export function formatDocuments(documents: readonly MachinePatch[]): Secret {
+  return new Secret(documents.map((document) => stringify(document, YAML_OPTIONS)).join("---\n"));
 }
 
 const INTERFACES = "machine.network.interfaces";

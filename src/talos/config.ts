@@ -1,7 +1,6 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
-import { stringify } from "yaml";
 import { CastleError } from "../errors/castle-error.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import { apiEndpoint } from "../spec/control-planes.ts";
@@ -10,7 +9,7 @@ import { Secret } from "../support/secret.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
 import { setVersions } from "./adopted-config.ts";
 import { locateRole, patchRole } from "./apply-patches.ts";
-import { splitDocuments } from "./config-text.ts";
+import { formatDocuments, splitDocuments } from "./config-text.ts";
 import { encryptSeparateVolume } from "./disk-encryption.ts";
 import { getInstallDisk, pinInstallDisk, selectImageArgs } from "./install-config.ts";
 import type { NodeEnvironment } from "./node-environment.ts";
@@ -114,9 +113,6 @@ export async function writeConfigs(folder: string, { nodes, talosconfig }: Castl
   );
 }
 
-/** Go reads some unquoted words as YAML 1.1 does. */
-const YAML_OPTIONS = { compat: "yaml-1.1", indent: 4, lineWidth: 0, aliasDuplicateObjects: false } as const;
-
 interface Rendering {
   readonly tool: Talosctl;
   readonly castle: Castle;
@@ -147,7 +143,7 @@ async function renderNode(
         : splitDocuments(setVersions(stdout, castle, node).reveal()).map((document) =>
             kernelArgs.length === 0 ? document : selectImageArgs(document, version),
           );
-    return new Secret(documents.map((document) => stringify(document, YAML_OPTIONS)).join("---\n"));
+    return formatDocuments(documents);
   }
   const reasons = rejections.map((reason) => hidePatchValues(reason, patches));
   throw new CastleError("talos/render-failed", {

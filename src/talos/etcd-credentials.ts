@@ -1,18 +1,14 @@
-import { createPrivateKey, generateKeyPairSync } from "node:crypto";
+import { generateKeyPairSync } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { parse } from "yaml";
-import { z } from "zod";
-import { CastleError } from "../errors/castle-error.ts";
 import { Secret } from "../support/secret.ts";
+import { readAuthority } from "./authorities.ts";
+import { parsePrivateKey } from "./der.ts";
 import { type Talosctl, runTalosctl, withScratchFolder } from "./talosctl.ts";
 import type { Credentials } from "./talosconfig.ts";
 
-const pair = z.object({ crt: z.string(), key: z.string() });
-const Authority = z.object({ certs: z.object({ etcd: pair, os: pair }) });
-
 interface Grant {
-  readonly issuer: "etcd" | "os";
+  readonly issuer: "etcd" | "talos";
   readonly role: string;
   readonly hours: number;
 }
@@ -28,7 +24,7 @@ export function createEtcdCredentials(tool: Talosctl, bundle: Secret): Promise<C
 
 /** Credentials for the Talos API that can only read etcd's status and snapshots. Valid for as long as the Talos CA. */
 export function createSnapshotCredentials(tool: Talosctl, bundle: Secret): Promise<Credentials> {
-  return createCredentials(tool, bundle, { issuer: "os", role: "os:etcd:backup", hours: 10 * 365 * 24 });
+  return createCredentials(tool, bundle, { issuer: "talos", role: "os:etcd:backup", hours: 10 * 365 * 24 });
 }
 
 async function createCredentials(
@@ -41,11 +37,15 @@ async function createCredentials(
     const [authority, client] = [join(folder, "authority"), join(folder, "client")];
     // talosctl signs only for keys of the authority's own kind.
     const { privateKey: clientKey } =
-      issuer === "os" ? generateKeyPairSync("ed25519") : generateKeyPairSync("ec", { namedCurve: "P-256" });
+      issuer === "talos"
+        ? generateKeyPairSync("ed25519")
+        : generateKeyPairSync("ec", { namedCurve: "P-256" });
     const clientPem = clientKey.export({ type: "pkcs8", format: "pem" }).toString();
     await Promise.all([
       writeFile(`${authority}.crt`, certificate, { mode: 0o600 }),
-      writeFile(`${authority}.key`, key.reveal(), { mode: 0o600 }),
+      writeFile(`${authority}.key`, parsePrivateKey(key).export({ type: "pkcs8", format: "pem" }), {
+        mode: 0o600,
+      }),
       writeFile(`${client}.key`, clientPem, { mode: 0o600 }),
     ]);
     await runTalosctl(tool, ["gen", "csr", `--key=${client}.key`, "--ip=127.0.0.1", `--roles=${role}`]);
@@ -64,22 +64,4 @@ async function createCredentials(
       key: new Secret(clientPem),
     };
   });
-}
-
-function readAuthority(
-  bundle: Secret,
-  issuer: Grant["issuer"],
-): { readonly certificate: string; readonly key: Secret } {
-  try {
-    const { crt, key } = Authority.parse(parse(bundle.reveal())).certs[issuer];
-    const pem = Buffer.from(key, "base64").toString().replaceAll("ED25519 PRIVATE KEY", "PRIVATE KEY");
-    const pkcs8 = createPrivateKey(pem).export({ type: "pkcs8", format: "pem" });
-    return { certificate: Buffer.from(crt, "base64").toString(), key: new Secret(pkcs8.toString()) };
-  } catch {
-    // The parsers' own messages would quote the secrets.
-    throw new CastleError("talos/malformed", {
-      message: `The cluster's secrets contain no certificate authority for ${issuer === "os" ? "Talos" : "etcd"}`,
-      hint: "castle secrets shows what the secret store holds",
-    });
-  }
 }

@@ -66,7 +66,7 @@ export function translateGrpcError(error: ServiceError, attempt: CallAttempt): C
 function distrustError(node: string, call: string, cause: ServiceError): CastleError {
   return new CastleError("talos/refused", {
     message: `${node} and castle do not trust each other: the node was set up with different secrets, or is in maintenance mode`,
-    hint: "castle status shows which; a node from another cluster must be wiped before this cluster can use it",
+    hint: "castle status shows which. After castle rotate talos-ca on another computer, pull its .secrets.age file; a node from another cluster must be wiped before this cluster can use it",
     cause,
     details: { node, call },
   });

@@ -172,3 +172,10 @@ export const firmwareStates: Kind<{ secureBoot: boolean }> = {
   type: "SecurityStates.talos.dev",
   spec: z.object({ secureBoot: z.boolean() }),
 };
+
+/** The version of the certificates that Talos has written for the control plane's static pods. */
+export const secretStatuses: Kind<{ version: string }> = {
+  namespace: "controlplane",
+  type: "SecretStatuses.kubernetes.talos.dev",
+  spec: z.object({ version: z.coerce.string() }),
+};

@@ -34,6 +34,17 @@ export function readCredentials(talosconfig: Secret): Credentials {
   };
 }
 
+/** The same talosconfig with other credentials in its current context. @throws CastleError talos/malformed */
+export function replaceCredentials(
+  talosconfig: Secret,
+  { authority, certificate, key }: Credentials,
+): Secret {
+  const { document, current } = readTalosconfig(talosconfig);
+  const replaced = { ...current, ca: btoa(authority), crt: btoa(certificate), key: btoa(key.reveal()) };
+  const contexts = { [document.context]: replaced };
+  return new Secret(stringify({ context: document.context, contexts }, { lineWidth: 0 }));
+}
+
 /** Where a talosconfig sends its calls: `endpoints` are dialed (host or host:port), `nodes` answer through them. */
 export interface TalosconfigTargets {
   readonly endpoints: readonly string[];

@@ -1,19 +1,77 @@
 import { prepareAccessFile } from "../../context/access.ts";
+import { changeCastle } from "../../context/change-castle.ts";
+import { type AccessRequest, issueAccess, planAccess } from "../../context/issue-access.ts";
+import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 
-interface AccessFlags extends FileFlags, OutputFlags {
+interface AccessFlags<Role> extends FileFlags, OutputFlags {
   readonly lan: boolean;
+  readonly role?: Role;
+  /** Milliseconds. */
+  readonly ttl?: number;
+  readonly user?: string;
+  readonly dryRun: boolean;
 }
 
-export const printKubeconfig = printAccessFile("kubeconfig", "Kubeconfig");
-export const printTalosconfig = printAccessFile("talosconfig", "Talosconfig");
+const DEFAULT_TTL_MS = 12 * 3_600_000;
+const KINDS = { kubeconfig: "Kubeconfig", talosconfig: "Talosconfig" } as const;
 
-function printAccessFile(file: "kubeconfig" | "talosconfig", kind: "Kubeconfig" | "Talosconfig") {
-  return createCommand(async (context, flags: AccessFlags) => {
-    const { lan } = flags;
-    const { path, content } = await prepareAccessFile(await loadCastle(context, flags.file), file, { lan });
-    return { kind, data: { file: path, lan }, text: content.reveal() };
-  });
+export const printKubeconfig = createCommand(async (context, flags: AccessFlags<"reader" | "admin">) =>
+  flags.role === undefined
+    ? printAdmin(context, "kubeconfig", flags)
+    : printIssued(context, flags, {
+        file: "kubeconfig",
+        role: flags.role,
+        ...addDefaults(flags, flags.role),
+      }),
+);
+
+export const printTalosconfig = createCommand(
+  async (context, flags: AccessFlags<"reader" | "operator" | "admin">) =>
+    flags.role === undefined
+      ? printAdmin(context, "talosconfig", flags)
+      : printIssued(context, flags, {
+          file: "talosconfig",
+          role: flags.role,
+          ...addDefaults(flags, flags.role),
+        }),
+);
+
+function addDefaults({ user, ttl = DEFAULT_TTL_MS, lan }: AccessFlags<string>, role: string) {
+  return { user: user ?? role, ttl, lan };
+}
+
+async function printAdmin(context: Context, file: keyof typeof KINDS, flags: AccessFlags<string>) {
+  const { lan, ttl, user, dryRun } = flags;
+  if (ttl !== undefined || user !== undefined || dryRun) {
+    throw new CastleError("command/usage", {
+      message: `--ttl, --user and --dry-run need --role; without it, castle prints the administrator's ${file}`,
+      hint: `castle ${file} --role reader --ttl 12h`,
+    });
+  }
+  const { path, content } = await prepareAccessFile(await loadCastle(context, flags.file), file, { lan });
+  return { kind: KINDS[file], data: { file: path, lan }, text: content.reveal() };
+}
+
+async function printIssued(context: Context, { file, dryRun }: AccessFlags<string>, request: AccessRequest) {
+  const castleContext = await loadCastle(context, file);
+  const { file: credential, role, user, lan } = request;
+  // Also before the lock, so that a cluster that does not exist gets no lab.
+  const planned = await planAccess({ ...castleContext, store: openSecretStore(castleContext) }, request);
+  const issued = dryRun
+    ? undefined
+    : await changeCastle(castleContext, { verb: credential }, (run) => issueAccess(run, request));
+  const expires = (issued ?? planned).expires.toISOString();
+  const castle = castleContext.castle.name;
+  return {
+    kind: "CredentialIssued" as const,
+    data: { castle, credential, role, user, expires, lan, dryRun, ...(issued && { file: issued.path }) },
+    text:
+      issued?.content.reveal() ??
+      `This would issue a ${credential} of cluster ${castle} for ${user}, with the role ${role}, until ${expires}`,
+  };
 }

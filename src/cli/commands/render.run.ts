@@ -17,7 +17,7 @@ import { askProviders } from "../../lifecycle/infrastructure/providers.ts";
 import { createRackInfrastructure } from "../../lifecycle/infrastructure/rack.ts";
 import { readGitAccess } from "../../lifecycle/platform/gitops/git-access.ts";
 import { renderManifests } from "../../lifecycle/platform/gitops/manifests.ts";
-import { ensureIdentity } from "../../lifecycle/up/identity.ts";
+import { renderIdentity } from "../../lifecycle/up/identity.ts";
 import { renderBootstrap } from "../../lifecycle/up/pod-network/render.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { listPhysical } from "../../spec/metal.ts";
@@ -43,7 +43,7 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
   const infrastructure = await findRenderInfrastructure(castleContext);
   await assertConfigsValid(castleContext);
   const home = await castleHome(castleContext.folder, castle.name);
-  const { configs } = await ensureIdentity({
+  const { configs } = await renderIdentity({
     castle,
     home,
     infrastructure,

@@ -1,5 +1,5 @@
 import type { BackupContents } from "../../backup/contents.ts";
-import { assertRestorable, checkInstalledTalos } from "../../backup/restorable.ts";
+import { assertRestorable, checkInstalledTalos, findRotated } from "../../backup/restorable.ts";
 import type { EtcdHistory } from "../../backup/snapshot/history.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
 import { type BackupLocation, selectBackups } from "../../context/backups.ts";
@@ -172,11 +172,12 @@ async function checkBackup(
         hint: "castle backups lists the others",
       });
     }
+    const isRotated = (await findRotated(store, contents.secrets)) !== undefined;
     assertRestorable(
       { name: location.name, manifest: contents.manifest, identity: clusterIdentity(bundle) },
       {
         castle,
-        known: stored === undefined ? undefined : clusterIdentity(stored),
+        known: stored && clusterIdentity(isRotated ? bundle : stored),
         newest: backups[0]?.taken,
         now: now(),
         allowOld,

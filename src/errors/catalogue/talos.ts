@@ -6,6 +6,10 @@ export const talosErrors = {
     exit: 1,
     meaning: "Authentication with a node failed: it has different secrets, or none yet.",
   },
+  "talos/secrets-outdated": {
+    exit: 1,
+    meaning: "A CA was rotated, and this computer's secret store does not have the new one.",
+  },
   "talos/not-ready": {
     exit: 4,
     meaning: "A node is not ready for this request, for example because a service is still starting.",

@@ -1,18 +1,23 @@
 import type { BackupContents } from "../../backup/contents.ts";
+import { findRotated } from "../../backup/restorable.ts";
 import { type Difference, compareKeys } from "../../backup/snapshot/difference.ts";
 import { type EtcdHistory, REGISTRY } from "../../backup/snapshot/history.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
+import { setClientAuthority } from "../../kubernetes/api-clients.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { runStep } from "../../journal/step.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { isSecretName, type SecretValues } from "../../secrets/store.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
+import { isSecretName } from "../../secrets/store.ts";
 import { getVersion } from "../../talos/machine.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
 import type { VolumeRestore } from "../../volumes/restore-plan.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { localKubeconfig } from "../infrastructure/client-config.ts";
+import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { markRestoreStarted } from "../infrastructure/ledger/unfinished.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
+import { parseClientCertificate } from "../infrastructure/saved-credentials.ts";
 import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
 import { saveClusterKeys } from "../platform/sops-secret.ts";
 import { reset } from "../reset/reset.ts";
@@ -42,10 +47,7 @@ export async function restore(
     repository: await openVolumeRepository(run, volumes.repository.storage, volumes.repository.key),
   };
   await runStep(report, { id: "secrets", title: "Secrets from the backup" }, async () => {
-    const lost = await findLostSecrets(run, secrets);
-    const names = Object.keys(lost);
-    // A single call, so that a store that belongs to another cluster rejects all secrets along with the Talos secrets.
-    await store.put(lost);
+    const names = await restoreSecrets(run, secrets);
     return {
       detail: names.length === 0 ? `${store.description} already has them` : `${names.length} restored`,
     };
@@ -64,25 +66,46 @@ export async function restore(
       await markRestoreStarted(run, backup);
     });
   await up({ ...run, snapshot, isRestore: true, restoreVolumes }).finally(() => ended.abort());
+  await dropFormerAuthorities(run);
   return results;
 }
 
+/** The secrets that change with a CA. */
+const ROTATED_NAMES = ["ca-rotation", "talosconfig", "kubeconfig"] as const;
+
 /**
- * The secrets that the store lacks. Those that it has are at least as new as the backup's, such as a certificate that
- * was renewed since.
+ * Writes the secrets that the store lacks. Those that it has are at least as new as the backup's, such as a renewed
+ * certificate or a rotated CA, unless the backup shows that the store has missed a rotation.
+ * @returns their names
  */
-async function findLostSecrets(
+export async function restoreSecrets(
   { store }: Pick<CastleRun, "store">,
   secrets: BackupContents["secrets"],
-): Promise<SecretValues> {
+): Promise<readonly string[]> {
+  const rotated = await findRotated(store, secrets);
+  // Before the bundle, which is what tells the next run that these are outdated.
+  if (rotated === "backup")
+    await store.put(Object.fromEntries(ROTATED_NAMES.map((name) => [name, secrets.get(name)])));
   const lost = await Promise.all(
     [...secrets].map(async ([name, secret]) => {
       if (!isSecretName(name)) return [];
-      const kept = await store.get(name);
-      return kept === undefined || name === "talos-secrets" ? [[name, secret] as const] : [];
+      const isDue = name === "talos-secrets" ? rotated !== "store" : (await store.get(name)) === undefined;
+      return isDue ? [[name, secret] as const] : [];
     }),
   );
-  return Object.fromEntries(lost.flat());
+  // A single call, so that a store that belongs to another cluster rejects all secrets along with the Talos secrets.
+  await store.put(Object.fromEntries(lost.flat()));
+  return lost.flat().map(([name]) => name);
+}
+
+/** The restored etcd may list a Kubernetes CA that has been rotated since. */
+async function dropFormerAuthorities(run: CastleRun): Promise<void> {
+  const { store, signal } = run;
+  const [rotation, kubeconfig] = await Promise.all([store.get("ca-rotation"), store.get("kubeconfig")]);
+  if (rotation === undefined || kubeconfig === undefined) return;
+  const { authority } = parseClientCertificate("kubeconfig", kubeconfig);
+  const api = new KubernetesApi(await localKubeconfig(run, kubeconfig));
+  await withApiRetry(run, () => setClientAuthority(api, authority, signal)).finally(() => api.close());
 }
 
 /** Milliseconds for a node that may no longer exist to report its version. */

@@ -1,9 +1,8 @@
 import { X509Certificate } from "node:crypto";
-import { parse } from "yaml";
-import { z } from "zod";
 import { readCredentials as readKubeconfig } from "../../kubernetes/credentials.ts";
 import type { SecretStore } from "../../secrets/store.ts";
 import { Secret } from "../../support/secret.ts";
+import { readAuthority } from "../../talos/authorities.ts";
 import { extendCertificate } from "../../talos/extended-certificate.ts";
 import { readCredentials, readTargets } from "../../talos/talosconfig.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -73,10 +72,7 @@ const LIFE_MS = 365 * DAY_MS;
 /** Credentials are renewed this early, so that they last until the end of the run. */
 const MARGIN_MS = DAY_MS;
 
-const keyShape = z.object({ key: z.string() });
-const bundleShape = z.object({ certs: z.object({ os: keyShape, k8s: keyShape }) });
-/** The certificate authority for each credential, as the Talos secrets name them. */
-const AUTHORITIES = { talosconfig: "os", kubeconfig: "k8s" } as const;
+const AUTHORITIES = { talosconfig: "talos", kubeconfig: "kubernetes" } as const;
 
 /**
  * Wraps the store so that an expired talosconfig or kubeconfig is signed again with the cluster's own secrets when it
@@ -119,7 +115,7 @@ function renewCredential(
   try {
     const { certificate } = parseClientCertificate(name, saved);
     const until = new Date(now.getTime() + LIFE_MS);
-    const renewed = extendCertificate(certificate, authorityKey(name, bundle), until);
+    const renewed = extendCertificate(certificate, readAuthority(bundle, AUTHORITIES[name]).key, until);
     if (renewed === undefined) return undefined;
     const [old, fresh] = [certificate, renewed].map((pem) => Buffer.from(pem).toString("base64"));
     return old === undefined || fresh === undefined
@@ -128,9 +124,4 @@ function renewCredential(
   } catch {
     return undefined;
   }
-}
-
-function authorityKey(name: CredentialName, bundle: Secret): Secret {
-  const { key } = bundleShape.parse(parse(bundle.reveal())).certs[AUTHORITIES[name]];
-  return new Secret(Buffer.from(key, "base64").toString("utf8"));
 }

@@ -1,11 +1,19 @@
 import { randomBytes } from "node:crypto";
 import type { CastleNode } from "../../spec/castle.ts";
 import { Secret } from "../../support/secret.ts";
+import { assertAuthoritiesCurrent } from "../../talos/authorities.ts";
 import { type CastleConfigs, configContract, renderConfigs, writeConfigs } from "../../talos/config.ts";
 import { needsDiskKey } from "../../talos/disk-encryption.ts";
 import { generateSecrets } from "../../talos/secrets.ts";
-import { type Credentials, readCredentials } from "../../talos/talosconfig.ts";
+import { type Credentials, readCredentials, replaceCredentials } from "../../talos/talosconfig.ts";
 import type { CastleRun } from "../castle-run.ts";
+import {
+  applyPhase,
+  type CaRotation,
+  issuePhaseAdmin,
+  readCaRotation,
+} from "../infrastructure/ca-rotation.ts";
+import { readRunningConfigs } from "./preconditions.ts";
 
 /** The cluster's identity: the configurations of its nodes, and castle's own credentials for them. */
 export interface CastleIdentity {
@@ -30,10 +38,21 @@ export interface IdentityRun
 }
 
 /**
+ * `renderIdentity` for an operation that gives the configurations to nodes.
+ * @throws CastleError talos/secrets-outdated
+ */
+export async function ensureIdentity(run: IdentityRun): Promise<CastleIdentity> {
+  const [identity, running] = await Promise.all([renderIdentity(run), readRunningConfigs(run)]);
+  const [wanted] = identity.configs.nodes.values();
+  for (const active of running) assertAuthoritiesCurrent(active, wanted);
+  return identity;
+}
+
+/**
  * Reads the cluster's secrets from the store, or creates and saves them for a new cluster before anything uses them,
  * and renders all machine configurations.
  */
-export async function ensureIdentity(run: IdentityRun): Promise<CastleIdentity> {
+export async function renderIdentity(run: IdentityRun): Promise<CastleIdentity> {
   const { castle, home, infrastructure, store, programs, signal } = run;
   const tool = { path: programs.talosctl, folder: home.talos, signal };
   let bundle = await store.get("talos-secrets");
@@ -42,9 +61,22 @@ export async function ensureIdentity(run: IdentityRun): Promise<CastleIdentity> 
     await store.put({ "talos-secrets": bundle });
   }
   const secrets = needsDiskKey(castle) ? { bundle, diskKey: await ensureDiskKey(run) } : { bundle };
-  const configs = await renderConfigs(tool, castle, infrastructure.nodes, secrets);
+  const rendered = await renderConfigs(tool, castle, infrastructure.nodes, secrets);
+  const rotation = await readCaRotation(run);
+  const configs = rotation === undefined ? rendered : followRotation(rendered, rotation);
   await writeConfigs(home.talos, configs);
   return { configs, credentials: readCredentials(configs.talosconfig) };
+}
+
+/** A node that is replaced or restored during a rotation joins in its phase, so a dead node cannot block it. */
+function followRotation({ nodes, talosconfig }: CastleConfigs, rotation: CaRotation): CastleConfigs {
+  return {
+    nodes: new Map([...nodes].map(([name, config]) => [name, applyPhase(config.reveal(), rotation)])),
+    talosconfig:
+      rotation.name === "talos"
+        ? replaceCredentials(talosconfig, issuePhaseAdmin(rotation, new Date()))
+        : talosconfig,
+  };
 }
 
 /**

@@ -1,0 +1,157 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { runStep } from "../../journal/step.ts";
+import { withClientCertificate } from "../../kubernetes/kubeconfig.ts";
+import { formerName, type SecretName, type SecretValues } from "../../secrets/store.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { Secret } from "../../support/secret.ts";
+import {
+  type AuthorityName,
+  listTrusted,
+  outdatedError,
+  readAuthority,
+  replaceAuthority,
+} from "../../talos/authorities.ts";
+import { type Credentials, replaceCredentials } from "../../talos/talosconfig.ts";
+import type { CastleRun } from "../castle-run.ts";
+import {
+  applyPhase,
+  type CaRotation,
+  formatCaRotation,
+  issueAdmin,
+  issuePhaseAdmin,
+  type Phase,
+  PHASES,
+} from "../infrastructure/ca-rotation.ts";
+
+/** What differs between the Talos CA and the Kubernetes CA. */
+export interface CaCluster {
+  /** The order in which the nodes get each phase. */
+  readonly roles: readonly CastleNode["role"][];
+  readConfig(node: CastleNode): Promise<string>;
+  /** Waits until the node works with the phase's CAs. @param config undefined: it has them already */
+  changeNode(node: CastleNode, rotation: CaRotation, config: Secret | undefined): Promise<void>;
+  /** Moves the CA's other clients to the new one, while the old one is still accepted. */
+  moveClients(rotation: CaRotation): Promise<void>;
+  /** Called when no node trusts the old CA. */
+  finish(rotation: CaRotation): Promise<void>;
+  /** Receives the administrator's credential whenever the store has a new one. */
+  saveLocally(credential: Secret): Promise<void>;
+}
+
+type PhaseRun = Pick<CastleRun, "castle" | "store" | "report" | "now">;
+
+export const CREDENTIAL_NAMES = { talos: "talosconfig", kubernetes: "kubeconfig" } as const;
+
+const TITLES: Readonly<Record<Phase, string>> = {
+  trust: "All nodes trust the new CA",
+  issue: "All nodes use the new CA",
+  drop: "All nodes refuse the old CA",
+};
+
+/**
+ * The procedure of `talosctl rotate-ca`. Each phase is saved before the first node gets it, with a credential that
+ * works before and after it.
+ * @throws CastleError talos/secrets-outdated
+ */
+export async function runPhases(run: PhaseRun, cluster: CaCluster, recorded: CaRotation): Promise<void> {
+  const configs = await Promise.all(run.castle.nodes.map((node) => cluster.readConfig(node)));
+  // Another computer may have got further than this one's copy of the secrets says.
+  const reached = Math.max(...configs.map((config) => findPhaseIndex(config, recorded)));
+  for (const phase of PHASES.slice(Math.max(reached, PHASES.indexOf(recorded.phase)))) {
+    const rotation = { ...recorded, phase };
+    await savePhase(run, cluster, rotation);
+    if (phase === "drop" && PHASES[reached] !== "drop") await cluster.moveClients(rotation);
+    await runStep(run.report, { id: `ca-${phase}`, title: TITLES[phase] }, async () => {
+      await changeNodes(run, cluster, rotation);
+      return undefined;
+    });
+  }
+  const { name, next } = recorded;
+  await cluster.finish({ ...recorded, phase: "drop" });
+  await saveAdmin(run, cluster, name, issueAdmin(name, next, [next], run.now()));
+  await saveDurably(run, { "ca-rotation": formatCaRotation(undefined) });
+}
+
+/** @returns -1 for a node that does not know the new CA */
+function findPhaseIndex(config: string, { name, old, next }: CaRotation): number {
+  const [issuing, ...accepted] = listTrusted(config, name);
+  if (issuing === next.certificate)
+    return PHASES.indexOf(accepted.includes(old.certificate) ? "issue" : "drop");
+  if (issuing !== old.certificate) throw outdatedError(name);
+  return accepted.includes(next.certificate) ? PHASES.indexOf("trust") : -1;
+}
+
+/** Separate writes, because a remote store writes one secret at a time, in its own order. */
+async function savePhase(run: PhaseRun, cluster: CaCluster, rotation: CaRotation): Promise<void> {
+  const { name, phase, next } = rotation;
+  await saveDurably(run, { "ca-rotation": formatCaRotation(rotation) });
+  await saveAdmin(run, cluster, name, issuePhaseAdmin(rotation, run.now()));
+  const bundle = await requireSecret(run, "talos-secrets");
+  if (phase !== "drop" || readAuthority(bundle, name).certificate === next.certificate) return;
+  await saveDurably(run, {
+    [formerName(bundle)]: bundle,
+    "talos-secrets": replaceAuthority(bundle, name, next),
+  });
+}
+
+async function saveAdmin(
+  run: PhaseRun,
+  cluster: CaCluster,
+  name: AuthorityName,
+  credentials: Credentials,
+): Promise<void> {
+  const saved = await requireSecret(run, CREDENTIAL_NAMES[name]);
+  const credential =
+    name === "talos"
+      ? replaceCredentials(saved, credentials)
+      : withClientCertificate(saved, "admin", credentials);
+  await saveDurably(run, { [CREDENTIAL_NAMES[name]]: credential });
+  await cluster.saveLocally(credential);
+}
+
+/** A store that is offline keeps a write on this computer, which is not enough for a key that nodes depend on. */
+async function saveDurably({ store }: PhaseRun, values: SecretValues): Promise<void> {
+  await store.put(values);
+  await store.sync();
+}
+
+/** @throws CastleError lifecycle/not-raised */
+export async function requireSecret(
+  { castle, store }: Pick<CastleRun, "castle" | "store">,
+  name: SecretName,
+): Promise<Secret> {
+  const secret = await store.get(name);
+  if (secret !== undefined) return secret;
+  throw new CastleError("lifecycle/not-raised", {
+    message: `Cluster ${castle.name} has not been created: ${store.description} has no ${name}`,
+    hint: "castle up",
+  });
+}
+
+/**
+ * Changes one node of a role, and then the others together. The first control plane serves the Kubernetes API while the
+ * others restart theirs, and their kubelets are not left with certificates that it has begun to refuse.
+ */
+async function changeNodes(
+  { castle, report }: PhaseRun,
+  cluster: CaCluster,
+  rotation: CaRotation,
+): Promise<void> {
+  const change = async (node: CastleNode) => {
+    const active = await cluster.readConfig(node);
+    const isDue = PHASES[findPhaseIndex(active, rotation)] !== rotation.phase;
+    await cluster.changeNode(node, rotation, isDue ? applyPhase(active, rotation) : undefined);
+  };
+  for (const role of cluster.roles) {
+    const nodes = castle.nodes.filter((node) => node.role === role);
+    for (const batch of [nodes.slice(0, 1), nodes.slice(1)].filter(({ length }) => length > 0)) {
+      report({
+        type: "progress",
+        id: `ca-${rotation.phase}`,
+        message: batch.map(({ name }) => name).join(", "),
+      });
+      const results = await Promise.allSettled(batch.map(change));
+      for (const result of results) if (result.status === "rejected") throw result.reason;
+    }
+  }
+}

@@ -1,0 +1,73 @@
+import { expect, it } from "vitest";
+import { fortress } from "../../../test/fixtures/talos/castle.ts";
+import { formatClient } from "../../kubernetes/api-clients.ts";
+import type { Api } from "../../kubernetes/model/read.ts";
+import { groupApiClients } from "./kubernetes-clients.ts";
+
+const TOKEN = {
+  projected: { sources: [{ serviceAccountToken: {} }, { configMap: { name: "kube-root-ca.crt" } }] },
+};
+
+function buildPod(id: string, kind: string | undefined, spec: object = {}) {
+  const [namespace, name] = id.split("/");
+  const ownerReferences = kind === undefined ? [] : [{ kind, name, controller: true }];
+  return {
+    metadata: { namespace, name, ownerReferences },
+    spec: { serviceAccountName: "bound", volumes: [TOKEN], ...spec },
+  };
+}
+
+const bound = (namespace: string) => ({ kind: "ServiceAccount", name: "bound", namespace });
+const agent = { hostNetwork: true, volumes: [{ hostPath: { path: "/etc/cni/net.d" } }] };
+const RESPONSES: Readonly<Record<string, unknown>> = {
+  pods: {
+    items: [
+      buildPod("kube-system/kube-proxy", "DaemonSet"),
+      buildPod("kube-system/kube-proxy", "DaemonSet"),
+      buildPod("kube-system/manual", "DaemonSet"),
+      buildPod("calico/calico-node", "DaemonSet"),
+      buildPod("traefik/traefik", "StatefulSet"),
+      buildPod("shop/db-1", "Cluster"),
+      buildPod("shop/web", "StatefulSet", { serviceAccountName: "default" }),
+      buildPod("shop/no-token", undefined, { volumes: [] }),
+      buildPod("shop/dump", "Job"),
+    ],
+  },
+  rolebindings: {
+    items: [{ metadata: { namespace: "shop" }, subjects: [{ kind: "ServiceAccount", name: "bound" }] }],
+  },
+  clusterrolebindings: {
+    items: [
+      {
+        subjects: [
+          bound("kube-system"),
+          bound("calico"),
+          { kind: "Group", name: "system:serviceaccounts:traefik" },
+        ],
+      },
+    ],
+  },
+  manual: { spec: { updateStrategy: { type: "OnDelete" } } },
+  "calico-node": { spec: { template: { spec: agent } } },
+};
+
+it("castle restarts the API clients of Kubernetes and the pod network, and names those of the user", async () => {
+  const api: Api = {
+    call: ({ path }) =>
+      Promise.resolve({
+        status: 200,
+        warnings: [],
+        body: RESPONSES[path.replaceAll(/\?.*|.*\//g, "")] ?? {},
+      }),
+  };
+  const { own, others } = await groupApiClients(
+    { castle: fortress, signal: new AbortController().signal },
+    api,
+  );
+  expect(own.map(formatClient)).toEqual(["DaemonSet kube-system/kube-proxy", "DaemonSet calico/calico-node"]);
+  expect(others.map(formatClient)).toEqual([
+    "DaemonSet kube-system/manual",
+    "StatefulSet traefik/traefik",
+    "Pod shop/db-1",
+  ]);
+});
