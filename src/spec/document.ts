@@ -55,6 +55,8 @@ const explanations: Partial<Record<ErrorCode, Explanation>> = {
   BAD_SCALAR_START: { hint: "put quotes around the value" },
 };
 
+export const MARKDOWN_FENCE = { message: "this line has a Markdown fence", hint: "remove the line" };
+
 export function explainYamlError(code: ErrorCode): Partial<Explanation> {
   return explanations[code] ?? {};
 }
@@ -79,6 +81,8 @@ export function readDocument(text: string): SpecDocument {
   const unknownTag = document.warnings.find((warning) => warning.code === "TAG_RESOLVE_FAILED");
   const broken =
     syntax === undefined ? unknownTag : (findIndentationFault(syntax, document.errors) ?? syntax);
+  const fence = broken === undefined ? -1 : text.search(/^\uFEFF?```/m);
+  if (fence >= 0) return { value: undefined, faults: [{ ...at(fence), ...MARKDOWN_FENCE }], place };
   if (broken !== undefined) {
     const { description, hint } = explainYamlError(broken.code);
     const message = `the YAML cannot be read: ${description ?? toSentence(broken.message)}`;

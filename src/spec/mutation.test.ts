@@ -57,7 +57,7 @@ function write({ kind, net, controlPlanes, workers }: Variant): string {
     "  - name: blog",
     "    host: blog.example.org",
     "    source: ../blog-src",
-    "    image: registry.lan/home/blog",
+    "    image: registry.lan/example/blog",
   ].join("\n")}\n`;
 }
 
@@ -177,7 +177,7 @@ const mutations: Readonly<Record<string, Mutation>> = {
   "pool holds nodes": set("pool", ({ net }) => `${net}.11-${net}.120`),
   "pool outside": set("pool", "172.31.9.100-172.31.9.120"),
   "pool one address": set("pool", ({ net }) => `${net}.100`),
-  "image with a static tag": set("image", "registry.lan/home/blog:latest"),
+  "image with a static tag": set("image", "registry.lan/example/blog:latest"),
   "site without dots": set("host", "blog"),
   "tab in front": { find: /^ {2}vip:/m, replace: () => "\tvip:", at: /^\tvip:/m },
   "line too far to the right": { find: /^ {2}vip:/m, replace: () => "     vip:", at: /^ {5}vip:/m },

@@ -112,7 +112,7 @@ describe("resolve", () => {
     expect(wardenOf(`${SHORTEST}network: { vipWarden: off }\n`)).toBeUndefined();
     expect(example("rack").network.vipWarden).toBeUndefined();
     const rack = readFileSync(new URL("../../examples/rack/castle.yaml", import.meta.url), "utf8");
-    expect(wardenOf(`${rack}registry: registry.lan/home\n`)).toBe("registry.lan/home/vip-warden:v1");
+    expect(wardenOf(`${rack}registry: registry.lan/example\n`)).toBe("registry.lan/example/vip-warden:v1");
     const own = "registry.lan:5000/castle/vip-warden:v1";
     expect(wardenOf(`${SHORTEST}network: { vipWarden: "${own}" }\n`)).toBe(own);
   });

@@ -199,7 +199,7 @@ export const siteSection = section({
   image: text(imagePattern, (input) =>
     typeof input === "string" && /[:@][^/]*$/.test(input)
       ? `no tag and no digest (${input.replace(/[:@][^/]*$/, "")}): every release is tagged with its commit`
-      : "the name of an image, such as registry.lan/home/blog",
+      : "the name of an image, such as registry.lan/example/blog",
   )
     .describe(
       "The image repository for the site's releases, without a tag. Lab default: registry.lan/CASTLE/NAME.",
@@ -267,7 +267,7 @@ export const specSchema = section({
       "The Git repository that defines everything that runs in the cluster; without it castle only installs the nodes. In a lab it also adds a load balancer, an ingress with certificates and a site.",
     )
     .optional(),
-  registry: text(imagePattern, "a registry and a folder in it, without a tag, such as registry.lan/home")
+  registry: text(imagePattern, "a registry and a folder in it, without a tag, such as registry.lan/example")
     .describe(
       "The registry folder for castle's own images (exporter, placeholder, vip-warden), from which the nodes pull them. Lab default: the lab's own registry. Required on Proxmox with sites or monitoring.",
     )

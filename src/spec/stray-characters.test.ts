@@ -24,6 +24,7 @@ it.each([
   ["lab", "lab\u202F", /^3:16 this line has a no-break space \(U\+202F\)/],
   ["castle", "\u200Bcastle", /^2:1 this line has an invisible character \(U\+200B\) \| remove it$/],
   ["attic\ncastle", "attic\rcastle", /^1:12 this line has a carriage return/],
+  ["# The", "```yaml\n# The", /^1:1 this line has a Markdown fence/],
   ["mtu: 1400", "mtu: 14", /^5:8 network\.mtu is 14, expected/],
   ["mtu: 1400", 'vlan: "30"', /^5:9 network\.vlan is the text "30", expected .* \| remove the quotes$/],
   [

@@ -1,5 +1,12 @@
 import { type Document, isMap, isPair, isScalar, LineCounter, parseAllDocuments, visit } from "yaml";
-import { explainYamlError, findBrokenAlias, findDuplicates, offsetOf, type Place } from "./document.ts";
+import {
+  explainYamlError,
+  findBrokenAlias,
+  findDuplicates,
+  MARKDOWN_FENCE,
+  offsetOf,
+  type Place,
+} from "./document.ts";
 import type { FaultText } from "./draft.ts";
 import type { Path } from "./fault.ts";
 import { findStrayCharacter } from "./stray-characters.ts";
@@ -69,8 +76,7 @@ function findProblem(document: Document, text: string, reader: Reader): Problem 
   }
   const stray = findStrayCharacter(line);
   if (stray !== undefined) return { offset, message: `this line has ${stray.name}`, hint: stray.hint };
-  if (line.startsWith("```"))
-    return { offset, message: "this line has a Markdown fence", hint: "remove the line" };
+  if (line.startsWith("```")) return { offset, ...MARKDOWN_FENCE };
   const code = error?.code ?? (again === undefined ? "NON_STRING_KEY" : "DUPLICATE_KEY");
   const { description = code.toLowerCase().replaceAll("_", " "), hint } = explainYamlError(code);
   return { offset, message: `the YAML cannot be read: ${description}`, ...(hint && { hint }) };

@@ -53,7 +53,7 @@ function checkPlatform(draft: Draft): void {
       (site) =>
         [
           [site, "source", "the folder of the site's source, such as ../blog-src"],
-          [site, "image", "the name of an image, such as registry.lan/home/blog"],
+          [site, "image", "the name of an image, such as registry.lan/example/blog"],
         ] as const,
     ),
   ];
@@ -71,7 +71,7 @@ function checkRegistry(draft: Draft): void {
   reportMissing(
     draft,
     ["registry"],
-    "the registry folder for castle's own images, such as registry.lan/home",
+    "the registry folder for castle's own images, such as registry.lan/example",
   );
 }
 
