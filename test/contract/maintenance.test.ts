@@ -101,6 +101,7 @@ describe("the mark of a maintenance", () => {
     const { run, mark } = await prepare();
     await mark(plane2, true);
     offline.add(plane2.host);
+    await mark(plane2, true);
     expect([...(await findMaintenance(run))]).toEqual([[plane2.name, "pve2"]]);
     await expect(mark(plane2, false)).rejects.toMatchObject({ code: "infra/host-offline" });
   });

@@ -9,6 +9,8 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { known } from "../../spec/known.ts";
 import { describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
+import { abortAfter } from "../../support/abort-after.ts";
+import { interruptible } from "../../support/interruptible.ts";
 import { poll } from "../../support/poll.ts";
 import { machineState } from "../../talos/stage.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -63,8 +65,7 @@ export function startNodes(
       await runStep(report, { id: "api", title: "Kubernetes API" }, () =>
         cordonStopped(run, { ...access, api }, workers),
       );
-      await Promise.all(workers.map(start));
-      await waitForNodes(run, clients, api);
+      await waitForNodes(run, { clients, api }, nodes, Promise.all(workers.map(start)));
     } finally {
       ended.abort();
       await kubelets.catch(() => undefined);
@@ -107,7 +108,7 @@ async function powerOn(run: CastleRun, { clients, power }: ClusterAccess, node: 
       message: state === "missing" ? `${name} has no machine` : `The host of ${name} is offline`,
       hint:
         state === "missing"
-          ? `castle plan shows what is missing; castle replace ${name} creates a new machine`
+          ? `castle up creates it, or castle replace ${name} if the other nodes are running`
           : "power on the host, then run the same command again",
     });
   });
@@ -128,27 +129,32 @@ async function cordonStopped(
   return undefined;
 }
 
-async function waitForNodes(run: CastleRun, clients: NodeClients, api: KubernetesApi): Promise<void> {
+/** Milliseconds for which the workers stay cordoned while a node is late. */
+const CORDON_TIMEOUT_MS = 120_000;
+
+/** @param started resolves once every machine is on or counts as absent */
+async function waitForNodes(
+  run: CastleRun,
+  { clients, api }: { readonly clients: NodeClients; readonly api: KubernetesApi },
+  nodes: readonly CastleNode[],
+  started: Promise<unknown>,
+): Promise<void> {
   const { report, signal } = run;
-  const started = omitAbsent(run);
-  const uncordon = () =>
-    withApiRetry(run, async () => {
-      const names = started.castle.nodes.map(({ name }) => name);
+  const names = nodes.map(({ name }) => name);
+  await runStep(report, { id: "nodes", title: "Nodes Ready and schedulable" }, async () => {
+    const ready = started.then(() => allNodesReady(run, clients, api));
+    await interruptible(abortAfter(signal, CORDON_TIMEOUT_MS), ready).catch(() => signal.throwIfAborted());
+    await withApiRetry(run, async () => {
       await unmarkMaintenance(api, signal, names);
       for (const name of names) await uncordonNode(api, name, signal);
     });
-  await runStep(report, { id: "nodes", title: "Nodes Ready and schedulable" }, async () => {
-    const ready = await allNodesReady(run, clients, api).catch(async (error: unknown) => {
-      if (isFailure(error)) await uncordon().catch(ignoreFailure);
-      throw error;
-    });
-    await uncordon();
-    await waitForChecks(started, clients, {
+    const result = await ready;
+    await waitForChecks(omitAbsent(run), clients, {
       stablePeriod: 0,
       step: "nodes",
       hint: "castle doctor shows the cause",
     });
-    return ready;
+    return result;
   });
 }
 

@@ -24,7 +24,10 @@ export async function setMaintenance(
   node: CastleNode,
   isOn: boolean,
 ): Promise<void> {
-  if (!(await client.machines(signal)).some(({ vmid }) => vmid === node.vmid)) return;
+  const [machines, hosts] = await Promise.all([client.machines(signal), client.hosts(signal)]);
+  const listed = machines.find(({ vmid }) => vmid === node.vmid);
+  if (listed === undefined) return;
+  if (hosts.get(listed.host) !== "online" && listed.tags.includes(MAINTENANCE_TAG) === isOn) return;
   await assertHostsOnline(client, { ...castle, nodes: [] }, { leaving: [node], signal });
   const machine = await readMachine(client, node.vmid, signal);
   if (machine === undefined) return;
