@@ -42,6 +42,11 @@ async function inspect<T>(context: CastleContext, plan: (run: CastleRun) => Prom
   return inspectCastle(context, {}, (run) => withClusterAccess(known(run), () => plan(known(run))));
 }
 
+/** For the commands that start a lab, which may have stopped with its host. @throws CastleError lifecycle/not-raised */
+async function assertCreated(context: CastleContext): Promise<void> {
+  await prepareAccessFile(context, "kubeconfig", { lan: true });
+}
+
 function listNames(nodes: readonly Pick<CastleNode, "name">[]): string[] {
   return nodes.map(({ name }) => name);
 }
@@ -60,7 +65,7 @@ export const startHostMaintenance = createCommand(
     const done = !flags.dryRun && nodes.length > 0;
     if (done) {
       if (outages.length > 0)
-        await confirm(context, flags.yes, `stop these while ${host} is in maintenance:${stopping}`);
+        await confirm(context, flags.yes, `stop these workloads:${stopping}\nuntil ${host} is back`);
       await changeCastle(castleContext, { verb: "maintenance start", timeout: flags.timeout }, async (run) =>
         startMaintenance({ ...run, ignoredBudgets: flags.ignoreBudgets }, await planMaintenance(run, name)),
       );
@@ -85,7 +90,7 @@ export const startHostMaintenance = createCommand(
 export const endHostMaintenance = createCommand(async (context, flags: OperateFlags, name: string) => {
   const castleContext = await loadCastle(context, flags.file);
   const { report, warnings } = collectWarnings(context.report);
-  // A lab that runs on this machine may have restarted with it.
+  await assertCreated(castleContext);
   const { host, nodes: found } = flags.dryRun
     ? await inspect(castleContext, (run) => findHost(run, name))
     : await changeCastle(
@@ -184,8 +189,7 @@ export const startCastle = createCommand(async (context, flags: OperateFlags) =>
   const castleContext = await loadCastle(context, flags.file);
   const castle = castleContext.castle.name;
   const { report, warnings } = collectWarnings(context.report);
-  // Before a lab is started for a cluster that does not exist.
-  await prepareAccessFile(castleContext, "kubeconfig", { lan: true });
+  await assertCreated(castleContext);
   const start = async (run: CastleRun | undefined) => {
     const held: Maintenance = run === undefined ? new Map() : await findMaintenance(run);
     const nodes = (run ?? castleContext).castle.nodes.filter(({ name }) => !held.has(name));

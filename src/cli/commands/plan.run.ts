@@ -39,6 +39,7 @@ export async function describePlan(
   const castleContext = await loadCastle(context, file);
   const { castle, report } = castleContext;
   assertValuesSet(castle);
+  assertNoMistakes(castleContext);
   const lab = getLab(castle)?.lab;
   // A lab that is not up is planned without Terraform.
   if (needsTerraform(castle) && (installTools || lab === undefined))
