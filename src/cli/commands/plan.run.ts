@@ -2,7 +2,11 @@ import { inspectCastle } from "../../context/change-castle.ts";
 import { labFoldersFor } from "../../context/context.ts";
 import { needsTerraform } from "../../context/programs.ts";
 import { loadCastle } from "../../context/spec-file.ts";
-import { assertConfigsValid, validateConfigsIfPossible } from "../../context/validate-configs.ts";
+import {
+  assertConfigsValid,
+  assertNoMistakes,
+  validateConfigsIfPossible,
+} from "../../context/validate-configs.ts";
 import { runStep } from "../../journal/step.ts";
 import { readKeptDisks } from "../../lab/kept-data.ts";
 import { listLabDifferences } from "../../lifecycle/infrastructure/lab.ts";
