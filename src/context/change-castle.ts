@@ -34,6 +34,7 @@ import { findHelm, findTalosctl, findTerraform, needsTerraform, writeTerraformCo
 import { recordRun } from "./record-run.ts";
 import { openSecretStore } from "./secret-store.ts";
 import { assertConfigsValid } from "./validate-configs.ts";
+import { assertNoCaRotation } from "../lifecycle/infrastructure/ca-rotation.ts";
 
 interface ChangeOptions {
   readonly verb: string;
@@ -53,6 +54,9 @@ const EMULATION_FACTOR = 4;
 
 /** These commands need each machine under its own name. Replace, scale and shift check that while they plan. */
 const NAME_DEPENDENT: ReadonlySet<string> = new Set(["up", "rebuild", "restore", "upgrade", "ghosts"]);
+
+/** These wait for the end of a CA's rotation. Those that recover a node work in each of its phases. */
+const CA_DEPENDENT: ReadonlySet<string> = new Set(["up", "upgrade", "leave", "shift", "scale"]);
 
 /** These commands start, wait for, or remove nodes that are off. */
 const NODE_CHANGES: ReadonlySet<string> = new Set([
@@ -97,6 +101,7 @@ export async function changeCastle<T>(
         timeout: timeout ?? fallback,
       };
       return withCastleLock({ run, verb, environment: env }, async (held) => {
+        if (CA_DEPENDENT.has(verb)) await assertNoCaRotation(held);
         const [locked, maintenance] = await Promise.all([
           resolveReplaced(held),
           needsAllNodes ? findMaintenance(held) : new Map<string, string>(),

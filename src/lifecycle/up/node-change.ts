@@ -19,6 +19,7 @@ import type { CastleRun } from "../castle-run.ts";
 import { planMachineChange } from "../infrastructure/machines.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { compareConfigs, type ConfigDifference, needsReboot } from "./config-diff.ts";
+import { assertAuthoritiesCurrent } from "../../talos/authorities.ts";
 
 /** The difference between a configured node and the spec. `plan` prints it, and `up` applies it. */
 export interface NodeChange {
@@ -59,6 +60,7 @@ export async function planNodeChange(
     runsGuestAgent(client, { signal }),
     machineState(client, { signal }),
   ]);
+  assertAuthoritiesCurrent(active, config);
   // A Talos with the extension does not finish booting without the device.
   const guestAgent = forceGuestAgent || runsAgent || hasGuestAgent(node);
   const machine = await planMachineChange(run, node, { guestAgent });

@@ -27,6 +27,7 @@ import { planSchedule } from "./plan-schedule.ts";
 import { planNewPlatform, planPlatform, type PlatformPlan } from "../platform/gitops/plan.ts";
 import { explainUnlisted, findUnlistedMachines } from "../infrastructure/ledger/unlisted-machines.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
+import { assertNoCaRotation } from "../infrastructure/ca-rotation.ts";
 
 /** Milliseconds for which an unresponsive node is queried again before its state counts as unknown. */
 const SILENCE_TIMEOUT_MS = 6_000;
@@ -75,6 +76,7 @@ export interface CastlePlan extends MachinePlan {
 
 /** The changes that `up` would make. Queries the hypervisor and the nodes, and changes neither. */
 export async function planCastle(run: CastleRun): Promise<CastlePlan> {
+  await assertNoCaRotation(run);
   const maintenance = await findMaintenance(run);
   if (maintenance.size > 0) {
     const { message, hint } = explainMaintenance(maintenance, "up");
