@@ -216,11 +216,12 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "operate",
-    tests: ["test/contract/rotate*", "test/e2e/operate*"],
+    tests: ["test/contract/{access,renovate,rotate*}", "test/e2e/operate*"],
     covers: [
       "src/{context,lifecycle}/rotate/**",
       "src/lifecycle/{maintenance,drain}/**",
       "src/cli/commands/{access,maintenance,rotate}.*",
+      "{src/spec/renovate.ts,docs/ci.md}",
     ],
     sets: [...PLATFORM, "storage"],
     parts: ["restic", "talosctl"],
