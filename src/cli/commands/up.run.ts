@@ -16,6 +16,7 @@ import { collectWarnings, createCommand, formatWarnings, type ResultOf, type War
 import { ensurePrerequisites } from "../../context/prerequisites.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
 import { takeRecoveryList, warnOfTrackedKeys } from "../recovery-list.ts";
+import { assertNoMistakes } from "../../context/validate-configs.ts";
 
 /** Flags of every operation that creates a cluster. */
 export interface RaiseFlags extends FileFlags, OutputFlags, RegistryFlags {
@@ -31,6 +32,7 @@ type UpFlags = Omit<RaiseFlags, "overwrite"> & YesFlags & BudgetFlags & { readon
 export const raiseCastle = createCommand(async (context, { yes, ignoreBudgets, ...flags }: UpFlags) => {
   if (flags.dryRun) return (await import("./plan.run.ts")).describePlan(context, flags);
   const castleContext = await loadCastle(context, flags.file);
+  assertNoMistakes(castleContext);
   const raise = (run: CastleRun) => up({ ...run, ignoredBudgets: ignoreBudgets });
   return formatUpResult(
     castleContext,
