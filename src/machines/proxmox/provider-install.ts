@@ -1,6 +1,7 @@
-import { access, mkdir, rm } from "node:fs/promises";
+import { mkdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { runStep, type Report } from "../../journal/step.ts";
+import { parseJson } from "../../support/json.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { translateTerraformError } from "./terraform-errors.ts";
 import { clearEarlierRun, clearRunRecord, recordRun } from "./earlier-run.ts";
@@ -9,6 +10,7 @@ import { sortedJson } from "./sorted-json.ts";
 import { callTerraform } from "./terraform-process.ts";
 import type { TerraformProgram } from "../terraform-program.ts";
 import { isInitialized } from "./workspace.ts";
+import { z } from "zod";
 
 /** Milliseconds. */
 const INSTALL_TIMEOUT_MS = 180_000;
@@ -32,12 +34,12 @@ export async function prefetchProvider(install: ProviderInstall, signal?: AbortS
   await mkdir(directory, { recursive: true, mode: 0o700 });
   await clearEarlierRun(directory);
   const file = join(directory, "main.tf.json");
-  const there = await access(file).then(
-    () => true,
-    () => false,
-  );
+  const earlier = z
+    .looseObject({})
+    .catch({})
+    .parse(parseJson(await readFile(file, "utf8").catch(() => "")));
   // The full configuration replaces this file once the hypervisor is known.
-  if (!there) await writeFileAtomic(file, sortedJson({ terraform: REQUIREMENTS }));
+  await writeFileAtomic(file, sortedJson({ ...earlier, terraform: REQUIREMENTS }));
   await installProvider(install, signal);
 }
 
@@ -54,7 +56,8 @@ export async function installProvider(
       const outcome = await callTerraform({
         program: program.command,
         directory,
-        args: ["init", "-no-color", "-input=false"],
+        // The lock file may have the provider that an earlier castle pinned.
+        args: ["init", "-upgrade", "-no-color", "-input=false"],
         timeout: INSTALL_TIMEOUT_MS,
         signal,
         env: terraformEnvironment(cliConfig),

@@ -17,8 +17,12 @@ function describeAction(action: string, address: string): string {
     : (DOING[action] ?? action);
 }
 
-/** Terraform's warnings for people who use -target; castle uses it on purpose. */
-const OWN_DOING = /^Resource targeting is in effect|^Applied changes may be incomplete/;
+/**
+ * Warnings that need no action. castle uses -target on purpose. An image that is gone, as after `castle lab down`, is
+ * planned and downloaded like a new one; the same summary with another detail means that the storage could not be read.
+ */
+const EXPECTED_WARNINGS =
+  /^Resource targeting is in effect|^Applied changes may be incomplete|: file does not exists? in datastore$/;
 
 /** Turns Terraform's messages into steps, one for each resource that is being refreshed, made, changed or deleted. */
 export class ResourceProgress {
@@ -58,7 +62,7 @@ export class ResourceProgress {
       case "refresh_complete":
         return this.#finish(stepId("refresh", message.hook.resource.addr));
       case "diagnostic":
-        if (message.diagnostic.severity !== "warning" || OWN_DOING.test(message.diagnostic.summary)) return;
+        if (message.diagnostic.severity !== "warning" || EXPECTED_WARNINGS.test(oneLine(message.diagnostic))) return;
         return this.#report({ type: "warning", message: oneLine(message.diagnostic) });
       case "planned_change":
         return;
