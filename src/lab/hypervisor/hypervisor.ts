@@ -85,7 +85,20 @@ export async function startHypervisor(options: HypervisorOptions): Promise<Hyper
     fingerprint,
     stateFolder,
   };
-  const server = createApiServer({ settings, routes: allRoutes(datacenter), key, certificate, log });
+  const listPoolMembers = () =>
+    new Map(
+      datacenter.fleet
+        .all()
+        .flatMap(({ vmid, pool }) => (pool === undefined ? [] : [[`/vms/${vmid}`, pool]])),
+    );
+  const server = createApiServer({
+    settings,
+    routes: allRoutes(datacenter),
+    listPoolMembers,
+    key,
+    certificate,
+    log,
+  });
   await new Promise<void>((resolve, reject) => {
     server.once("error", (cause: NodeJS.ErrnoException) => reject(listenError(options.port, cause)));
     server.listen(options.port, LOOPBACK, resolve);

@@ -11,6 +11,7 @@ import { findMissingImages, listImages, type TalosImage } from "./image.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { assertNoFaults, preflight } from "./preflight.ts";
 import type { ProxmoxQuery } from "./proxmox-client.ts";
+import { tagNewMachines } from "./resource-pool.ts";
 import { readState } from "./state-file.ts";
 import { ensureDataDisks, planDataDisks } from "./storage/data-disks.ts";
 import { Terraform } from "./terraform.ts";
@@ -61,9 +62,10 @@ export async function applyMachines(
   const { castle, connection, client, report, signal } = run;
   const terraform = createTerraform(run, "machines", (address) => {
     const node = castle.nodes.find(({ name }) => machineAddress(name) === address);
-    if (node !== undefined && !startsLater(node)) onRunning([node.name]);
+    if (node !== undefined && !startsLater(node, connection)) onRunning([node.name]);
   });
   const onWait = (message: string) => report({ type: "progress", id: "machines", message });
+  await tagNewMachines(run);
   // The preflight comes first, because it waits for machines that Proxmox is still creating for an earlier run.
   const checks = preflight(castle, connection, { client, signal, onWait }).then(assertNoFaults).then(check);
   // Both are slow and independent. A preflight error explains why Terraform cannot plan.

@@ -93,3 +93,8 @@ export function describeCopy(castle: string, { vmid, name, host }: Machine): str
 export function joinTags(tags: readonly string[]): string {
   return [...new Set(tags)].sort().join(";");
 }
+
+/** The notes of a new machine in a resource pool while it still lacks its tags. */
+export function formatUntaggedNotes(castle: string): string {
+  return `Being created for the castle ${castle}. If this note stays, run castle up.`;
+}

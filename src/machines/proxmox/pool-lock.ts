@@ -6,6 +6,9 @@ import type { ProxmoxQuery } from "./proxmox-client.ts";
  * call that Proxmox refuses if another process was faster. To take over a dead holder's lock, a process creates the pool
  * with the next number, and the highest number holds the lock. Tags of a machine would not work: there may be no machine
  * yet, and Terraform owns its tags.
+ *
+ * With a resource pool for the machines, the lock is nested in it and inherits its permissions. A permission on the lock's
+ * own path would not last: Proxmox deletes it with the pool.
  */
 
 interface LockPool {
@@ -18,12 +21,18 @@ export function createPoolLock(
   castle: string,
   { connection, client, signal }: Omit<ProxmoxQuery, "castle">,
 ): LockBackend {
-  const prefix = `castle-${castle}-lock-`;
+  const name = `castle-${castle}-lock-`;
+  const prefix = connection.pool === undefined ? name : `${connection.pool}/${name}`;
+  // In any pool, because another operator's castle.yaml may name another.
+  const parseNumber = (id: string) => {
+    const leaf = id.slice(id.lastIndexOf("/") + 1);
+    return leaf.startsWith(name) ? Number(leaf.slice(name.length)) : Number.NaN;
+  };
   const pools = async (): Promise<readonly LockPool[]> => {
     const found = await client.pools(signal);
     return [...found]
       .flatMap(([id, comment]) => {
-        const number = id.startsWith(prefix) ? Number(id.slice(prefix.length)) : Number.NaN;
+        const number = parseNumber(id);
         return Number.isInteger(number) ? [{ id, number, comment }] : [];
       })
       .toSorted((one, other) => other.number - one.number);
@@ -37,7 +46,7 @@ export function createPoolLock(
     },
     take: async (text, seen) => {
       const before = seen === undefined ? [] : seen.version.split(",");
-      const last = Math.max(0, ...before.map((id) => Number(id.slice(prefix.length))));
+      const last = Math.max(0, ...before.map(parseNumber));
       const own = `${prefix}${last + 1}`;
       if (!(await client.makePool(own, text, signal))) return undefined;
       // Two processes that read different states have created different pools: each withdraws if it sees the other's.

@@ -11,14 +11,16 @@ import { assertHostsOnline } from "./offline-hosts.ts";
 import { ownershipTag } from "./ownership.ts";
 import {
   bridgePath,
+  findOnlyPool,
   holdsAny,
   missingPrivileges,
   pveumLines,
   type Requirement,
   requirements,
 } from "./privileges.ts";
-import type { ProxmoxClient } from "./proxmox-client.ts";
+import type { ProxmoxClient, ProxmoxQuery } from "./proxmox-client.ts";
 import type { Permissions } from "./proxmox-responses.ts";
+import { findPoolFaults, listUntagged } from "./resource-pool.ts";
 import { specifyStorageDisk } from "./storage/disk.ts";
 import { findStorageFaults } from "./storage/faults.ts";
 import { readDiskInventory } from "./storage/inventory.ts";
@@ -49,12 +51,14 @@ export async function preflight(
   const version = await client.version(signal);
   await assertHostsOnline(client, castle, { signal });
   const hosts = [...new Set(castle.nodes.map((node) => node.host))];
-  const [members, permissions, machines, thickPools] = await Promise.all([
+  const [members, permissions, guests, thickPools] = await Promise.all([
     client.hosts(signal),
     client.permissions(signal),
     guestsAtRest(client, castle, { signal, onWait }),
     listThickPools(client, signal),
   ]);
+  const untagged = await listUntagged({ castle, connection, client, signal });
+  const machines = guests.map((guest) => untagged.find(({ vmid }) => vmid === guest.vmid) ?? guest);
   const known = [...members.keys()];
   const isLeaving = (id: number) => leaving?.some(({ vmid }) => vmid === id) === true;
   const tag = ownershipTag(castle.name);
@@ -93,7 +97,7 @@ export async function preflight(
   return [
     ...(created.length === 0 ? [] : versionFaults(version)),
     ...hosts.filter((host) => !known.includes(host)).map((host) => hostFault(host, known)),
-    ...privilegeFaults(castle, connection, permissions),
+    ...(await findAccessFaults({ castle, connection, client, signal }, permissions)),
     ...mergeHostFaults(places),
     ...(await findSizeFaults(
       client,
@@ -164,7 +168,9 @@ export async function assertPrivileges(
   connection: ProxmoxConnection,
   { client, signal }: HypervisorQuery,
 ): Promise<void> {
-  assertNoFaults(privilegeFaults(castle, connection, await client.permissions(signal)));
+  assertNoFaults(
+    await findAccessFaults({ castle, connection, client, signal }, await client.permissions(signal)),
+  );
 }
 
 /** @throws CastleError infra/preflight with every fault in its details, if there is one */
@@ -192,17 +198,21 @@ function hostFault(host: string, known: readonly string[]): PreflightFault {
   return { message, hint: "correct hypervisor.proxmox.node or nodes in castle.yaml" };
 }
 
-function privilegeFaults(
-  castle: Castle,
-  connection: ProxmoxConnection,
+async function findAccessFaults(
+  query: ProxmoxQuery,
   permissions: Permissions,
-): readonly PreflightFault[] {
+): Promise<readonly PreflightFault[]> {
+  const { castle, connection } = query;
   const missing = missingPrivileges(permissions, requirements(castle, connection));
-  return describeMissingPrivileges(connection, permissions, missing);
+  if (missing.length === 0) return findPoolFaults(query);
+  const pool = connection.pool === undefined ? findOnlyPool(permissions) : undefined;
+  if (pool === undefined) return describeMissingPrivileges(connection, permissions, missing);
+  const message = `the API token can create machines only in the resource pool ${pool}`;
+  return [{ message, hint: `set hypervisor.proxmox.pool: ${pool} in castle.yaml` }];
 }
 
 export function describeMissingPrivileges(
-  { token }: Pick<ProxmoxConnection, "token">,
+  { token, pool }: Pick<ProxmoxConnection, "token" | "pool">,
   permissions: Permissions,
   missing: readonly Requirement[],
 ): readonly PreflightFault[] {
@@ -214,7 +224,7 @@ export function describeMissingPrivileges(
   return [
     {
       message: `the API token ${tokenId} ${lacks}; to grant them, run as root on a Proxmox host:`,
-      hint: pveumLines(tokenId, permissions, missing).join("\n"),
+      hint: pveumLines(tokenId, permissions, missing, pool).join("\n"),
     },
   ];
 }

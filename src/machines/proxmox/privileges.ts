@@ -38,7 +38,7 @@ const INVENTORY = ["Sys.Audit"];
 export const MAPPING_USE = "Mapping.Use";
 export const BUSES = ["pci", "usb"] as const;
 
-/** The role that castle's token has, on `/`. Every Proxmox VE that castle works with knows these privileges. */
+/** The role that castle's token has, on `/` or on each path that it needs. Every Proxmox VE that castle works with knows these privileges. */
 export const ROLE_PRIVILEGES: readonly string[] = [
   ...new Set([...MACHINES, ...DISKS, ...IMAGES, ...LOCK, ...INVENTORY, "SDN.Use", "Sys.AccessNetwork"]),
 ].sort();
@@ -47,15 +47,20 @@ const GUEST_AGENT = { current: "VM.GuestAgent.Audit", before9: "VM.Monitor" } as
 
 /** The privileges needed to create, read, change and delete the cluster's machines and images. */
 export function requirements(castle: Castle, connection: ProxmoxConnection): readonly Requirement[] {
-  const machines = castle.nodes.map(({ vmid }) => `/vms/${vmid}`);
+  const { pool } = connection;
+  // A new machine gets its privileges from the pool that it is created in.
+  const locate = ({ vmid }: { readonly vmid: number }) =>
+    pool === undefined ? `/vms/${vmid}` : `/pool/${pool}`;
+  const machines = castle.nodes.map(locate);
   const dataDisks = castle.nodes.flatMap((node) => specifyStorageDisk(node, connection) ?? []);
-  if (dataDisks.length > 0) machines.push(`/vms/${specifyHolder(castle).vmid}`);
+  if (dataDisks.length > 0) machines.push(locate(specifyHolder(castle)));
   return [
     ...machines.map((path) => ({ path, privileges: MACHINES })),
+    ...(pool === undefined ? [] : [{ path: `/pool/${pool}`, privileges: LOCK }]),
     ...dataDisks.map(({ datastore }) => ({ path: `/storage/${datastore}`, privileges: DATA_DISKS })),
     ...castle.nodes
       .filter(hasGuestAgent)
-      .map(({ vmid }) => `/vms/${vmid}`)
+      .map(locate)
       .map((path) => ({
         path,
         privileges: [GUEST_AGENT.current],
@@ -168,11 +173,13 @@ export const OWN_TOKEN_LINES: readonly string[] = [
 /**
  * Idempotent commands that root runs on a Proxmox host to grant the token all required privileges.
  * @param tokenId user@realm!name
+ * @param pool the role is granted only on the paths that lack it, instead of `/`
  */
 export function pveumLines(
   tokenId: string,
   permissions: Permissions,
   missing: readonly Requirement[],
+  pool?: string,
 ): readonly string[] {
   const user = tokenId.replace(/!.*$/s, "");
   const mappingLines = missing.some(({ privileges }) => privileges.includes(MAPPING_USE))
@@ -181,12 +188,23 @@ export function pveumLines(
   // A token never has more privileges than its user, so the user needs the role too. But a direct role overrides a
   // person's group permissions, so castle gets a dedicated user instead of changing a personal token. root@pam already
   // has all privileges.
-  if (user !== "root@pam" && !user.endsWith("@pve"))
+  if (user !== "root@pam" && !user.endsWith("@pve")) {
+    if (pool !== undefined) return ['# the commands under "Limit the token to a pool" in docs/proxmox.md'];
     return [...OWN_USER_LINES.toSpliced(-1, 0, ...mappingLines), ...OWN_TOKEN_LINES];
+  }
   const who = `${user === "root@pam" ? "" : `--users ${user} `}--tokens '${tokenId}'`;
+  const paths =
+    pool === undefined ? grantPaths(permissions, missing) : new Set(missing.map(({ path }) => path).sort());
   return [
     ...ROLE_LINES,
     ...mappingLines,
-    ...grantPaths(permissions, missing).map((path) => `pveum acl modify ${path} ${who} --roles ${ROLE}`),
+    ...[...paths].map((path) => `pveum acl modify ${path} ${who} --roles ${ROLE}`),
   ];
+}
+
+/** The one resource pool that a token may create machines in, if it may not create them anywhere else. */
+export function findOnlyPool(permissions: Permissions): string | undefined {
+  const allows = (path: string) => holdsAny(permissions, path, ["VM.Allocate"]);
+  const pools = Object.keys(permissions).filter((path) => path.startsWith("/pool/") && allows(path));
+  return pools.length === 1 && !allows("/vms") ? pools[0]?.slice("/pool/".length) : undefined;
 }

@@ -21,6 +21,7 @@ import { assertHostsOnline, findOfflineResources } from "./offline-hosts.ts";
 import { assertOwned } from "./ownership.ts";
 import { summarize } from "./plan-summary.ts";
 import { type ProxmoxClient, withProxmox } from "./proxmox-client.ts";
+import { tagNewMachines } from "./resource-pool.ts";
 import type { MachineSpec } from "./setting.ts";
 import { prepareState, readState, type StateMachine, type StateResource } from "./state-file.ts";
 import { findTakeover, isTaken, removeTakeover, writeTakeover } from "./takeover.ts";
@@ -148,14 +149,22 @@ export class Terraform {
     });
     await rm(join(directory, PLAN_FILE), { force: true });
     await writeImports(directory, []);
+    await this.#tagNewMachines(signal);
     await this.#startRemaining(planned, signal);
     return planned;
+  }
+
+  #tagNewMachines(signal: AbortSignal | undefined): Promise<void> {
+    const { castle, connection } = this.#options;
+    return withProxmox(connection, (client) => tagNewMachines({ castle, connection, client, signal }));
   }
 
   async #startRemaining({ creates }: PlanSummary, signal: AbortSignal | undefined): Promise<void> {
     const created = new Set(creates.map(({ address }) => address));
     const starting = this.#listSpecs()
-      .filter(({ node }) => startsLater(node) && created.has(machineAddress(node.name)))
+      .filter(
+        ({ node, connection }) => startsLater(node, connection) && created.has(machineAddress(node.name)),
+      )
       .map((spec) => withProxmox(spec.connection, (client) => updateMachine(client, spec, signal)));
     await Promise.allSettled(starting);
     await Promise.all(starting);
@@ -210,6 +219,7 @@ export class Terraform {
     const { directory } = this.#options;
     await this.init(signal);
     await this.#leaveOfflineHosts(signal);
+    await this.#tagNewMachines(signal);
     await this.#takeOver(signal);
     const state = await readState(directory);
     const machines = state.flatMap(({ machine }) => (machine === undefined ? [] : [machine]));
@@ -234,6 +244,7 @@ export class Terraform {
     await this.init(signal);
     await this.#leaveOfflineHosts(signal);
     await this.#undoTakeover(signal);
+    await this.#tagNewMachines(signal);
     const targets = nodes.map((node) => `-target=${machineAddress(node)}`);
     const known = async () => {
       const state = await readState(this.#options.directory);

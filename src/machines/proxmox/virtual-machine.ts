@@ -4,7 +4,7 @@ import { renderCloudInit } from "./cloud-init.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { listDeviceTags } from "./device-settings.ts";
 import { talosImage } from "./image.ts";
-import { machineTags } from "./ownership.ts";
+import { formatUntaggedNotes, machineTags } from "./ownership.ts";
 
 /** Talos needs x86-64-v2; the provider's own default, qemu64, lacks it. */
 export const CPU_TYPE = "x86-64-v2-AES";
@@ -44,14 +44,11 @@ export function virtualMachine(
     name: node.name,
     vm_id: node.vmid,
     node_name: node.host,
-    tags: [
-      ...machineTags(castle.name, node),
-      ...listDeviceTags(node),
-      ...(node.driver === "qemu" ? [QEMU_TAG] : []),
-    ].sort(),
-    description: `${node.role} of the castle ${castle.name}, managed by castle`,
+    ...(connection.pool === undefined
+      ? labelMachine(castle, node)
+      : { pool_id: connection.pool, description: formatUntaggedNotes(castle.name) }),
     on_boot: true,
-    started: !startsLater(node),
+    started: !startsLater(node, connection),
     // No graceful shutdown is needed, because the node has already left etcd.
     stop_on_destroy: true,
     operating_system: { type: "l26" },
@@ -75,9 +72,21 @@ export function virtualMachine(
   };
 }
 
-/** castle itself attaches the data disk of `storage` and sets further options, and then starts the machine. */
-export function startsLater({ storage, proxmox }: CastleNode): boolean {
-  return storage !== undefined || proxmox !== undefined;
+/** The tags and notes of a new machine. */
+export function labelMachine({ name }: Castle, node: CastleNode) {
+  return {
+    tags: [
+      ...machineTags(name, node),
+      ...listDeviceTags(node),
+      ...(node.driver === "qemu" ? [QEMU_TAG] : []),
+    ].sort(),
+    description: `${node.role} of the castle ${name}, managed by castle`,
+  };
+}
+
+/** castle itself attaches the data disk of `storage`, sets further options and the tags in a pool, and then starts the machine. */
+export function startsLater({ storage, proxmox }: CastleNode, { pool }: ProxmoxConnection): boolean {
+  return storage !== undefined || proxmox !== undefined || pool !== undefined;
 }
 
 /** The system disk, then the data disks. */

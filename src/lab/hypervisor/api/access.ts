@@ -4,26 +4,41 @@ import { type Privilege, privileges } from "./privilege.ts";
 /** Privileges by the path on which they were granted, for example `/` or `/storage/local`. */
 export type Grants = Readonly<Record<string, readonly string[]>>;
 
+/** The resource pool of each machine that is in one, by the machine's path. */
+export type PoolMembers = ReadonlyMap<string, string>;
+
 /** Paths that `access/permissions` lists whether or not something was granted on them. */
 const TOP_PATHS = ["/", "/access", "/access/groups", "/nodes", "/pool", "/sdn", "/storage", "/vms"];
 
 /**
  * The token's privileges by path. Subpaths inherit a grant unless they have their own, which replaces the inherited
- * one.
+ * one. A machine also has the privileges on its pool.
  */
 export class Access {
   readonly #grants: Grants;
+  readonly #members: PoolMembers;
 
   /** @param grants undefined: everything everywhere */
-  constructor(grants: Grants = { "/": privileges }) {
+  constructor(members: PoolMembers, grants: Grants = { "/": privileges }) {
     this.#grants = grants;
+    this.#members = members;
+  }
+
+  /** The privileges for most checks of a machine that is about to be created in this pool. */
+  assumeMember(vmid: number, pool: string | undefined): Access {
+    return pool === undefined ? this : new Access(new Map([[`/vms/${vmid}`, pool]]), this.#grants);
   }
 
   privilegesAt(path: string): ReadonlySet<string> {
+    const pool = this.#members.get(path);
+    return new Set([...this.#inherit(path), ...(pool === undefined ? [] : this.#inherit(`/pool/${pool}`))]);
+  }
+
+  #inherit(path: string): readonly string[] {
     for (let at = path; ; at = at.slice(0, at.lastIndexOf("/")) || "/") {
       const granted = this.#grants[at];
-      if (granted !== undefined) return new Set(granted);
-      if (at === "/") return new Set();
+      if (granted !== undefined) return granted;
+      if (at === "/") return [];
     }
   }
 
@@ -50,7 +65,10 @@ export class Access {
 
   /** Paths with what the token holds there, as `access/permissions` shows them. */
   effective(onlyPath?: string): Readonly<Record<string, Readonly<Record<string, 1>>>> {
-    const paths = onlyPath === undefined ? new Set([...TOP_PATHS, ...Object.keys(this.#grants)]) : [onlyPath];
+    const paths =
+      onlyPath === undefined
+        ? new Set([...TOP_PATHS, ...Object.keys(this.#grants), ...this.#members.keys()])
+        : [onlyPath];
     const rows = [...paths].map((path) => [path, [...this.privilegesAt(path)]] as const);
     return Object.fromEntries(
       rows

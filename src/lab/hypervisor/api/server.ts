@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { type HypervisorSettings, REFUSAL_DELAY_MS } from "../settings.ts";
-import { Access } from "./access.ts";
+import { Access, type PoolMembers } from "./access.ts";
 import { ApiError } from "./api-error.ts";
 import { type Input, parseForm, parseJsonBody } from "./input.ts";
 import { type Route, matchRoute } from "./route.ts";
@@ -21,6 +21,7 @@ const compress = promisify(gzip);
 export interface ApiServerOptions {
   readonly settings: HypervisorSettings;
   readonly routes: readonly Route[];
+  readonly listPoolMembers: () => PoolMembers;
   /** PEM of private key and certificate. */
   readonly key: string;
   readonly certificate: string;
@@ -93,7 +94,7 @@ async function handleRequest(options: ApiServerOptions, request: IncomingMessage
   }
   const { route, values } = match;
   const path = (name: string) => values.get(name) ?? "";
-  const access = new Access(settings.grants);
+  const access = new Access(options.listPoolMembers(), settings.grants);
   route.permission?.(access, path);
   const host = values.get("host");
   if (host !== undefined) await assertHostReachable(settings, host);

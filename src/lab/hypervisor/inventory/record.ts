@@ -9,6 +9,8 @@ export interface VmRecord {
   /** Changes that take effect at the next start. A null value deletes the key. */
   pending?: Readonly<Record<string, string | null>>;
   template: boolean;
+  /** The resource pool that it is a member of. */
+  pool?: string;
   /** The requested power state: true brings the machine back after a restart of the host. */
   onWanted: boolean;
   /** The disks must be wiped before the next start, because of a reset. */

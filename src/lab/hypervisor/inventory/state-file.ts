@@ -14,6 +14,7 @@ const vmSchema = z.object({
   options: z.record(z.string(), z.string()),
   pending: z.exactOptional(z.record(z.string(), z.string().nullable())),
   template: z.boolean(),
+  pool: z.exactOptional(z.string()),
   onWanted: z.boolean(),
   wipeWanted: z.boolean(),
   everStarted: z.boolean(),

@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { forbidden } from "../api/access.ts";
 import { ApiError } from "../api/api-error.ts";
 import { isTrue, requiredInteger } from "../api/input.ts";
 import { type Call, type Route, onMachine } from "../api/route.ts";
@@ -8,7 +9,7 @@ import type { Configuration } from "../config/configuration.ts";
 import type { Datacenter } from "../datacenter.ts";
 import { listedStatus, machineStatus } from "../inventory/machine-status.ts";
 import { type VmRecord, newRecord } from "../inventory/record.ts";
-import { assertValidVmId, assertNoPool, parseVmId } from "./parameters.ts";
+import { assertValidVmId, parseVmId } from "./parameters.ts";
 
 /** Machines as a whole: list, create, delete, migrate. */
 export function machineRoutes(datacenter: Datacenter): readonly Route[] {
@@ -61,18 +62,27 @@ async function create(datacenter: Datacenter, { path, input, user, access }: Cal
   const host = path("host");
   const vmid = requiredInteger(input, "vmid");
   assertValidVmId(vmid);
-  assertNoPool(input.get("pool"));
+  const pool = input.get("pool") || undefined;
+  if (pool !== undefined && !datacenter.file.state.pools.has(pool))
+    throw forbidden(`pool '${pool}' does not exist`);
   const configuration = newConfiguration(datacenter, { vmid, host }, input);
-  assertAllocateAccess(access, vmid);
-  assertConfigAccess(access, vmid, input);
+  assertAllocateAccess(access.assumeMember(vmid, pool), vmid);
+  assertConfigAccess(access.assumeMember(vmid, pool), vmid, input);
   fleet.assertFree(vmid);
   const request = { host, type: "qmcreate", id: String(vmid), user };
-  if (configuration instanceof Error) {
-    const reason = `unable to create VM ${vmid} - ${configuration.message}`;
-    return tasks.begin(request, () => Promise.reject(new Error(reason)));
-  }
+  const fail = ({ message }: Error) =>
+    tasks.begin(request, () => Promise.reject(new Error(`unable to create VM ${vmid} - ${message}`)));
+  if (configuration instanceof Error) return fail(configuration);
+  // The task checks the tags before the machine joins its pool.
+  if (input.has("tags") && !access.allows(`/vms/${vmid}`, "VM.Config.Options"))
+    return fail(forbidden(`/vms/${vmid}, VM.Config.Options`));
   const { options, volumes } = configuration;
-  const vm: VmRecord = { ...newRecord(vmid, host), options, lock: "create" };
+  const vm: VmRecord = {
+    ...newRecord(vmid, host),
+    options,
+    lock: "create",
+    ...(pool !== undefined && { pool }),
+  };
   if (options["template"] === "1") vm.template = true;
   await fleet.reserve(vm, volumes);
   return tasks.begin(request, (log) =>

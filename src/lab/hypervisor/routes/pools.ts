@@ -3,12 +3,17 @@ import { requiredText } from "../api/input.ts";
 import type { Call, Route } from "../api/route.ts";
 import type { Datacenter } from "../datacenter.ts";
 
-/** The Proxmox pattern, without the nested pools added in 8.1. */
-const NAME = /^[A-Za-z0-9][-\w.]*$/;
+/** Pools nest up to three levels deep. */
+const NAME = /^[A-Za-z0-9][-\w.]*(?:\/[A-Za-z][-\w.]*){0,2}$/;
 
-/** Clients read pools on every refresh. In the lab, pools have no members. */
-export function poolRoutes({ file }: Datacenter): readonly Route[] {
+/** Clients read pools on every refresh. In the lab, a machine joins a pool only when it is created. */
+export function poolRoutes({ file, fleet }: Datacenter): readonly Route[] {
   const { pools } = file.state;
+  const listMembers = (id: string) =>
+    fleet
+      .all()
+      .filter(({ pool }) => pool === id)
+      .map(({ vmid, host }) => ({ id: `qemu/${vmid}`, type: "qemu", vmid, node: host }));
   const existing = (call: Call, verb: string): string => {
     const id = allowedPool(call);
     if (!pools.has(id)) throw new ApiError(500, `${verb} failed: pool '${id}' does not exist`);
@@ -26,7 +31,7 @@ export function poolRoutes({ file }: Datacenter): readonly Route[] {
             .map(([id, comment]) => ({ poolid: id, comment }));
         }
         if (!pools.has(poolid)) throw new ApiError(500, `pool '${poolid}' does not exist`);
-        return [{ poolid, comment: pools.get(poolid), members: [] }];
+        return [{ poolid, comment: pools.get(poolid), members: listMembers(poolid) }];
       },
     },
     {
@@ -38,6 +43,9 @@ export function poolRoutes({ file }: Datacenter): readonly Route[] {
           throw parameterError({ poolid: "invalid format - value does not look like a pool" });
         // No await between the check and the creation, so only one of two concurrent calls succeeds.
         if (pools.has(id)) throw new ApiError(500, `create pool failed: pool '${id}' already exists`);
+        const parent = /^(.+)\//.exec(id)?.[1];
+        if (parent !== undefined && !pools.has(parent))
+          throw new ApiError(500, `create pool failed: parent '${parent}' of pool '${id}' does not exist`);
         pools.set(id, call.input.get("comment") ?? "");
         await file.save();
       },

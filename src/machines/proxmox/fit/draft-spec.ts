@@ -6,7 +6,7 @@ import { formatSize } from "../../../spec/size.ts";
 import { renderRackSpec } from "../../../spec/template.ts";
 import { type SpecWarning, warnings } from "../../../spec/warnings.ts";
 import { assertNoFaults, describeMissingPrivileges, preflight, preflightError } from "../preflight.ts";
-import { missingPrivileges } from "../privileges.ts";
+import { findOnlyPool, missingPrivileges } from "../privileges.ts";
 import { type ApiAccess, withProxmox } from "../proxmox-client.ts";
 import { fitRack } from "./fit-rack.ts";
 import { readInventory } from "./inventory.ts";
@@ -44,9 +44,14 @@ export function draftRackSpec(
       throw adaptHint(error, access);
     });
     const inventory = await readInventory(client, signal);
-    const fit = fitRack(inventory, { ...access, name, bridge, gateway });
+    const pool = findOnlyPool(permissions);
+    const fit = fitRack(inventory, { ...access, pool, name, bridge, gateway });
     if ("message" in fit) {
-      const denied = describeMissingPrivileges(access, permissions, missingPrivileges(permissions, LISTING));
+      const denied = describeMissingPrivileges(
+        { ...access, pool },
+        permissions,
+        missingPrivileges(permissions, LISTING),
+      );
       const isBlind = inventory.hosts.some(
         ({ storages, bridges }) => storages.length === 0 || bridges.length === 0,
       );

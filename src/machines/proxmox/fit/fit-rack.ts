@@ -68,6 +68,7 @@ export function fitRack(inventory: Inventory, options: FitOptions): RackFit | Pr
     datastore: placement.disks.storage,
     imageDatastore: placement.image.storage,
     bridge,
+    pool: options.pool,
     vmIds: chooseIds(name, inventory.guests),
     ...(trust.kind === "certificate" && { ca: trust.pem }),
     ...(trust.kind === "insecure" && { insecure: true }),

@@ -5,8 +5,10 @@ import { known } from "../../../spec/known.ts";
 import { describeDisk, listNodesWithoutDisk, type StoredDisk } from "../../disks.ts";
 import type { Machine } from "../../provider.ts";
 import { FILE_STORAGES } from "../datastore-faults.ts";
+import { formatUntaggedNotes } from "../ownership.ts";
 import { assertNoFaults } from "../preflight.ts";
 import type { ProxmoxQuery } from "../proxmox-client.ts";
+import { tagNewMachines } from "../resource-pool.ts";
 import { formatDiskName, specifyHolder, specifyStorageDisk } from "./disk.ts";
 import { checkHolder, explainUnreachable, findStorageFaults } from "./faults.ts";
 import {
@@ -22,7 +24,13 @@ import {
  * @throws CastleError infra/preflight
  */
 export async function createDisks(query: ProxmoxQuery, report: Report): Promise<void> {
-  const { castle, client, signal } = query;
+  const {
+    castle,
+    connection: { pool },
+    client,
+    signal,
+  } = query;
+  await tagNewMachines(query);
   const inventory = await readDiskInventory(query);
   const nodes = listNodesWithoutDisk(castle, inventory);
   if (nodes.length > 0) assertNoFaults(await findStorageFaults(query, inventory));
@@ -32,10 +40,13 @@ export async function createDisks(query: ProxmoxQuery, report: Report): Promise<
     const form = {
       vmid: String(holder.vmid),
       name: holder.name,
-      tags: holder.tags.join(";"),
+      ...(pool === undefined
+        ? { tags: holder.tags.join(";") }
+        : { pool, description: formatUntaggedNotes(castle.name) }),
       protection: "1",
     };
     await client.changeHost(holder.host, "qemu", { method: "POST", form, signal });
+    await tagNewMachines(query);
   }
   for (const node of nodes) {
     const { host } = inventory.guests.find(({ vmid }) => vmid === node.vmid) ?? node;
