@@ -26,7 +26,7 @@ jobs:
       - name: Install the package, and compare its version with the tag
         run: |
           npm install --global --prefix "$RUNNER_TEMP/castle" ./ephemeral-castle-*.tgz
-          test "v$("$RUNNER_TEMP/castle/bin/castle" --version)" = "$GITHUB_REF_NAME"
+          test "v$("$RUNNER_TEMP/castle/bin/castle" --version | cut -d+ -f1)" = "$GITHUB_REF_NAME"
       - name: Create the release
         env:
           GH_TOKEN: ${{ github.token }}

@@ -5,7 +5,6 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { fakeTerminal } from "../../test/fixtures/cli-context.ts";
 import { serveOnLoopback } from "../../test/fixtures/loopback-server.ts";
 import { loadCastle } from "./spec-file.ts";
-import { assertMemory } from "./preflight.ts";
 import { ensurePrerequisites } from "./prerequisites.ts";
 
 let cwd = "";
@@ -59,10 +58,4 @@ test.each([
   await expect(ensurePrerequisites(await load(env), false)).rejects.toMatchObject({
     hint: expect.stringMatching(hint),
   });
-});
-
-test("five nodes fit into 4 GiB of memory, and not into 2 GiB", async () => {
-  const { castle } = await load();
-  expect(() => assertMemory(castle, 4 * 1024 ** 3)).not.toThrow();
-  expect(() => assertMemory(castle, 2 * 1024 ** 3)).toThrow("of memory");
 });

@@ -1,6 +1,6 @@
 import { CastleError } from "../errors/castle-error.ts";
 
-/** An image without tag and digest, read as Docker reads it: `tazzo/tazlab.net` lies at Docker Hub. */
+/** An image without tag and digest, read as Docker reads it: `example/blog` lies at Docker Hub. */
 export interface ImageName {
   /** docker.io, or a host with port where it is not the default. */
   readonly registry: string;
@@ -23,7 +23,7 @@ export function parseImageName(text: string): ImageName {
   if (!HOST.test(registry) || !REPOSITORY.test(repository)) {
     throw new CastleError("image/reference-invalid", {
       message: `"${text}" is not a valid image name: expected registry/repository or a Docker Hub name`,
-      hint: "omit the tag and digest, for example registry.lan/tazlab/blog",
+      hint: "omit the tag and digest, for example registry.lan/example/blog",
     });
   }
   return { registry: registry.toLowerCase(), repository };

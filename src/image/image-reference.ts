@@ -1,6 +1,6 @@
 import { CastleError } from "../errors/castle-error.ts";
 
-/** An image's full name: `registry.lan:5000/tazlab/blog:v1` or `…@sha256:…`. */
+/** An image's full name: `registry.lan:5000/example/blog:v1` or `…@sha256:…`. */
 export interface ImageReference {
   /** Host, with port where it is not the default. */
   readonly registry: string;
@@ -23,7 +23,7 @@ export function parseImageReference(text: string): ImageReference {
   if (!isHost || repository === undefined || reference === undefined) {
     throw new CastleError("image/reference-invalid", {
       message: `"${text}" is not an image reference: expected registry/repository:tag`,
-      hint: "include the registry host, for example registry.lan/tazlab/blog:v1",
+      hint: "include the registry host, for example registry.lan/example/blog:v1",
     });
   }
   return { registry, repository, reference };

@@ -132,13 +132,13 @@ ${prefix}kubernetes:
 # also adds an address pool, an ingress with certificates and a site.
 # loadBalancer: { pool: ${pool} }
 # ingress: { tls: { acme: letsencrypt } }
-# gitops: { repository: https://git.lan/tazlab-k8s.git, branch: main, path: clusters/${name} }
-# registry: registry.lan/tazlab # where castle pushes its own images; not needed in a lab
+# gitops: { repository: https://git.lan/cluster.git, branch: main, path: clusters/${name} }
+# registry: registry.lan/example # where castle pushes its own images; not needed in a lab
 # secrets: file # or: { infisical: { project: ID, environment: prod } }
 # storage: { size: 100GiB } # a default storage class, on data disks that outlive their machines
 # disks: { encryption: { key: nodeID, state: true } } # or: static, tpm, { kms: https://kms.lan:4443 }
 # sites:
-#   - { name: blog, host: blog.tazlab.net, source: ../blog-src, image: registry.lan/tazlab/blog }
+#   - { name: blog, host: blog.example.org, source: ../blog-src, image: registry.lan/example/blog }
 
 # Installed only with gitops.
 monitoring:
