@@ -7,18 +7,17 @@ import { z } from "zod";
 import { formatSpec } from "../../src/lifecycle/adopt/draft-spec.ts";
 import { editVersions } from "../../src/spec/edit/versions-edit.ts";
 import { RENOVATE_COMMENTS } from "../../src/spec/renovate.ts";
-import { exists } from "../../src/support/exists.ts";
 import { versions } from "../../src/versions.ts";
 import { castle } from "../fixtures/cli-context.ts";
-import { installCondaPackage, TOOL_CACHE } from "../fixtures/conda.ts";
+import { installCondaPackage, installNpmPackage } from "../fixtures/conda.ts";
 import { serveRack } from "../fixtures/stub-rack.ts";
 
 const RENOVATE = "44.121.2";
 const INSTALL_TIMEOUT_MS = 900_000;
-const prefix = join(TOOL_CACHE, `renovate-${RENOVATE}`);
 const cwd = await mkdtemp(join(tmpdir(), "castle-renovate-"));
 const page = await readFile(new URL("../../docs/ci.md", import.meta.url), "utf8");
 let PATH = "";
+let modules = "";
 
 function findBlock(text: string): string {
   const blocks = [...page.matchAll(/```\w+\n([\s\S]*?)```/g)].map(([, block = ""]) => block);
@@ -33,16 +32,12 @@ async function write(file: string, text: string): Promise<void> {
 /** Without this machine's tokens and Renovate settings. */
 function runRenovate(program: string, ...args: readonly string[]) {
   const env = { PATH, HOME: cwd, RENOVATE_BASE_DIR: join(cwd, ".renovate"), LOG_FORMAT: "json" };
-  return execa(join(prefix, "node_modules/.bin", program), args, { cwd, env, extendEnv: false });
+  return execa(join(modules, ".bin", program), args, { cwd, env, extendEnv: false });
 }
 
 beforeAll(async () => {
   PATH = [await installCondaPackage("nodejs"), process.env["PATH"]].join(delimiter);
-  if (!(await exists(join(prefix, "installed")))) {
-    const flags = ["--prefix", prefix, "--ignore-scripts", "--no-audit", "--no-fund"];
-    await execa("npm", ["install", ...flags, `renovate@${RENOVATE}`], { cwd, env: { PATH } });
-    await writeFile(join(prefix, "installed"), "");
-  }
+  modules = await installNpmPackage("renovate", RENOVATE, PATH);
   await write("renovate.json", findBlock("customManagers"));
 }, INSTALL_TIMEOUT_MS);
 afterAll(() => rm(cwd, { recursive: true }));

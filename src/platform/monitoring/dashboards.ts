@@ -17,6 +17,26 @@ export interface Panel {
   readonly query: string;
   /** In Grafana's {{label}} form. */
   readonly legend: string;
+  /** Absent: the number is neither good nor bad, and has no color. */
+  readonly scale?: Scale;
+}
+
+/** How a number is judged. */
+export interface Scale {
+  /** The color below the first step. */
+  readonly base: Color;
+  /** Each color applies from its value on, in ascending order. */
+  readonly steps: readonly (readonly [from: number, Color])[];
+  /** Words that are shown instead of values. */
+  readonly texts?: Readonly<Record<number, string>>;
+}
+
+type Color = "green" | "orange" | "red";
+
+const AT_LEAST_ONE: Scale = { base: "red", steps: [[1, "green"]] };
+
+function judge(panel: Panel, scale: Scale): Panel {
+  return { ...panel, scale };
 }
 
 function number(title: string, query: string, unit = "short", legend = ""): Panel {
@@ -31,11 +51,20 @@ const castle: Dashboard = {
   name: "castle",
   title: "Castle",
   panels: [
-    number("Control plane failures tolerated", "castle:etcd_fault_tolerance:count"),
+    judge(number("Control plane failures tolerated", "castle:etcd_fault_tolerance:count"), {
+      base: "red",
+      steps: [
+        [0, "orange"],
+        [1, "green"],
+      ],
+    }),
     number("VIP holder", "castle:vip_holder", "short", "{{node}}"),
     number("Targets up", "sum(up)"),
     number("Ready Flux objects", "sum(castle_flux_ready)"),
-    number("Alerts", 'sum(ALERTS{alertstate="firing"}) or vector(0)'),
+    judge(number("Alerts", 'sum(ALERTS{alertstate="firing"}) or vector(0)'), {
+      base: "green",
+      steps: [[1, "red"]],
+    }),
     lines(
       "CPU by node",
       '1 - avg by (node) (rate(node_cpu_seconds_total{mode="idle"}[5m]))',
@@ -104,7 +133,7 @@ const ingress: Dashboard = {
   name: "ingress",
   title: "Ingress",
   panels: [
-    number("Traefik replicas", 'count(up{job="traefik"} == 1)'),
+    judge(number("Traefik replicas", 'count(up{job="traefik"} == 1) or vector(0)'), AT_LEAST_ONE),
     number("Requests per second", "sum(castle:ingress_requests:rate5m)", "reqps"),
     lines(
       "Requests by entry point and code",
@@ -133,14 +162,32 @@ const site: Dashboard = {
   name: "site",
   title: "Sites",
   panels: [
-    number("Up", "castle_site_up", "short", "{{host}}"),
-    number(
-      "Days until the certificate expires",
-      "(castle_site_certificate_not_after_seconds - time()) / 86400",
-      "d",
-      "{{host}}",
+    judge(number("Up", "castle_site_up", "short", "{{host}}"), {
+      ...AT_LEAST_ONE,
+      texts: { 0: "Down", 1: "Up" },
+    }),
+    judge(
+      number(
+        "Days until the certificate expires",
+        "floor((castle_site_certificate_not_after_seconds - time()) / 86400)",
+        "suffix:days",
+        "{{host}}",
+      ),
+      {
+        base: "red",
+        steps: [
+          [7, "orange"],
+          [14, "green"],
+        ],
+      },
     ),
-    number("Status", "castle_site_status", "none", "{{host}}"),
+    judge(number("Status", "castle_site_status", "none", "{{host}}"), {
+      base: "red",
+      steps: [
+        [200, "green"],
+        [400, "red"],
+      ],
+    }),
     lines("Availability over five minutes", "castle:site_up:avg5m", "percentunit", "{{host}}"),
     lines("Response time", "castle_site_seconds", "s", "{{host}}"),
     lines(
@@ -149,11 +196,14 @@ const site: Dashboard = {
       "bytes",
       "{{namespace}}",
     ),
-    number(
-      "Certificates by state",
-      'certmanager_certificate_ready_status{condition!="Unknown"} == 1',
-      "short",
-      "{{exported_namespace}}/{{name}} ready: {{condition}}",
+    judge(
+      number(
+        "Certificates",
+        'certmanager_certificate_ready_status{condition="True"}',
+        "short",
+        "{{exported_namespace}}/{{name}}",
+      ),
+      { ...AT_LEAST_ONE, texts: { 0: "Not ready", 1: "Ready" } },
     ),
   ],
 };

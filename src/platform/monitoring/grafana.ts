@@ -2,7 +2,7 @@ import { stringify } from "yaml";
 import type { Castle } from "../../spec/castle.ts";
 import { OPTIONAL_WORKLOAD } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
-import { type Dashboard, listDashboards, type Panel } from "./dashboards.ts";
+import { type Dashboard, listDashboards, type Panel, type Scale } from "./dashboards.ts";
 import { metadataOf, port } from "./names.ts";
 import { workload } from "./workload.ts";
 
@@ -105,15 +105,33 @@ function dashboardDocument({ name, title, panels }: Dashboard): object {
   };
 }
 
-function panelDocument({ title, kind, unit, query, legend }: Panel): object {
+function panelDocument({ title, kind, unit, query, legend, scale }: Panel): object {
   return {
     title,
     type: kind === "number" ? "stat" : "timeseries",
     datasource: DATASOURCE,
-    fieldConfig: { defaults: { unit }, overrides: [] },
-    options: kind === "number" ? { textMode: legend === "" ? "value" : "value_and_name" } : {},
+    fieldConfig: { defaults: { unit, ...(scale && renderScale(scale)) }, overrides: [] },
+    options:
+      kind === "number"
+        ? {
+            textMode: legend === "" ? "value" : "value_and_name",
+            colorMode: scale === undefined ? "none" : "value",
+          }
+        : {},
     targets: [
       { datasource: DATASOURCE, expr: query, refId: "A", instant: kind === "number", legendFormat: legend },
     ],
+  };
+}
+
+/** Without thresholds, Grafana colors a number green below 80 and red from there on. */
+function renderScale({ base, steps, texts }: Scale): object {
+  const options = Object.fromEntries(Object.entries(texts ?? {}).map(([value, text]) => [value, { text }]));
+  return {
+    thresholds: {
+      mode: "absolute",
+      steps: [{ value: null, color: base }, ...steps.map(([value, color]) => ({ value, color }))],
+    },
+    mappings: texts === undefined ? [] : [{ type: "value", options }],
   };
 }
