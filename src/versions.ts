@@ -5,6 +5,8 @@ interface TalosComponents {
   readonly etcd: TaggedProgram & { readonly repository: string };
   readonly flannel: TaggedProgram;
   readonly coredns: string;
+  /** The tag of the sandbox image that the containerd of the official Talos image requests. */
+  readonly sandbox: string;
   /** From the nearest release, since all use the same containerd configuration. */
   readonly containerd: "v2.1.5" | "v2.3.5";
   /** The version in its container configurations. */
@@ -29,6 +31,7 @@ export const talosComponents = {
     etcd: { repository: "gcr.io/etcd-development/etcd", tag: "v3.6.5", version: "v3.6.5" },
     flannel: { tag: "v0.27.4", version: "v0.27.4" },
     coredns: "v1.12.4",
+    sandbox: "3.10",
     containerd: "v2.1.5",
     runtimeSpec: "1.2.1",
   },
@@ -37,6 +40,7 @@ export const talosComponents = {
     etcd: { repository: "registry.k8s.io/etcd", tag: "v3.6.8", version: "v3.6.8" },
     flannel: { tag: "v0.27.4", version: "v0.27.4" },
     coredns: "v1.13.2",
+    sandbox: "3.10",
     containerd: "v2.1.5",
     runtimeSpec: "1.2.1",
   },
@@ -45,6 +49,7 @@ export const talosComponents = {
     etcd: { repository: "registry.k8s.io/etcd", tag: "v3.6.12", version: "v3.6.14" },
     flannel: { tag: "0.28.8", version: "v0.28.9" },
     coredns: "v1.14.6",
+    sandbox: "3.10.1",
     containerd: "v2.3.5",
     runtimeSpec: "1.3.0",
   },
@@ -53,6 +58,7 @@ export const talosComponents = {
     etcd: { repository: "registry.k8s.io/etcd", tag: "3.7.1", version: "v3.7.1" },
     flannel: { tag: "0.28.9", version: "v0.28.9" },
     coredns: "v1.14.7",
+    sandbox: "3.10.2",
     containerd: "v2.3.5",
     runtimeSpec: "1.3.0",
   },

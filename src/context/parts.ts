@@ -78,18 +78,27 @@ export interface SelectedParts {
   readonly sets: readonly PartSet[];
   /** Without parts that are only ingredients of others. */
   readonly names: readonly string[];
+  readonly runsTerraform: boolean;
 }
 
-/** All parts, those of a cluster, or without a cluster those that every lab needs. @throws CastleError spec/… */
-export async function selectParts(context: HostContext, { file, all }: PartsFlags): Promise<SelectedParts> {
+/**
+ * All parts, or those of a cluster.
+ * @param fallback the sets to select without a cluster; by default what every lab needs
+ * @throws CastleError spec/…
+ */
+export async function selectParts(
+  context: HostContext,
+  { file, all }: PartsFlags,
+  fallback: readonly PartSet[] = ["machines"],
+): Promise<SelectedParts> {
   const found =
     file ?? ((await exists(join(context.cwd, DEFAULT_SPEC_FILE))) ? DEFAULT_SPEC_FILE : undefined);
   const select = async (store: PartsStore, names: readonly string[]) =>
     readPartsSource(context) === "build" ? names : await omitUnpackedImages(store, names);
   if (all || found === undefined) {
-    const sets = all ? allPartSets : (["machines"] as const);
+    const sets = all ? allPartSets : fallback;
     const store = openParts(context, selectLabVersions());
-    return { store, sets, names: await select(store, store.defaultParts(sets)) };
+    return { store, sets, names: await select(store, store.defaultParts(sets)), runsTerraform: true };
   }
   const { castle } = await readSpecFile(context, found);
   // Independent of PATH: the parts may be meant for another machine.
@@ -99,6 +108,7 @@ export async function selectParts(context: HostContext, { file, all }: PartsFlag
     store,
     sets: partSets(castle),
     names: await select(store, listRequiredParts(context, castle, programs)),
+    runsTerraform: castle.hypervisor.kind !== "none",
   };
 }
 

@@ -284,7 +284,10 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
       wanted: false,
       source: { kind: "image-base" },
     },
-    ...nodeImages.map((recipe) => imagePart(recipe, "machines")),
+    ...nodeImages.map((recipe) => ({
+      ...imagePart(recipe, "machines"),
+      ...(recipe.name === "image-pause" && { alias: components.sandbox }),
+    })),
     {
       name: "node-images",
       version: kubernetes,

@@ -92,6 +92,8 @@ export interface Part {
   readonly seconds: number;
   /** Needed directly, not only as a dependency. */
   readonly wanted: boolean;
+  /** One more tag under which the lab serves an image. Unlike those in its recipe, it does not affect the key. */
+  readonly alias?: string;
 }
 
 /** A part as its recipe has it; without `seconds`, its cost is in `buildCosts`. */

@@ -206,11 +206,11 @@ export class PartsStore {
   /** The images of the lab's registry, one entry a tag. @throws CastleError parts/missing, parts/wrong-hash */
   async images(sets: readonly PartSet[] = ["machines"]): Promise<StoreImage[]> {
     const images: StoreImage[] = [];
-    for (const { name, source, set } of this.catalogue) {
+    for (const { name, source, set, alias = [] } of this.catalogue) {
       if (source.kind !== "image" || !sets.includes(set)) continue;
       const layout = await this.resolveOptional(name);
       if (layout === undefined) continue;
-      for (const tag of source.recipe.tags) {
+      for (const tag of new Set(source.recipe.tags.concat(alias))) {
         images.push({ repository: source.recipe.repository, tag, layout });
       }
     }

@@ -10,9 +10,12 @@ import {
   type SelectedParts,
   selectParts,
 } from "../../context/parts.ts";
+import { findTerraform } from "../../context/programs.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import { exportParts, importParts } from "../../parts/archive.ts";
 import { applyPlan } from "../../parts/builder.ts";
+import type { PartSet } from "../../parts/part.ts";
 import { findLeftovers, findObjectsInUse, removeLeftovers } from "../../parts/prune.ts";
 import { planParts } from "../../parts/plan.ts";
 import { buildTools } from "../../parts/tool-requirements.ts";
@@ -68,14 +71,26 @@ export const buildParts = createCommand(async (context, flags: BuildFlags, ...na
   return formatParts(selected, await store.status());
 });
 
+/** What `npm start` needs. */
+const EXAMPLE_LAB_SETS: readonly PartSet[] = ["machines", "platform", "castle-metrics"];
+
 export const pullOfficial = createCommand(async (context, flags: ListFlags) => {
   const { report, signal, env } = context;
-  const { store, names } = await selectParts(context, flags);
-  const plan = await planRequiredParts(context, store, names, "download");
-  await applyPlan(store, { ...plan, builds: [] }, { report, signal, env });
+  const { store, names, runsTerraform } = await selectParts(context, flags, EXAMPLE_LAB_SETS);
+  const lacksTerraform = runsTerraform && (await findTerraform(context).catch(ignoreFailure)) === undefined;
+  const plan = await planRequiredParts(
+    context,
+    store,
+    lacksTerraform ? [...names, "tofu"] : names,
+    "download",
+  );
+  // The sites' base image is assembled from downloaded packages, without a compiler.
+  const builds = plan.builds.filter(({ source }) => source.kind === "nginx-base");
+  await offerTools(context, await buildTools(builds, store.modules), false);
+  await applyPlan(store, { ...plan, builds }, { report, signal, env });
   const [error] = plan.unavailable.values();
   if (error !== undefined) throw error;
-  const parts = plan.downloads.map(({ name }) => name);
+  const parts = [...plan.downloads, ...builds].map(({ name }) => name);
   const text =
     parts.length === 0
       ? "All downloadable parts are already present"
@@ -85,7 +100,8 @@ export const pullOfficial = createCommand(async (context, flags: ListFlags) => {
 
 export const exportToFile = createCommand(async (context, flags: ListFlags, archive: string) => {
   const { cwd, report, signal } = context;
-  const { store, names } = await selectParts(context, flags);
+  const { store, names: needed, runsTerraform } = await selectParts(context, flags);
+  const names = runsTerraform && (await store.origin("tofu")) !== undefined ? [...needed, "tofu"] : needed;
   const file = resolve(cwd, archive);
   const step = { id: "export", title: `Parts packed into ${archive}` };
   const { bytes } = await runStep(report, step, async () => {

@@ -64,7 +64,7 @@ const pullCommand = buildCommand({
   docs: {
     brief: "Download official images and release binaries",
     fullDescription:
-      "Downloads and verifies the missing parts that are published upstream, as castle up does. An interrupted download resumes. Honors HTTPS_PROXY and CASTLE_MIRROR. castle's own parts are built by castle up or castle parts build.",
+      "Downloads and verifies the missing parts that are published upstream, as castle up does, and OpenTofu if this machine has no Terraform. Without a castle.yaml, it selects those of a lab with the platform and metrics-server. An interrupted download resumes. Honors HTTPS_PROXY and CASTLE_MIRROR. castle's own parts are built by castle up or castle parts build.",
   },
   parameters: { flags: partsFlags, aliases },
   loader: async () => (await import("./parts.run.ts")).pullOfficial,
