@@ -152,11 +152,14 @@ async function omitUnbuildable(store: PartsStore, names: readonly string[]): Pro
 function warnOfUnavailable({ report }: HostContext, { unavailable }: PartsPlan): void {
   const [first] = unavailable.values();
   if (first === undefined) return;
+  const isRefused =
+    first.code === "image/credentials" ||
+    (first.code === "image/registry-refused" && first.hint !== undefined);
   const parts = unavailable.size > 3 ? `${unavailable.size} parts` : [...unavailable.keys()].join(", ");
   report({
     type: "warning",
     message: `castle has to compile ${parts}: ${first.message}`,
-    hint: "to download instead, check the network, or set HTTPS_PROXY or CASTLE_MIRROR",
+    hint: `to download instead, ${isRefused ? "renew or remove the registry's login: docker login, or docker logout" : "check the network, or set HTTPS_PROXY or CASTLE_MIRROR"}`,
   });
 }
 

@@ -4,8 +4,9 @@ import { Secret } from "../support/secret.ts";
 import { type ImageName, registryEndpoint } from "./image-name.ts";
 import { RegistryClient } from "./registry-client.ts";
 import { findCredentials } from "./registry-credentials.ts";
+import type { RegistryAccess } from "./registry-http.ts";
 
-export interface OpenRegistryOptions {
+export interface OpenRegistryOptions extends Pick<RegistryAccess, "connectTimeout" | "isPublic"> {
   /** Names proxies, the mirror, and where Docker and similar tools store logins. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Hosts of registries that use plain HTTP. */
@@ -36,7 +37,8 @@ export function openUpstream(
   options: OpenRegistryOptions,
 ): { readonly registry: RegistryClient; readonly repository: string } {
   const mirror = options.environment["CASTLE_MIRROR"] ?? "";
-  if (mirror === "") return { registry: openRegistry(image, options), repository: image.repository };
+  if (mirror === "")
+    return { registry: openRegistry(image, { ...options, isPublic: true }), repository: image.repository };
   if (!/^https?:\/\//i.test(mirror) || !URL.canParse(mirror)) {
     // Without the value, which may contain a password.
     throw new CastleError("command/usage", {
@@ -51,5 +53,8 @@ export function openUpstream(
     username === ""
       ? findCredentials({ ...options, registry: host, repository })
       : { credentials, source: "CASTLE_MIRROR" };
-  return { registry: new RegistryClient({ ...options, endpoint: origin, login }), repository };
+  return {
+    registry: new RegistryClient({ ...options, endpoint: origin, login, isPublic: true }),
+    repository,
+  };
 }

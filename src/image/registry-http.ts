@@ -2,6 +2,7 @@ import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import type { Dispatcher } from "undici";
 import { CastleError } from "../errors/castle-error.ts";
+import { isFailure } from "../errors/failure.ts";
 import {
   describeNetworkError,
   type Environment,
@@ -31,6 +32,10 @@ export interface RegistryAccess {
   readonly environment?: Environment | undefined;
   /** How connections are made (a unix socket, one's own CA); by default undici's. */
   readonly dispatcher?: Dispatcher | undefined;
+  /** Milliseconds. */
+  readonly connectTimeout?: number | undefined;
+  /** Its images are public, so a pull is repeated without the login if that is refused or cannot be read. */
+  readonly isPublic?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -54,6 +59,7 @@ const PING_TIMEOUT_MS = 8_000;
 const NOT_TLS = new Set(["EPROTO", "ERR_SSL_WRONG_VERSION_NUMBER", "ERR_SSL_PACKET_LENGTH_TOO_LONG"]);
 const MAX_REDIRECTS = 5;
 const MAX_RENEWALS = 3;
+const LOGIN_ERRORS: ReadonlySet<string> = new Set(["image/registry-refused", "image/credentials"]);
 
 /** Requests to one registry: authorization when it is demanded, and redirects without leaking it. */
 export class RegistryHttp {
@@ -63,6 +69,8 @@ export class RegistryHttp {
   readonly #authorization = new Map<string, string>();
   readonly #pendingAuthorizations = new Map<string, Promise<string>>();
   #login: Promise<FoundCredentials> | undefined;
+  /** By the scopes that it has pulled after the login failed. */
+  readonly #anonymous = new Map<string, RegistryHttp>();
 
   constructor(access: RegistryAccess) {
     this.#access = access;
@@ -110,6 +118,21 @@ export class RegistryHttp {
    * image/registry-refused, image/credentials
    */
   async send(wanted: RegistryRequest): Promise<RegistryResponse> {
+    const known = this.#anonymous.get(wanted.scope);
+    if (known !== undefined) return known.send(wanted);
+    return this.#sendWithLogin(wanted).catch(async (error: unknown) => {
+      if (this.#access.isPublic !== true || !isFailure(error) || !LOGIN_ERRORS.has(error.code)) throw error;
+      if (!(await this.hasLogin().catch(() => true))) throw error;
+      const anonymous = new RegistryHttp({ ...this.#access, login: undefined });
+      const response = await anonymous.send(wanted).catch((second: unknown) => {
+        throw isFailure(second) && LOGIN_ERRORS.has(second.code) ? error : second;
+      });
+      this.#anonymous.set(wanted.scope, anonymous);
+      return response;
+    });
+  }
+
+  async #sendWithLogin(wanted: RegistryRequest): Promise<RegistryResponse> {
     for (let renewals = 0; ; renewals += 1) {
       const used = this.#authorization.get(wanted.scope);
       const response = await this.#follow(wanted);
@@ -194,9 +217,9 @@ export class RegistryHttp {
   }
 
   async #exchange(url: URL, options: ExchangeOptions): Promise<RegistryResponse> {
-    const { dispatcher, environment = {}, signal } = this.#access;
+    const { dispatcher, environment = {}, connectTimeout, signal } = this.#access;
     try {
-      return await sendRequest(url, { ...options, env: environment, dispatcher, signal });
+      return await sendRequest(url, { ...options, env: environment, dispatcher, connectTimeout, signal });
     } catch (error) {
       throw this.#unreachable(url.host, error);
     }

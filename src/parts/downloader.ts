@@ -4,6 +4,7 @@ import { basename, dirname, join } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import { isFailure } from "../errors/failure.ts";
 import { pullImage } from "../image/image-pull.ts";
+import { LONG_CONNECT_TIMEOUT_MS } from "../support/http.ts";
 import { registerSchematic, waitForImage } from "../talos/image-factory.ts";
 import { TALOS_FACTORY } from "../talos/schematic.ts";
 import { downloadFile, downloadText } from "../support/download.ts";
@@ -41,6 +42,7 @@ interface Download {
 
 /** Mistakes in the user's settings, which compiling for half an hour would hide. */
 const SETTING_ERRORS = new Set(["command/usage", "download/invalid-url"]);
+const NETWORK_ERRORS = new Set(["download/unreachable", "image/registry-unreachable"]);
 
 /** Gets parts from their makers, and verifies them. Partial downloads stay in the store for the next attempt. */
 export class Downloader {
@@ -50,21 +52,32 @@ export class Downloader {
 
   constructor(store: PartsStore, options: DownloaderOptions) {
     this.#store = store;
-    this.#options = options;
+    this.#options = { ...options, connectTimeout: LONG_CONNECT_TIMEOUT_MS };
     // Every request listens to it, and all parts are probed at once.
     setMaxListeners(256, options.signal);
   }
 
-  /** Asks for a digest or another small file. @returns why the part cannot be downloaded; undefined if it can */
+  /**
+   * Asks for a digest or another small file. A server that does not respond gets a second, longer chance, because the
+   * alternative is to compile.
+   * @returns why the part cannot be downloaded; undefined if it can
+   */
   async probe(upstream: Upstream): Promise<CastleError | undefined> {
+    const error = await this.#probeOnce(upstream, { ...this.#options, connectTimeout: undefined });
+    return error !== undefined && NETWORK_ERRORS.has(error.code)
+      ? this.#probeOnce(upstream, this.#options)
+      : error;
+  }
+
+  async #probeOnce(upstream: Upstream, options: UpstreamOptions): Promise<CastleError | undefined> {
     try {
-      if (upstream.kind === "image") await this.#probeImage(upstream);
-      else if (upstream.kind === "file") await readPublishedHash(upstream, this.#options);
+      if (upstream.kind === "image") await this.#probeImage(upstream, options);
+      else if (upstream.kind === "file") await readPublishedHash(upstream, options);
       else if (upstream.kind === "vm-image")
-        await downloadText(applyMirror(this.#options, `${TALOS_FACTORY}/versions`), this.#options);
+        await downloadText(applyMirror(options, `${TALOS_FACTORY}/versions`), options);
       else {
         const modules = await this.#listModules(upstream);
-        await Promise.all(modules.map(({ url }) => downloadText(`${url}.mod`, this.#options)));
+        await Promise.all(modules.map(({ url }) => downloadText(`${url}.mod`, options)));
       }
       return undefined;
     } catch (error) {
@@ -85,19 +98,20 @@ export class Downloader {
 
   /** The public factory has no checksums, so the image is verified only by TLS, as on a Proxmox host. */
   async #downloadDiskImage(image: VmImage, download: Download): Promise<void> {
-    const { signal } = this.#options;
+    const { env, signal } = this.#options;
     const url = applyMirror(this.#options, image.url);
-    await registerSchematic(image, { factory: applyMirror(this.#options, TALOS_FACTORY), signal });
-    await waitForImage(url, { signal, onProgress: download.onProgress });
+    await registerSchematic(image, { factory: applyMirror(this.#options, TALOS_FACTORY), env, signal });
+    await waitForImage(url, { env, signal, onProgress: download.onProgress });
     await this.#downloadFile(url, { file: join(download.folder, DISK_FILE) }, download);
   }
 
-  async #probeImage(image: OfficialImage): Promise<void> {
-    const { registry } = openImageRegistry(image, this.#options, 2);
-    const ping = this.#pings.get(registry.host) ?? registry.ping();
-    this.#pings.set(registry.host, ping);
+  async #probeImage(image: OfficialImage, options: UpstreamOptions): Promise<void> {
+    const { registry } = openImageRegistry(image, options, 2);
+    const key = `${registry.host} ${options.connectTimeout}`;
+    const ping = this.#pings.get(key) ?? registry.ping();
+    this.#pings.set(key, ping);
     await ping;
-    await readPublishedHash(image, this.#options);
+    await readPublishedHash(image, options);
   }
 
   async #downloadImage(image: OfficialImage, download: Download): Promise<void> {

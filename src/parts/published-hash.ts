@@ -8,6 +8,8 @@ import type { OfficialImage, ReleaseFile } from "./upstream.ts";
 export interface UpstreamOptions {
   /** Has the proxy variables, CASTLE_MIRROR and GOPROXY. */
   readonly env: Readonly<Record<string, string | undefined>>;
+  /** Milliseconds. */
+  readonly connectTimeout?: number | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -23,10 +25,15 @@ export function applyMirror({ env }: UpstreamOptions, url: string): string {
 
 export function openImageRegistry(
   { host, repository }: OfficialImage,
-  { env, signal }: UpstreamOptions,
+  { env, connectTimeout, signal }: UpstreamOptions,
   attempts: number,
 ) {
-  return openUpstream(parseImageName(`${host}/${repository}`), { environment: env, signal, attempts });
+  return openUpstream(parseImageName(`${host}/${repository}`), {
+    environment: env,
+    connectTimeout,
+    signal,
+    attempts,
+  });
 }
 
 /** A file's SHA-256 or an image's digest, according to the server that has it. @throws CastleError download/…, image/… */

@@ -9,6 +9,8 @@ export interface DownloadOptions {
   /** Has HTTPS_PROXY, HTTP_PROXY and NO_PROXY, in either letter case. */
   readonly env: Environment;
   readonly signal?: AbortSignal | undefined;
+  /** Milliseconds. */
+  readonly connectTimeout?: number | undefined;
   /** By default 2 GiB for a file and 32 MiB for text. */
   readonly maxBytes?: number;
   readonly onProgress?: ((bytes: number, total: number | undefined) => void) | undefined;
@@ -85,7 +87,7 @@ async function openTransfer(url: URL, offset: number, options: LimitedOptions): 
 async function followRedirects(
   source: URL,
   offset: number,
-  { env, signal }: DownloadOptions,
+  { env, connectTimeout, signal }: DownloadOptions,
 ): Promise<Dispatcher.ResponseData> {
   const login = unescape(`${source.username}:${source.password}`);
   let url = source;
@@ -94,7 +96,7 @@ async function followRedirects(
     if (login !== ":" && url.origin === source.origin) {
       headers["authorization"] = `Basic ${Buffer.from(login).toString("base64")}`;
     }
-    const response = await sendRequest(url, { method: "GET", headers, env, signal });
+    const response = await sendRequest(url, { method: "GET", headers, env, connectTimeout, signal });
     const { location } = response.headers;
     if (response.statusCode < 300 || response.statusCode >= 400 || typeof location !== "string")
       return response;

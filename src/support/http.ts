@@ -1,4 +1,5 @@
 import type { Dispatcher } from "undici";
+import { cachedLookup, waitForLookup } from "./http-lookup.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -9,15 +10,18 @@ export interface HttpRequest
   readonly env: Environment;
   /** Replaces the default way to connect, proxies included. */
   readonly dispatcher?: Dispatcher | undefined;
+  /** Milliseconds for TCP and TLS; 5 s by default. */
+  readonly connectTimeout?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Covers the name lookup, TCP and TLS. */
 const CONNECT_TIMEOUT_MS = 5_000;
+/** For requests whose failure costs more than the wait. */
+export const LONG_CONNECT_TIMEOUT_MS = 15_000;
 /** Silence after which a connected server counts as dead. */
 const IDLE_TIMEOUT_MS = 30_000;
 /** By default Node gives up on an address after 250 ms, which is less than a round trip on some links. */
-const CONNECT = { timeout: CONNECT_TIMEOUT_MS, autoSelectFamilyAttemptTimeout: 1_000 };
+const CONNECT = { autoSelectFamilyAttemptTimeout: 1_000, lookup: cachedLookup };
 const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/;
 
 const dispatchers = new Map<string, Dispatcher>();
@@ -30,15 +34,17 @@ export function loadHttpClient(): Promise<typeof import("./http-undici.ts")> {
 /** Sends one request, through the environment's proxy unless it goes to loopback. Does not follow redirects. */
 export async function sendRequest(
   url: URL,
-  { env, dispatcher, signal, headers, ...options }: HttpRequest,
+  { env, dispatcher, connectTimeout = CONNECT_TIMEOUT_MS, signal, headers, ...options }: HttpRequest,
 ): Promise<Dispatcher.ResponseData> {
   const { request } = await loadHttpClient();
+  const proxies = LOOPBACK.test(url.hostname) ? {} : env;
+  if (dispatcher === undefined) await lookUpFirstHop(url, proxies, signal);
   return request(url, {
     headers: { "user-agent": "castle", ...headers },
     headersTimeout: IDLE_TIMEOUT_MS,
     bodyTimeout: IDLE_TIMEOUT_MS,
     ...options,
-    dispatcher: dispatcher ?? (await selectDispatcher(LOOPBACK.test(url.hostname) ? {} : env)),
+    dispatcher: dispatcher ?? (await selectDispatcher(proxies, connectTimeout)),
     signal: signal ?? null,
   });
 }
@@ -55,25 +61,35 @@ export function describeNetworkError(error: unknown): string {
   return code === undefined || code.startsWith("UND_ERR") ? error.message : code;
 }
 
-async function selectDispatcher(env: Environment): Promise<Dispatcher> {
+/** Behind a proxy, this machine may be unable to resolve public names. */
+async function lookUpFirstHop(url: URL, env: Environment, signal: AbortSignal | undefined): Promise<void> {
+  const proxy =
+    (url.protocol === "https:" && readProxyUrl(env, "https_proxy")) || readProxyUrl(env, "http_proxy");
+  if (proxy === "") await waitForLookup(url, signal);
+  // NO_PROXY may exempt the request; otherwise the connection reports the failure.
+  else await waitForLookup(new URL(proxy), signal).catch(() => signal?.throwIfAborted());
+}
+
+async function selectDispatcher(env: Environment, timeout: number): Promise<Dispatcher> {
   const { EnvHttpProxyAgent, Pool } = await loadHttpClient();
   const proxies = {
     httpProxy: readProxyUrl(env, "http_proxy"),
     httpsProxy: readProxyUrl(env, "https_proxy"),
     noProxy: readProxyVariable(env, "no_proxy"),
   };
-  const key = JSON.stringify(proxies);
+  const key = JSON.stringify([proxies, timeout]);
+  const connect = { ...CONNECT, timeout };
   const dispatcher =
     dispatchers.get(key) ??
     new EnvHttpProxyAgent({
       ...proxies,
-      connect: CONNECT,
-      proxyTls: CONNECT,
-      requestTls: CONNECT,
+      connect,
+      proxyTls: connect,
+      requestTls: connect,
       // Squid and apt-cacher-ng refuse CONNECT to port 80.
       proxyTunnel: false,
       clientFactory: (origin, options) =>
-        failClosedTunnels(new Pool(origin, { ...options, headersTimeout: CONNECT_TIMEOUT_MS })),
+        failClosedTunnels(new Pool(origin, { ...options, headersTimeout: timeout })),
     });
   dispatchers.set(key, dispatcher);
   return dispatcher;

@@ -1,5 +1,6 @@
 import { createServer } from "node:http";
 import { afterEach, describe, expect, it } from "vitest";
+import { serveOnLoopback } from "../../test/fixtures/loopback-server.ts";
 import { registerSchematic, waitForImage } from "./image-factory.ts";
 import { schematic, schematicId } from "./schematic.ts";
 
@@ -101,4 +102,21 @@ describe("waitForImage", () => {
     for (const close of closers.splice(0)) close();
     expect(await waitForImage(url, { signal, onProgress: () => undefined })).toBe(false);
   });
+});
+
+it("the factory is reached through the proxy", async () => {
+  const requests: string[] = [];
+  const { url } = await serveOnLoopback(({ method, url: target }, response) => {
+    requests.push(`${method} ${target}`);
+    response.end(JSON.stringify({ id: schematicId([GUEST_AGENT]) }));
+  });
+  const options = { env: { HTTP_PROXY: url }, signal: new AbortController().signal };
+  await registerSchematic(
+    { extensions: [GUEST_AGENT], kernelArgs: [] },
+    { ...options, factory: "http://factory.test" },
+  );
+  expect(await waitForImage("http://factory.test/image", { ...options, onProgress: () => undefined })).toBe(
+    true,
+  );
+  expect(requests).toEqual(["POST http://factory.test/schematics", "HEAD http://factory.test/image"]);
 });

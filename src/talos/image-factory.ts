@@ -1,17 +1,21 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { fetch, type Response } from "undici";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import type { MetalSettings } from "../spec/metal.ts";
 import { abortAfter } from "../support/abort-after.ts";
 import type { Castle, TalosSettings } from "../spec/castle.ts";
+import { type Environment, LONG_CONNECT_TIMEOUT_MS, sendRequest } from "../support/http.ts";
 import { schematic, schematicId, TALOS_FACTORY } from "./schematic.ts";
+import { STATUS_CODES } from "node:http";
+import { env as processEnv } from "node:process";
 
 const Registered = z.object({ id: z.string() });
 
 interface FactoryOptions {
   /** Defaults to the public Talos image factory. */
   readonly factory?: string;
+  /** Has the proxy variables; by default those of this process. */
+  readonly env?: Environment;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -34,23 +38,25 @@ export async function registerSchematics(castle: Castle, options: FactoryOptions
  */
 export async function registerSchematic(
   { extensions, kernelArgs, overlay }: Customization,
-  { factory = TALOS_FACTORY, signal }: FactoryOptions = {},
+  { factory = TALOS_FACTORY, env = processEnv, signal }: FactoryOptions = {},
 ): Promise<void> {
   if (extensions.length + kernelArgs.length === 0 && overlay === undefined) return;
   const expected = schematicId(extensions, kernelArgs, overlay);
   const hint =
     "check the extensions and talos.kernelArgs in castle.yaml, and that this machine can reach the factory";
   try {
-    const answer = await fetch(`${factory}/schematics`, {
+    const answer = await sendRequest(new URL(`${factory}/schematics`), {
       method: "POST",
+      env,
+      connectTimeout: LONG_CONNECT_TIMEOUT_MS,
       body: schematic(extensions, kernelArgs, overlay),
       signal: abortAfter(signal, 20_000),
     });
-    if (!answer.ok) {
-      const message = `${factory} rejected the schematic of ${extensions.join(", ") || "talos.kernelArgs"}: ${answer.status} ${await answer.text()}`;
+    if (answer.statusCode >= 300) {
+      const message = `${factory} rejected the schematic of ${extensions.join(", ") || "talos.kernelArgs"}: ${answer.statusCode} ${await answer.body.text()}`;
       throw new CastleError("infra/image-factory", { message: message.trim(), hint });
     }
-    const { id } = Registered.parse(await answer.json());
+    const { id } = Registered.parse(await answer.body.json());
     if (id !== expected) {
       const message = `${factory} returned the schematic ID ${id}, expected ${expected}`;
       throw new CastleError("infra/image-factory", {
@@ -66,7 +72,7 @@ export async function registerSchematic(
   }
 }
 
-export interface ImageWait {
+export interface ImageWait extends Pick<FactoryOptions, "env"> {
   readonly signal: AbortSignal;
   /** Called whenever the status changes. */
   readonly onProgress: (message: string) => void;
@@ -90,19 +96,24 @@ const QUESTION_TIMEOUT_MS = 240_000;
  */
 export async function waitForImage(
   url: string,
-  { signal, onProgress, timeout = BUILD_TIMEOUT_MS, interval = RETRY_DELAY_MS }: ImageWait,
+  { env = processEnv, signal, onProgress, timeout = BUILD_TIMEOUT_MS, interval = RETRY_DELAY_MS }: ImageWait,
 ): Promise<boolean> {
   const end = performance.now() + timeout;
   let last = "no response yet";
   onProgress("the factory is building the image, which takes a few minutes");
   do {
-    const answer = await question(url, signal, Math.min(QUESTION_TIMEOUT_MS, end - performance.now()));
+    const answer = await question(
+      url,
+      { env, signal },
+      Math.min(QUESTION_TIMEOUT_MS, end - performance.now()),
+    );
     if (answer === "unreachable") return false;
     if (answer !== "silent") {
-      if (answer.ok) return true;
-      last = `${answer.status} ${answer.statusText}`.trimEnd();
+      // The factory redirects to its CDN once the image is built.
+      if (answer < 400) return true;
+      last = `${answer} ${STATUS_CODES[answer] ?? ""}`.trimEnd();
       // Any other 4xx is final for this image. A busy or failing factory is retried.
-      if (answer.status < 500 && answer.status !== 429 && answer.status !== 408) throw noSuchImage(url, last);
+      if (answer < 500 && answer !== 429 && answer !== 408) throw noSuchImage(url, last);
     }
     onProgress(`not built yet (${last})`);
     await delay(interval, undefined, { signal }).catch(() => signal.throwIfAborted());
@@ -115,12 +126,20 @@ export async function waitForImage(
 
 async function question(
   url: string,
-  signal: AbortSignal,
+  { env, signal }: { readonly env: Environment; readonly signal: AbortSignal },
   timeout: number,
-): Promise<Response | "silent" | "unreachable"> {
+): Promise<number | "silent" | "unreachable"> {
   const deadline = AbortSignal.timeout(Math.max(1, Math.round(timeout)));
   try {
-    return await fetch(url, { method: "HEAD", signal: AbortSignal.any([signal, deadline]) });
+    const { statusCode, body } = await sendRequest(new URL(url), {
+      method: "HEAD",
+      env,
+      connectTimeout: LONG_CONNECT_TIMEOUT_MS,
+      headersTimeout: 0,
+      signal: AbortSignal.any([signal, deadline]),
+    });
+    await body.dump();
+    return statusCode;
   } catch {
     signal.throwIfAborted();
     return deadline.aborted ? "silent" : "unreachable";

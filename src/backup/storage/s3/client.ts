@@ -1,9 +1,10 @@
 import { createHash } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
-import { fetch, type Response } from "undici";
 import { CastleError } from "../../../errors/castle-error.ts";
 import { abortAfter } from "../../../support/abort-after.ts";
+import { LONG_CONNECT_TIMEOUT_MS, sendRequest } from "../../../support/http.ts";
 import { type S3Credentials, type S3Request, signHeaders, encodeStrict } from "./signature.ts";
+import { env } from "node:process";
 
 export interface S3Connection {
   /** https://host:port, without a path. */
@@ -68,20 +69,23 @@ export class S3Client {
     // A bucket with Object Lock rejects uploads without this checksum.
     const sum = body === undefined ? {} : { "content-md5": createHash("md5").update(body).digest("base64") };
     const headers = signHeaders({ ...request, headers: sum }, credentials, now());
-    const response: Response = await fetch(request.url, {
+    const response = await sendRequest(request.url, {
       method: request.method,
       headers,
-      redirect: "manual",
+      body: body ?? null,
+      env,
+      connectTimeout: LONG_CONNECT_TIMEOUT_MS,
+      headersTimeout: REQUEST_TIMEOUT_MS,
+      bodyTimeout: REQUEST_TIMEOUT_MS,
       signal: abortAfter(signal, REQUEST_TIMEOUT_MS),
-      ...(body === undefined ? {} : { body }),
     });
-    return { status: response.status, bytes: Buffer.from(await response.arrayBuffer()) };
+    return { status: response.statusCode, bytes: Buffer.from(await response.body.arrayBuffer()) };
   }
 
   #silent(cause: unknown): CastleError {
     return new CastleError("backup/place", {
       message: `${this.#place.endpoint} does not respond: ${errorReason(cause)}`,
-      hint: "check AWS_ENDPOINT_URL_S3 and AWS_REGION",
+      hint: "check AWS_ENDPOINT_URL_S3 and AWS_REGION; behind a proxy, list a local server in NO_PROXY",
       cause,
     });
   }

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { serveOnLoopback } from "../../../../test/fixtures/loopback-server.ts";
 import { Secret } from "../../../support/secret.ts";
 import { createS3Storage } from "./s3.ts";
 
@@ -28,4 +29,23 @@ it("a listing fails if the server keeps returning the same page", async () => {
     server.closeAllConnections();
     server.close();
   }
+});
+
+it("requests go through the proxy", async () => {
+  const requests: string[] = [];
+  const { url } = await serveOnLoopback(({ method, url: target }, response) => {
+    requests.push(`${method} ${target}`);
+    response.end();
+  });
+  vi.stubEnv("http_proxy", url).stubEnv("no_proxy", "other.test");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await createS3Storage({
+    endpoint: "http://s3.test",
+    bucket: "backups",
+    prefix: "",
+    credentials: { accessKey: "id", secretKey: new Secret("key"), region: "us-east-1" },
+    now: () => new Date(),
+    signal: new AbortController().signal,
+  }).write("one", Buffer.from("content"));
+  expect(requests).toEqual(["PUT http://s3.test/backups/one"]);
 });
