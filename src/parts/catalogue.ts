@@ -2,7 +2,7 @@ import { buildCosts } from "./build-costs.ts";
 import { renderBaseRuntimeSpec } from "./base-runtime-spec.ts";
 import { ciliumCatalogue } from "./cilium-catalogue.ts";
 import { goProgram } from "./go-program.ts";
-import { imagePart } from "./image-part.ts";
+import { nodeImagePart } from "./image-part.ts";
 import { imageRecipes } from "./image-recipe.ts";
 import type { Part, PartRecipe, PinnedModule } from "./part.ts";
 import { platformCatalogue } from "./platform-catalogue.ts";
@@ -284,10 +284,7 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
       wanted: false,
       source: { kind: "image-base" },
     },
-    ...nodeImages.map((recipe) => ({
-      ...imagePart(recipe, "machines"),
-      ...(recipe.name === "image-pause" && { alias: components.sandbox }),
-    })),
+    ...nodeImages.map((recipe) => nodeImagePart(recipe, talos)),
     {
       name: "node-images",
       version: kubernetes,

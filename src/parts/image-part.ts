@@ -1,5 +1,6 @@
 import type { ImageRecipe } from "../image/recipe.ts";
 import type { PartRecipe, PartSet } from "./part.ts";
+import { talosComponents, type TalosRelease } from "../versions.ts";
 
 /** The part for one image in the lab's registry. */
 export function imagePart(recipe: ImageRecipe, set: PartSet): PartRecipe {
@@ -16,4 +17,10 @@ export function imagePart(recipe: ImageRecipe, set: PartSet): PartRecipe {
     wanted: true,
     source: { kind: "image", recipe },
   };
+}
+
+/** The part for an image that the nodes of this Talos request. */
+export function nodeImagePart(recipe: ImageRecipe, talos: TalosRelease): PartRecipe {
+  const part = imagePart(recipe, "machines");
+  return recipe.name === "image-pause" ? { ...part, alias: talosComponents[talos].sandbox } : part;
 }

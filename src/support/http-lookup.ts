@@ -36,10 +36,10 @@ export async function waitForLookup({ hostname }: URL, signal: AbortSignal | und
 }
 
 /** The `lookup` option of a socket. */
-export const cachedLookup: LookupFunction = (host, { all }, callback) => {
+export const cachedLookup: LookupFunction = (host, { all }, respond) => {
   lookUp(host).then(
     (found) =>
-      all === true ? callback(null, found) : callback(null, found[0]?.address ?? "", found[0]?.family),
-    (error: NodeJS.ErrnoException) => callback(error, []),
+      all === true ? respond(null, found) : respond(null, found[0]?.address ?? "", found[0]?.family),
+    (error: NodeJS.ErrnoException) => respond(error, []),
   );
 };

@@ -33,6 +33,9 @@ const terraform = () => rack.terraform(castle, query.connection);
 const listFaults = (asked = castle, connection = query.connection) =>
   preflight(asked, connection, { client: query.client });
 
+const kill = () =>
+  vi.spyOn(ProxmoxClient.prototype, "changeMachine").mockRejectedValueOnce(new Error("killed"));
+
 async function asRoot(work: () => Promise<unknown>): Promise<void> {
   grants["/"] = ROLE;
   await work();
@@ -124,8 +127,6 @@ describe("a token with only the documented permissions for a pool", () => {
   });
 
   it("creates data disks and machines, also if it is interrupted before it tags them", async () => {
-    const kill = () =>
-      vi.spyOn(ProxmoxClient.prototype, "changeMachine").mockRejectedValueOnce(new Error("killed"));
     kill();
     await expect(createDisks(query, () => undefined)).rejects.toThrow("killed");
     expect(await listFaults()).toEqual([]);
