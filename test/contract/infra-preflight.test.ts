@@ -1,5 +1,5 @@
-import { getGlobalDispatcher, MockAgent, setGlobalDispatcher } from "undici";
-import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { MockAgent } from "undici";
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import { assertHypervisorReady } from "../../src/lifecycle/infrastructure/machines.ts";
 import { selectProviders } from "../../src/machines/providers.ts";
 import { preflight } from "../../src/machines/proxmox/preflight.ts";
@@ -7,6 +7,7 @@ import { ROLE_PRIVILEGES } from "../../src/machines/proxmox/privileges.ts";
 import { withProxmox } from "../../src/machines/proxmox/proxmox-client.ts";
 import { schematicId, TALOS_FACTORY } from "../../src/talos/schematic.ts";
 import type { CastleNode } from "../../src/spec/castle.ts";
+import * as http from "../../src/support/http.ts";
 import { fakeCastles } from "../fixtures/talos/fake-castle.ts";
 import { TestLab } from "./hypervisor/lab.ts";
 import { testCastle } from "./infra-castle.ts";
@@ -118,10 +119,13 @@ it("accepts a VLAN in a lab whose daemon reports a bridge without VLANs", async 
 
 it("refuses to replace a machine until the Image Factory has its image", async () => {
   const extensions = ["siderolabs/iscsi-tools"];
-  const [agent, original] = [new MockAgent(), getGlobalDispatcher()];
+  const agent = new MockAgent();
   agent.disableNetConnect();
-  setGlobalDispatcher(agent);
-  onTestFinished(() => setGlobalDispatcher(original));
+  const { sendRequest } = http;
+  const spy = vi
+    .spyOn(http, "sendRequest")
+    .mockImplementation((url, request) => sendRequest(url, { ...request, dispatcher: agent }));
+  onTestFinished(() => spy.mockRestore());
   const factory = agent.get(TALOS_FACTORY);
   factory
     .intercept({ method: "POST", path: "/schematics" })
