@@ -34,12 +34,14 @@ const fields = {
       // Sources:
       url: text,
       ref: z.object({ branch: optionalText }).optional(),
+      secretRef: referenceShape.optional(),
       /** A HelmRepository of the type `oci` only holds settings, and never gets a status. */
       type: optionalText,
       // Kustomizations:
       path: text,
       prune: z.boolean().default(true),
       deletionPolicy: z.string().default("MirrorPrune"),
+      decryption: z.object({ secretRef: referenceShape.optional() }).optional(),
       // HelmReleases:
       chartRef: referenceShape.optional(),
       valuesFrom: listOf(z.unknown()),

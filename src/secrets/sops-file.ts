@@ -23,11 +23,48 @@ interface SopsContext {
 
 /** Decrypts with the sops program, which finds the user's keys as usual. @param keys further age keys */
 export async function decryptSopsFile(
-  { cwd, env, signal }: SopsContext,
+  context: SopsContext,
   text: string,
   keys: readonly Secret[],
 ): Promise<Secret | UnreadableFile> {
-  const format = detectSopsFormat(text) ?? "yaml";
+  return runSops(context, { text, format: detectSopsFormat(text) ?? "yaml", keys }, ["--decrypt"]);
+}
+
+/** Also the formats that only Flux reads. */
+export function detectAnySopsFormat(text: string): string | undefined {
+  if (/^sops_mac=ENC\[/m.test(text)) return "dotenv";
+  return /^\[sops\]/m.test(text) && text.includes("ENC[AES256_GCM,") ? "ini" : detectSopsFormat(text);
+}
+
+export interface SopsFile {
+  readonly text: string;
+  readonly format: string;
+  readonly keys: readonly Secret[];
+}
+
+/** Encrypts the file with a new data key, because the old one is in Git's history, and replaces age recipients. */
+export async function rotateSopsFile(
+  context: SopsContext,
+  file: SopsFile,
+  { add, remove }: Readonly<Record<"add" | "remove", readonly string[]>>,
+): Promise<string | UnreadableFile> {
+  // Flux does not check the MAC either, so a file whose plain fields were edited is in use.
+  const args = [
+    "--rotate",
+    "--ignore-mac",
+    "--rm-age",
+    remove.join(","),
+    ...(add.length === 0 ? [] : ["--add-age", add.join(",")]),
+  ];
+  const result = await runSops(context, file, args);
+  return result instanceof Secret ? result.reveal() : result;
+}
+
+async function runSops(
+  { cwd, env, signal }: SopsContext,
+  { text, format, keys }: SopsFile,
+  action: readonly string[],
+): Promise<Secret | UnreadableFile> {
   const ageKeys = [env["SOPS_AGE_KEY"], ...keys.map((key) => key.reveal())].join("\n").trim();
   const variables = {
     ...Object.fromEntries(Object.entries(env).map(([name, value = ""]) => [name, value])),
@@ -38,7 +75,7 @@ export async function decryptSopsFile(
     // Older versions of sops do not read standard input.
     const file = join(scratch.path, "encrypted");
     await writeFile(file, text, { mode: 0o600 });
-    const args = ["--decrypt", "--input-type", format, "--output-type", format, file];
+    const args = [...action, "--input-type", format, "--output-type", format, file];
     return new Secret(`${(await run("sops", args, { cwd, env: variables, signal })).stdout}\n`);
   } catch (error) {
     if (!(error instanceof CastleError) || signal.aborted) throw error;

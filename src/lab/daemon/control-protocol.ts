@@ -108,6 +108,8 @@ const operations = {
   services: {
     request: z.object({
       git: z.boolean().optional(),
+      /** `add` issues a new token for the cluster's repositories, and `drop` revokes the previous one. */
+      gitToken: z.enum(["add", "drop"]).optional(),
       acme: z.boolean().optional(),
       pebble: z.string().optional(),
       /** PEM: the roots of earlier labs' ACME servers, for clients that visit sites certified by them. */

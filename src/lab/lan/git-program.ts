@@ -45,16 +45,20 @@ export async function prepareGitProgram(
   };
 }
 
-/** Each lab has its own tokens, stored with the repositories. */
-async function ensureLogins(file: string): Promise<GitLogins> {
+/** Each lab has its own tokens, stored with the repositories. During a rotation, a third line has the previous one. */
+async function ensureLogins(file: string, rotation?: "add" | "drop"): Promise<GitLogins> {
   const kept = (await readFile(file, "utf8").catch(() => "")).split("\n");
-  const logins = {
-    castle: loginOf(kept[0]) ?? newLogin("castle"),
-    author: loginOf(kept[1]) ?? newLogin("author"),
-  };
-  const text = [logins.castle, logins.author].map(({ username, token }) => `${username}:${token}\n`).join("");
+  let [castle = newLogin("castle"), author = newLogin("author"), previous] = kept.map(loginOf);
+  if (rotation === "add" && previous === undefined) [castle, previous] = [newLogin("castle"), castle];
+  const lines = previous === undefined || rotation === "drop" ? [castle, author] : [castle, author, previous];
+  const text = lines.map(({ username, token }) => `${username}:${token}\n`).join("");
   if (text !== kept.join("\n")) await writeFileAtomic(file, text);
-  return logins;
+  return { castle, author };
+}
+
+/** @returns the current login of the cluster */
+export async function rotateLogin(folder: string, step: "add" | "drop"): Promise<GitLogin> {
+  return (await ensureLogins(join(folder, "login"), step)).castle;
 }
 
 function loginOf(line = ""): GitLogin | undefined {

@@ -39,10 +39,12 @@ const SOURCES = "sources/";
  * @throws Error if the login cannot be read or the port is taken
  */
 export async function serveGit(options: GitServerOptions): Promise<GitServer> {
-  const [castle = "", author = ""] = (await readFile(options.login, "utf8")).trim().split("\n");
+  // Read for each request, because a rotation changes the file.
+  const readLogins = async () => (await readFile(options.login, "utf8")).trim().split("\n");
+  await readLogins();
   const repositories = new Repositories(options.repositories);
   const server = createServer((request, response) => {
-    void handleRequest(request, response, { castle, author, repositories, folder: options.repositories });
+    void handleRequest(request, response, { readLogins, repositories, folder: options.repositories });
   });
   // A push may take long, and Git's clients keep a connection open between requests.
   server.requestTimeout = 0;
@@ -60,10 +62,8 @@ export async function serveGit(options: GitServerOptions): Promise<GitServer> {
 }
 
 interface ServerContext {
-  /** USER:TOKEN for the repositories that the cluster runs from. */
-  readonly castle: string;
-  /** USER:TOKEN for the repositories with the sources of sites. */
-  readonly author: string;
+  /** USER:TOKEN for the cluster's repositories, for the sources of sites, and the cluster's previous one, if any. */
+  readonly readLogins: () => Promise<readonly string[]>;
   readonly repositories: Repositories;
   readonly folder: string;
 }
@@ -71,10 +71,11 @@ interface ServerContext {
 async function handleRequest(
   request: IncomingMessage,
   response: ServerResponse,
-  { castle, author, repositories, folder }: ServerContext,
+  { readLogins, repositories, folder }: ServerContext,
 ): Promise<void> {
   try {
-    const login = [castle, author].find((one) => hasLogin(request.headers.authorization, one));
+    const logins = await readLogins();
+    const login = logins.find((one) => hasLogin(request.headers.authorization, one));
     if (login === undefined) {
       sendError(request, response, { status: 401, text: "the lab's user and token are required" });
       return;
@@ -85,7 +86,7 @@ async function handleRequest(
       sendError(request, response, { status: 404, text: "expected /NAME.git over Git's smart protocol" });
       return;
     }
-    if (name.startsWith(SOURCES) !== (login === author)) {
+    if (name.startsWith(SOURCES) !== (login === logins[1])) {
       sendError(request, response, { status: 403, text: "this login is for other repositories" });
       return;
     }

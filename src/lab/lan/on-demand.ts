@@ -7,7 +7,7 @@ import type { LabAcme, LabGit } from "../descriptor.ts";
 import { type AcmeOptions, prepareAcmeProgram, fetchAcmeRoots, addRoots } from "./acme-server.ts";
 import { dialLan } from "./dial.ts";
 import type { Forwards } from "./forwards.ts";
-import { prepareGitProgram } from "./git-program.ts";
+import { prepareGitProgram, rotateLogin } from "./git-program.ts";
 import { readJsonOrEmpty } from "./saved-json.ts";
 import type { Processes } from "./processes.ts";
 
@@ -26,6 +26,7 @@ export interface OnDemandOptions {
 
 export interface RequestedServices {
   readonly git?: boolean | undefined;
+  readonly gitToken?: "add" | "drop" | undefined;
   readonly acme?: boolean | undefined;
   /** Path of the pebble binary; undefined: the last one. */
   readonly pebble?: string | undefined;
@@ -85,12 +86,22 @@ export class OnDemandServices {
     return turn;
   }
 
-  async #start({ git = false, acme = false, pebble, roots }: RequestedServices): Promise<ServiceEndpoints> {
+  async #start({
+    git = false,
+    gitToken,
+    acme = false,
+    pebble,
+    roots,
+  }: RequestedServices): Promise<ServiceEndpoints> {
     const saved = await this.#read();
     if (git && this.#endpoints.git === undefined) {
       this.#endpoints = { ...this.#endpoints, git: await this.#startGit() };
       saved.git = true;
       await this.#write(saved);
+    }
+    if (gitToken !== undefined && this.#endpoints.git !== undefined) {
+      const login = await rotateLogin(join(this.#options.state, "git"), gitToken);
+      this.#endpoints = { ...this.#endpoints, git: { ...this.#endpoints.git, ...login } };
     }
     if (acme && this.#endpoints.acme === undefined) {
       const program = pebble ?? saved.acme;

@@ -11,7 +11,7 @@ export const FILES = {
   authority: "ca.crt",
 };
 
-const accessShape = z.object({
+export const accessShape = z.object({
   endpoint: z.string(),
   region: z.string(),
   accessKey: z.string(),

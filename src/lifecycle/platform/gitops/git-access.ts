@@ -5,6 +5,7 @@ import { CastleError } from "../../../errors/castle-error.ts";
 import { isSshAddress, withScheme, sshServer } from "../../../gitops/address.ts";
 import type { GitCredentials } from "../../../gitops/credentials.ts";
 import { Repository } from "../../../gitops/repository.ts";
+import type { SecretStore } from "../../../secrets/store.ts";
 import { parseJson } from "../../../support/json.ts";
 import { run } from "../../../support/run.ts";
 import { openScratch } from "../../../support/scratch-folder.ts";
@@ -49,7 +50,7 @@ interface ProvidedCredentials {
   readonly readToken?: Secret | undefined;
 }
 
-type AccessRun = Pick<CastleRun, "store"> & Partial<Pick<CastleRun, "signal">>;
+type AccessRun = { readonly store: Pick<SecretStore, "get"> } & Partial<Pick<CastleRun, "signal">>;
 
 /**
  * The credentials for the repository, from the first of these sources that has them: the infrastructure's own login, a
@@ -70,6 +71,20 @@ export async function ensureGitAccess(
   const reader = await findReader(run, url, provided);
   if (reader !== undefined) await run.store.put({ "gitops-read-token": new Secret(JSON.stringify(reader)) });
   return combineAccess(found, reader, endpoints.repository.authority);
+}
+
+/** The store's entries for the given tokens, or for a new deploy key. Nothing is saved. */
+export async function createGitEntries(
+  run: Pick<CastleRun, "castle" | "store" | "signal">,
+  url: string,
+  provided: ProvidedCredentials,
+): Promise<Readonly<Record<string, string>>> {
+  const reader = await findReader(run, url, provided);
+  const writer = (await createCredentials(run, url)) ?? (await findCredentials(run, url, provided));
+  return {
+    ...(writer && { "gitops-credentials": JSON.stringify(writer) }),
+    ...(reader && { "gitops-read-token": JSON.stringify(reader) }),
+  };
 }
 
 /** @throws CastleError command/usage */
@@ -183,14 +198,19 @@ function toGitAccess(saved: SavedCredentials | undefined, authority?: string): G
 
 /** Opens the cluster's repository through a local copy in its home. */
 export function openRepository(
-  { castle, home, signal }: Pick<CastleRun, "castle" | "home" | "signal">,
+  {
+    castle,
+    home,
+    signal,
+    branch,
+  }: Pick<CastleRun, "castle" | "home" | "signal"> & { readonly branch?: string },
   environment: Readonly<Record<string, string | undefined>>,
   endpoints: PlatformEndpoints,
   { credentials }: GitAccess,
 ): Promise<Repository> {
   return Repository.open({
     url: endpoints.repository.outside,
-    branch: castle.gitops?.branch ?? "main",
+    branch: branch ?? castle.gitops?.branch ?? "main",
     folder: home.gitops,
     environment,
     author: { name: "castle", email: `castle@${castle.name}.lan` },
