@@ -39,9 +39,7 @@ describe.skipIf(!canRunLab)("castle rotate, killed once for each key", () => {
     castle.kubectl(
       "get",
       "pods",
-      "-A",
-      "-l",
-      "!job-name",
+      "-n", "notes",
       "-o",
       "jsonpath={range .items[*]}{.metadata.name} {.status.containerStatuses[*].state.running.startedAt}{'\\n'}{end}",
     );
@@ -108,7 +106,7 @@ describe.skipIf(!canRunLab)("castle rotate, killed once for each key", () => {
     await castle.spec(`gitops: {}
 storage: { size: 1GiB }
 backup: { to: s3://backups/keys, schedule: "0 3 29 2 *" }
-nodes: { controlPlanes: { count: 1 }, workers: { count: 0 } }
+nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }
 `);
     await castle.run("up", "--install-tools");
     manifests = await ManifestsClone.open(castle);

@@ -9,6 +9,8 @@ export const KEY = { access: "AKIDCASTLE", secret: "s3cr3t/with+signs=", region:
  */
 export class S3Server {
   readonly objects = new Map<string, Buffer>();
+  /** The IDs of the keys that it accepts, which all have the same secret. */
+  readonly keys = new Set<string>([KEY.access]);
   /** How many of the next requests are answered with 503. */
   busy = 0;
   readonly #server: Server;
@@ -49,7 +51,7 @@ export class S3Server {
       this.busy -= 1;
       return fault(503, "SlowDown", "Please reduce your request rate.");
     }
-    const wrong = signatureFault(request, body);
+    const wrong = signatureFault(request, body, this.keys);
     if (wrong !== undefined) return fault(403, "SignatureDoesNotMatch", wrong);
     const [path = "", query = ""] = (request.url ?? "").split("?");
     const [bucket, ...rest] = path.slice(1).split("/");
@@ -95,14 +97,18 @@ export class S3Server {
 }
 
 /** As the reference has it for the side that checks; shares no code with the side that signs. */
-function signatureFault({ method, url = "", headers }: IncomingMessage, body: Buffer): string | undefined {
+function signatureFault(
+  { method, url = "", headers }: IncomingMessage,
+  body: Buffer,
+  keys: ReadonlySet<string>,
+): string | undefined {
   const given =
     /^AWS4-HMAC-SHA256 Credential=([^/]+)\/(\d{8})\/([^/]+)\/s3\/aws4_request,\s*SignedHeaders=([^,]+),\s*Signature=([0-9a-f]{64})$/.exec(
       headers.authorization ?? "",
     );
   if (given === null) return "no signature";
-  const [, access, day = "", region = "", names = "", signature] = given;
-  if (access !== KEY.access || region !== KEY.region) return `unknown key ${access} of ${region}`;
+  const [, access = "", day = "", region = "", names = "", signature] = given;
+  if (!keys.has(access) || region !== KEY.region) return `unknown key ${access} of ${region}`;
   const hash = createHash("sha256").update(body).digest("hex");
   if (headers["x-amz-content-sha256"] !== hash) return "the body's hash does not fit";
   for (const needed of ["host", "x-amz-content-sha256", "x-amz-date"]) {
