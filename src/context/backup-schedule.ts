@@ -6,6 +6,7 @@ import { installSchedule, planProtection, removeSchedule } from "../lifecycle/ba
 import {
   assertCurrentIdentity,
   describeWeakening,
+  listFormerRecipients,
   type Protection,
   readProtection,
   readSavedProtection,
@@ -13,7 +14,7 @@ import {
 import { withApiRetry, withClusterAccess } from "../lifecycle/infrastructure/cluster-access.ts";
 import { assertNothingUnfinished } from "../lifecycle/infrastructure/ledger/unfinished.ts";
 import { requireApi } from "../lifecycle/upgrade/running-versions.ts";
-import { deriveRecipient } from "../secrets/age.ts";
+import { deriveRecipient, findKeysFor } from "../secrets/age.ts";
 import type { SecretStore } from "../secrets/store.ts";
 import { hasLabServices } from "../spec/lab.ts";
 import { listStorageNodes } from "../spec/workload-nodes.ts";
@@ -109,7 +110,7 @@ async function updateSchedule(
         listStorageNodes(castle).length === 0
           ? undefined
           : await ensureVolumesKey(store, { storage, castle: name }, identity);
-      const recipient = await agreeOnRecipients(run, before, await deriveRecipient(identity));
+      const recipient = await agreeOnRecipients(run, before, identity);
       await withApiRetry(run, () => installSchedule(edited, api, { spec, recipient, access, volumesKey }));
       // The cluster cannot decrypt earlier backups to find out whether they are its own.
       if (verb === "up") await describeBackups(context, access, identity).catch(ignoreFailure);
@@ -153,13 +154,14 @@ async function agreeOnAccess(
 
 /** Only a rotation removes a recipient: this machine may have generated its identity a moment ago. */
 async function agreeOnRecipients(
-  { confirm, report }: CastleRun,
+  { confirm, report, store }: CastleRun,
   before: Protection | undefined,
-  own: string,
+  identity: Secret,
 ): Promise<string> {
-  const { recipient = own, formerRecipients } = before ?? {};
-  assertCurrentIdentity(own, formerRecipients);
-  if (recipient.split(" ").includes(own)) return recipient;
+  const own = await deriveRecipient(identity);
+  const { recipient = own, formerRecipients = [] } = before ?? {};
+  assertCurrentIdentity(own, [...formerRecipients, ...(await listFormerRecipients(store))]);
+  if ((await findKeysFor(identity, recipient.split(" "))).length > 0) return recipient;
   if ((await confirm?.(`let this machine's age identity (${own}) read scheduled backups too`)) === true)
     return `${recipient} ${own}`;
   report({

@@ -28,3 +28,13 @@ export async function decryptAge(encrypted: Uint8Array, identity: Secret): Promi
   const { buffer, byteOffset, byteLength } = await decrypter.decrypt(encrypted);
   return Buffer.from(buffer, byteOffset, byteLength);
 }
+
+/** The keys of the identity that have one of these recipients. */
+export async function findKeysFor(
+  identity: Secret,
+  recipients: readonly string[],
+): Promise<readonly Secret[]> {
+  const keys = splitKeys(identity);
+  const own = await Promise.all(keys.map(deriveRecipient));
+  return keys.filter((_, index) => recipients.includes(own[index] ?? ""));
+}

@@ -35,7 +35,7 @@ async function createRemote(): Promise<GitRemote> {
 
 async function createWithSops() {
   const remote = await createRemote();
-  const cluster = await createCluster(`gitops: { repository: "${remote.url}" }`);
+  const cluster = await createCluster("gitops: {}", {}, remote.url);
   await applyObjects(cluster.api.server.api, [await buildSopsSecret(cluster.openRun().store)]);
   cluster.api.add("gitrepositories/flux-system/flux-system", {
     spec: { url: remote.url, ref: { branch: "main" } },

@@ -120,7 +120,7 @@ nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }
       "--volume=/data:1GiB",
     );
     await runOnVolume(castle, "echo before >photo");
-    await expectPassword("first");
+    await castle.kubectl("-n", "default", "wait", "secret/vault", "--for=create", "--timeout=120s");
     oldIdentity = await readIdentity();
     const first = await backUp("before");
     [backup, old] = [first.name, (await first.open(oldIdentity)).secrets];

@@ -1,11 +1,11 @@
 import { z } from "zod";
 import { runStep } from "../../journal/step.ts";
+import { readSavedProtection } from "../../lifecycle/backup/protection.ts";
 import { readProgress, runPhase, saveProgress } from "../../lifecycle/rotate/progress.ts";
-import { deriveRecipient } from "../../secrets/age.ts";
+import { deriveRecipient, findKeysFor } from "../../secrets/age.ts";
 import { reencryptFile } from "../../secrets/encrypted-file.ts";
 import { addFormerKeys, splitKeys } from "../../secrets/former-keys.ts";
 import { addIdentityKey, findIdentityFile } from "../../secrets/identity.ts";
-import { Secret } from "../../support/secret.ts";
 import { type CastleContext, resolvePaths } from "../context.ts";
 import { listStoreFiles, loadUserIdentity } from "../secret-store.ts";
 import { assertBackupsReady, recordSecrets, updateSchedule } from "./backups.ts";
@@ -19,11 +19,6 @@ const progressShape = z.object({ old: z.array(z.string()), next: z.string() });
 
 function findFile(context: CastleContext): Promise<string> {
   return findIdentityFile(resolvePaths(context).identity, context.env["CASTLE_AGE_IDENTITY"]);
-}
-
-async function findKey(identity: Secret, recipient: string | undefined): Promise<Secret | undefined> {
-  const keys = splitKeys(identity);
-  return keys[(await Promise.all(keys.map(deriveRecipient))).indexOf(recipient ?? "")];
 }
 
 function listNotes(context: CastleContext, file: string): readonly string[] {
@@ -43,7 +38,7 @@ export const ageIdentityRotation: Rotation = {
     const schedule = await assertBackupsReady(context, run, NAME);
     const file = await findFile(context);
     const progress = await readProgress(run.store, NAME, progressShape);
-    const own = [await deriveRecipient(await loadUserIdentity(context)), ...(progress?.old ?? [])];
+    const own = await Promise.all(splitKeys(await loadUserIdentity(context)).map(deriveRecipient));
     const others = schedule?.recipient.split(" ").filter((one) => !own.includes(one)) ?? [];
     return {
       resumes: progress !== undefined,
@@ -66,12 +61,10 @@ export const ageIdentityRotation: Rotation = {
     const file = await findFile(context);
     const identity = await loadUserIdentity(context, store.description);
     const begun = await readProgress(store, NAME, progressShape);
-    // A machine that resumes without the new key replaces that one too.
-    const saved = await findKey(identity, begun?.next);
-    const old =
-      saved && begun
-        ? begun.old
-        : [await deriveRecipient(identity), ...(begun === undefined ? [] : [...begun.old, begun.next])];
+    const [saved] = await findKeysFor(identity, begun === undefined ? [] : [begun.next]);
+    const readers = (await readSavedProtection(store))?.recipient.split(" ") ?? [];
+    // A machine that resumes without the new key starts again.
+    const old = saved && begun ? begun.old : [await deriveRecipient(identity), ...readers];
     const { key, detail: next } = await runStep(
       report,
       { id: "new-key", title: `New key in ${file}` },
@@ -87,12 +80,7 @@ export const ageIdentityRotation: Rotation = {
     await runPhase(report, "secrets", "Secrets encrypted for the new key", async () => {
       for (const path of listStoreFiles(context))
         await reencryptFile(path, await loadUserIdentity(context), key);
-      const former = await Promise.all(old.map((recipient) => findKey(identity, recipient)));
-      await addFormerKeys(
-        store,
-        "former-age-identities",
-        former.filter((one) => one !== undefined),
-      );
+      await addFormerKeys(store, "former-age-identities", await findKeysFor(identity, old));
     });
     await updateSchedule(context, run, { recipient: next });
     await recordSecrets(context, run, ["former-age-identities", "backup-settings", "backup-credentials"]);
