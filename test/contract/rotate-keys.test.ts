@@ -144,7 +144,8 @@ describe("the rotation of the age identity", { timeout: 120_000 }, () => {
       },
     );
     const [old, open] = [await cluster.readKey(), await cluster.backUp()];
-    await cluster.rotate("age-identity").finally(() => server.close());
+    await cluster.rotate("age-identity");
+    await server.close();
     await expect(readStoreWith(cluster, old)).rejects.toMatchObject({ code: "secrets/unreadable" });
     expect((await open(await cluster.readKey())).manifest.castle).toBe("fort");
     const before = await cluster.readIdentityFile();
@@ -191,24 +192,24 @@ describe("the rotation of the S3 key", { timeout: 120_000 }, () => {
   });
 });
 
-describe("the rotation of the volume backup key", { timeout: 300_000 }, () => {
-  async function createRepository() {
-    const cluster = await createCluster(STORAGE);
-    const place = { storage: openBackupStorage(cluster.context), castle: "fort" };
-    const ensureKey = async (where = place) =>
-      ensureVolumesKey(cluster.openRun().store, where, await cluster.readKey());
-    const restic = async (key: Secret, ...args: string[]) =>
-      (
-        await run("restic", [...args, "--no-cache"], {
-          env: resticEnvironment({ ...place, key }),
-          input: "spare",
-          accept: [12],
-        })
-      ).exitCode;
-    await restic(await ensureKey(), "init");
-    return { ...cluster, place, ensureKey, restic };
-  }
+async function createRepository() {
+  const cluster = await createCluster(STORAGE);
+  const place = { storage: openBackupStorage(cluster.context), castle: "fort" };
+  const ensureKey = async (where = place) =>
+    ensureVolumesKey(cluster.openRun().store, where, await cluster.readKey());
+  const restic = async (key: Secret, ...args: string[]) =>
+    (
+      await run("restic", [...args, "--no-cache"], {
+        env: resticEnvironment({ ...place, key }),
+        input: "spare",
+        accept: [12],
+      })
+    ).exitCode;
+  await restic(await ensureKey(), "init");
+  return { ...cluster, place, ensureKey, restic };
+}
 
+describe("the rotation of the volume backup key", { timeout: 300_000 }, () => {
   it("resumes after a kill at any moment, and an earlier backup opens the repository throughout", async () => {
     const cluster = await createRepository();
     const open = await cluster.backUp();

@@ -19,7 +19,7 @@ type Login = Readonly<Record<string, string>>;
 
 /** The entries of a Secret that hold the credential itself. */
 const PRIVATE_ENTRIES = ["password", "identity"];
-const LOGIN_ENTRIES = [...PRIVATE_ENTRIES, "username", "identity.pub"];
+const LOGIN_ENTRIES = new Set([...PRIVATE_ENTRIES, "username", "identity.pub"]);
 
 interface LoginChange {
   readonly url: string;
@@ -67,7 +67,7 @@ export async function switchFluxLogin(
       await patchSecret(
         run,
         secret,
-        Object.entries(next).filter(([name]) => LOGIN_ENTRIES.includes(name)),
+        Object.entries(next).filter(([name]) => LOGIN_ENTRIES.has(name)),
       );
       switched.push(...sources);
     } else if (isOld)

@@ -120,6 +120,10 @@ export async function fetchBranch(
   );
 }
 
+function isUntried(one: Kustomization): boolean {
+  return isWaitingForDependency(one) || NO_ARTIFACT.test(assessAttempt(one).words);
+}
+
 /** Makes Flux run these Kustomizations now. @returns the IDs of those that cannot decrypt, and of those that did not try */
 export async function tryDecryption(run: FluxRun, all: readonly Kustomization[]) {
   const tried = await reconcileAll(
@@ -127,8 +131,6 @@ export async function tryDecryption(run: FluxRun, all: readonly Kustomization[])
     Kustomizations,
     all.filter(({ spec }) => !spec.suspend),
   );
-  const isUntried = (one: Kustomization) =>
-    isWaitingForDependency(one) || NO_ARTIFACT.test(assessAttempt(one).words);
   return {
     failed: tried
       .filter(
