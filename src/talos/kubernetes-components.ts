@@ -34,25 +34,10 @@ export async function readComponentConfig(
 }
 
 /** One per node, with the id `kubelet`. */
-export const kubeletSpecs: Kind<{ image: string; args: string[] }> = {
+export const kubeletSpecs: Kind<{ image: string }> = {
   namespace: "k8s",
   type: "KubeletSpecs.kubernetes.talos.dev",
-  spec: z.object({
-    image: z.string(),
-    args: z
-      .array(z.string())
-      .nullish()
-      .transform((args) => args ?? []),
-  }),
-};
-
-/** The pods that the kubelet runs without an API server; the id is the component's name. */
-export const staticPods: Kind<{ spec: { containers: { command?: string[] | undefined }[] } }> = {
-  namespace: "k8s",
-  type: "StaticPods.kubernetes.talos.dev",
-  spec: z.object({
-    spec: z.object({ containers: z.array(z.object({ command: z.array(z.string()).optional() })) }),
-  }),
+  spec: imageSpec,
 };
 
 /** The objects that Talos creates in the cluster: kube-proxy, CoreDNS, flannel, access rules and a Secret. */
