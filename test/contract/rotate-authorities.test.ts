@@ -3,6 +3,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { CastleError } from "../../src/errors/castle-error.ts";
 import {
   PHASES,
   type CaRotation,
@@ -62,6 +63,7 @@ class Simulation {
   readonly secrets: Map<string, Secret>;
   readonly configs: Map<string, string>;
   readonly events: string[] = [];
+  lost: string | undefined;
   readonly #first: CaRotation;
   #left = Infinity;
 
@@ -109,7 +111,10 @@ class Simulation {
 
   readonly #cluster: CaCluster = {
     roles: ["controlplane", "worker"],
-    readConfig: ({ name }) => Promise.resolve(this.configs.get(name) ?? ""),
+    readConfig: ({ name }) =>
+      name === this.lost
+        ? Promise.reject(new CastleError("talos/unreachable", { message: `${name} does not respond` }))
+        : Promise.resolve(this.configs.get(name) ?? ""),
     changeNode: ({ name }, { phase }, config) => {
       if (config === undefined) return Promise.resolve();
       this.#write(`${phase} ${name}`);
@@ -205,6 +210,21 @@ describe.skipIf(talosctl === undefined)("the rotation of a CA", () => {
         expect(cluster.events.lastIndexOf("clients")).toBeLessThan(
           cluster.events.indexOf("drop fortress-cp-1"),
         );
+      }
+    });
+
+    it("completes only the current phase on the other nodes while one is lost", async () => {
+      const whole = simulate();
+      await whole.rotate();
+      for (const phase of PHASES) {
+        const cluster = simulate();
+        await cluster.rotate(whole.events.indexOf(`${phase} fortress-cp-2`));
+        cluster.lost = "fortress-w-1";
+        await expect(cluster.rotate()).rejects.toMatchObject({
+          hint: expect.stringContaining("castle replace fortress-w-1"),
+        });
+        expect(cluster.events.at(-1)).toBe(`${phase} fortress-cp-2`);
+        expectAccess(cluster);
       }
     });
 

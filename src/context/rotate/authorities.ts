@@ -52,11 +52,11 @@ const STEPS: Readonly<Record<AuthorityName, Record<Phase, readonly string[]>>> =
   },
   kubernetes: {
     trust: ["make every node trust the new CA"],
-    issue: ["give the API servers certificates from it"],
-    drop: [
+    issue: [
+      "give the API servers certificates from it",
       "restart the pods of Kubernetes and the platform that use the API",
-      "make every node refuse the old CA, and with it every kubeconfig so far",
     ],
+    drop: ["make every node refuse the old CA, and with it every kubeconfig so far"],
   },
 };
 

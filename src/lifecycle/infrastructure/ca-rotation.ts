@@ -7,6 +7,8 @@ import {
   AUTHORITY_NAMES,
   AUTHORITY_TITLES,
   type AuthorityName,
+  listTrusted,
+  outdatedError,
   setTrust,
 } from "../../talos/authorities.ts";
 import { issueCredentials } from "../../talos/client-certificate.ts";
@@ -63,6 +65,22 @@ export async function assertNoCaRotation(run: Pick<CastleRun, "store">): Promise
     message: `The rotation of the ${AUTHORITY_TITLES[rotation.name]} CA has not finished`,
     hint: `castle rotate ${rotation.name}-ca`,
   });
+}
+
+/**
+ * @returns the position in `PHASES`; -1 for a node that does not know the new CA
+ * @throws CastleError talos/secrets-outdated
+ */
+export function findPhaseIndex(config: string, { name, old, next }: CaRotation): number {
+  const [issuing, ...accepted] = listTrusted(config, name);
+  if (issuing === next.certificate)
+    return PHASES.indexOf(accepted.includes(old.certificate) ? "issue" : "drop");
+  if (issuing !== old.certificate) throw outdatedError(name);
+  return accepted.includes(next.certificate) ? PHASES.indexOf("trust") : -1;
+}
+
+export function isInPhase(config: string, rotation: CaRotation): boolean {
+  return PHASES[findPhaseIndex(config, rotation)] === rotation.phase;
 }
 
 /** A machine configuration with the CAs of the rotation's phase. */

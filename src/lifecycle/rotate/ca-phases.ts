@@ -1,22 +1,19 @@
 import { CastleError } from "../../errors/castle-error.ts";
+import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import { withClientCertificate } from "../../kubernetes/kubeconfig.ts";
 import { formerName, type SecretName, type SecretValues } from "../../secrets/store.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { Secret } from "../../support/secret.ts";
-import {
-  type AuthorityName,
-  listTrusted,
-  outdatedError,
-  readAuthority,
-  replaceAuthority,
-} from "../../talos/authorities.ts";
+import { type AuthorityName, readAuthority, replaceAuthority } from "../../talos/authorities.ts";
 import { type Credentials, replaceCredentials } from "../../talos/talosconfig.ts";
 import type { CastleRun } from "../castle-run.ts";
 import {
   applyPhase,
   type CaRotation,
+  findPhaseIndex,
   formatCaRotation,
+  isInPhase,
   issueAdmin,
   issuePhaseAdmin,
   type Phase,
@@ -51,20 +48,25 @@ const TITLES: Readonly<Record<Phase, string>> = {
 /**
  * The procedure of `talosctl rotate-ca`. Each phase is saved before the first node gets it, with a credential that
  * works before and after it.
- * @throws CastleError talos/secrets-outdated
+ * If a node is lost halfway, the others complete the current phase, in which it can be replaced.
+ * @throws CastleError talos/secrets-outdated, talos/unreachable
  */
 export async function runPhases(run: PhaseRun, cluster: CaCluster, recorded: CaRotation): Promise<void> {
-  const configs = await Promise.all(run.castle.nodes.map((node) => cluster.readConfig(node)));
+  const { configs, failures } = await readConfigs(run, (node) => cluster.readConfig(node));
   // Another computer may have got further than this one's copy of the secrets says.
-  const reached = Math.max(...configs.map((config) => findPhaseIndex(config, recorded)));
-  for (const phase of PHASES.slice(Math.max(reached, PHASES.indexOf(recorded.phase)))) {
+  const reached = [...configs.values()].map((config) => findPhaseIndex(config, recorded));
+  for (const phase of PHASES.slice(Math.max(...reached, PHASES.indexOf(recorded.phase)))) {
     const rotation = { ...recorded, phase };
-    await savePhase(run, cluster, rotation);
-    if (phase === "drop" && PHASES[reached] !== "drop") await cluster.moveClients(rotation);
+    // Separate writes, because a remote store writes one secret at a time, in its own order.
+    await saveDurably(run, { "ca-rotation": formatCaRotation(rotation) });
+    await saveAdmin(run, cluster, rotation.name, issuePhaseAdmin(rotation, run.now()));
     await runStep(run.report, { id: `ca-${phase}`, title: TITLES[phase] }, async () => {
-      await changeNodes(run, cluster, rotation);
+      await changeNodes(run, cluster, rotation, [...configs.keys()]);
+      if (failures[0] !== undefined) throw failures[0];
       return undefined;
     });
+    if (phase !== "trust") await replaceBundle(run, rotation);
+    if (phase === "issue") await cluster.moveClients(rotation);
   }
   const { name, next } = recorded;
   await cluster.finish({ ...recorded, phase: "drop" });
@@ -72,22 +74,39 @@ export async function runPhases(run: PhaseRun, cluster: CaCluster, recorded: CaR
   await saveDurably(run, { "ca-rotation": formatCaRotation(undefined) });
 }
 
-/** @returns -1 for a node that does not know the new CA */
-function findPhaseIndex(config: string, { name, old, next }: CaRotation): number {
-  const [issuing, ...accepted] = listTrusted(config, name);
-  if (issuing === next.certificate)
-    return PHASES.indexOf(accepted.includes(old.certificate) ? "issue" : "drop");
-  if (issuing !== old.certificate) throw outdatedError(name);
-  return accepted.includes(next.certificate) ? PHASES.indexOf("trust") : -1;
+/** The configurations of the nodes that respond, and for each of the others an error that says what to do. */
+export async function readConfigs(
+  { castle }: Pick<CastleRun, "castle">,
+  read: (node: CastleNode) => Promise<string>,
+): Promise<{ readonly configs: ReadonlyMap<CastleNode, string>; readonly failures: readonly CastleError[] }> {
+  const results = await Promise.all(
+    castle.nodes.map(
+      async (node) =>
+        [node, await read(node).catch((error: unknown) => explainSilence(error, node))] as const,
+    ),
+  );
+  return {
+    configs: new Map(
+      results.flatMap(([node, result]) => (typeof result === "string" ? [[node, result]] : [])),
+    ),
+    failures: results.flatMap(([, result]) => (typeof result === "string" ? [] : [result])),
+  };
 }
 
-/** Separate writes, because a remote store writes one secret at a time, in its own order. */
-async function savePhase(run: PhaseRun, cluster: CaCluster, rotation: CaRotation): Promise<void> {
-  const { name, phase, next } = rotation;
-  await saveDurably(run, { "ca-rotation": formatCaRotation(rotation) });
-  await saveAdmin(run, cluster, name, issuePhaseAdmin(rotation, run.now()));
+function explainSilence(error: unknown, node: CastleNode): CastleError {
+  if (!isFailure(error)) throw error;
+  if (error.code !== "talos/unreachable") return error;
+  return new CastleError(error.code, {
+    message: `A rotation needs every node, but ${error.message}`,
+    hint: `castle start switches it on; if it is lost, castle replace ${node.name} recreates it with an empty system disk`,
+    cause: error,
+    details: error.details,
+  });
+}
+
+async function replaceBundle(run: PhaseRun, { name, next }: CaRotation): Promise<void> {
   const bundle = await requireSecret(run, "talos-secrets");
-  if (phase !== "drop" || readAuthority(bundle, name).certificate === next.certificate) return;
+  if (readAuthority(bundle, name).certificate === next.certificate) return;
   await saveDurably(run, {
     [formerName(bundle)]: bundle,
     "talos-secrets": replaceAuthority(bundle, name, next),
@@ -133,17 +152,18 @@ export async function requireSecret(
  * others restart theirs, and their kubelets are not left with certificates that it has begun to refuse.
  */
 async function changeNodes(
-  { castle, report }: PhaseRun,
+  { report }: PhaseRun,
   cluster: CaCluster,
   rotation: CaRotation,
+  responding: readonly CastleNode[],
 ): Promise<void> {
   const change = async (node: CastleNode) => {
     const active = await cluster.readConfig(node);
-    const isDue = PHASES[findPhaseIndex(active, rotation)] !== rotation.phase;
+    const isDue = !isInPhase(active, rotation);
     await cluster.changeNode(node, rotation, isDue ? applyPhase(active, rotation) : undefined);
   };
   for (const role of cluster.roles) {
-    const nodes = castle.nodes.filter((node) => node.role === role);
+    const nodes = responding.filter((node) => node.role === role);
     for (const batch of [nodes.slice(0, 1), nodes.slice(1)].filter(({ length }) => length > 0)) {
       report({
         type: "progress",

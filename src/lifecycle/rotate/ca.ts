@@ -1,9 +1,9 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { ignoreSilentApi, isFailure } from "../../errors/failure.ts";
+import { ignoreSilentApi } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import { type Node, Nodes } from "../../kubernetes/model/core.ts";
 import { isReady } from "../../kubernetes/model/meta.ts";
-import type { Castle, CastleNode } from "../../spec/castle.ts";
+import type { Castle } from "../../spec/castle.ts";
 import { Secret } from "../../support/secret.ts";
 import {
   assertAuthoritiesCurrent,
@@ -16,7 +16,7 @@ import {
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { type CastleConfigs, configContract, renderConfigs } from "../../talos/config.ts";
 import { generateSecrets } from "../../talos/secrets.ts";
-import { type Credentials, readCredentials } from "../../talos/talosconfig.ts";
+import { readCredentials } from "../../talos/talosconfig.ts";
 import { list } from "../../kubernetes/model/read.ts";
 import type { Talosctl } from "../../talos/talosctl.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -25,31 +25,25 @@ import { withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { assertNothingUnfinished } from "../infrastructure/ledger/unfinished.ts";
 import { renderIdentity } from "../up/identity.ts";
 import { readNodeConfig } from "./ca-nodes.ts";
-import { type CaCluster, requireSecret, runPhases } from "./ca-phases.ts";
+import { readConfigs, requireSecret, runPhases } from "./ca-phases.ts";
 import { openKubernetesCluster } from "./kubernetes-ca.ts";
 import { openTalosCluster } from "./talos-ca.ts";
 
 /**
- * Checks that every node can take part, without changing anything.
+ * Checks that every node can take part in a new rotation, without changing anything.
  * @returns the rotation to resume, if there is one
  * @throws CastleError lifecycle/unfinished, lifecycle/foreign-node, talos/…, kubernetes/…
  */
 export async function checkCaRotation(run: CastleRun, name: AuthorityName): Promise<CaRotation | undefined> {
   const pending = await readCaRotation(run);
   if (pending?.name !== name) await assertNoCaRotation(run);
-  const talos = readCredentials(await requireSecret(run, "talosconfig"));
-  const cluster = pending && openCluster(run, pending, talos, () => Promise.resolve());
-  const configs = await Promise.all(
-    run.castle.nodes.map((node) =>
-      (cluster?.readConfig(node) ?? readNodeConfig(run, node, [talos])).catch((error: unknown) => {
-        throw explainSilence(error, node);
-      }),
-    ),
-  );
   if (pending !== undefined) return pending;
+  const talos = readCredentials(await requireSecret(run, "talosconfig"));
+  const { configs, failures } = await readConfigs(run, (node) => readNodeConfig(run, node, [talos]));
+  if (failures[0] !== undefined) throw failures[0];
   await assertNothingUnfinished(run);
   const [wanted] = (await renderWith(run, await requireSecret(run, "talos-secrets"))).values();
-  for (const active of configs) assertAuthoritiesCurrent(active, wanted);
+  for (const active of configs.values()) assertAuthoritiesCurrent(active, wanted);
   await withClusterAccess(run, async ({ api }) => {
     const nodes = api && list(api, Nodes, { signal: run.signal });
     // The Talos CA can be rotated while Kubernetes is down.
@@ -58,16 +52,6 @@ export async function checkCaRotation(run: CastleRun, name: AuthorityName): Prom
     if (name === "kubernetes") assertNodesReady(run.castle, found ?? []);
   });
   return undefined;
-}
-
-function explainSilence(error: unknown, node: CastleNode): unknown {
-  if (!isFailure(error) || error.code !== "talos/unreachable") return error;
-  return new CastleError(error.code, {
-    message: `A rotation needs every node, but ${error.message}`,
-    hint: `castle start switches it on; if it is lost, castle replace ${node.name} recreates it with an empty system disk`,
-    cause: error,
-    details: error.details,
-  });
 }
 
 function assertNodesListed(castle: Castle, nodes: readonly Node[]): void {
@@ -101,32 +85,19 @@ export async function rotateCa(
 ): Promise<void> {
   // An offline store's local copy may not know of a rotation.
   await run.store.sync();
-  const { rotation } = await runStep(
-    run.report,
-    { id: "ca-check", title: "All nodes reachable" },
-    async () => {
-      const pending = await checkCaRotation(run, name);
-      return {
-        rotation: pending ?? (await createRotation(run, name)),
-        ...(pending && { detail: "resuming" }),
-      };
-    },
-  );
+  const { rotation } = await runStep(run.report, { id: "ca-check", title: "Preflight checks" }, async () => {
+    const pending = await checkCaRotation(run, name);
+    return {
+      rotation: pending ?? (await createRotation(run, name)),
+      ...(pending && { detail: "resuming" }),
+    };
+  });
   const talos = readCredentials(await requireSecret(run, "talosconfig"));
-  await runPhases(run, openCluster(run, rotation, talos, updateSchedule), rotation);
+  const cluster =
+    name === "talos" ? openTalosCluster(run, rotation, updateSchedule) : openKubernetesCluster(run, talos);
+  await runPhases(run, cluster, rotation);
   // The machine configurations in the cluster's home contain the old CA.
   await renderIdentity(run);
-}
-
-function openCluster(
-  run: CastleRun,
-  rotation: CaRotation,
-  talos: Credentials,
-  updateSchedule: () => Promise<void>,
-): CaCluster {
-  return rotation.name === "talos"
-    ? openTalosCluster(run, rotation, updateSchedule)
-    : openKubernetesCluster(run, talos);
 }
 
 /** @throws CastleError talos/render-failed if the next `up` would bring the old CA back */

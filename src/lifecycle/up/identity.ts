@@ -9,7 +9,9 @@ import { type Credentials, readCredentials, replaceCredentials } from "../../tal
 import type { CastleRun } from "../castle-run.ts";
 import {
   applyPhase,
+  assertNoCaRotation,
   type CaRotation,
+  isInPhase,
   issuePhaseAdmin,
   readCaRotation,
 } from "../infrastructure/ca-rotation.ts";
@@ -39,12 +41,16 @@ export interface IdentityRun
 
 /**
  * `renderIdentity` for an operation that gives the configurations to nodes.
- * @throws CastleError talos/secrets-outdated
+ * @throws CastleError talos/secrets-outdated, lifecycle/unfinished
  */
 export async function ensureIdentity(run: IdentityRun): Promise<CastleIdentity> {
   const [identity, running] = await Promise.all([renderIdentity(run), readRunningConfigs(run)]);
   const [wanted] = identity.configs.nodes.values();
   for (const active of running) assertAuthoritiesCurrent(active, wanted);
+  // The control planes sign a new node's certificates, and only the rotation changes their CAs in a safe order.
+  const rotation = await readCaRotation(run);
+  if (rotation !== undefined && !running.every((active) => isInPhase(active, rotation)))
+    await assertNoCaRotation(run);
   return identity;
 }
 
