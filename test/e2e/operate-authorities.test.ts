@@ -12,11 +12,12 @@ import { CastleCommand, EVENTUALLY } from "./castle-command.ts";
 import { bootsOf, nodesOf } from "./cluster.ts";
 import { stopAfterFailure } from "./one-castle.ts";
 import { fetchPage } from "./page-visit.ts";
+import type { ProbeSummary } from "../fixtures/open-loop/open-loop.ts";
 
 const NAME = "t-ca";
 const SECRETS = `${NAME}.secrets.age`;
 const SPEC = `nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }
-backup: { to: s3://backups/ca, schedule: "0 3 1 7 *" }
+backup: { to: s3://backups/ca, schedule: "0 3 * * *" }
 `;
 
 const copySecrets = (from: CastleCommand, to: CastleCommand) =>
@@ -31,6 +32,7 @@ describe.skipIf(!canRunLab)("credentials for others, and the rotation of both CA
   let blog: BlogCastle;
   let s3: S3Server;
   let backup: string;
+  let visits: ProbeSummary | undefined;
   let before: Awaited<ReturnType<typeof listRunning>>;
 
   const locate = (name: string) => join(castle.folder, name);
@@ -77,16 +79,12 @@ describe.skipIf(!canRunLab)("credentials for others, and the rotation of both CA
   async function expectTalosRefuses(file: string): Promise<void> {
     await trustCurrent(file, "talosconfig", /\bca: \S+/);
     for (const { address } of await nodesOf(castle))
-      expect(await talosctl(file, "-n", address, "version")).toMatch(
-        /^failed.*(?:tls:|broken pipe|reset by peer)/s,
-      );
+      expect(await talosctl(file, "-n", address, "version")).toMatch(/^failed.*(?:tls:|Unavailable)/s);
   }
 
   async function expectKubernetesRefuses(file: string): Promise<void> {
     await trustCurrent(file, "kubeconfig", /certificate-authority-data: \S+/);
-    expect(await kubectl(file, "--token=none", "get", "--raw=/api")).toMatch(
-      /^failed.*(?:Unauthorized|logged in)/s,
-    );
+    expect(await kubectl(file, "get", "--raw=/api")).toMatch(/^failed.*(?:Unauthorized|logged in)/s);
     const delegated = await readSystemConfig("extension-apiserver-authentication", "client-ca-file");
     expect(delegated.trim()).toBe((await readSystemConfig("kube-root-ca.crt", String.raw`ca\.crt`)).trim());
   }
@@ -182,14 +180,14 @@ describe.skipIf(!canRunLab)("credentials for others, and the rotation of both CA
         .toMatch(/^failed.*logged in/s);
     });
 
-    it("a killed rotation of the Kubernetes CA resumes, while the site keeps answering", async () => {
+    it("a killed rotation of the Kubernetes CA resumes, restarts no site, and names the API clients of the user", async () => {
       const image = await castle.kubectl(
         "-n",
         "site-blog",
         "get",
         "deployment/web",
         "-o",
-        "jsonpath={..image}",
+        "jsonpath={..containers[0].image}",
       );
       await castle.kubectl("create", "deployment", "operator", `--image=${image}`);
       await castle.kubectl(
@@ -203,7 +201,7 @@ describe.skipIf(!canRunLab)("credentials for others, and the rotation of both CA
       await killRotation("kubernetes-ca", 10_000);
       expect(await readError(castle, "up")).toMatchObject({ hint: "castle rotate kubernetes-ca" });
       const { stdout, stderr, exitCode } = await castle.try("rotate", "kubernetes-ca", "--yes");
-      const visits = await stop();
+      visits = await stop();
       console.log(stderr, stdout, { ...visits, answers: visits.answers.length });
       expect(exitCode).toBe(0);
       expect(stdout).toContain("-n default rollout restart deployment/operator");
@@ -252,5 +250,9 @@ describe.skipIf(!canRunLab)("credentials for others, and the rotation of both CA
         });
       expect(await readFile(locate(SECRETS), "utf8")).toBe(saved);
     });
+  });
+
+  it("the site has answered every request during the rotation of the Kubernetes CA", () => {
+    expect(visits?.failures).toEqual({});
   });
 });
