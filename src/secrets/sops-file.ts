@@ -56,7 +56,9 @@ export async function rotateSopsFile(
     remove.join(","),
     ...(add.length === 0 ? [] : ["--add-age", add.join(",")]),
   ];
-  const result = await runSops(context, file, args);
+  // A formatter may have removed these quotes, which sops needs and Flux does not.
+  const text = file.text.replaceAll(/^(\s+lastmodified: )(\d\S+)/gm, '$1"$2"');
+  const result = await runSops(context, { ...file, text }, args);
   return result instanceof Secret ? result.reveal() : result;
 }
 

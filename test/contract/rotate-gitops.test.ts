@@ -16,6 +16,7 @@ import { addOwnKeys } from "../../src/secrets/own-keys.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { GitRemote } from "../fixtures/git-remote.ts";
 import { createCluster } from "../fixtures/rotating-cluster.ts";
+import { sopsFile } from "../fixtures/sops-file.ts";
 
 const SECRET = "apiVersion: v1\nkind: Secret\nmetadata:\n    name: a\nstringData:\n    password: horse";
 const FILES = {
@@ -104,6 +105,17 @@ describe("the rotation of the SOPS key", { timeout: 120_000 }, () => {
       await deriveRecipient(await cluster.read("sops-age-key")),
     );
     expect(await cluster.remote.commits()).toBe(3);
+  });
+
+  it("re-encrypts a file that Flux accepts after an edit of its plain fields and quotes", async () => {
+    const cluster = await createWithSops();
+    const secret = { namespace: "a", name: "one", stringData: { password: "horse" } };
+    const file = await sopsFile(secret, await deriveRecipient(cluster.key), new Date());
+    await cluster.remote.commit({
+      "a.yaml": file.replace("name: one", "name: two").replace(/lastmodified: "(.*)"/, "lastmodified: $1"),
+    });
+    await cluster.rotate("sops-key");
+    expect(await cluster.decrypt("a.yaml")).toMatch(/name: two[^]*password: horse/);
   });
 
   it("replaces the user's key only with CASTLE_SOPS_AGE_KEY, also in the Secret of their own Flux", async () => {

@@ -137,7 +137,7 @@ export const rebuildCommand = buildCommand({
   docs: {
     brief: "Wipe all nodes and recreate the cluster (reset, then up)",
     fullDescription:
-      "Wipes every node and recreates the cluster with the secrets and certificates from its store. --new-identity creates new secrets and keeps the old ones in the store under another name: every existing kubeconfig and talosconfig stops working. Data in etcd and on the system disks is lost. The data disks keep their volumes, and everything in Git is restored.",
+      "Wipes every node and recreates the cluster with the secrets and certificates from its store. --new-identity creates new secrets and keeps the old ones in the store under another name: every existing kubeconfig and talosconfig stops working. Data in etcd and on the system disks is lost. The data disks keep their volumes, and everything in Git is restored. To replace a certificate authority without a wipe, use castle rotate.",
   },
   parameters: {
     flags: {
