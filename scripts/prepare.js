@@ -4,7 +4,7 @@
 // build tools, and links the clone into the folder that npm is still filling.
 const { env } = process;
 
-if (env._PACOTE_NO_PREPARE_ !== undefined && env.npm_config_global === "true") {
+if ("_PACOTE_NO_PREPARE_" in env && env.npm_config_global === "true") {
   console.error(
     "npm cannot build a package from a Git URL with --global. Pack it first:\n" +
       "  npm pack GIT_URL && npm install --global ./ephemeral-castle-*.tgz",

@@ -48,6 +48,7 @@ const folder = await mkdtemp(join(tmpdir(), "castle-package-"));
 const [checkout, unpacked] = [join(folder, "checkout"), join(folder, "package")];
 const castle = (...args: string[]) => run(join(unpacked, "bin/castle.js"), args, { cwd: folder });
 const git = (...args: string[]) => run("git", args, { cwd: checkout });
+const readBuilt = (root: string, file: string) => readFileSync(join(root, "dist", file));
 let sources: readonly string[];
 
 function listFiles(root: string): readonly string[] {
@@ -118,9 +119,8 @@ test("castle --version names the commit that was packed", async () => {
 test("a build outside Git differs only in the commit, so that a new commit restarts nothing", async () => {
   await rm(join(checkout, ".git"), { recursive: true });
   await run("node", ["scripts/bundle.js"], { cwd: checkout });
-  const read = (root: string, file: string) => readFileSync(join(root, "dist", file));
   const changed = listFiles(join(unpacked, "dist")).filter(
-    (file) => !read(unpacked, file).equals(read(checkout, file)),
+    (file) => !readBuilt(unpacked, file).equals(readBuilt(checkout, file)),
   );
   expect(changed).toEqual(["commit.txt"]);
   const { stdout } = await run("node", ["bin/castle.js", "--version"], { cwd: checkout });
