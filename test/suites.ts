@@ -258,7 +258,7 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "monitoring",
-    tests: ["test/contract/monitoring-rules"],
+    tests: ["test/contract/{grafana-dashboards,monitoring-rules}"],
     covers: ["{src/platform,parts}/monitoring/**"],
     parts: ["promtool"],
   },

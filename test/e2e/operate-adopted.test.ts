@@ -5,6 +5,7 @@ import { deployPhotos, PHOTOS_FILE } from "./adopt/photos.ts";
 import { CastleCommand } from "./castle-command.ts";
 import { stopAfterFailure } from "./one-castle.ts";
 import { expectError } from "./volumes/database.ts";
+import { documents } from "../../src/cli/documents.ts";
 
 const [OAK, , ASH] = MACHINES;
 
@@ -48,8 +49,10 @@ describe.skipIf(!canRunLab)("an adopted cluster with two control planes and a Fl
 
   it("keeps its data through a reboot, a stop, and a start", async () => {
     await castle.run("reboot", ASH.name);
-    await castle.run("stop", "--yes");
-    await castle.run("start");
+    const { nodes } = await castle.ask(documents.CastleStopped, "stop", "--yes");
+    expect(nodes.map(({ outcome }) => outcome)).toEqual(MACHINES.map(() => "shut down"));
+    expect((await castle.ask(documents.CastleStarted, "start")).warnings).toEqual([]);
+    console.log(castle.outputs.slice(-6).join("\n"));
     await expectIntact();
   });
 

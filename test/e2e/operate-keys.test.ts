@@ -39,7 +39,8 @@ describe.skipIf(!canRunLab)("castle rotate, killed once for each key", () => {
     castle.kubectl(
       "get",
       "pods",
-      "-n", "notes",
+      "-n",
+      "notes",
       "-o",
       "jsonpath={range .items[*]}{.metadata.name} {.status.containerStatuses[*].state.running.startedAt}{'\\n'}{end}",
     );

@@ -62,7 +62,8 @@ export class ResourceProgress {
       case "refresh_complete":
         return this.#finish(stepId("refresh", message.hook.resource.addr));
       case "diagnostic":
-        if (message.diagnostic.severity !== "warning" || EXPECTED_WARNINGS.test(oneLine(message.diagnostic))) return;
+        if (message.diagnostic.severity !== "warning" || EXPECTED_WARNINGS.test(oneLine(message.diagnostic)))
+          return;
         return this.#report({ type: "warning", message: oneLine(message.diagnostic) });
       case "planned_change":
         return;

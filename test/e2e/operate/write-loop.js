@@ -10,7 +10,8 @@ lines.once("line", (line) => {
   const timer = setInterval(() => {
     const name = `${prefix}-${(count += 1)}`;
     const at = Date.now();
-    const print = (outcome) => process.stdout.write(`${JSON.stringify({ name, at, end: Date.now(), outcome })}\n`);
+    const print = (outcome) =>
+      process.stdout.write(`${JSON.stringify({ name, at, end: Date.now(), outcome })}\n`);
     const options = { ...tls, method: "POST", agent: false, signal: AbortSignal.timeout(15_000) };
     request(`${server}/api/v1/namespaces/default/configmaps`, options, (response) => {
       response.on("error", () => undefined).resume();
