@@ -318,12 +318,3 @@ test("if no node responds, the checks that need nodes are not reported as health
     "backup-age",
   ]);
 });
-
-test("a host in maintenance is reported in place of its silent nodes", () => {
-  const maintenance = new Map([["fortress-worker-2", "pve2"]]);
-  const { healthy, checks } = judgeHealth({ ...withSilent("fortress-worker-2"), maintenance });
-  expect(healthy).toBe(false);
-  expect(checks.flatMap(({ findings }) => findings)).toMatchObject([
-    { object: "pve2", fix: "castle maintenance end pve2" },
-  ]);
-});

@@ -11,7 +11,7 @@ import { fakeCastles, respondWith } from "../fixtures/talos/fake-castle.ts";
 import { HealthyNodes } from "../fixtures/talos/healthy-nodes.ts";
 import { record, TestLab } from "./hypervisor/lab.ts";
 import { testCastle } from "./infra-castle.ts";
-import type { handleUnaryCall } from "@grpc/grpc-js";
+import { type handleUnaryCall, status } from "@grpc/grpc-js";
 import { setTimeout as delay } from "node:timers/promises";
 
 const castle = testCastle();
@@ -45,7 +45,9 @@ async function prepare({ nodes = castle.nodes, objects, hasHypervisor = true }: 
     const { machine, resources } = healthy.answersOf(node);
     const Shutdown = respondWith(() => ({ actorId: String(asked.push(node.name)) }));
     const Get: handleUnaryCall<unknown, unknown> = (call, reply) =>
-      asked.includes(node.name) ? reply({ code: 14 }) : (resources?.["Get"] as typeof Get)(call, reply);
+      asked.includes(node.name)
+        ? reply({ code: status.UNAVAILABLE })
+        : Reflect.apply(known(resources?.["Get"]), undefined, [call, reply]);
     return { machine: { ...machine, Shutdown }, resources: { ...resources, Get } };
   }, edited);
   const kubernetes = await StubApi.open((_, path) =>
@@ -81,6 +83,19 @@ const readOptions = async ({ host, vmid }: CastleNode) =>
 const annotate = (name: string, host: string) => ({
   metadata: { name, annotations: { "castle.dev/maintenance": host } },
 });
+
+const pod = (name: string, spec: object, kind = "StatefulSet") => ({
+  metadata: {
+    name: `${name}-0`,
+    namespace: "home",
+    ownerReferences: kind === "" ? [] : [{ kind, name, controller: true }],
+  },
+  spec: { nodeName: "fortress-worker-1", ...spec },
+});
+const claim = (claimName: string) => ({
+  volumes: [{ name: "data", persistentVolumeClaim: { claimName } }],
+});
+const clock = (phase: string) => ({ applications: 200, end: Infinity })[phase] ?? 4_000;
 
 describe("the mark of a maintenance", () => {
   it.each([
@@ -155,17 +170,6 @@ describe("the plan of a maintenance", () => {
       metadata: { name, labels: { [zone]: host } },
       status: { conditions: [{ type: "Ready", status: "True" }] },
     }));
-    const pod = (name: string, spec: object, kind = "StatefulSet") => ({
-      metadata: {
-        name: `${name}-0`,
-        namespace: "home",
-        ownerReferences: kind === "" ? [] : [{ kind, name, controller: true }],
-      },
-      spec: { nodeName: "fortress-worker-1", ...spec },
-    });
-    const claim = (claimName: string) => ({
-      volumes: [{ name: "data", persistentVolumeClaim: { claimName } }],
-    });
     const volume = (name: string, ...values: string[]) => ({
       metadata: { name },
       spec: {
@@ -198,8 +202,6 @@ describe("the plan of a maintenance", () => {
 });
 
 describe("stop", () => {
-  const clock = (phase: string) => ({ applications: 200, end: Infinity })[phase] ?? 4_000;
-
   it("shuts down the control planes last, although the Kubernetes API hangs", async () => {
     const { run } = await prepare();
     const shutdown = vi.spyOn(lab.driver, "shutdown");

@@ -210,11 +210,10 @@ describe.skipIf(!canRunLab)("a cluster on three hosts in its second year", () =>
   });
 
   it("stops before a deadline despite a lock and a pod that refuses to go, and returns when the machines are powered on", async () => {
-    const stop = () =>
-      withLocalLock(homeOf(castle.folder, castle.name).lock, "backup", () =>
-        show("stop", "--deadline", "120", "-o", "json"),
-      );
-    const { nodes } = documents.CastleStopped.parse(JSON.parse(await database.whileWriting(stop)));
+    const output = await withLocalLock(homeOf(castle.folder, castle.name).lock, "backup", () =>
+      database.whileWriting(() => show("stop", "--deadline", "120", "-o", "json")),
+    );
+    const { nodes } = documents.CastleStopped.parse(JSON.parse(output));
     expect(nodes.map(({ outcome }) => outcome)).toEqual(nodes.map(() => "shut down"));
     await Promise.all(nodes.map(({ name }) => castle.run("lab", "power", "on", name)));
     await expectCleanShutdown();

@@ -89,7 +89,12 @@ describe.skipIf(!canRunLab)("the upgrade of one node", () => {
 
   it("overrides that budget on request, and adds the guest agent after its device", async () => {
     expect(await readPlan()).toContain(`${NODE} first gets the guest agent device`);
-    const output = await castle.run("upgrade", "--no-prove", "--ignore-budgets=default/db-primary");
+    const output = await castle.run(
+      "upgrade",
+      "--pinned",
+      "--no-prove",
+      "--ignore-budgets=default/db-primary",
+    );
     expect(output).toContain("despite PodDisruptionBudget default/db-primary");
     expect(await askNode("services")).toMatch(/ext-qemu-guest-agent\s+Running/);
     await castle.kubectl("delete", "pdb/db-primary", "deployment/db-primary");
