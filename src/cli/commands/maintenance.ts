@@ -49,7 +49,7 @@ export const rebootCommand = buildCommand({
   parameters: {
     positional: {
       kind: "array",
-      parameter: { brief: "Names or addresses; by default all nodes", parse: String, placeholder: "NODE" },
+      parameter: { brief: "The nodes' names; by default all", parse: String, placeholder: "NODE" },
     },
     flags: { ...commonFlags, ...ignoreBudgetsFlag },
     aliases: aliasesWithYes,

@@ -15,7 +15,7 @@ it.each([
 const LAB_ONLY = [
   /^lab\//,
   /^cli\/(?:commands|documents)\/lab\b/,
-  /^context\/lab\.ts/,
+  /^context\/(?:lab|rotate\/git)\.ts/,
   /\/(?:console-hint|missing-workloads|watch-consoles|render\.run|app\.run|down\.run|diseases\/image-pull)\.ts/,
 ];
 

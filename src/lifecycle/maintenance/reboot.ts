@@ -1,10 +1,9 @@
-import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import { machineAddress } from "../../machines/address.ts";
 import { describeChange } from "../../machines/plan.ts";
 import { assessStep } from "../../quorum/plan.ts";
-import type { Castle, CastleNode } from "../../spec/castle.ts";
+import type { CastleNode } from "../../spec/castle.ts";
 import { hasGuestAgent } from "../../spec/driver.ts";
 import { describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -14,6 +13,7 @@ import { planMachineChange } from "../infrastructure/machines.ts";
 import { assertNoMaintenance, findMaintenance } from "../infrastructure/maintenance.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { findVipHolder, interruptionOrder } from "../infrastructure/vip-holder.ts";
+import { getNode } from "../nodes/replace.ts";
 import { changeNode, uncordonLeftovers } from "../up/change-node.ts";
 import { type NodeChange, planNodeChange } from "../up/node-change.ts";
 import { listChecks, waitForChecks } from "../up/node-health.ts";
@@ -30,11 +30,11 @@ interface RebootPlan {
 
 /**
  * @param names empty: all nodes that are not in maintenance
- * @throws CastleError command/usage, lifecycle/in-maintenance
+ * @throws CastleError lifecycle/no-such-node, lifecycle/in-maintenance
  */
 export async function planReboot(run: CastleRun, names: readonly string[]): Promise<RebootPlan> {
   const { castle } = run;
-  const named = names.map((name) => findNode(castle, name));
+  const named = names.map((name) => getNode(run, name.toLowerCase()));
   const maintenance = await findMaintenance(run);
   assertNoMaintenance(
     new Map([...maintenance].filter(([name]) => named.some((node) => node.name === name))),
@@ -52,15 +52,6 @@ export async function planReboot(run: CastleRun, names: readonly string[]): Prom
         ? [`${describeMaintenance(groupByHost(maintenance))}, and stays off`]
         : [];
     return { nodes: interruptionOrder(wanted, holder?.name), notes: [...skipped, ...notes.flat()] };
-  });
-}
-
-function findNode({ name: castle, nodes }: Castle, name: string): CastleNode {
-  const node = nodes.find((one) => [one.name, one.address].includes(name.toLowerCase()));
-  if (node !== undefined) return node;
-  throw new CastleError("command/usage", {
-    message: `Cluster ${castle} has no node ${JSON.stringify(name.slice(0, 70))}`,
-    hint: `specify some of ${nodes.map((one) => one.name).join(", ")}`,
   });
 }
 
