@@ -202,8 +202,8 @@ describe.skipIf(!canRunLab)("credentials for others, and the rotation of both CA
       expect(await readError(castle, "up")).toMatchObject({ hint: "castle rotate kubernetes-ca" });
       const { stdout, stderr, exitCode } = await castle.try("rotate", "kubernetes-ca", "--yes");
       visits = await stop();
-      console.log(stderr, stdout, { ...visits, answers: visits.answers.length });
-      expect(exitCode).toBe(0);
+      console.log(`During the rotation, ${visits.lost} of ${visits.answers.length} requests failed`);
+      expect(exitCode, `${stdout}\n${stderr}`).toBe(0);
       expect(stdout).toContain("-n default rollout restart deployment/operator");
       expect(stderr).not.toContain("Not all system pods");
       expect(await listRunning()).toEqual(before);
