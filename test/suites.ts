@@ -221,6 +221,7 @@ const regularSuites: readonly Suite[] = [
       "src/{context,lifecycle}/rotate/**",
       "src/lifecycle/{maintenance,drain}/**",
       "src/cli/commands/{access,maintenance,rotate}.*",
+      "src/{secrets/**,backup/rotated-secrets.ts,volumes/passwords.ts}",
       "{src/spec/renovate.ts,docs/ci.md}",
     ],
     sets: [...PLATFORM, "storage"],

@@ -56,7 +56,10 @@ describe.skipIf(!canRunLab)("an adopted cluster with two control planes and a Fl
     await expectIntact();
   });
 
-  it("refuses the credentials of its earlier tools after a rotation of both CAs", async () => {
+  it("refuses the credentials of its earlier tools after a rotation of the age identity and both CAs", async () => {
+    expect(await castle.ask(documents.CredentialRotated, "rotate", "age-identity", "--yes")).toMatchObject({
+      done: true,
+    });
     await castle.run("rotate", "talos-ca", "--yes");
     await expect(cluster.talosctl("version")).rejects.toThrow(/certificate/);
     await castle.run("rotate", "kubernetes-ca", "--yes");
