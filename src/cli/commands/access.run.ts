@@ -46,10 +46,10 @@ function addDefaults({ user, ttl = DEFAULT_TTL_MS, lan }: AccessFlags<string>, r
 }
 
 async function printAdmin(context: Context, file: keyof typeof KINDS, flags: AccessFlags<string>) {
-  const { lan, ttl, user, dryRun } = flags;
-  if (ttl !== undefined || user !== undefined || dryRun) {
+  const { lan, ttl, user } = flags;
+  if (ttl !== undefined || user !== undefined) {
     throw new CastleError("command/usage", {
-      message: `--ttl, --user and --dry-run need --role; without it, castle prints the administrator's ${file}`,
+      message: `--ttl and --user need --role; without it, castle prints the administrator's ${file}`,
       hint: `castle ${file} --role reader --ttl 12h`,
     });
   }
