@@ -34,6 +34,8 @@ export interface DrainOptions {
   readonly namespace?: string;
   /** Called when only pods are left whose eviction is refused. @returns those to delete anyway, as namespace/name */
   readonly selectOverridden?: (refused: readonly string[]) => Promise<readonly string[]>;
+  /** Called while pods are terminating. True ends the drain, because their node will never confirm their end. */
+  readonly isLost?: () => Promise<boolean>;
 }
 
 /**
@@ -45,7 +47,7 @@ export interface DrainOptions {
 export async function drain(
   api: KubernetesApi,
   node: string,
-  { timeout, signal, namespace, selectOverridden }: DrainOptions,
+  { timeout, signal, namespace, selectOverridden, isLost }: DrainOptions,
 ): Promise<readonly string[]> {
   let left: readonly Pod[] = [];
   let initial: ReadonlySet<string> | undefined;
@@ -61,6 +63,7 @@ export async function drain(
           initial?.has(metadata.uid) === true &&
           (namespace === undefined || metadata.namespace === namespace),
       );
+      if (left.some(isTerminating) && (await isLost?.()) === true) left = [];
       if (left.length === 0) return true;
       const staying = left.filter((pod) => !isTerminating(pod));
       const evicted = await Promise.all(staying.map((pod) => evict(api, pod, signal)));

@@ -9,6 +9,9 @@ import { listHealthyBudgets, listNodeBudgets, type NodeBudget } from "./disrupti
 import { isSingleNode } from "../../spec/workload-nodes.ts";
 import { formatClaim } from "../../volumes/layout.ts";
 import { listPersistentVolumes } from "../../volumes/persistent-volumes.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { isReady } from "../../kubernetes/model/meta.ts";
+import { find } from "../../kubernetes/model/read.ts";
 
 type DrainRun = Pick<CastleRun, "signal" | "timeout" | "report" | "ignoredBudgets" | "healthyBudgets"> & {
   readonly castle: Pick<CastleRun["castle"], "nodes">;
@@ -47,11 +50,11 @@ export async function drainNode(run: DrainRun, api: KubernetesApi, name: string)
   for (const id of await listHealthyBudgets(api, signal)) healthyBudgets.add(id);
   // A workload that is only recovering from an earlier drain keeps its protection.
   const wasBroken = ({ id, isDown }: NodeBudget) => isDown && !healthyBudgets.has(id);
-  const { isReady } = await cordonNode(api, name, signal);
-  if (!isReady) {
-    report({ type: "warning", message: `${name} is not Ready, so it is not drained` });
-    return;
-  }
+  const warnOfLoss = () => report({ type: "warning", message: `${name} is not Ready, so it is not drained` });
+  if (!(await cordonNode(api, name, signal)).isReady) return warnOfLoss();
+  // A node that is off or hangs stays Ready for up to a minute.
+  let hasFailed = false;
+  const isLost = async () => (hasFailed ||= !isReady(await find(api, Nodes, { name, signal })));
   await warnOfPinnedPods(run, api, name);
   const selectOverridden = async (refused: readonly string[]) => {
     const budgets = await listNodeBudgets(api, name, signal);
@@ -74,7 +77,8 @@ export async function drainNode(run: DrainRun, api: KubernetesApi, name: string)
     }
     return [];
   };
-  const left = await drainIngressFirst(api, name, { timeout, signal, selectOverridden });
+  const left = await drainIngressFirst(api, name, { timeout, signal, selectOverridden, isLost });
+  if (hasFailed) return warnOfLoss();
   if (left.length > 0) throw blockedError(run, name, left, await listNodeBudgets(api, name, signal));
 }
 
