@@ -11,6 +11,7 @@ async function drain({
   ignoredBudgets = ["shop/other"],
   budgetLabels = {},
   ready = "True",
+  isOff = false,
   timeout = 60_000,
   status = {},
   nodes = "{}",
@@ -25,12 +26,18 @@ async function drain({
   const events: string[] = [];
   const stub = await StubApi.open((method, path) => {
     const last = path.replaceAll(/.*\/|\?.*/g, "");
+    if (isOff && last === "pods") node.status.conditions = [{ type: "Ready", status: "Unknown" }];
     if (last === "eviction") return { status: 429, body: {} };
     if (method === "DELETE" && pods.delete(last)) events.push(last);
     const lists: Record<string, unknown> = {
       nodes: [node],
       pods: [...pods].map(([name, own]) => ({
-        metadata: { name, namespace: "shop", labels: own },
+        metadata: {
+          name,
+          namespace: "shop",
+          labels: own,
+          ...(isOff && { deletionTimestamp: "2026-01-01T00:00:00Z" }),
+        },
         spec: { nodeName: "worker-1" },
       })),
       poddisruptionbudgets: Object.entries(POD_LABELS).map(([name, matchLabels]) => ({
@@ -74,6 +81,10 @@ test("castle's own budgets do not block the only node that takes their pods", as
 
 test("a node that is not Ready is not drained", async () => {
   expect(await drain({ ready: "Unknown" })).toEqual(["restart"]);
+});
+
+test("the drain of a node that is off but still Ready ends when Kubernetes notices", async () => {
+  expect(await drain({ isOff: true })).toEqual(["restart"]);
 });
 
 test("a budget whose pods were never ready does not block", async () => {
