@@ -48,6 +48,17 @@ export async function uncordonNode(api: KubernetesApi, name: string, signal: Abo
     await patchNode(api, name, { annotations: { [MARK]: null }, spec: { unschedulable: null } }, signal);
 }
 
+/** Ends the maintenance of these Nodes, and uncordons those that castle cordoned. */
+export async function returnToService(
+  api: KubernetesApi,
+  nodes: readonly { readonly name: string }[],
+  signal: AbortSignal,
+): Promise<void> {
+  const names = nodes.map(({ name }) => name);
+  await unmarkMaintenance(api, signal, names);
+  for (const name of names) await uncordonNode(api, name, signal);
+}
+
 interface NodePatch {
   /** Null removes an annotation. */
   readonly annotations: Readonly<Record<string, string | null>>;

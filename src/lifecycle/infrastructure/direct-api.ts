@@ -37,3 +37,13 @@ export async function openDirectApi(
   }
   return new KubernetesApi(withServer(kubeconfig, first, rest));
 }
+
+/** Opens such a client for the duration of the work. */
+export async function withDirectApi<T>(
+  run: Pick<CastleRun, "infrastructure" | "store">,
+  nodes: readonly CastleNode[],
+  work: (api: KubernetesApi) => Promise<T>,
+): Promise<T> {
+  const api = await openDirectApi(run, nodes);
+  return work(api).finally(() => api.close());
+}

@@ -15,7 +15,7 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { adviseEndingMaintenance, describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { cordonNode, patchNode, uncordonNode, unmarkMaintenance } from "../drain/cordon.ts";
+import { cordonNode, patchNode, returnToService, unmarkMaintenance } from "../drain/cordon.ts";
 import { drainNode } from "../drain/drain-node.ts";
 import {
   type ClusterAccess,
@@ -23,7 +23,7 @@ import {
   withApiRetry,
   withClusterAccess,
 } from "../infrastructure/cluster-access.ts";
-import { openDirectApi } from "../infrastructure/direct-api.ts";
+import { withDirectApi } from "../infrastructure/direct-api.ts";
 import { findMember, readEtcdMembership } from "../infrastructure/etcd/membership.ts";
 import { listMachines } from "../infrastructure/machines.ts";
 import { findMaintenance, MAINTENANCE_ANNOTATION } from "../infrastructure/maintenance.ts";
@@ -125,16 +125,13 @@ async function assertQuorumWithout(
   });
 }
 
-async function withApiWithout<T>(
+function withApiWithout<T>(
   run: CastleRun,
   { nodes }: HostPlan,
   work: (api: KubernetesApi) => Promise<T>,
 ): Promise<T> {
-  const api = await openDirectApi(
-    run,
-    controlPlanes(run.castle).filter((node) => !nodes.includes(node)),
-  );
-  return work(api).finally(() => api.close());
+  const others = controlPlanes(run.castle).filter((node) => !nodes.includes(node));
+  return withDirectApi(run, others, work);
 }
 
 /**
@@ -201,12 +198,7 @@ async function cancelMaintenance(
 ): Promise<void> {
   await runStep(run.report, { id: "cancel", title: `${host}: back in service` }, async () => {
     await setMarks(run, nodes, false);
-    await unmarkMaintenance(
-      api,
-      run.signal,
-      nodes.map(({ name }) => name),
-    );
-    for (const { name } of nodes) await uncordonNode(api, name, run.signal);
+    await returnToService(api, nodes, run.signal);
     return undefined;
   });
 }

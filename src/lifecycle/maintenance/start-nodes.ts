@@ -14,7 +14,7 @@ import { interruptible } from "../../support/interruptible.ts";
 import { poll } from "../../support/poll.ts";
 import { machineState } from "../../talos/stage.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { cordonNode, uncordonNode, unmarkMaintenance } from "../drain/cordon.ts";
+import { cordonNode, returnToService } from "../drain/cordon.ts";
 import { localKubeconfig } from "../infrastructure/client-config.ts";
 import { type ClusterAccess, withApiRetry, withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { openDirectApi } from "../infrastructure/direct-api.ts";
@@ -140,14 +140,10 @@ async function waitForNodes(
   started: Promise<unknown>,
 ): Promise<void> {
   const { report, signal } = run;
-  const names = nodes.map(({ name }) => name);
   await runStep(report, { id: "nodes", title: "Nodes Ready and schedulable" }, async () => {
     const ready = started.then(() => allNodesReady(run, clients, api));
     await interruptible(abortAfter(signal, CORDON_TIMEOUT_MS), ready).catch(() => signal.throwIfAborted());
-    await withApiRetry(run, async () => {
-      await unmarkMaintenance(api, signal, names);
-      for (const name of names) await uncordonNode(api, name, signal);
-    });
+    await withApiRetry(run, () => returnToService(api, nodes, signal));
     const result = await ready;
     await waitForChecks(omitAbsent(run), clients, {
       stablePeriod: 0,

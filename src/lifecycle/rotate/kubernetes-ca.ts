@@ -19,7 +19,7 @@ import type { CastleRun } from "../castle-run.ts";
 import type { CaRotation } from "../infrastructure/ca-rotation.ts";
 import { localKubeconfig } from "../infrastructure/client-config.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
-import { openDirectApi } from "../infrastructure/direct-api.ts";
+import { openDirectApi, withDirectApi } from "../infrastructure/direct-api.ts";
 import { probePhase, readNodeConfig, waitUntilRotated, withNode } from "./ca-nodes.ts";
 import { type CaCluster, requireSecret } from "./ca-phases.ts";
 import { restartApiClients } from "./kubernetes-clients.ts";
@@ -29,10 +29,8 @@ const SECRETS_VERSION = "talos.dev/secrets-version";
 
 /** Rotates the CA of the Kubernetes API. Each phase restarts the kubelets and the control plane's static pods. */
 export function openKubernetesCluster(run: CastleRun, talos: Credentials): CaCluster {
-  const withApi = async (work: (api: KubernetesApi) => Promise<void>) => {
-    const api = await openDirectApi(run, controlPlanes(run.castle));
-    await work(api).finally(() => api.close());
-  };
+  const withApi = (work: (api: KubernetesApi) => Promise<void>) =>
+    withDirectApi(run, controlPlanes(run.castle), work);
   return {
     // A kubelet requests a certificate from the new CA only when it stops trusting the old one, which has to happen
     // before the API servers do.

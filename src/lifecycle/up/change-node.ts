@@ -12,7 +12,7 @@ import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { assertInterruptible } from "../infrastructure/etcd/quorum-guard.ts";
 import { assertMachineRestartable } from "../infrastructure/machines.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
-import { openApiWithout, openDirectApi } from "../infrastructure/direct-api.ts";
+import { openApiWithout, withDirectApi } from "../infrastructure/direct-api.ts";
 import { compareConfigs } from "./config-diff.ts";
 import type { NodeChange } from "./node-change.ts";
 import { type NodeCheck, readPassedChecks, waitForChecks } from "./node-health.ts";
@@ -132,15 +132,12 @@ export async function uncordonLeftovers(
   servers = controlPlanes(run.castle),
   next?: CastleNode,
 ): Promise<void> {
-  const api = await openDirectApi(run, servers);
-  try {
-    await withApiRetry(run, async () => {
+  await withDirectApi(run, servers, (api) =>
+    withApiRetry(run, async () => {
       for (const name of await listCordoned(api, run.signal))
         if (name !== next?.name) await uncordonNode(api, name, run.signal);
-    });
-  } finally {
-    api.close();
-  }
+    }),
+  );
 }
 
 /**
