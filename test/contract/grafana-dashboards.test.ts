@@ -1,8 +1,9 @@
 import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
+import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { dashboards } from "../../src/platform/monitoring/dashboards.ts";
 import { grafana } from "../../src/platform/monitoring/grafana.ts";
@@ -55,6 +56,7 @@ const panelShape = z.object({
   options: z.object({ colorMode: z.string().default("value") }),
   fieldConfig: z.object({
     defaults: z.object({
+      unit: z.string(),
       thresholds: z
         .object({ steps: z.array(z.object({ value: z.number().nullable(), color: z.string() })) })
         .optional(),
@@ -81,4 +83,17 @@ test.each([
   const { options, fieldConfig } = panelShape.parse(panels.find((panel) => panel.title === title));
   const step = fieldConfig.defaults.thresholds?.steps.findLast((one) => value >= (one.value ?? -Infinity));
   expect(options.colorMode === "none" ? "none" : step?.color).toBe(color);
+});
+
+test("Grafana knows every unit, and shows days as days", async () => {
+  // The package's entry point needs a browser.
+  const library = join(await installNpmPackage("@grafana/data", "12.4.10"), "@grafana/data");
+  vi.stubGlobal("navigator", undefined);
+  const { formattedValueToString, getValueFormat, getValueFormatterIndex } = createRequire(import.meta.url)(
+    join(library, "dist/cjs/valueFormats/valueFormats.cjs"),
+  );
+  const units = new Map(panels.map(({ title, fieldConfig }) => [title, fieldConfig.defaults.unit]));
+  const unknown = [...units.values()].filter((unit) => !(unit in getValueFormatterIndex()));
+  expect(unknown).toEqual([units.get("Days until the certificate expires")]);
+  expect(formattedValueToString(getValueFormat(unknown[0])(45))).toBe("45 days");
 });
