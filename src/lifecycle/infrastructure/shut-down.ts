@@ -19,11 +19,11 @@ export async function shutDownStorageNodes(run: CastleRun, nodes: readonly Castl
   const withDisk = nodes.filter(({ storage }) => storage !== undefined);
   if (withDisk.length === 0 || (await run.store.get("talosconfig")) === undefined) return;
   await withClusterAccess(run, (access) =>
-    Promise.all(withDisk.map((node) => shutDownNode(run, access, node))),
+    Promise.all(withDisk.map((node) => shutDownStorageNode(run, access, node))),
   );
 }
 
-async function shutDownNode(
+async function shutDownStorageNode(
   run: CastleRun,
   { clients, power }: ClusterAccess,
   node: CastleNode,

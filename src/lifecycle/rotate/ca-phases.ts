@@ -2,7 +2,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import { withClientCertificate } from "../../kubernetes/kubeconfig.ts";
-import { formerName, type SecretName, type SecretValues } from "../../secrets/store.ts";
+import { formerName, type SecretName } from "../../secrets/store.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { Secret } from "../../support/secret.ts";
 import { type AuthorityName, readAuthority, replaceAuthority } from "../../talos/authorities.ts";
@@ -19,6 +19,7 @@ import {
   type Phase,
   PHASES,
 } from "../infrastructure/ca-rotation.ts";
+import { saveDurably } from "./progress.ts";
 
 /** What differs between the Talos CA and the Kubernetes CA. */
 export interface CaCluster {
@@ -58,7 +59,7 @@ export async function runPhases(run: PhaseRun, cluster: CaCluster, recorded: CaR
   for (const phase of PHASES.slice(Math.max(...reached, PHASES.indexOf(recorded.phase)))) {
     const rotation = { ...recorded, phase };
     // Separate writes, because a remote store writes one secret at a time, in its own order.
-    await saveDurably(run, { "ca-rotation": formatCaRotation(rotation) });
+    await saveDurably(run.store, { "ca-rotation": formatCaRotation(rotation) });
     await saveAdmin(run, cluster, rotation.name, issuePhaseAdmin(rotation, run.now()));
     await runStep(run.report, { id: `ca-${phase}`, title: TITLES[phase] }, async () => {
       await changeNodes(run, cluster, rotation, [...configs.keys()]);
@@ -71,7 +72,7 @@ export async function runPhases(run: PhaseRun, cluster: CaCluster, recorded: CaR
   const { name, next } = recorded;
   await cluster.finish({ ...recorded, phase: "drop" });
   await saveAdmin(run, cluster, name, issueAdmin(name, next, [next], run.now()));
-  await saveDurably(run, { "ca-rotation": formatCaRotation(undefined) });
+  await saveDurably(run.store, { "ca-rotation": formatCaRotation(undefined) });
 }
 
 /** The configurations of the nodes that respond, and for each of the others an error that says what to do. */
@@ -107,7 +108,7 @@ function explainSilence(error: unknown, node: CastleNode): CastleError {
 async function replaceBundle(run: PhaseRun, { name, next }: CaRotation): Promise<void> {
   const bundle = await requireSecret(run, "talos-secrets");
   if (readAuthority(bundle, name).certificate === next.certificate) return;
-  await saveDurably(run, {
+  await saveDurably(run.store, {
     [formerName(bundle)]: bundle,
     "talos-secrets": replaceAuthority(bundle, name, next),
   });
@@ -124,14 +125,8 @@ async function saveAdmin(
     name === "talos"
       ? replaceCredentials(saved, credentials)
       : withClientCertificate(saved, "admin", credentials);
-  await saveDurably(run, { [CREDENTIAL_NAMES[name]]: credential });
+  await saveDurably(run.store, { [CREDENTIAL_NAMES[name]]: credential });
   await cluster.saveLocally(credential);
-}
-
-/** A store that is offline keeps a write on this computer, which is not enough for a key that nodes depend on. */
-async function saveDurably({ store }: PhaseRun, values: SecretValues): Promise<void> {
-  await store.put(values);
-  await store.sync();
 }
 
 /** @throws CastleError lifecycle/not-raised */

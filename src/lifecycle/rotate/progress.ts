@@ -1,7 +1,7 @@
 import type { z } from "zod";
 import { type Report, runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
-import { PROGRESS_PREFIX, type SecretStore } from "../../secrets/store.ts";
+import { PROGRESS_PREFIX, type SecretStore, type SecretValues } from "../../secrets/store.ts";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -25,7 +25,12 @@ export async function readProgress<T>(
  */
 export async function saveProgress(store: Store, credential: string, progress: object): Promise<void> {
   await store.sync();
-  await store.put({ [`${PROGRESS_PREFIX}${credential}`]: new Secret(JSON.stringify(progress)) });
+  await saveDurably(store, { [`${PROGRESS_PREFIX}${credential}`]: new Secret(JSON.stringify(progress)) });
+}
+
+/** A store that is offline keeps a write on this computer, which is not enough for a key that the cluster depends on. */
+export async function saveDurably(store: Store, values: SecretValues): Promise<void> {
+  await store.put(values);
   await store.sync();
 }
 
