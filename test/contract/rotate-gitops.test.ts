@@ -9,13 +9,14 @@ import { applyObjects } from "../../src/kubernetes/apply.ts";
 import { serverCertificate } from "../../src/lab/hypervisor/certificate.ts";
 import { serveGit } from "../../src/lab/lan/git-server.ts";
 import { listenOnLoopback } from "../../src/lab/lan/loopback.ts";
-import { ensureGitAccess } from "../../src/lifecycle/platform/gitops/git-access.ts";
+import { ensureGitAccess, readGitAccess } from "../../src/lifecycle/platform/gitops/git-access.ts";
+import { assertNotRetired } from "../../src/lifecycle/platform/retired-credentials.ts";
 import { buildSopsSecret } from "../../src/lifecycle/platform/sops-secret.ts";
 import { deriveRecipient, generateKey } from "../../src/secrets/age.ts";
 import { addOwnKeys } from "../../src/secrets/own-keys.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { GitRemote } from "../fixtures/git-remote.ts";
-import { createCluster } from "../fixtures/rotating-cluster.ts";
+import { type Cluster, createCluster } from "../fixtures/rotating-cluster.ts";
 import { sopsFile } from "../fixtures/sops-file.ts";
 
 const SECRET = "apiVersion: v1\nkind: Secret\nmetadata:\n    name: a\nstringData:\n    password: horse";
@@ -55,6 +56,17 @@ async function createWithSops() {
   return { ...cluster, remote, encrypt, decrypt, readFluxKeys, key: await cluster.read("sops-age-key") };
 }
 
+/** What `castle up` checks before it applies Flux's Secrets. */
+async function checkCurrent({ api, openRun }: Cluster, token?: string): Promise<void> {
+  const run = openRun();
+  const provided = { token: token === undefined ? undefined : new Secret(token) };
+  await assertNotRetired(
+    run,
+    api.server.api,
+    await readGitAccess(run, await run.infrastructure.platform(), provided),
+  );
+}
+
 describe("the rotation of the SOPS key", { timeout: 120_000 }, () => {
   it("resumes after a kill at any moment, and Flux and an earlier backup decrypt the file throughout", async () => {
     const cluster = await createWithSops();
@@ -80,6 +92,18 @@ describe("the rotation of the SOPS key", { timeout: 120_000 }, () => {
       return { killed, finished };
     });
     expect(moments).toBeGreaterThan(8);
+  });
+
+  it("keeps a checkout from before it from giving Flux the old key again", async () => {
+    const cluster = await createWithSops();
+    await cluster.rotate("sops-key");
+    await cluster.rotate("sops-key");
+    await checkCurrent(cluster);
+    await cluster.openRun().store.put({ "sops-age-key": cluster.key });
+    await expect(checkCurrent(cluster)).rejects.toMatchObject({
+      code: "secrets/outdated",
+      hint: expect.stringContaining("fort.secrets.age"),
+    });
   });
 
   it("re-encrypts every format in one commit, keeps other recipients, and updates .sops.yaml", async () => {
@@ -242,6 +266,22 @@ describe("the rotation of the Git credential", { timeout: 120_000 }, () => {
       };
     });
     expect(moments).toBeGreaterThan(4);
+  });
+
+  it("keeps the old token from Flux afterward, unless another rotation returns to it", async () => {
+    const cluster = await createWithToken();
+    await cluster.accept("t0", "t1");
+    cluster.env["CASTLE_GIT_TOKEN"] = "bot:t1";
+    await cluster.rotate("git");
+    await checkCurrent(cluster);
+    await expect(checkCurrent(cluster, "bot:t0")).rejects.toMatchObject({ code: "secrets/outdated" });
+    for (const token of ["t2", "t0"]) {
+      await cluster.accept(token);
+      cluster.env["CASTLE_GIT_TOKEN"] = `bot:${token}`;
+      await cluster.rotate("git");
+    }
+    await checkCurrent(cluster, "bot:t0");
+    await expect(checkCurrent(cluster, "bot:t1")).rejects.toThrow("Git credential");
   });
 
   it("keeps the old token without a new one that the host accepts", async () => {

@@ -1,4 +1,4 @@
-import { readFile, rm } from "node:fs/promises";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { z } from "zod";
@@ -159,8 +159,14 @@ nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }
     expect(next.manifest.volumes).toMatchObject({ held: [{ claim: "notes/data" }], missing: [] });
   });
 
-  it("sops-key: Flux loses the old key, and decrypts the re-encrypted file", async () => {
+  it("sops-key: Flux loses the old key, also for an outdated checkout, and decrypts the re-encrypted file", async () => {
+    const store = join(castle.folder, `${NAME}.secrets.age`);
+    const outdated = await readFile(store);
     await rotate("sops-key", "finished files");
+    const current = await readFile(store);
+    await writeFile(store, outdated);
+    expect((await castle.try("up")).stderr).toContain("a SOPS key that a rotation has replaced");
+    await writeFile(store, current);
     expect(await readSopsSecret()).not.toContain(readOld("sops-age-key"));
     expect(await manifests.read(SECRET_FILE)).not.toContain(
       await deriveRecipient(new Secret(readOld("sops-age-key"))),

@@ -13,6 +13,10 @@ export const secretsErrors = {
     exit: 1,
     meaning: "The cluster's secrets are on this machine, but not in the secret store.",
   },
+  "secrets/outdated": {
+    exit: 1,
+    meaning: "Flux's SOPS key or Git credential was rotated, and this computer has the old one.",
+  },
   "secrets/no-value": { exit: 2, meaning: "A placeholder in castle.yaml has no value." },
   "secrets/invalid-value": {
     exit: 2,

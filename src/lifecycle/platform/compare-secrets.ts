@@ -10,8 +10,8 @@ import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { parseSavedCertificate, readClusterCertificate } from "./certificates/certificate.ts";
 import { GIT_SECRET, readGitAccess } from "./gitops/git-access.ts";
+import { fingerprint } from "./retired-credentials.ts";
 import { readFluxSecret, SOPS_ENTRIES } from "./sops-secret.ts";
-import { sha256 } from "../../support/sha256.ts";
 
 /** A secret that is both in the store and in the cluster, as fingerprints, never as values. */
 export interface ComparedSecret {
@@ -109,12 +109,6 @@ async function certificate(
       live: fingerprint(live.chain),
     },
   ];
-}
-
-/** Enough to compare two values without revealing them. */
-function fingerprint(text: string | undefined): string | undefined {
-  if (text === undefined) return undefined;
-  return `sha256:${sha256(text).slice(0, 12)}`;
 }
 
 function sorted(words: Readonly<Record<string, string>> | undefined): string | undefined {

@@ -31,6 +31,7 @@ import {
 import { holdFluxFolder, installFlux } from "./flux/install-flux.ts";
 import { assertFoldersExist, readRunningFolders } from "./gitops/apps-folder.ts";
 import type { PreparedPlatform } from "./prepare-platform.ts";
+import { assertNotRetired } from "./retired-credentials.ts";
 import { waitAfterRestore } from "./wait-after-restore.ts";
 import { waitForPages } from "./wait-for-pages.ts";
 import { waitForExternalAddress } from "./wait-for-address.ts";
@@ -115,6 +116,8 @@ async function startFlux(
   nodes: Promise<unknown>,
 ) {
   const { flux: own, start, owner } = prepared.manifests;
+  // A restore has the newest keys that the backup location knows, and must not stop for lack of others.
+  if (run.isRestore !== true) await withApiRetry(run, () => assertNotRetired(run, api, prepared.access));
   const secrets = [...(await buildFluxSecrets(run, prepared.access)), ...prepared.secrets];
   const flux = [...(start === undefined ? [] : await selectInterimFlux(run, api, start)), ...own];
   if (owner.kind === "takeover") {

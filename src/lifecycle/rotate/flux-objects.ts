@@ -9,9 +9,11 @@ import { objectPath, type ResourceKind } from "../../kubernetes/model/kind.ts";
 import { formatId, type Metadata } from "../../kubernetes/model/meta.ts";
 import { find, listIfServed } from "../../kubernetes/model/read.ts";
 import { changeIfExists } from "../../kubernetes/read-resource.ts";
+import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import { poll } from "../../support/poll.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
+import { fingerprint, listRetired, RETIRED_ANNOTATION } from "../platform/retired-credentials.ts";
 
 export interface FluxRun extends Pick<CastleRun, "signal" | "timeout" | "now"> {
   readonly api: KubernetesApi;
@@ -94,12 +96,29 @@ export async function patchSecret(
   const data = Object.fromEntries(
     entries.map(([name, text]) => [name, text === undefined ? null : Buffer.from(text).toString("base64")]),
   );
+  await mergeIntoSecret(run, metadata, { data });
+}
+
+/** Records on one of castle's Secrets which credentials `castle up` must not put back. */
+export async function retireCredentials(
+  run: FluxRun,
+  name: string,
+  { old, next }: { readonly old: readonly (string | undefined)[]; readonly next: string | undefined },
+): Promise<void> {
+  for (const { metadata } of await readSecretsAt(run, [{ namespace: FLUX_NAMESPACE, name }])) {
+    const retired = new Set([...listRetired(metadata), ...old.flatMap((one) => fingerprint(one) ?? [])]);
+    const value = [...retired].filter((one) => one !== fingerprint(next)).join(",");
+    await mergeIntoSecret(run, metadata, { metadata: { annotations: { [RETIRED_ANNOTATION]: value } } });
+  }
+}
+
+async function mergeIntoSecret(run: FluxRun, metadata: Metadata, body: object): Promise<void> {
   // Flux removes the fields of every manager whose name starts with "castle".
   const path = `${objectPath(Secrets, metadata)}?fieldManager=rotated-by-castle`;
   const call = {
     method: "PATCH",
     path,
-    body: { data },
+    body,
     contentType: "application/merge-patch+json",
     signal: run.signal,
   } as const;

@@ -6,6 +6,7 @@ import { formatId } from "../../kubernetes/model/meta.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { GIT_SECRET } from "../platform/gitops/git-access.ts";
+import { getGitCredential } from "../platform/retired-credentials.ts";
 import {
   fetchSources,
   type FluxRun,
@@ -13,6 +14,7 @@ import {
   listAll,
   patchSecret,
   readSecretsAt,
+  retireCredentials,
 } from "./flux-objects.ts";
 
 type Login = Readonly<Record<string, string>>;
@@ -46,6 +48,7 @@ export async function switchFluxLogin(
   await withApiRetry(run, () =>
     applyObjects(run.api, [ownSecret(own, next)], { force: true, signal: run.signal }),
   );
+  await retireCredentials(run, GIT_SECRET, { old: old.map(getGitCredential), next: getGitCredential(next) });
   const uses = (await listAll(run, GitRepositories)).flatMap((source) => {
     const {
       metadata: { namespace },

@@ -22,6 +22,7 @@ import {
   patchSecret,
   readSecretsAt,
   reconcileAll,
+  retireCredentials,
 } from "./flux-objects.ts";
 
 /** The entry that castle adds to the user's own Secrets. */
@@ -83,7 +84,12 @@ export async function trustKeys(run: SopsRun, changes: readonly [KeyChange, ...K
 }
 
 /** @returns notes about the user's Secrets */
-export async function dropKeys(run: SopsRun, changes: readonly KeyChange[]): Promise<readonly string[]> {
+export async function dropKeys(
+  run: SopsRun,
+  changes: readonly [KeyChange, ...KeyChange[]],
+): Promise<readonly string[]> {
+  const [{ from: retired, to: next }] = changes;
+  await retireCredentials(run, SOPS_SECRET, { old: [retired.reveal()], next: next.reveal() });
   const old = changes.map(({ from }) => from);
   await addFormerKeys(run.store, "former-sops-keys", old);
   await removeOwnKeys(run.store, old);

@@ -1,0 +1,63 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { Secrets } from "../../kubernetes/model/core.ts";
+import type { Metadata } from "../../kubernetes/model/meta.ts";
+import { find } from "../../kubernetes/model/read.ts";
+import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
+import { SOPS_SECRET } from "../../platform/flux-sync.ts";
+import { SOPS_KEY } from "../../secrets/sops.ts";
+import { sha256 } from "../../support/sha256.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { GIT_SECRET, type GitAccess } from "./gitops/git-access.ts";
+
+/** On Flux's Secrets: the fingerprints of the credentials that a rotation has replaced, separated by commas. */
+export const RETIRED_ANNOTATION = "castle.dev/retired";
+
+/** Enough to compare two values without revealing them. */
+export function fingerprint(text: string | undefined): string | undefined {
+  if (text === undefined) return undefined;
+  return `sha256:${sha256(text).slice(0, 12)}`;
+}
+
+export function listRetired({ annotations }: Metadata): readonly string[] {
+  return annotations[RETIRED_ANNOTATION]?.split(",").filter(Boolean) ?? [];
+}
+
+/** The entry of Flux's Git Secret that holds the credential itself. */
+export function getGitCredential(login: Readonly<Record<string, string>> | undefined): string | undefined {
+  return (login?.["password"] ?? login?.["identity"])?.trim();
+}
+
+/**
+ * Checks that a store from before a rotation would not give Flux a credential again that may have leaked.
+ * @throws CastleError secrets/outdated
+ */
+export async function assertNotRetired(
+  { castle, store, signal }: Pick<CastleRun, "castle" | "store" | "signal">,
+  api: KubernetesApi,
+  { secret: login }: GitAccess,
+): Promise<void> {
+  const pull = `pull ${castle.name}.secrets.age from the computer that ran castle rotate`;
+  const credentials = [
+    {
+      name: SOPS_SECRET,
+      title: "SOPS key",
+      value: (await store.get(SOPS_KEY))?.reveal(),
+      hint: `${pull} sops-key`,
+    },
+    {
+      name: GIT_SECRET,
+      title: "Git credential",
+      value: getGitCredential(login),
+      hint: `${pull} git. If CASTLE_GIT_TOKEN or CASTLE_GIT_READ_TOKEN is set, set it to the new token`,
+    },
+  ];
+  for (const { name, title, value, hint } of credentials) {
+    const live = await find(api, Secrets, { namespace: FLUX_NAMESPACE, name, signal });
+    if (live === undefined || !listRetired(live.metadata).some((one) => one === fingerprint(value))) continue;
+    throw new CastleError("secrets/outdated", {
+      message: `This computer has a ${title} that a rotation has replaced, so Flux keeps the newer one`,
+      hint,
+    });
+  }
+}
