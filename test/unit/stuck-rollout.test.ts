@@ -93,6 +93,13 @@ describe("a Deployment whose old pod serves while the new one cannot pull its im
     ]);
   });
 
+  it("is not called an application if it belongs to castle's storage", async () => {
+    const { checks } = judgeHealth(await examine(serve(STUCK, "castle-storage/provisioner")));
+    expect(
+      checks.flatMap(({ findings }) => findings).map(({ object, application }) => [object, application]),
+    ).toEqual([["Deployment castle-storage/provisioner", undefined]]);
+  });
+
   it("is reported once by the doctor, with its cause if a rule finds one", async () => {
     const examination = await examine(serve(STUCK));
     const { checks } = judgeHealth(examination);

@@ -1,12 +1,13 @@
 import { objectShape } from "../../kubernetes/model/meta.ts";
 import { APP_ANNOTATION } from "../../platform/app-names.ts";
+import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { findFluxOwner } from "../manifests/flux-objects.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
 
-export function isPlatform({ labels }: Manifest): boolean {
-  return labels["app.kubernetes.io/part-of"] === "castle";
+export function isPlatform({ labels, namespace }: Manifest): boolean {
+  return labels["app.kubernetes.io/part-of"] === "castle" || namespace === STORAGE_NAMESPACE;
 }
 
 /** Its folder in PATH/apps, else the user's Flux object that deploys it, else its own name. */
