@@ -23,9 +23,11 @@ export function listRetired({ annotations }: Metadata): readonly string[] {
   return annotations[RETIRED_ANNOTATION]?.split(",").filter(Boolean) ?? [];
 }
 
-/** The entry of Flux's Git Secret that holds the credential itself. */
+/** The entries of a Git Secret that can hold the credential itself. */
+export const CREDENTIAL_ENTRIES = ["password", "identity"];
+
 export function getGitCredential(login: Readonly<Record<string, string>> | undefined): string | undefined {
-  return (login?.["password"] ?? login?.["identity"])?.trim();
+  return CREDENTIAL_ENTRIES.map((name) => login?.[name]?.trim()).find((value) => value !== undefined);
 }
 
 /**

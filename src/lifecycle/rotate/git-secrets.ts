@@ -6,7 +6,7 @@ import { formatId } from "../../kubernetes/model/meta.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { GIT_SECRET } from "../platform/gitops/git-access.ts";
-import { getGitCredential } from "../platform/retired-credentials.ts";
+import { CREDENTIAL_ENTRIES, getGitCredential } from "../platform/retired-credentials.ts";
 import {
   fetchSources,
   type FluxRun,
@@ -19,9 +19,7 @@ import {
 
 type Login = Readonly<Record<string, string>>;
 
-/** The entries of a Secret that hold the credential itself. */
-const PRIVATE_ENTRIES = ["password", "identity"];
-const LOGIN_ENTRIES = new Set([...PRIVATE_ENTRIES, "username", "identity.pub"]);
+const LOGIN_ENTRIES = new Set([...CREDENTIAL_ENTRIES, "username", "identity.pub"]);
 
 interface LoginChange {
   readonly url: string;
@@ -30,7 +28,7 @@ interface LoginChange {
 }
 
 function holdsLogin({ entries }: FluxSecret, login: Login | undefined): boolean {
-  return PRIVATE_ENTRIES.some(
+  return CREDENTIAL_ENTRIES.some(
     (name) => entries[name] !== undefined && entries[name].trim() === login?.[name]?.trim(),
   );
 }
