@@ -83,7 +83,10 @@ export class Database {
       if (/^[\da-f-]{36}$/.test(line)) this.acknowledged.push(line);
     });
     try {
-      await expect.poll(() => this.acknowledged.length).toBeGreaterThan(before + 20);
+      await vi.waitFor(() => expect(this.acknowledged.length).toBeGreaterThan(before + 20), {
+        ...EVENTUALLY,
+        interval: 50,
+      });
       return await action();
     } finally {
       lines.close();
