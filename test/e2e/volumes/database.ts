@@ -84,8 +84,7 @@ export class Database {
     });
     try {
       await vi.waitFor(() => expect(this.acknowledged.length).toBeGreaterThan(before + 20), {
-        ...EVENTUALLY,
-        interval: 50,
+        timeout: 30_000,
       });
       return await action();
     } finally {
