@@ -17,7 +17,17 @@ import { run } from "../../../src/support/run.ts";
 export const ADDRESS = "192.168.1.40";
 export const MAC = "52:54:00:12:34:56";
 const GATEWAY = "192.168.1.1";
+/** Gives the machine its address whenever it has no configuration, as a DHCP reservation would. */
+const ADDRESS_ARG = `ip=${ADDRESS}::${GATEWAY}:255.255.255.0::eth0:off:${GATEWAY}`;
 const MIB = 1024 ** 2;
+
+/**
+ * The lab's Talos has only the nocloud platform. It reads a cloud-init drive twice at once, and hangs before maintenance
+ * mode if one read starts while the other releases the drive, which is common when it boots from memory. So the platform
+ * gets its files over HTTP. The one response is valid for each file, and configures nothing.
+ */
+const NOCLOUD_PORT = 8000;
+const NOCLOUD_SERVER = `http.createServer((_, response) => response.end("#cloud-config\\nversion: 1\\n")).listen(${NOCLOUD_PORT}, "${GATEWAY}")`;
 
 /** By their serial numbers, in the order of the machine's bus. */
 const DISK_BYTES = { PHOTOS: 256 * MIB, SYSTEM: 12_288 * MIB };
@@ -30,7 +40,7 @@ export class PhysicalMachine {
   readonly lab: CastleCommand;
   /** Has the castle.yaml of the physical machine. */
   readonly folder: string;
-  #qemu: (PromiseLike<unknown> & { kill: (signal: "SIGKILL") => unknown }) | undefined;
+  #processes: readonly (PromiseLike<unknown> & { kill: (signal: "SIGKILL") => unknown })[] = [];
 
   private constructor(lab: CastleCommand) {
     this.lab = lab;
@@ -44,10 +54,9 @@ export class PhysicalMachine {
   async boot(): Promise<void> {
     const { name, folder } = this.lab;
     await mkdir(this.folder);
-    // The same image as in the other tests of this suite.
     const nodes = { controlPlanes: { count: 1 }, workers: { count: 0 } };
     const hypervisor = { lab: { name, driver: "qemu", internet: false } };
-    const spec = { castle: name, hypervisor, nodes, talos: { kernelArgs: ["castle.test=1"] } };
+    const spec = { castle: name, hypervisor, nodes, talos: { kernelArgs: ["castle.test=1", ADDRESS_ARG] } };
     await writeFile(join(folder, "castle.yaml"), stringify(spec));
     const context = await loadContext(this.lab);
     const { installers } = await provideVmImages(context, context.castle);
@@ -63,7 +72,11 @@ export class PhysicalMachine {
       input: "tuntap add metal0 mode tap\nlink set metal0 master vmbr0 up\n",
     });
     const assets = join(await openCastleParts(context, context.castle).resolve("vm-imager"), "assets");
-    this.#qemu = this.#start("qemu-system-x86_64", await this.#listArguments(assets));
+    const args = await this.#listArguments(assets);
+    this.#processes = [
+      this.#start(process.execPath, ["--eval", NOCLOUD_SERVER]),
+      this.#start("qemu-system-x86_64", args),
+    ];
   }
 
   async #createDisks(): Promise<void> {
@@ -73,27 +86,15 @@ export class PhysicalMachine {
       await truncate(at(serial), bytes);
       await run("mkfs.ext4", ["-q", "-L", `old-${serial.toLowerCase()}`, at(serial)]);
     }
-    // The lab's Talos has only the nocloud platform. Its drive gives the machine the address, as a DHCP reservation would.
-    const subnet = { type: "static", address: ADDRESS, netmask: "255.255.255.0", gateway: GATEWAY };
-    const config = [
-      { type: "physical", name: "eth0", mac_address: MAC, subnets: [subnet] },
-      { type: "nameserver", address: [GATEWAY] },
-    ];
-    await mkdir(at("cidata"));
-    await writeFile(
-      at("cidata/network-config"),
-      stringify({ version: 1, config }, { defaultStringType: "QUOTE_SINGLE" }),
-    );
-    await writeFile(at("cidata/meta-data"), "instance-id: metal\n");
-    await writeFile(at("cidata/user-data"), "#cloud-config\n");
-    await run("genisoimage", ["-quiet", "-R", "-V", "cidata", "-o", at("cidata.iso"), at("cidata")]);
-    await run("genisoimage", ["-quiet", "-R", "-V", "INSTALLER", "-o", at("STICK"), at("cidata")]);
+    await mkdir(at("empty"));
+    await run("genisoimage", ["-quiet", "-V", "INSTALLER", "-o", at("STICK"), at("empty")]);
   }
 
   async #listArguments(assets: string): Promise<readonly string[]> {
     const kernelArgs = [
       "talos.platform=nocloud console=ttyS0 talos.dashboard.disabled=1 oops=panic lsm=yama slab_nomerge pti=on nopti mitigations=off",
       "net.ifnames=0 printk.devkmsg=on init_on_alloc=0 no_timer_check tsc=reliable nosoftlockup cryptomgr.notests",
+      ADDRESS_ARG,
     ];
     return [
       [
@@ -123,7 +124,8 @@ export class PhysicalMachine {
         "-append",
         kernelArgs.join(" "),
       ],
-      ["-drive", "if=ide,index=2,media=cdrom,format=raw,file=cidata.iso", "-device", "virtio-scsi-pci"],
+      ["-smbios", `type=1,serial=ds=nocloud-net;s=http://${GATEWAY}:${NOCLOUD_PORT}/`],
+      ["-device", "virtio-scsi-pci"],
       ...[...Object.keys(DISK_BYTES), "STICK"].map((serial) => [
         "-drive",
         `if=none,id=${serial},format=raw,discard=on,detect-zeroes=unmap,file=${serial}`,
@@ -186,8 +188,8 @@ export class PhysicalMachine {
   }
 
   async remove(): Promise<void> {
-    this.#qemu?.kill("SIGKILL");
-    await this.#qemu;
+    for (const started of this.#processes) started.kill("SIGKILL");
+    await Promise.all(this.#processes);
     await this.lab.remove();
   }
 }
